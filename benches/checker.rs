@@ -4,8 +4,8 @@
 //! cargo bench -p benches --bench checker
 //! ```
 //!
-//! The simulated cluster has three acceptors, and two proposers that want different values. Messages can arrive in any
-//! order or get lost, and no node crashes. Stateright, another model checker, finds the same number of states.
+//! The simulated cluster has three acceptors and two proposers that want different values. Messages can be reordered or
+//! lost, but no node crashes. Stateright, another model checker, finds the same number of states.
 
 use std::time::Duration;
 
@@ -19,7 +19,7 @@ use paxos::{
 use paxos_check::{Bounds, Limits, Verdict, check};
 use paxos_sim::{Disk, Loopback, Setting, World};
 
-/// The number of states. If it changes, the protocol or the simulated world has changed.
+/// The expected number of states. A different count means that the protocol or the simulated cluster has changed.
 const STATES: usize = 69_278;
 
 fn checker(criterion: &mut Criterion) {

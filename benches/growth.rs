@@ -1,10 +1,11 @@
-//! Shows how costs grow when an input is ten times as large. Fails if one of them grows much faster than the work.
+//! Shows how costs scale when an input becomes ten times as large. Fails if any cost grows much faster than the amount
+//! of work.
 //!
 //! ```text
 //! cargo bench -p benches --bench growth
 //! ```
 //!
-//! The small and the large input take turns, and each number is the median of the rounds.
+//! Runs alternate between the small and the large input, and each result is the median over all rounds.
 
 use std::{fs, path::Path, process::ExitCode, time::Instant};
 
@@ -36,7 +37,7 @@ fn main() -> ExitCode {
     let mut is_met = row("a write, n keys", 2_000, 1, |n| write(format!("--clients 1000 --keys {n}")));
     is_met &= row("a write of n bytes", 1_000, 10, |n| write(format!("--clients 64 --value-size {n}")));
     is_met &= row("a write, n clients", 100, 1, |n| write(format!("--clients {n} --connections {n}")));
-    // Writes share the system calls of their connection.
+    // Writes on the same connection share system calls.
     is_met &=
         row("a write, 1000 clients, n connections", 100, 10, |n| write(format!("--clients 1000 --connections {n}")));
     is_met &= row("judging an operation of n seconds", 1, 1, |n| {
@@ -56,7 +57,8 @@ fn main() -> ExitCode {
     if is_met { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
 
-/// Prints the seconds with `n` and with ten times `n`. The work grows by the factor `work`. Returns whether the time grows alike.
+/// Prints the time in seconds for inputs of size `n` and ten times `n`. The amount of work grows by the factor `work`.
+/// Returns whether the time grows roughly in proportion.
 fn row(name: &str, n: usize, work: u32, seconds: impl Fn(usize) -> f64) -> bool {
     let rounds: Vec<_> = (0..ROUNDS).map(|_| [n, 10 * n].map(&seconds)).collect();
     let median = |of: fn(&[f64; 2]) -> f64| quantile(rounds.iter().map(of).collect(), 0.5);
@@ -66,17 +68,17 @@ fn row(name: &str, n: usize, work: u32, seconds: impl Fn(usize) -> f64) -> bool 
     is_met
 }
 
-/// A protocol, the first lines of its script, and its nth command without the value.
+/// A protocol, the opening lines of its script, and a function that returns its nth command without the value.
 type Script = (&'static str, &'static str, fn(usize) -> String);
 
 const SCRIPTS: [Script; 4] = [
     ("multi", ELECTION, |_| "propose".into()),
     ("raft", ELECTION, |_| "propose".into()),
     ("cas", "", |_| "x put".into()),
-    // The answer to an append is the whole text, so each text gets only ten of them. Its name is one character.
+    // An append returns the whole text, so each text gets only ten appends. Its key is a single character.
     ("epaxos", "", |nth| format!("{} append", ('一'..).nth(nth / 10).expect("a character"))),
 ];
 const ELECTION: &str = "request n1 campaign\nstabilize\n";
-/// A larger input fits less well into the caches. A cost that grows with the square would exceed the work by a factor of 10.
+/// Allows for larger inputs fitting less well in the caches. A quadratic cost would exceed the work by a factor of 10.
 const TOLERANCE: f64 = 2.5;
 const ROUNDS: usize = 3;

@@ -1,17 +1,18 @@
-//! Compares the writes of one client with bare programs, which do only the work that no durable store can avoid.
+//! Compares a single client's write performance with bare-bones programs that do only the work that no durable store
+//! can avoid.
 //!
 //! ```text
 //! cargo bench -p benches --bench one_client
 //! ```
 //!
-//! In each bare program, a client sends its request to a leader, which passes it on and waits for an answer.
+//! In each of these programs, a client sends its request to a leader, which forwards it and waits for a reply.
 //!
-//! - With *one sync*, only one follower appends the request to a file and syncs it. This is the limit if each node has a disk of
-//!   its own.
-//! - With *two syncs*, the leader does so too. This is the limit of a majority on one disk, where the syncs wait for each other.
-//!   The store does the same with `--thrifty`.
-//! - With *three syncs*, all nodes do so, and the leader waits for its own sync and the first follower, as the store does by
-//!   default.
+//! - With *one sync*, a single follower appends the request to a file and calls `fsync`. This is the best possible
+//!   result when each node has its own disk.
+//! - With *two syncs*, the leader does the same. This is the best possible result for a majority that shares one disk,
+//!   where the syncs wait for each other. It matches what the store does with `--thrifty`.
+//! - With *three syncs*, every node syncs, and the leader waits for its own sync and for the first follower. It matches
+//!   what the store does by default.
 
 use std::{
     fs::File,
@@ -54,12 +55,12 @@ fn main() {
     println!("medians of {ROUNDS} rounds; load {}", load_average());
 }
 
-/// The requests per second of a bare program. Each node is a thread.
+/// Measures the throughput of a bare-bones program in requests per second. Each node is a thread.
 fn bare(syncs: u8, folder: &Path) -> f64 {
     let file = |name: &str| File::create(folder.join(name)).expect("a file");
     let ((mut client, at_leader), (first, at_first), (second, at_second)) = (pair(), pair(), pair());
     thread::scope(|scope| {
-        // Each node ends with an error when the connection to it is closed.
+        // Each node exits with an error when its incoming connection is closed.
         scope.spawn(|| follow(at_first, file("first")));
         scope.spawn(|| follow(at_second, file("second")));
         scope.spawn(|| lead(at_leader, [first, second], (1 < syncs).then(|| file("leader")), 2 < syncs));
@@ -101,7 +102,7 @@ fn lead(client: TcpStream, followers: [TcpStream; 2], mut file: Option<File>, as
     })
 }
 
-/// A follower that is behind syncs all requests that have arrived together, as a node does.
+/// Like a real node, a follower that has fallen behind covers all the requests that have arrived with a single sync.
 fn follow(mut leader: TcpStream, mut file: File) -> io::Result<()> {
     let (mut requests, mut bytes) = (vec![0; 64 * REQUEST], 0);
     while let length @ 1.. = leader.read(&mut requests)? {
@@ -112,7 +113,7 @@ fn follow(mut leader: TcpStream, mut file: File) -> io::Result<()> {
     Ok(())
 }
 
-/// Both ends of a connection on loopback.
+/// Returns both ends of a loopback connection.
 fn pair() -> (TcpStream, TcpStream) {
     let listener = TcpListener::bind("127.0.0.1:0").expect("a free port");
     let one = listener.local_addr().and_then(TcpStream::connect).expect("a connection");
@@ -121,7 +122,7 @@ fn pair() -> (TcpStream, TcpStream) {
     (one, other)
 }
 
-/// The bytes of a request: a value of 256 bytes, with about as much as the store adds to it.
+/// The size of a request in bytes: a 256-byte value plus roughly the overhead that the store adds.
 const REQUEST: usize = 384;
 const ROUNDS: usize = 11;
 const SECONDS: u64 = 1;

@@ -1,12 +1,13 @@
-//! Measures the steps of each role, first for one decision and then for a log.
+//! Measures the cost of a step in each role, first for single-decree Paxos and then for Multi-Paxos.
 //!
 //! ```text
 //! cargo bench --bench roles
 //! cargo bench --bench roles -- 'of a log'
 //! ```
 //!
-//! Each benchmark is a role and a list of about 64 events. In the output, `time` is the time for the whole list, and `thrpt` is
-//! steps per second: 100 Melem/s are 10 ns per step. **To add one**, make such a list, and pass it to `measure`.
+//! Each benchmark feeds a list of about 64 events to one role. In the output, `time` covers the whole list and `thrpt`
+//! is the number of steps per second, so 100 Melem/s means 10 ns per step. **To add a benchmark**, build such a list
+//! and pass it to `measure`.
 
 use std::{hint::black_box, time::Duration};
 
@@ -21,7 +22,7 @@ const MANY: u64 = 64;
 const MOST: u8 = NodeId::LIMIT - 1;
 const N1: NodeId = NodeId(1);
 const N2: NodeId = NodeId(2);
-/// The first ballot of n1.
+/// n1's first ballot.
 const FIRST: Ballot = ballot(1);
 
 mod single {
@@ -32,7 +33,7 @@ mod single {
 
     use super::*;
 
-    /// The acceptor refuses nothing, because each ballot is higher than the one before.
+    /// Each ballot is higher than the previous one, so the acceptor never refuses.
     pub(super) fn acceptor(criterion: &mut Criterion) {
         let prepare = |round| receive(N1, Message::Prepare { ballot: ballot(round) });
         let accept = |round| receive(N1, Message::Accept { ballot: ballot(round), value: round });
@@ -45,7 +46,8 @@ mod single {
         assert_eq!(out.records.len() as u64, MANY);
     }
 
-    /// The election needs the promises of all nodes, and the last one is missing. Half of the promises report a vote.
+    /// The election requires promises from all nodes, and the last one never arrives. Half of the promises report a
+    /// vote.
     pub(super) fn proposer(criterion: &mut Criterion) {
         let quorums = Quorums::flexible(NodeSet::first(MOST), MOST, 1).expect("these quorums overlap");
         let mut proposer = Proposer::new(N1, quorums);
@@ -58,7 +60,7 @@ mod single {
         assert!(out.is_empty());
     }
 
-    /// The decision needs the votes of all nodes, and the last one is missing.
+    /// The decision requires votes from all nodes, and the last one never arrives.
     pub(super) fn learner(criterion: &mut Criterion) {
         let quorums = Quorums::flexible(NodeSet::first(MOST), 1, MOST).expect("these quorums overlap");
         let votes =
@@ -82,7 +84,7 @@ mod multi {
         assert_eq!(out.records.len() as u64, MANY);
     }
 
-    /// The proposer is elected before the measurement, once for all slots.
+    /// The proposer is elected once for all slots, before the measurement starts.
     pub(super) fn proposer(criterion: &mut Criterion) {
         let mut proposer = Proposer::new(N1, three_nodes(), MANY);
         let promise =
@@ -95,7 +97,8 @@ mod multi {
         assert_eq!(out.sends.len() as u64, MANY);
     }
 
-    /// A follower needs one step for a command, because the next proposal confirms it. The leader needs three.
+    /// A follower takes one step per command, because the next proposal confirms the previous one. The leader takes
+    /// three.
     pub(super) fn learner(criterion: &mut Criterion) {
         let learner = Learner::new(three_nodes(), 0);
         let proposals = (0..MANY).map(accept).collect();
@@ -108,7 +111,7 @@ mod multi {
         assert_eq!(out.outputs.len() as u64, MANY / 3);
     }
 
-    /// The proposal of n1 for this slot. All earlier slots are chosen.
+    /// n1's proposal for `slot`, at a point when all earlier slots are chosen.
     fn accept(slot: u64) -> Event<u64> {
         receive(N1, Message::Accept { ballot: FIRST, slot: Slot(slot), value: Entry::Command(7), chosen: Slot(slot) })
     }
@@ -118,8 +121,8 @@ mod multi {
     }
 }
 
-/// Measures how long a copy of `role` needs for `events`. Returns their effects, so that the caller can check that the role has
-/// done the expected work.
+/// Measures how long a copy of `role` takes to handle `events`. Returns the effects, so that the caller can check that
+/// the role did the expected work.
 fn measure<P: Process + Clone>(
     criterion: &mut Criterion,
     title: &str,
@@ -140,7 +143,7 @@ fn measure<P: Process + Clone>(
     out
 }
 
-/// Like a driver under load, this lets many steps write into the same effects.
+/// Collects the effects of many steps in one buffer, as a driver does under load.
 fn run<P: Process>(role: &mut P, events: &mut Vec<EventOf<P>>, out: &mut EffectsOf<P>) {
     out.clear();
     for event in events.drain(..) {

@@ -1,14 +1,14 @@
-//! Measures the write-ahead log in records per second. A group of records is appended with `Wal::append`, and then
-//! synced with `Wal::sync`. For comparison, the same number of bytes is written to a plain file, with one write and one
-//! sync for each group.
+//! Measures the throughput of the write-ahead log in records per second. Each group of records is appended with
+//! `Wal::append` and then synced with `Wal::sync`. As a baseline, the same number of bytes is written to a plain file,
+//! with one write and one sync per group.
 //!
 //! ```text
 //! cargo bench -p benches --bench wal              # some seconds, more on a slow disk
 //! cargo bench -p benches --bench wal -- --quick   # fewer rounds
 //! ```
 //!
-//! The speed of a disk changes from one second to the next. So the log and the plain file take turns many times for
-//! each group size, and the table shows the medians.
+//! Disk speed varies from one second to the next, so the benchmark alternates between the log and the plain file many
+//! times for each group size. The table shows the medians.
 
 use std::{
     fs::{self, File},
@@ -38,7 +38,7 @@ fn main() {
         (true, true) => (5, 30),
         (false, _) => (1, 2),
     };
-    // This directory must be in the target directory. The temporary directory of the system may be in memory.
+    // Use the target directory, because the system's temporary directory may be held in memory.
     let dir = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).expect("a directory on the disk");
     println!("{}, {rounds} rounds of {syncs} syncs, load {}", dir.path().display(), load_average());
     println!("{:>6} {:>14} {:>14} {:>7}", "group", "wal records/s", "bare records/s", "ratio");
@@ -49,7 +49,8 @@ fn main() {
     println!("load {}", load_average());
 }
 
-/// The median rates of the log and of the plain file in records per second, and the median of the ratios of all rounds.
+/// Returns the median throughput of the log and of the plain file in records per second, and the median of the
+/// per-round ratios.
 fn compare(dir: &Path, group: usize, rounds: usize, syncs: usize) -> [f64; 3] {
     let (mut wal, _) = Wal::open(dir.join("wal")).expect("a new log");
     let empty = wal.len_bytes();
@@ -71,7 +72,7 @@ fn compare(dir: &Path, group: usize, rounds: usize, syncs: usize) -> [f64; 3] {
     let writes: [&mut dyn FnMut(); 2] = [&mut write_wal, &mut write_bare];
     let mut results = Vec::new();
     for round in 0..rounds {
-        // The two take turns after each group. They also take turns to begin a round.
+        // Alternate between the two after each group, and also alternate which one starts a round.
         let mut times = [Duration::ZERO; 2];
         for turn in 0..2 * syncs {
             let (which, start) = ((round + turn) % 2, Instant::now());
@@ -86,5 +87,5 @@ fn compare(dir: &Path, group: usize, rounds: usize, syncs: usize) -> [f64; 3] {
     [0, 1, 2].map(|column| quantile(results.iter().map(|round| round[column]).collect(), 0.5))
 }
 
-/// A record that is about as large as a vote.
+/// A record of about the same size as a vote.
 const RECORD: [u8; 64] = [7; 64];

@@ -1,5 +1,6 @@
-//! Three bare replicas, each with its own file. One of them is down for a while, restarts, and needs a snapshot.
-//! `docs/src/bare-replica.md` leads through this program. Your nodes would be three programs, with sockets and a real clock.
+//! Runs three bare replicas, each with its own file. One of them goes down for a while, restarts, and catches up from a
+//! snapshot. `docs/src/bare-replica.md` walks through this program. In a real deployment, the nodes would be three
+//! separate programs with sockets and a real clock.
 
 use std::{collections::HashMap, error::Error, path::Path, time::Duration};
 
@@ -61,7 +62,7 @@ impl Node {
     // ANCHOR_END: start
 
     // ANCHOR: propose
-    /// The limit of `paxos-codec`, less headroom for the message or record around the command.
+    /// The size limit of `paxos-codec`, minus headroom for the message or record that wraps the command.
     const MAX_COMMAND: usize = MAX_PAYLOAD - 128;
 
     fn propose(&mut self, command: Put) -> Result<()> {
@@ -95,7 +96,7 @@ impl Node {
                 _ => {}
             }
         }
-        // A checkpoint contains the snapshot, so it waits until the file has doubled.
+        // A checkpoint includes the whole snapshot, so wait until the file has doubled in size before writing another.
         if 2 * self.checkpointed + 1_000 < self.machine.file.len_bytes() {
             let records = self.driver.process().checkpoint().iter().map(bytes).collect::<Result<Vec<_>>>()?;
             self.machine.file.checkpoint(records.iter().map(Vec::as_slice))?;

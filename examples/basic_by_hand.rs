@@ -1,16 +1,19 @@
-//! Basic Paxos, message by message. There are three replicas, and the program decides which message arrives next.
+//! Steps through Basic Paxos one message at a time. There are three replicas, and the program decides which message
+//! arrives next.
 //!
 //! ```text
 //! cargo run --example basic_by_hand
 //! ```
 //!
-//! Look for the four phases: elect, propose, decide, learn. Also look for the moment when `blue` is *chosen*: two of
-//! the three nodes have voted for it, and no node knows this yet. In the second half, another proposer wants `green`. A
-//! promise reports a vote for `blue`, so this proposer must propose `blue` instead. A chosen value stays chosen.
+//! Watch for the four phases: elect, propose, decide and learn. Notice also the moment when `blue` is *chosen*: two of
+//! the three nodes have voted for it, but no node knows that yet. In the second half, another proposer wants `green`.
+//! One of its promises reports a vote for `blue`, so it must propose `blue` instead. This is how a chosen value stays
+//! chosen.
 //!
-//! To see another result, move the delivery of n1's `Accept` to n2 below the promises to n2. Then no node in the quorum
-//! of n2 has voted, so `green` is chosen. n1 is refused, and the assertions about `blue` fail. It does not matter which
-//! proposer was first. Only the votes of a quorum matter. There is still only one chosen value.
+//! For a different outcome, move the delivery of n1's `Accept` to n2 so that it comes after the promises to n2. No node
+//! in n2's quorum has voted at that point, so `green` is chosen, n1 is refused, and the assertions about `blue` fail.
+//! The outcome depends on the votes of a quorum, regardless of which proposer started first. Either way, only one value
+//! is chosen.
 
 use paxos_basic::Replica;
 use paxos_messages::single::{Effects, Event, Message, Request};
@@ -56,7 +59,7 @@ fn main() {
 }
 
 // ANCHOR: cluster
-/// Three replicas, and the messages in flight: sender, receiver and message.
+/// Three replicas and the messages in flight, each with its sender and receiver.
 struct Cluster {
     nodes: Vec<Replica<&'static str>>,
     mailbox: Vec<(NodeId, NodeId, Message<&'static str>)>,
@@ -88,13 +91,13 @@ impl Cluster {
         self.step(NodeId(id), Event::Request(Request::Propose(value)));
     }
 
-    /// Delivers the message from one node to another that begins with `name`.
+    /// Delivers the message between the given nodes whose text starts with `name`.
     fn deliver(&mut self, from: u8, to: u8, name: &str) {
         let position = self.flying(from, to, name).expect("such a message is in flight");
         self.arrive(position);
     }
 
-    /// Finds a message from one node to another that begins with `name`, and returns its position in the mailbox.
+    /// Finds a message between the given nodes whose text starts with `name`, and returns its position in the mailbox.
     fn flying(&self, from: u8, to: u8, name: &str) -> Option<usize> {
         self.mailbox.iter().position(|(sender, receiver, message)| {
             (sender.0, receiver.0) == (from, to) && message.to_string().starts_with(name)

@@ -4,10 +4,12 @@
 //! cargo run --example basic_from_roles
 //! ```
 //!
-//! The roles contain all rules of Paxos. A node only passes each event to the right role, and `run` carries out the
-//! effects. This program has no clock. A real driver also runs the proposer's timer, so that a failed ballot is retried.
+//! The roles implement all the rules of Paxos. A node only routes each event to the right role, and `run` carries out
+//! the effects. This program has no clock. A real driver would also run the proposer's timer, so that failed ballots
+//! are retried.
 //!
-//! To see why an acceptor needs a disk, remove its `replay` in `Node::start`. Then n1 learns blue, and n3 learns green.
+//! To see why an acceptor needs a disk, remove its `replay` call in `Node::start`. n1 then learns blue while n3 learns
+//! green.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -40,7 +42,7 @@ fn main() {
 }
 
 // ANCHOR: node
-/// The three roles, and the disk that they share.
+/// The three roles and the disk that they share.
 struct Node {
     proposer: Proposer<Colour>,
     acceptor: Acceptor<Colour>,
@@ -49,7 +51,7 @@ struct Node {
 }
 
 impl Node {
-    /// Starts one of three nodes. Each role replays its own records, and skips the others. The learner has no records.
+    /// Starts one of three nodes. Each role replays its own records and skips the rest. The learner has no records.
     fn start(id: NodeId, disk: &[Record<Colour>]) -> Self {
         let quorums = Quorums::majority(NodeSet::first(3)).expect("three nodes have majorities");
         let (mut proposer, mut acceptor) = (Proposer::new(id, quorums), Acceptor::new());
@@ -75,7 +77,8 @@ impl Node {
             Message::Promise { .. } | Message::Refused { .. } => self.proposer.step(event, out),
             Message::Accepted { .. } | Message::Learn { .. } => self.learner.step(event, out),
         }
-        // The proposer counts no votes. It would open new ballots until it receives the result from the learner.
+        // The proposer doesn't count votes, so it would keep starting new ballots unless the learner told it the
+        // result.
         if let Some(&value) = self.learner.learned() {
             self.proposer.step(Event::Receive { from, message: Message::Learn { value } }, out);
         }
@@ -83,7 +86,7 @@ impl Node {
 }
 // ANCHOR_END: node
 
-/// The driver: passes an event to node `at`, and delivers all messages that follow. Messages to nodes that are not
+/// The driver: passes an event to node `at` and delivers all the resulting messages. Messages to nodes that aren't
 /// `reachable` are lost.
 fn run(nodes: &mut BTreeMap<NodeId, Node>, at: NodeId, event: Event<Colour>, reachable: &[NodeId]) {
     let mut events = VecDeque::from([(at, event)]);
@@ -94,7 +97,7 @@ fn run(nodes: &mut BTreeMap<NodeId, Node>, at: NodeId, event: Event<Colour>, rea
         let (node, mut out) = (nodes.get_mut(&id).expect("a node"), Effects::new());
         node.step(event, &mut out);
 
-        // The records come first: a promise or a vote may leave only when it is on disk.
+        // Store the records first, because a promise or vote may be sent only once it is on disk.
         node.disk.extend(out.records);
         for Outgoing { to, message } in out.sends.into_iter().chain(out.sends_after_sync) {
             for receiver in to.iter().filter(|receiver| reachable.contains(receiver)) {

@@ -1,18 +1,18 @@
-//! A register without a log and without a leader. Any node can change it, and each change is applied to the last chosen
-//! value.
+//! A replicated register with no log and no leader (CASPaxos). Any node can change it, and each change is applied to
+//! the most recently chosen value.
 //!
 //! ```text
 //! cargo run --example cas_register
 //! ```
 //!
-//! The first change at n1 takes two round trips: one finds the old value, and one writes the new value. With its vote,
-//! each acceptor also promises the next ballot of n1. So the second change takes only one round trip. Then n2 changes
-//! the register without asking n1, and the value in the cache of n1 is out of date. At the end, the register is
-//! deleted, and all nodes remove it.
+//! The first change at n1 takes two round trips, one to read the old value and one to write the new one. Along with its
+//! vote, each acceptor also promises n1's next ballot, so the second change takes only one round trip. n2 then changes
+//! the register without involving n1, which leaves n1's cached value out of date. Finally, the register is deleted and
+//! all nodes remove it.
 //!
-//! To see how a change is lost, replace the `>` by `<` in the function `promise` of `crates/paxos-cas/src/round.rs`,
-//! and run this example again. Now the proposer ignores all votes that the promises report, and an invariant fails when
-//! n1 continues.
+//! To see a change get lost, replace `>` with `<` in the `promise` function of `crates/paxos-cas/src/round.rs` and run
+//! the example again. The proposer now ignores all the votes that the promises report, and an invariant fails when n1
+//! continues.
 
 use examples::Cluster;
 use paxos_cas::{Edit, JUDGED, Replica, Request};

@@ -1,19 +1,20 @@
-//! A lock that is free again when its holder has gone. The holder has a *client lease*: it must renew the lease, or the
-//! leader ends it.
+//! A lock that is released automatically when its holder disappears. The holder has a *client lease*, which the leader
+//! ends unless the holder keeps renewing it.
 //!
 //! ```text
 //! cargo run --example client_lease
 //! ```
 //!
-//! Time is not part of a replicated state, because it differs between the nodes. So only the leader measures it, and its
-//! decision to end a lease is a command in the log. [`Clerk`] does this, and it also answers clients that wait for a
-//! change. It is the part of each node that is not replicated.
+//! Clocks differ between nodes, so time can't be part of the replicated state. Instead, only the leader measures time,
+//! and it records its decision to end a lease as a command in the log. This is the job of [`Clerk`], the part of each
+//! node that isn't replicated. It also responds to clients that are waiting for a change.
 //!
-//! Look at the end of the run. The first leader has decided to end ann's lease, but only one node has voted for this. Then
-//! ann renews her lease at the next leader. Much later, a third leader finds the old vote and must propose the value again,
-//! so the old decision is chosen after all. The lock stays with ann, because the command names the ballot of its leader.
+//! Look at the end of the run. The first leader decides to end ann's lease, but only one node votes for that command.
+//! ann then renews her lease with the next leader. Much later, a third leader finds the old vote and has to propose its
+//! value again, so the outdated decision is chosen after all. ann still keeps the lock, because the command carries the
+//! ballot of the leader that issued it.
 //!
-//! To see the mistake, let `apply` end the lease also if the ballot is another one.
+//! To see the bug that this prevents, make `apply` end the lease even when the ballot doesn't match.
 
 use std::time::Duration;
 
@@ -37,17 +38,17 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 struct Lock {
     holder: Option<String>,
-    /// The number of the last lease. Each `Take` that succeeds begins a new one.
+    /// The number of the latest lease. Every successful `Take` starts a new one.
     lease: u64,
-    /// The leader that measures the time of the lease.
+    /// The ballot of the leader that is timing the lease.
     ballot: Option<Ballot>,
 }
 
 #[derive(Serialize, Deserialize)]
 enum Command {
-    /// Take the lock, if no other client has it.
+    /// Take the lock unless another client holds it.
     Take { name: String },
-    /// This leader measures the time from now on.
+    /// This leader times the lease from now on.
     Lead { ballot: Ballot },
     /// This leader has waited long enough for the holder.
     End { lease: u64, ballot: Ballot },
@@ -55,9 +56,9 @@ enum Command {
 
 #[derive(Serialize, Deserialize)]
 enum Query {
-    /// The holder still works. The answer is its name, if the lease was renewed.
+    /// The holder is still alive. If the lease is renewed, the response is the holder's name.
     Renew { name: String },
-    /// Wait until the lock has another holder than this one.
+    /// Wait until the lock's holder differs from `holder`.
     Wait { holder: Option<String> },
 }
 
@@ -65,7 +66,7 @@ impl StateMachine for Lock {
     const NAME: &'static str = "lock/1";
     type Command = Command;
     type Query = Query;
-    /// The holder after the command.
+    /// The lock's holder after the command.
     type Answer = Option<String>;
 
     fn apply(&mut self, command: Command) -> Option<String> {
@@ -90,7 +91,7 @@ impl StateMachine for Lock {
 // ANCHOR_END: machine
 
 // ANCHOR: clerk
-/// What each node does besides the log.
+/// The work that each node does outside the replicated log.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 struct Clerk {
     /// The ballot in which this node leads.
@@ -98,14 +99,15 @@ struct Clerk {
     /// The state when the lease was last renewed, and the number of ticks since then.
     renewed: Lock,
     ticks: u8,
-    /// The requests that wait for another holder than this one.
+    /// Requests that are waiting for the holder to change, each with the holder that it knows.
     waiting: Vec<(u64, Option<String>)>,
 }
 
 const TICK: Duration = Duration::from_millis(500);
-/// The number of ticks in a lease.
+/// The length of a lease in ticks.
 const LEASE: u8 = 3;
-/// How long a request waits at most. It is shorter than the time after which the client library asks another node.
+/// The longest that a request may wait. This is shorter than the timeout after which the client library tries another
+/// node.
 const WAIT: Duration = Duration::from_millis(750);
 
 impl NodePart<Lock> for Clerk {
@@ -133,7 +135,7 @@ impl NodePart<Lock> for Clerk {
 
     fn applied(&mut self, _: &Option<String>, lock: &Lock, out: &mut PartEffects<'_, Lock>) {
         if *lock != self.renewed {
-            (self.renewed, self.ticks) = (lock.clone(), 0); // a new holder, or a new leader: the lease begins again
+            (self.renewed, self.ticks) = (lock.clone(), 0); // a new holder or leader restarts the lease
         }
         for (token, _) in self.waiting.extract_if(.., |(_, holder)| *holder != lock.holder) {
             out.answer(token, &lock.holder);
@@ -144,7 +146,7 @@ impl NodePart<Lock> for Clerk {
         match query {
             Query::Wait { holder } if holder == lock.holder => {
                 if self.waiting.is_empty() {
-                    out.wake_after(WAIT); // only for the first request, because this starts the timer again
+                    out.wake_after(WAIT); // only for the first request, because this restarts the timer
                 }
                 self.waiting.push((token, holder));
             }
@@ -182,7 +184,8 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     cluster.ask(1, command(1, "ann")?).settle();
     cluster.fire(1, heartbeat).settle(); // the followers learn that ann has the lock
     cluster.ask(3, wait(2)?);
-    // A second request would leave the timer alone. Otherwise, a steady flow of requests would keep all of them waiting.
+    // A second request must not restart the timer. Otherwise a steady stream of requests would keep all of them
+    // waiting.
     let mut effects = Effects::new();
     cluster.node(3).clone().step(Event::Request(wait(8)?), &mut effects);
     assert!(effects.timers.is_empty() && effects.outputs.is_empty());
@@ -222,19 +225,19 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     Ok(())
 }
 
-/// The request to take the lock. Its token is also the number of the command in the session.
+/// Builds a request to take the lock. Its token doubles as the command's sequence number in the session.
 fn command(token: u64, name: &str) -> Result<Request, paxos_kv::Failure> {
     let operation: Operation = Custom::<Lock>::operation(&Command::Take { name: name.into() })?;
     let command = paxos_kv::Command::Do { session: SessionId(1), sequence: token, acknowledged: 0, operation };
     Ok(Request::client(token, Ask::Execute(command)))
 }
 
-/// The request to wait until ann does not have the lock.
+/// Builds a request to wait until ann no longer holds the lock.
 fn wait(token: u64) -> Result<Request, paxos_kv::Failure> {
     Ok(Request::client(token, Ask::ReadStale(query(Query::Wait { holder: Some("ann".into()) })?)))
 }
 
-/// The request of ann to renew her lease.
+/// Builds ann's request to renew her lease.
 fn renew(token: u64) -> Result<Request, paxos_kv::Failure> {
     Ok(Request::client(token, Ask::Read(query(Query::Renew { name: "ann".into() })?)))
 }
@@ -247,7 +250,7 @@ fn holder(cluster: &Cluster<Node>, node: u8) -> Option<String> {
     cluster.node(node).machine().state().machine().holder.clone()
 }
 
-// The log carries commands and answers as opaque bytes. The remaining functions decode them, only to print them.
+// The log carries commands and responses as opaque bytes. The remaining functions decode them for printing only.
 
 fn show_message(message: &Message<Batch>) -> String {
     match message {

@@ -4,16 +4,15 @@
 //! cargo run --example crash_before_sync
 //! ```
 //!
-//! The example runs two replicas:
+//! The example compares two replicas:
 //!
-//! 1. The real replica. n3 crashes between the write and the sync, and loses what it has written. This does no harm:
-//!    the promise was still waiting for the disk, so no node has received it.
-//! 2. `Hasty`, the same replica in a wrapper that sends every message at once. This does no harm as long as no node
-//!    crashes. So the checker tries all runs with a crash of n3, and the example prints two of them. The first is the
-//!    shortest run in which a node has sent a promise that is on no disk. The second is the shortest run in which two
-//!    values are chosen.
+//! 1. The real replica. n3 crashes between the write and the `fsync` and loses what it wrote. This is harmless, because
+//!    the promise was still waiting for the disk and no node has received it.
+//! 2. `Hasty`, the same replica in a wrapper that sends every message immediately. This works as long as no node
+//!    crashes, so the checker explores all runs in which n3 can crash. The example prints two of them: the shortest run
+//!    in which a node sends a promise that isn't on any disk, and the shortest run in which two values are chosen.
 //!
-//! To repair `Hasty`, remove the `append` from `Hasty::step`.
+//! To fix `Hasty`, remove the `append` call from `Hasty::step`.
 
 use paxos_basic::Replica;
 use paxos_check::{Bounds, Limits, Verdict, check};
@@ -59,7 +58,7 @@ pub fn main() {
 }
 
 // ANCHOR: careful
-/// Runs the replica of `paxos-basic` with a script. In the output, the indented lines are the effects of each command.
+/// Runs the `paxos-basic` replica from a script. In the output, the indented lines show each command's effects.
 fn careful_replica_forgets_nothing_it_said() {
     let script = "\
 protocol basic
@@ -89,7 +88,7 @@ sync n3
 // ANCHOR_END: careful
 
 // ANCHOR: hasty
-/// A replica that does not wait for its disk. This is the only mistake in this example.
+/// A replica that doesn't wait for its disk. This is the only bug in the example.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct Hasty(Replica<char>);
 
@@ -141,7 +140,7 @@ fn shortest(invariant: Invariant) -> Vec<ChoiceOf<Hasty>> {
 }
 // ANCHOR_END: shortest
 
-/// Writes a run of `Hasty` as a script, which can also be tried with the real replica.
+/// Converts a run of `Hasty` into a script, which you can also try on the real replica.
 fn script(expect: Invariant, path: &[ChoiceOf<Hasty>]) -> Script {
     let header = Header::new("basic", 3).expect("three nodes");
     let header =

@@ -1,20 +1,19 @@
-//! Two proposers interrupt each other without end. No value is chosen, but no safety rule is broken. Then each proposer
-//! waits for a random time, and a value is chosen.
+//! Two proposers interrupt each other indefinitely. No value is chosen, although no safety rule is broken. The example
+//! then has each proposer wait for a random time, and a value is chosen.
 //!
 //! ```text
 //! cargo run --example dueling_proposers
 //! ```
 //!
-//! Look for the pattern: each proposer is elected, but the other one is elected before the `Accept` arrives. This is a
-//! livelock, not a deadlock, because all nodes are working. It prevents progress, but it never breaks safety: the
-//! example checks all invariants after every tick. Fischer, Lynch and Paterson (1985) proved that *no* deterministic
-//! protocol can exclude such runs. With random delays, they end with probability 1.
+//! Watch for the pattern: each proposer is elected, but its rival is elected before its `Accept` arrives. All nodes
+//! stay busy, which makes this a livelock rather than a deadlock. It prevents progress but never violates safety, as
+//! the example confirms by checking all invariants after every tick. Fischer, Lynch and Paterson (1985) proved that
+//! *no* deterministic protocol can rule out such runs. With random delays, they end with probability 1.
 //!
-//! Time is only a counter here: the program never sleeps, and the same seed gives the same run. Try these changes:
+//! Time is just a counter here, so the program never sleeps and the same seed produces the same run. Try these changes:
 //!
-//! - Set `SPREAD` to 1. The delays are now too similar, and it takes more than twice as many ballots until a value is
-//!   chosen.
-//! - Set `HEAD_START` to 9. The first proposer has finished before the second one begins. So a value is chosen without
+//! - Set `SPREAD` to 1. The delays are now too similar, and choosing a value takes more than twice as many ballots.
+//! - Set `HEAD_START` to 9. The first proposer finishes before the second one starts, so a value is chosen even without
 //!   random delays, and the assertion that nothing is decided fails.
 
 use std::collections::BTreeMap;
@@ -32,9 +31,9 @@ use rand_chacha::ChaCha8Rng;
 const ACCEPT_TAKES: u32 = 4;
 /// How many ticks a proposer waits for a decision. This is long enough for a whole ballot with two round trips.
 const RETRY_TICKS: u32 = 7;
-/// How many ticks later the second proposer begins: just after the first one has been elected.
+/// How many ticks after the first proposer the second one starts. This is just after the first has been elected.
 const HEAD_START: u32 = 3;
-/// How many ticks longer than `RETRY_TICKS` a proposer waits at most, if it waits for a random time.
+/// The maximum random delay, in ticks, that a proposer adds to `RETRY_TICKS`.
 const SPREAD: u32 = 12;
 const SEEDS: u64 = 12;
 
@@ -61,7 +60,7 @@ fn main() {
 }
 
 // ANCHOR: waits
-/// The time that a proposer waits before it opens another ballot: `RETRY_TICKS` ticks, and a random time of up to `spread`
+/// How long a proposer waits before starting another ballot: `RETRY_TICKS` ticks plus a random delay of up to `spread`
 /// ticks.
 struct Waits {
     rng: ChaCha8Rng,
@@ -75,7 +74,7 @@ impl Waits {
 }
 // ANCHOR_END: waits
 
-/// Lets two proposers run until a value is chosen, or until they have opened `most` ballots.
+/// Runs two proposers until a value is chosen or they have started `most` ballots.
 fn run(seed: u64, spread: u32, most: usize, tell: bool) -> Clock {
     let quorums = Quorums::majority(NodeSet::first(3)).expect("three nodes have majorities");
     let setting = Setting { disk: Disk::AtOnce, ..Setting::new(quorums) };
@@ -89,7 +88,7 @@ fn run(seed: u64, spread: u32, most: usize, tell: bool) -> Clock {
     clock
 }
 
-/// A simulated cluster with a clock. It knows when each message arrives, and when each proposer tries again.
+/// A simulated cluster with a clock, which tracks when each message arrives and when each proposer retries.
 struct Clock {
     world: World<Replica<char>>,
     waits: Waits,
@@ -105,8 +104,8 @@ impl Clock {
     }
 
     // ANCHOR: tick
-    /// Runs one tick. First, all messages that are due arrive. Then each proposer that has waited long enough opens a
-    /// ballot.
+    /// Runs one tick. All messages that are due arrive first, and then each proposer that has waited long enough starts
+    /// a ballot.
     fn tick(&mut self, tell: bool) {
         for packet in self.arrivals.remove(&self.now).unwrap_or_default() {
             let index = self.world.network().iter().position(|flying| *flying == packet);
@@ -128,7 +127,7 @@ impl Clock {
     }
     // ANCHOR_END: tick
 
-    /// Executes `choice`, and notes when each message that it sends will arrive.
+    /// Executes `choice` and schedules the arrival of each message that it sends.
     fn apply(&mut self, choice: &ChoiceOf<Replica<char>>, tell: bool) {
         let now = self.now;
         let mut sent = Vec::new();
@@ -138,7 +137,7 @@ impl Clock {
             }
         });
         for packet in sent {
-            // A proposer sends the same message to all nodes. So only the message to itself is printed.
+            // A proposer sends the same message to all nodes, so print only the copy that it sends to itself.
             if tell && packet.from == packet.to && !matches!(packet.message, Message::Promise { .. }) {
                 let phase = packet.message.phase().name();
                 println!("    tick {now:>2}  {phase:<8} {}  {}", packet.from, packet.message);

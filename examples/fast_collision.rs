@@ -1,20 +1,20 @@
-//! Compares Fast Paxos with Basic Paxos in three situations. All messages that are in flight arrive together, and this
-//! counts as one delay.
+//! Compares Fast Paxos with Basic Paxos in three situations. All messages in flight arrive together, which counts as
+//! one message delay.
 //!
 //! ```text
 //! cargo run --example fast_collision
 //! ```
 //!
-//! 1. Only n2 proposes a value. It asks for votes at once, and knows the result when it has them, after two delays.
-//!    Basic Paxos needs four.
-//! 2. n2 and n3 propose different values at the same moment. No value has the votes of all three nodes, so the
+//! 1. Only n2 proposes a value. It asks for votes immediately and knows the result as soon as they arrive, after two
+//!    delays. Basic Paxos takes four.
+//! 2. n2 and n3 propose different values concurrently. Neither value gets the votes of all three nodes, so the
 //!    coordinator proposes one of them in the next ballot, b0.1.
-//! 3. One of the three nodes is down. This does not affect Basic Paxos. Fast Paxos must wait until the timer of a
-//!    proposer fires.
+//! 3. One of the three nodes is down. Basic Paxos is unaffected, but Fast Paxos has to wait for a proposer's timer to
+//!    fire.
 //!
-//! To see why there is a coordinator, remove the loop from `vote` in `crates/paxos-fast/src/replica.rs`, and run this
-//! example again. Now each vote goes only to the node that has asked for it. With one proposer, nothing changes. But if
-//! two nodes propose, the second assertion fails, because no node sees the votes for both values.
+//! To see why the coordinator is needed, remove the loop from `vote` in `crates/paxos-fast/src/replica.rs` and run the
+//! example again. Each vote now goes only to the node that requested it. This makes no difference with one proposer,
+//! but with two the second assertion fails, because no node sees the votes for both values.
 
 use std::{fmt::Display, hash::Hash};
 
@@ -58,8 +58,8 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     Ok(())
 }
 
-/// The number of delays until the first node in `proposals` learns the chosen value. `None` if it has not learned the
-/// value when no more messages can arrive.
+/// Returns the number of message delays until the first node in `proposals` learns the chosen value, or `None` if it
+/// still hasn't learned it when no more messages can arrive.
 fn delays<P>(
     quorums: Quorums,
     make: impl Fn(NodeId) -> P,
@@ -80,7 +80,7 @@ where
         world.apply(&Choice::Request(NodeId(*id), Request::Propose(value)), &mut ());
     }
     for delay in 1.. {
-        // Messages that are sent now arrive with the next delay.
+        // Messages sent from now on arrive after the next delay.
         let arriving: Vec<Packet<P::Message>> =
             world.network().iter().filter(|packet| world.is_up(packet.to)).cloned().collect();
         if arriving.is_empty() {

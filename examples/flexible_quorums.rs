@@ -1,16 +1,16 @@
-//! Five nodes, of which two can choose a value: the advantages and the cost.
+//! Shows the benefits and the cost of letting two out of five nodes choose a value.
 //!
 //! ```text
 //! cargo run --example flexible_quorums
 //! ```
 //!
-//! Every quorum that elects must share a node with every quorum that chooses. So if two of five nodes can choose, an
-//! election needs four. The example runs the same events in such a cluster and in a cluster with majorities. First,
-//! there is a leader, and three nodes are unreachable. Then two nodes are down, and one of them is the leader. Each
-//! cluster is blocked in one of the two situations.
+//! Every quorum that elects a leader must overlap every quorum that chooses a value. If two of five nodes can choose,
+//! an election therefore requires four. The example runs the same events in such a cluster and in one that uses
+//! majorities. In the first situation, there is a leader but three nodes are unreachable. In the second, two nodes are
+//! down, including the leader. Each cluster is unavailable in one of the two situations.
 //!
-//! To see why three nodes may not elect here, set `ELECT` to 3. The program ends with an error that names two quorums
-//! without a common node.
+//! To see why three nodes aren't enough for an election here, set `ELECT` to 3. The program exits with an error that
+//! lists two quorums with no node in common.
 
 use examples::Cluster;
 use paxos_messages::{
@@ -22,9 +22,9 @@ use paxos_process::{NodeId, NodeSet};
 use paxos_quorums::Quorums;
 use paxos_sim::{Choice, Disk, Happening, Loopback, Packet, Setting, World};
 
-/// The number of nodes that an election needs if two nodes can choose.
+/// The number of nodes required for an election when two nodes can choose a value.
 const ELECT: u8 = 4;
-/// The number of commands that are measured. A node that catches up must be able to receive all of them in one answer.
+/// The number of commands to measure. A node that is catching up must be able to receive all of them in one reply.
 const COMMANDS: usize = 60;
 
 fn main() -> Result<(), Box<dyn std::error::Error>> {
@@ -49,7 +49,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
 }
 
 /// Checks whether a leader can get a command chosen while three nodes are unreachable, and whether three nodes can
-/// elect another leader. Returns the result as a sentence.
+/// elect a new leader. Returns the result as a sentence.
 fn who_may_be_away(quorums: Quorums) -> String {
     let mut cluster = Cluster::of(quorums, Replica::shipped);
     cluster.quiet.extend(["Prepare", "Promise"]);
@@ -64,7 +64,7 @@ fn who_may_be_away(quorums: Quorums) -> String {
     println!("The links work again, and the other nodes catch up.");
     cluster.heal();
     for _ in 0..2 {
-        cluster.fire(1, Timer::Heartbeat).settle(); // the leader repeats the lost messages
+        cluster.fire(1, Timer::Heartbeat).settle(); // the leader retransmits the lost messages
     }
     println!("n1 and n2 crash, and n3 asks the remaining nodes to elect it.");
     (1..=2).for_each(|node| cluster.crash(node));
@@ -86,8 +86,8 @@ fn who_may_be_away(quorums: Quorums) -> String {
     )
 }
 
-/// The number of messages until the commands are chosen, and the number after that until all nodes have learned them.
-/// Heartbeats are not counted, because the leader sends them in any case.
+/// Counts the messages needed to get the commands chosen, and the further messages needed for all nodes to learn them.
+/// Heartbeats are excluded, because the leader sends them anyway.
 fn messages(quorums: Quorums, thrifty: bool) -> (usize, usize) {
     let setting = Setting { disk: Disk::AtOnce, loopback: Loopback::AtOnce, quorums };
     let make = |id| Replica::shipped(id, quorums).thrifty(thrifty);
@@ -105,7 +105,7 @@ fn messages(quorums: Quorums, thrifty: bool) -> (usize, usize) {
         travelled
     };
     step(Choice::Request(leader, Request::Campaign));
-    step(Choice::Request(leader, Request::Propose(0))); // a thrifty leader finds out which nodes answer
+    step(Choice::Request(leader, Request::Propose(0))); // a thrifty leader finds out which nodes reply
     step(Choice::Fire(leader, Timer::Heartbeat));
     let at_once = (1..=COMMANDS).map(|command| step(Choice::Request(leader, Request::Propose(command)))).sum();
     let later = step(Choice::Fire(leader, Timer::Heartbeat));

@@ -1,16 +1,17 @@
-//! A node that has missed slots catches up. First it receives them slot by slot. The second time, it receives a
-//! snapshot, because the slots have been deleted.
+//! A node that has missed some slots catches up, twice. The first time it receives the individual slots. The second
+//! time it receives a snapshot, because the slots have been deleted.
 //!
 //! ```text
 //! cargo run --example lagging_node
 //! ```
 //!
-//! Look at the reason why n3 asks. The heartbeat reports how far the log is chosen, and n3 has not learned all of these
-//! slots. It asks with `Fetch`, and the answers are `Learn` messages. They contain no ballot and need no votes, because
-//! the values are already chosen. The second time, the other nodes have deleted the slots, because a snapshot of their
-//! state replaces them. So they send this snapshot.
+//! Notice how n3 finds out that it is behind. The heartbeat reports how far the log is chosen, and n3 hasn't learned
+//! all of those slots. It requests them with `Fetch` and gets `Learn` messages in reply. These carry no ballot and need
+//! no votes, because the values are already chosen. The second time, the other nodes have replaced the slots with a
+//! snapshot of their state, so they send the snapshot instead.
 //!
-//! To keep the slots for n3, set `RETAIN` to 100. The last assertion fails, because n3 then receives `Learn` messages.
+//! To keep the slots available for n3, set `RETAIN` to 100. The last assertion then fails, because n3 receives `Learn`
+//! messages.
 
 use examples::Cluster;
 use paxos_messages::{
@@ -60,7 +61,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     println!("\nn3 is connected again, and asks for slots that no node has any more. It receives the state instead.");
     cluster.heal();
     cluster.fire(1, Timer::Heartbeat).settle();
-    cluster.fire(1, Timer::Heartbeat).settle(); // n3 asks again only after a whole interval without an answer
+    cluster.fire(1, Timer::Heartbeat).settle(); // n3 asks again only after a whole interval without a reply
     assert_eq!(learned(&cluster, 3), Slot(6));
 
     println!("\nFrom now on, n3 learns commands like the other nodes.");

@@ -1,5 +1,4 @@
-//! A leader crashes and leaves a hole in the log. The next leader repairs the log, slot by slot, before it serves
-//! clients.
+//! A leader crashes and leaves a hole in the log. The next leader repairs the log slot by slot before serving clients.
 //!
 //! ```text
 //! cargo run --example leader_crash
@@ -9,15 +8,15 @@
 //!
 //! - **s0**: all nodes have voted.
 //! - **s1**: only the crashed leader has voted. This slot is the hole.
-//! - **s2**: the crashed leader and one more node have voted. So s2 is chosen, although s1 is not. Slots can be chosen
-//!   in any order.
+//! - **s2**: the crashed leader and one other node have voted, so s2 is chosen even though s1 isn't. Slots can be
+//!   chosen in any order.
 //!
-//! The next leader knows only the votes that its own quorum reports. It proposes the value of s2 again, in its own
-//! ballot, and puts a no-op into s1. Only then may a new command follow.
+//! The next leader knows only about the votes that its own quorum reports. It proposes the value of s2 again in its own
+//! ballot and fills s1 with a no-op. Only then can it propose a new command.
 //!
-//! To see a value in s1 instead of a no-op, deliver `Accept b1.1 s1` from n1 to n3 instead of losing it. Then the
-//! quorum of the next leader reports a vote for s1. The leader must propose this value again, whether it was chosen or
-//! not.
+//! To get a value in s1 instead of a no-op, deliver `Accept b1.1 s1` from n1 to n3 rather than losing it. The next
+//! leader's quorum then reports a vote for s1, and the leader must propose that value again, whether or not it was
+//! chosen.
 
 use examples::Cluster;
 use paxos_messages::{
@@ -52,7 +51,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     for (from, to, text) in [(3, 2, "Probe"), (2, 3, "Willing"), (3, 2, "Prepare")] {
         cluster.deliver(from, to, text);
     }
-    // The promise of n2 arrives in pages.
+    // n2's promise arrives in several pages.
     while cluster.node(3).leads().is_none() {
         cluster.deliver(2, 3, "Promise");
     }

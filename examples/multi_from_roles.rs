@@ -1,4 +1,4 @@
-//! Composes Multi-Paxos from the proposer, the acceptor and the learner of a log, and replaces a leader.
+//! Composes Multi-Paxos from its proposer, acceptor and learner roles, and demonstrates a failover.
 //!
 //! ```text
 //! cargo run --example multi_from_roles
@@ -8,8 +8,8 @@
 //! fetches the values that it has missed, and campaigns when its election timer fires. The driver in this file has no
 //! clock, so `main` triggers the heartbeats and elections by hand.
 //!
-//! A leader here never checks that a quorum still replies, as `paxos-multi` does. If it can send but not receive, its
-//! heartbeats keep the other nodes from replacing it.
+//! Unlike in `paxos-multi`, a leader here never checks that a quorum is still replying. If it can send but not receive,
+//! its heartbeats keep the other nodes from replacing it.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -64,26 +64,26 @@ fn main() {
 }
 
 // ANCHOR: node
-/// The three roles of a log.
+/// The three Multi-Paxos roles.
 pub(crate) struct Node {
     proposer: Proposer<Colour>,
     acceptor: Acceptor<Colour>,
     learner: Learner<Colour>,
     /// The first slot that this leader had not learned at its last heartbeat.
     learned_before: Slot,
-    /// For how many heartbeats this leader has waited for a value without getting one.
+    /// The number of heartbeats for which this leader has been waiting for a missing value.
     waited: u32,
     /// The sender and first slot of each `Prepare` and `Promise` received in the promised ballot.
     pages: BTreeSet<(NodeId, Slot)>,
 }
 
-/// After this many heartbeats without a missing value, a leader starts another election.
+/// A leader starts another election if a missing value hasn't arrived after this many heartbeats.
 const PATIENCE: u32 = 5;
 
 impl Node {
     pub(crate) fn new(id: NodeId) -> Self {
         let quorums = Quorums::majority(NodeSet::first(3)).expect("three nodes have majorities");
-        let (window, retain) = (8, 0); // the slots in progress at a time, and those that are kept after a snapshot
+        let (window, retain) = (8, 0); // how many slots may be in flight, and how many are kept after a snapshot
         let proposer = Proposer::new(id, quorums, window);
         let learner = Learner::new(quorums, retain);
         Self {
@@ -104,7 +104,8 @@ impl Node {
         self.acceptor.step(event.clone(), out); // Prepare, Accept
         self.learner.step(event.clone(), out); // Accept, Accepted, Heartbeat, Fetch, Learn
 
-        // The proposer counts no votes. This call makes room in its window, or stops it if another value was chosen.
+        // The proposer doesn't count votes. This call frees up room in its window, or stops it if another value was
+        // chosen.
         self.proposer.learned(self.learner.learned(), |slot| self.learner.chosen(slot), out);
 
         // Without this call, the acceptor would keep all its votes.
@@ -150,7 +151,8 @@ impl Node {
                     out.set_timer(Timer::Election);
                 }
             }
-            // After `forget_below`, the acceptor does not vote in a learned slot. So the leader gets the value instead.
+            // After `forget_below`, the acceptor no longer votes in slots that this node has learned, so send the
+            // leader the value instead.
             Event::Receive { from, message: Message::Accept { slot, .. } } => {
                 if let Some(value) = self.learner.chosen(slot) {
                     out.send(NodeSet::only(from), Message::Learn { slot, value: value.clone() });
@@ -160,19 +162,21 @@ impl Node {
         }
     }
 
-    /// What a leader does at regular intervals.
+    /// Performs the leader's periodic work.
     fn lead(&mut self, out: &mut Effects<Colour>) {
         let Some(ballot) = self.proposer.leads() else { return };
         let (followers, chosen) = (NodeSet::first(3).without(ballot.node), self.learner.learned());
 
-        // No role sends this message. Without it, the followers would never learn the last command.
+        // None of the roles sends heartbeats. Without them, the followers would never learn the last command.
         out.send(followers, Message::Heartbeat { ballot, chosen, round: 0, everywhere: Slot(0) });
 
-        // After `forget_below`, a promise only reports that a slot is chosen. A new leader stalls until it has the value.
+        // After `forget_below`, a promise only reports that a slot is chosen. A new leader stalls until it has the
+        // value.
         self.learner.note_chosen_below(self.proposer.known_chosen());
         self.learner.fetch(followers, out);
 
-        // The only node with the value may have failed. Then the others still have their votes, and an election finds them.
+        // The only node that has the value may have failed. In that case the others still have their votes, and a new
+        // election will find them.
         let is_stalled = chosen < self.proposer.known_chosen() && chosen == self.learned_before;
         self.learned_before = chosen;
         self.waited = if is_stalled { self.waited + 1 } else { 0 };
@@ -184,7 +188,7 @@ impl Node {
 }
 // ANCHOR_END: node
 
-/// The driver: passes an event to node `at`, and delivers all messages that follow. Messages to nodes that are not
+/// The driver: passes an event to node `at` and delivers all the resulting messages. Messages to nodes that aren't
 /// `reachable` are lost.
 fn run(nodes: &mut BTreeMap<NodeId, Node>, at: NodeId, event: Event<Colour>, reachable: &[NodeId]) {
     let mut events = VecDeque::from([(at, event)]);
@@ -195,7 +199,7 @@ fn run(nodes: &mut BTreeMap<NodeId, Node>, at: NodeId, event: Event<Colour>, rea
         let (node, mut out) = (nodes.get_mut(&id).expect("a node"), Effects::new());
         node.step(event, &mut out);
 
-        // No node restarts in this run. A real driver must sync `out.records` before `out.sends_after_sync` leave.
+        // No node restarts in this run. A real driver must sync `out.records` before it sends `out.sends_after_sync`.
         for Outgoing { to, message } in out.sends.into_iter().chain(out.sends_after_sync) {
             for receiver in to.iter().filter(|receiver| reachable.contains(receiver)) {
                 events.push_back((receiver, Event::Receive { from: id, message: message.clone() }));

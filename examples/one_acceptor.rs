@@ -1,5 +1,5 @@
-//! Sends messages to one acceptor, and prints its answers. The acceptor is the role that promises and votes. It stores
-//! its promises and votes on disk, and the safety of Paxos depends on this.
+//! Sends messages to a single acceptor and prints its replies. The acceptor is the role that makes promises and casts
+//! votes. It stores both on disk, and the safety of Paxos depends on that.
 //!
 //! ```text
 //! cargo run --example one_acceptor
@@ -7,13 +7,13 @@
 //!
 //! Look for three things:
 //!
-//! - The acceptor refuses a ballot that is lower than its promise, whichever proposer asks.
+//! - The acceptor refuses any ballot lower than its promise, no matter which proposer asks.
 //! - A vote is also a promise.
-//! - Before each new promise and each new vote, the output shows a record. This record must be on disk before the
-//!   answer may leave. A refusal promises nothing, so it leaves at once.
+//! - The output shows a record before each new promise and each new vote. That record must be on disk before the reply
+//!   is sent. A refusal doesn't promise anything, so it is sent immediately.
 //!
-//! To see a mistake, lose the last record: replay `&log[..2]` instead of `&log`. The new acceptor has lost its last
-//! promise. So it would vote in a ballot, although it has promised another proposer not to do so.
+//! To see what can go wrong, drop the last record by replaying `&log[..2]` instead of `&log`. The restarted acceptor
+//! has then forgotten its last promise, so it would vote in a ballot that it promised another proposer to refuse.
 
 use std::fmt::Display;
 
@@ -24,7 +24,7 @@ use paxos_messages::{
 };
 use paxos_process::{NodeId, Process};
 
-/// Round 1 of three proposers. Equal rounds are ordered by the proposer: `FIRST < SECOND < THIRD`.
+/// The round 1 ballots of three proposers. Ties between rounds are broken by proposer, so `FIRST < SECOND < THIRD`.
 const FIRST: Ballot = Ballot { round: 1, node: NodeId(1) };
 const SECOND: Ballot = Ballot { round: 1, node: NodeId(2) };
 const THIRD: Ballot = Ballot { round: 1, node: NodeId(3) };
@@ -70,7 +70,7 @@ fn main() {
 }
 
 // ANCHOR: ask
-/// Sends a message to the acceptor, writes its records to `log`, and returns its answer.
+/// Sends a message to the acceptor, writes its records to `log`, and returns its reply.
 fn ask(
     acceptor: &mut Acceptor<&'static str>,
     log: &mut Vec<Record<&'static str>>,

@@ -1,17 +1,17 @@
-//! The same events in Multi-Paxos and in Raft: which node can become the leader?
+//! Runs the same events in Multi-Paxos and in Raft to show which nodes can become leader in each.
 //!
 //! ```text
 //! cargo run --example raft_and_paxos
 //! ```
 //!
-//! n1 and n2 have chosen b, and n1 stops. n3 has never received b, and starts an election.
+//! n1 and n2 have chosen b, and then n1 stops. n3, which never received b, starts an election.
 //!
-//! - **Multi-Paxos:** n2 promises, and reports its vote for b. n3 becomes the leader, and gets b chosen again before it
-//!   serves clients.
-//! - **Raft:** n2 does not answer, because its log contains more than that of n3. So n2 itself must become the leader.
+//! - **Multi-Paxos:** n2 promises and reports its vote for b. n3 becomes the leader and gets b chosen again before
+//!   serving clients.
+//! - **Raft:** n2 doesn't reply, because its log is more up to date than n3's. n2 has to become the leader itself.
 //!
-//! Neither protocol loses b. To see how b can be lost, let n3 win the election in Raft: remove `&& self.log.last() <=
-//! last` from the function `on_request_vote` in `crates/paxos-raft/src/phases.rs`, and run this example again.
+//! Neither protocol loses b. To see how it could be lost, let n3 win the Raft election: remove
+//! `&& self.log.last() <= last` from `on_request_vote` in `crates/paxos-raft/src/phases.rs` and run the example again.
 
 use examples::Cluster;
 use paxos_messages::{

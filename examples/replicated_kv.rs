@@ -1,16 +1,16 @@
-//! A key-value store on a replicated log. All nodes have the same state, and a command that is sent twice is executed
-//! once.
+//! A key-value store on top of a replicated log. All nodes reach the same state, and a command that is sent twice is
+//! executed only once.
 //!
 //! ```text
 //! cargo run --example replicated_kv
 //! ```
 //!
-//! Look at the append. The client sends it to n1, and a quorum votes for it, so it is chosen. But n1 crashes before it
-//! can answer. The client cannot know whether the command was executed. So it sends the command again, to the next
-//! leader, *with the same number*. Now the command is in two slots of the log. Every node executes it once. For the
-//! second slot, it returns the answer of the first.
+//! Follow the append. The client sends it to n1 and a quorum votes for it, so it is chosen, but n1 crashes before it
+//! can respond. The client can't know whether the command was executed, so it retries with the next leader, *using the
+//! same sequence number*. The command now occupies two slots in the log, yet every node executes it only once. For the
+//! second slot, a node returns the result of the first.
 //!
-//! To see the command executed twice, use `append(1)` when the client sends it again. A new number means a new command.
+//! To see the command executed twice, use `append(1)` for the retry. A new sequence number makes it a new command.
 
 use examples::{Cluster, show_store_output};
 use paxos_kv::{Ask, Batch, Command, Operation, Options, Query, Request, Service, SessionId};
@@ -20,7 +20,7 @@ use paxos_multi::Replica;
 type Store = Service<Replica<Batch>>;
 
 fn main() -> Result<(), Box<dyn std::error::Error>> {
-    // Each batch contains one command, so each command has a slot of its own.
+    // Limit each batch to one command, so that every command gets its own slot.
     let options = Options { batch_commands: 1, ..Options::default() };
     let mut cluster = Cluster::<Store>::new(|id, quorums| Service::new(Replica::shipped(id, quorums), options))?;
     cluster.show_output = show_store_output;
@@ -63,7 +63,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     Ok(())
 }
 
-/// A command that appends x, with this number in the client's session.
+/// Builds a command that appends x, with the given sequence number in the client's session.
 fn append(sequence: u64) -> Command {
     let operation = Operation::Append { key: b"colors"[..].into(), suffix: b"x"[..].into() };
     Command::Do { session: SessionId(1), sequence, acknowledged: 0, operation }

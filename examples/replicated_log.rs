@@ -1,4 +1,4 @@
-//! A replicated log: three nodes, one leader and five commands, in the same order on every node.
+//! A replicated log in which three nodes, one of them the leader, agree on the order of five commands.
 //!
 //! ```text
 //! cargo run --example replicated_log
@@ -6,13 +6,13 @@
 //!
 //! Look at three things:
 //!
-//! - **The election.** One `Prepare` asks for promises for *all* slots, so a leader needs it only once.
-//! - **A command.** It takes four messages between the three nodes, and no election.
-//! - **How the other nodes learn.** There is no separate message to report that a value is chosen. The next `Accept`
-//!   contains this information. After the last command, the heartbeat does.
+//! - **The election.** A single `Prepare` asks for promises for *all* slots, so a leader needs it only once.
+//! - **Each command.** It takes four messages between the three nodes, with no further election.
+//! - **How the other nodes learn.** No separate message announces that a value is chosen. That information travels with
+//!   the next `Accept` or, after the last command, with the heartbeat.
 //!
-//! To see a command that is not chosen, crash n2 and n3 before the last command. Only n1 votes for this command, and no
-//! application receives it.
+//! To see a command fail to be chosen, crash n2 and n3 before the last command. Only n1 votes for it, and it is never
+//! delivered to any application.
 
 use examples::Cluster;
 use paxos_messages::{

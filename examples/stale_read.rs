@@ -1,16 +1,16 @@
-//! A leader that was replaced does not answer a read from its own state. Only a client that accepts old values can
-//! receive one.
+//! Shows that a deposed leader doesn't serve reads from its own state. A client receives a stale value only if it has
+//! agreed to accept one.
 //!
 //! ```text
 //! cargo run --example stale_read
 //! ```
 //!
-//! Look at n1 after it is cut off. It believes that it leads, and its state contains `red`, but the chosen value is
-//! `blue` now. For a read, n1 asks a quorum whether it still leads. No node answers, so n1 does not answer the client.
-//! When n1 stops leading, it refuses the read, and the client asks another node. A `ReadStale` does not need a quorum:
-//! n1 answers at once, with the old value.
+//! Watch n1 after it is cut off. It believes that it is still the leader, and its state contains `red`, although the
+//! chosen value is now `blue`. Before serving a read, n1 asks a quorum to confirm its leadership. No node replies, so
+//! n1 doesn't respond to the client. When n1 steps down, it rejects the read and the client tries another node. A
+//! `ReadStale` doesn't need a quorum, so n1 responds immediately with the stale value.
 //!
-//! To see a read that is answered, send it before n1 is cut off. It needs one round of heartbeats, and no slot of the
+//! To see a read succeed, send it before n1 is cut off. It takes one round of heartbeats and doesn't use a slot in the
 //! log.
 
 use examples::{Cluster, show_store_output};

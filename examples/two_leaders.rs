@@ -1,16 +1,16 @@
-//! Two nodes believe at the same time that they are the leader. This does no harm.
+//! Two nodes both believe that they are the leader, and the log stays safe.
 //!
 //! ```text
 //! cargo run --example two_leaders
 //! ```
 //!
-//! Look at the middle of the run. n1 is cut off and does not know that n2 was elected, so both believe that they lead.
-//! n1 continues to propose, but gets no votes. When the links work again, one message is enough: n1 learns that a
-//! higher ballot is promised, and stops leading. The election only makes progress *likely*. The log is *safe* because
-//! acceptors keep their promises.
+//! Look at the middle of the run. n1 is cut off and doesn't know that n2 has been elected, so both believe that they
+//! are the leader. n1 keeps proposing but gets no votes. Once the partition heals, a single message tells n1 that a
+//! higher ballot has been promised, and it steps down. Leader election only makes progress *likely*. The log is *safe*
+//! because acceptors keep their promises.
 //!
-//! To see that the promises are necessary, look at the mutants M13 and L2 (`cargo paxos mutants M13`). There, two
-//! leaders do harm.
+//! To see why the promises are necessary, look at the mutants M13 and L2 (`cargo paxos mutants M13`), in which having
+//! two leaders does cause harm.
 
 use examples::Cluster;
 use paxos_messages::{

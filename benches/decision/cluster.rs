@@ -1,11 +1,11 @@
-//! The smallest driver that runs any protocol: no network, no disk and no timers.
+//! A minimal driver that can run any protocol, with no network, disk or timers.
 
 use std::hint::black_box;
 
 use paxos_process::{EffectsOf, Event, EventOf, NodeId, Process};
 use paxos_quorums::Quorums;
 
-/// The nodes n1, n2 and so on. Like a real node, each handles all events that wait for it together.
+/// The nodes n1, n2 and so on. Like a real node, each one handles all its pending events as a batch.
 pub(crate) struct Cluster<P: Process> {
     nodes: Vec<P>,
     inboxes: Vec<Vec<EventOf<P>>>,
@@ -24,7 +24,7 @@ impl<P: Process> Cluster<P> {
         cluster
     }
 
-    /// Gives the requests to n1. Then the nodes take turns until no message is left.
+    /// Submits the requests to n1, and then runs the nodes in turn until no messages are left.
     pub(crate) fn run(&mut self, requests: impl IntoIterator<Item = P::Request>) {
         self.inboxes[0].extend(requests.into_iter().map(Event::Request));
         for _ in 0..MOST_ROUNDS {
@@ -51,7 +51,7 @@ impl<P: Process> Cluster<P> {
         if position == 0 {
             self.outputs.append(&mut out.outputs);
         }
-        // No disk reads the records. Without `black_box`, the compiler could leave out the work for them.
+        // Nothing reads the records, so without `black_box` the compiler could optimise away the work of creating them.
         black_box(out).clear();
     }
 }

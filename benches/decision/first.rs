@@ -1,4 +1,4 @@
-//! Measures the first decision of new nodes.
+//! Measures the first decision in a freshly started cluster.
 
 use criterion::BatchSize;
 use paxos_cas::Edit;
@@ -9,7 +9,7 @@ use paxos_quorums::Quorums;
 
 use crate::{Group, VALUE, cluster::Cluster};
 
-/// How a kind of protocol is asked for a decision, and how it reports one.
+/// How to ask a family of protocols for a decision, and how to recognise the decision in its output.
 pub(crate) struct Task<Request, Output> {
     requests: Vec<Request>,
     is_decision: fn(&Output) -> bool,
@@ -35,7 +35,7 @@ pub(crate) fn decide<P: Process>(
         .bench_function(name, |bencher| bencher.iter_batched_ref(not_measured, measured, BatchSize::NumIterations(16)));
 }
 
-/// For Basic Paxos and Fast Paxos.
+/// The task for Basic Paxos and Fast Paxos.
 pub(crate) fn single() -> Task<single::Request<String>, single::Output<String>> {
     Task {
         requests: vec![single::Request::Propose(VALUE.into())],
@@ -43,7 +43,7 @@ pub(crate) fn single() -> Task<single::Request<String>, single::Output<String>> 
     }
 }
 
-/// For a log with a leader.
+/// The task for a leader-based log.
 pub(crate) fn log() -> Task<multi::Request<String>, multi::Output<String>> {
     use multi::{Entry::Command, Output::Chosen};
     Task {
@@ -52,10 +52,10 @@ pub(crate) fn log() -> Task<multi::Request<String>, multi::Output<String>> {
     }
 }
 
-/// A node of CASPaxos whose registers keep all their changes.
+/// A CASPaxos node whose registers keep a history of all their changes.
 pub(crate) type Register = paxos_cas::Replica<char, Edit, Vec<Edit>>;
 
-/// For CASPaxos.
+/// The task for CASPaxos.
 pub(crate) fn register() -> TaskOf<Register> {
     Task {
         requests: vec![paxos_cas::Request::Change('k', Edit::Put(VALUE.into()))],
@@ -63,7 +63,7 @@ pub(crate) fn register() -> TaskOf<Register> {
     }
 }
 
-/// For Egalitarian Paxos.
+/// The task for Egalitarian Paxos.
 pub(crate) fn graph() -> TaskOf<paxos_epaxos::Replica<Note>> {
     Task {
         requests: vec![paxos_epaxos::Request::Propose(Note::Append('k', VALUE.into()))],

@@ -1,4 +1,4 @@
-//! Compares the processor time of Basic Paxos, Multi-Paxos and their variants. Criterion writes its report to
+//! Compares the CPU time of Basic Paxos, Multi-Paxos and their variants. Criterion writes its report to
 //! `target/criterion/report/index.html`.
 //!
 //! ```text
@@ -6,17 +6,21 @@
 //! cargo bench --bench decision -- '3 nodes/(basic|multi)'
 //! ```
 //!
-//! - `decision`: new nodes choose their first value. Multi-Paxos gains nothing here, because it must elect a leader first.
-//! - `command`: a running key-value store executes a write, alone or as one of 64 that arrive together. Now Multi-Paxos
-//!   leaves out phase 1, and Basic Paxos repeats it for each slot.
+//! - `decision`: a new cluster chooses its first value. Multi-Paxos has no advantage here, because it must first elect
+//!   a leader.
+//! - `command`: a running key-value store executes a write, either alone or as one of 64 that arrive together. Here
+//!   Multi-Paxos skips phase 1, while Basic Paxos repeats it for every slot.
 //!
-//! One thread runs all nodes, without a network, a disk or timers. So a time is the sum of the steps of all nodes, and not
-//! a latency. Work that waits for a timer is missing: a thrifty leader never informs the nodes that it did not ask.
+//! All nodes run on one thread, with no network, disk or timers. Each result is therefore the total time that all nodes
+//! spend in their steps, and shouldn't be read as a latency. Work triggered by timers isn't included. For example, a
+//! thrifty leader never informs the nodes that it didn't contact.
 //!
 //! The rows `multi`, `thrifty`, `flexible-only` and `flexible-thrifty` are all Multi-Paxos. A thrifty leader sends each
-//! proposal to just one quorum, and the flexible quorums need two votes in phase 2, which with three nodes is a majority.
+//! proposal to just one quorum. The flexible quorums require two votes in phase 2, which is the same as a majority when
+//! there are three nodes.
 //!
-//! **To add a variant**, add a line to `decisions`, and one to `commands`. Criterion draws the lines of a group in one chart.
+//! **To add a variant**, add one line to `decisions` and one to `commands`. Criterion plots all the variants in a group
+//! on one chart.
 
 mod cluster;
 mod first;
@@ -72,15 +76,16 @@ fn commands(criterion: &mut Criterion) {
 
 /// The name of the row with flexible quorums and a thrifty leader.
 ///
-/// Scripts also select this row as `flexible`. Most such filters match the longer name too, but an anchored one would
-/// silently select nothing, so it gets the short name. No other row may take that name, because saved baselines use it.
+/// Scripts may also select this row as `flexible`. Most such filters match the longer name too, but an anchored filter
+/// would silently select nothing, so in that case the row gets the short name. No other row may use that name, because
+/// saved baselines refer to it.
 fn flexible_thrifty() -> &'static str {
     let is_anchored = env::args().any(|argument| argument == "--exact" || argument.contains('$'));
     let has_long_name = env::args().any(|argument| argument.contains("flexible-"));
     if is_anchored && !has_long_name { "flexible" } else { "flexible-thrifty" }
 }
 
-/// The quorums of most variants, those of Fast Paxos, and those of Flexible Paxos with two votes for a value.
+/// Returns the quorums for most variants, for Fast Paxos, and for Flexible Paxos with two votes to choose a value.
 fn quorums(nodes: u8) -> [Quorums; 3] {
     let members = NodeSet::first(nodes);
     let all = [Quorums::majority(members), Quorums::fast(members), Quorums::flexible(members, nodes - 1, 2)];
@@ -99,12 +104,12 @@ fn raft<V: Value>(id: NodeId, quorums: Quorums) -> paxos_raft::Replica<V> {
     paxos_raft::Replica::new(id, quorums, Options::default())
 }
 
-/// The key-value store on a log. It puts the commands that arrive together into one slot.
+/// The key-value store on top of a log. Commands that arrive together are batched into one slot.
 fn store<L: paxos_kv::Log>(log: L) -> Service<L> {
     Service::new(log, paxos_kv::Options::default())
 }
 
-/// The same store on Egalitarian Paxos, with the same limits for its batches.
+/// The same store on top of Egalitarian Paxos, with the same batch limits.
 fn egalitarian(id: NodeId, quorums: Quorums) -> Egalitarian {
     let limits = paxos_kv::Options::default();
     Egalitarian::new(id, quorums).pipelining(limits.pipeline, limits.batch_commands).sending_once(Egalitarian::LONG)
@@ -118,7 +123,7 @@ fn group(criterion: &mut Criterion, title: String) -> Group<'_> {
     group
 }
 
-/// The value of each decision and of each write.
+/// The value used for every decision and every write.
 const VALUE: &str = "sixteen letters.";
 
 criterion_group! {

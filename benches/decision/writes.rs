@@ -12,7 +12,7 @@ use crate::{Group, VALUE, cluster::Cluster};
 pub(crate) trait Store: Process<Request = Request, Output = Output> {}
 impl<P: Process<Request = Request, Output = Output>> Store for P {}
 
-/// A group of benchmarks, in which this many writes arrive `together`.
+/// A benchmark group in which writes arrive in batches of size `together`.
 pub(crate) struct Writes<'a, 'b> {
     pub(crate) group: &'a mut Group<'b>,
     pub(crate) together: usize,
@@ -21,8 +21,8 @@ pub(crate) struct Writes<'a, 'b> {
 impl Writes<'_, '_> {
     /// Adds the benchmark `name`. `make` creates a node.
     pub(crate) fn measure<P: Store>(&mut self, name: &str, quorums: Quorums, make: fn(NodeId, Quorums) -> P) {
-        // Criterion asks for the time of a number of writes. Each cluster gets the same number, so that the length of its log
-        // does not depend on its speed.
+        // Criterion asks how long a given number of writes takes. Every cluster performs the same fixed number of
+        // writes, so that the length of its log doesn't depend on its speed.
         let time_of = |wanted: u64| {
             let clusters = wanted.div_ceil(WRITES);
             let mut time = Duration::ZERO;
@@ -35,8 +35,8 @@ impl Writes<'_, '_> {
     }
 }
 
-/// The time in which each client writes its own key `ROUNDS` times. The election, the sessions and the first write of a key
-/// are not measured.
+/// Measures how long it takes for every client to write its own key `ROUNDS` times. The election, opening the sessions
+/// and the first write to each key are excluded.
 fn write<P: Store>(cluster: &mut Cluster<P>, together: usize) -> Duration {
     cluster.run([Request::Campaign]);
     let sessions = open_sessions(cluster);
@@ -55,7 +55,7 @@ fn open_sessions<P: Store>(cluster: &mut Cluster<P>) -> Vec<SessionId> {
     sessions
 }
 
-/// The time in which each client writes once.
+/// Measures how long it takes for every client to write once.
 fn round<P: Store>(cluster: &mut Cluster<P>, sessions: &[SessionId], sequence: u64, together: usize) -> Duration {
     let mut requests = Vec::new();
     for (client, &session) in (0..CLIENTS).zip(sessions) {
@@ -81,5 +81,5 @@ fn request(client: u64, command: Command) -> Request {
 
 const CLIENTS: u64 = 64;
 const ROUNDS: u64 = 16;
-/// The measured writes of one cluster.
+/// The number of measured writes per cluster.
 const WRITES: u64 = CLIENTS * ROUNDS;

@@ -1,5 +1,5 @@
-//! Runs the benchmark of the same name in `laboratory/rivals`, with the same arguments. It is in a separate package,
-//! because it depends on other libraries.
+//! Runs the benchmark of the same name in `laboratory/rivals`, passing on the arguments. That benchmark lives in a
+//! separate package because it depends on other libraries.
 
 use std::process::ExitCode;
 

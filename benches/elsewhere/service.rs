@@ -1,4 +1,4 @@
-//! Measures the replicated store as its users see it: three processes with their disks, and more and more clients.
+//! Measures the replicated store end to end, with three processes, real disks and an increasing number of clients.
 
 use std::process::ExitCode;
 

@@ -1,4 +1,4 @@
-//! Starts measurements that are in other packages, so that all of them can be started in the same way.
+//! Launches benchmarks that live in other packages, so that every benchmark can be run in the same way.
 
 #[allow(unreachable_pub, reason = "it is public in its own crate")]
 #[path = "../../crates/paxos-quick/src/workspace.rs"]
@@ -9,24 +9,25 @@ use std::{
     process::{Command, ExitCode},
 };
 
-/// Builds and runs a benchmark of `laboratory/rivals` with the arguments of this program. These benchmarks compare our
-/// log with other libraries, so they have their own workspace. Without `--bench`, which `cargo bench` adds, the benchmark
-/// is only tested, as with `cargo test`.
+/// Builds and runs a benchmark from `laboratory/rivals`, passing on this program's arguments. Those benchmarks compare
+/// our log with other libraries, so they have their own workspace. Without the `--bench` flag that `cargo bench` adds,
+/// the benchmark runs only as a test, as it does under `cargo test`.
 ///
 /// # Panics
 ///
-/// When cargo does not start.
+/// If cargo can't be started.
 pub fn rivals(bench: &str) -> ExitCode {
     let action = if env::args_os().any(|argument| argument == "--bench") { "bench" } else { "test" };
     let rivals = workspace::root().expect("benches/ is a folder of the workspace").join("laboratory/rivals/Cargo.toml");
     cargo(&[action, "--manifest-path", &rivals.to_string_lossy(), "--bench", bench, "--"])
 }
 
-/// Measures a store of three processes with `paxos bench compare`. `--set` gets `setting`, which can have several values.
+/// Measures a three-process store with `paxos bench compare`. `setting` is passed to `--set` and may list several
+/// values.
 ///
 /// # Panics
 ///
-/// When cargo does not start.
+/// If cargo can't be started.
 pub fn store(setting: &str) -> ExitCode {
     let program = ["run", "--release", "--package", "paxos-cli", "--", "bench", "compare", "--protocols", "multi"];
     cargo(&[&program[..], &["--on", "processes", "--set", "value=256", "--set", setting]].concat())

@@ -1,5 +1,5 @@
-//! Code that several benchmarks share. `README.md` lists the benchmarks. Run all of them
-//! with `cargo bench -p benches`, or one of them with `cargo bench -p benches --bench NAME`.
+//! Code shared by several benchmarks, which are listed in `README.md`. Run them all with `cargo bench -p benches`, or
+//! run one with `cargo bench -p benches --bench NAME`.
 
 pub mod elsewhere;
 pub mod program;

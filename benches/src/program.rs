@@ -1,4 +1,4 @@
-//! The program of `cargo paxos`, optimised, for benchmarks that measure it as users run it.
+//! An optimised build of the program behind `cargo paxos`, for benchmarks that run it the way users do.
 
 use std::{
     env,
@@ -7,18 +7,19 @@ use std::{
     process::{Command, Stdio},
 };
 
-/// The program, and the folder in which it runs.
+/// The program and its working directory.
 pub struct Program {
     path: PathBuf,
     folder: PathBuf,
 }
 
 impl Program {
-    /// Builds the program, unless the variable `PAXOS` has the absolute path of one. `target` is the folder of cargo's builds.
+    /// Builds the program, unless the `PAXOS` environment variable holds the absolute path of an existing binary.
+    /// `target` is cargo's build directory.
     ///
     /// # Panics
     ///
-    /// If it cannot be built.
+    /// If the build fails.
     pub fn new(target: &Path, folder: &Path) -> Self {
         let path = env::var_os("PAXOS").map(PathBuf::from).unwrap_or_else(|| {
             let built = Command::new(env!("CARGO")).args(["build", "--release", "--package", "paxos-quick"]).status();
@@ -28,22 +29,23 @@ impl Program {
         Self { path, folder: folder.to_owned() }
     }
 
-    /// Runs the program, and returns its output. No argument contains a space.
+    /// Runs the program and returns its output. An individual argument can't contain spaces.
     ///
     /// # Panics
     ///
-    /// If it fails.
+    /// If the program fails.
     pub fn run(&self, arguments: &str) -> String {
         let output = self.command(arguments).output().expect("the program starts");
         assert!(output.status.success(), "{arguments}: {}", String::from_utf8_lossy(&output.stderr));
         String::from_utf8_lossy(&output.stdout).into_owned()
     }
 
-    /// Starts a new cluster with the options `cluster`, and returns the JSON of `kv load` with the options `load`.
+    /// Starts a new cluster with the options in `cluster`, runs `kv load` with the options in `load`, and returns its
+    /// JSON output.
     ///
     /// # Panics
     ///
-    /// If one of them fails.
+    /// If either command fails.
     pub fn load(&self, cluster: &str, load: &str) -> String {
         let mut nodes = self.command(&format!("cluster --stop-with-stdin --json --data store {cluster}"));
         let mut nodes = nodes.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().expect("the cluster starts");

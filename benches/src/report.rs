@@ -1,24 +1,24 @@
-//! Helpers for the output of a benchmark.
+//! Helpers for reporting benchmark results.
 
 use std::fs;
 
-/// A quantile of these values. `part` is a number from 0 to 1: with 0.5, the result is the median.
+/// Returns a quantile of `values`. `part` ranges from 0 to 1, and 0.5 gives the median.
 ///
 /// # Panics
 ///
-/// When there is no value.
+/// If `values` is empty.
 pub fn quantile(mut values: Vec<f64>, part: f64) -> f64 {
     values.sort_by(f64::total_cmp);
     values[((values.len() - 1) as f64 * part).round() as usize]
 }
 
-/// The word for a target that was met or missed.
+/// Returns the label that shows whether a target was met or missed.
 pub const fn verdict(met: bool) -> &'static str {
     if met { "met" } else { "missed" }
 }
 
-/// The load averages of the machine, or `unknown`. Results without them mean little, because other programs may have
-/// slowed down the benchmark.
+/// Returns the machine's load averages, or `unknown`. Results mean little without them, because other programs may have
+/// slowed the benchmark down.
 pub fn load_average() -> String {
     fs::read_to_string("/proc/loadavg")
         .map(|text| text.split(' ').take(3).collect::<Vec<_>>().join(" "))

@@ -1,11 +1,12 @@
-//! Compares our model checker with stateright, on the Paxos example of stateright.
+//! Compares our model checker with stateright, using stateright's own Paxos example.
 //!
 //! ```text
 //! cargo bench -p benches --bench stateright
 //! ```
 //!
-//! Cargo installs the example as its authors have published it, into `target/tmp`. `model.rs` has the same system for our
-//! checker. The two take turns, both with all cores, and must find the same number of states.
+//! Cargo installs the example into `target/tmp`, exactly as its authors published it. `model.rs` describes the same
+//! system for our checker. The two checkers run alternately, each using all cores, and must find the same number of
+//! states.
 
 mod model;
 
@@ -23,7 +24,7 @@ fn main() {
     let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join("stateright");
     let mut install = Command::new(env!("CARGO"));
     install.args(["install", "stateright@0.31.0", "--example", "paxos", "--root"]).arg(&folder);
-    // The same options as in the profile of this benchmark.
+    // Use the same compiler options as this benchmark's profile.
     install.env("CARGO_PROFILE_RELEASE_LTO", "fat").env("CARGO_PROFILE_RELEASE_CODEGEN_UNITS", "1");
     assert!(install.status().expect("cargo starts").success(), "the example of stateright cannot be installed");
     let (mut ratios, example) = (Vec::new(), folder.join("bin/paxos"));
@@ -41,18 +42,18 @@ fn main() {
     println!("{ratio:.1} times as fast; 5 times is {}; load {}", verdict(5.0 <= ratio), load_average());
 }
 
-/// Whether all histories are linearizable, and the number of states.
+/// Returns whether all histories are linearizable, and the number of states.
 fn ours(clients: usize, forgets: bool) -> (bool, usize) {
     let report = check(&model::world(clients, forgets), &Bounds::requests(Vec::new()), &Limits::default(), |_| {});
     (report.verdict == Verdict::Holds, report.progress.states)
 }
 
-/// The result, and its time in seconds.
+/// Returns the result of `work` and how many seconds it took.
 fn timed<T>(work: impl FnOnce() -> T) -> (T, f64) {
     let start = Instant::now();
     (work(), start.elapsed().as_secs_f64())
 }
 
-/// With two clients, the search is too short: the example looks only once a second whether it has ended.
+/// With two clients the search is too short to time, because the example checks for completion only once a second.
 const CLIENTS: usize = 3;
 const ROUNDS: usize = 3;

@@ -1,8 +1,9 @@
-//! The system of the example `paxos` of stateright 0.31, for our checker: three servers decide one value, and each client
-//! writes its own value and then reads at the next server. The history of the clients must be linearizable.
+//! The system from the `paxos` example in stateright 0.31, modelled for our checker. Three servers decide on one value,
+//! and each client writes its own value and then reads from the next server. The client history must be linearizable.
 //!
-//! It has the same states as the example, so the two searches do the same work. For this, all clients are one process, which
-//! knows the order of their operations. And a message that would be ignored stays in flight.
+//! The model has the same states as the example, so both searches do the same amount of work. To achieve this, all
+//! clients are combined into one process that knows the order of their operations, and a message that would be ignored
+//! stays in flight.
 
 use paxos::{
     messages::{Fact, Memory, Observed, Phase, Slot},
@@ -11,7 +12,8 @@ use paxos::{
 };
 use paxos_sim::{Disk, Loopback, Setting, World};
 
-/// The cluster with this number of clients. With `forgets`, a server breaks the rule for the value that it proposes.
+/// Builds a cluster with the given number of clients. If `forgets` is set, servers break the rule for picking the value
+/// to propose.
 pub(crate) fn world(clients: usize, forgets: bool) -> World<Actor> {
     let quorums = Quorums::majority(NodeSet::first(CLIENTS.0)).expect("four nodes have majorities");
     World::new(Setting { quorums, disk: Disk::AtOnce, loopback: Loopback::AtOnce }, |id| match id {
@@ -33,13 +35,13 @@ pub(crate) struct Server {
     promised: Ballot,
     accepted: Accepted,
     proposal: Option<Client>,
-    /// The answer of each server to `Prepare`.
+    /// Each server's reply to `Prepare`.
     promises: [Option<Accepted>; 3],
     voters: u8,
     has_learned: bool,
 }
 
-/// The progress of a client. A read has the number of operations that each client had finished when it began.
+/// A client's progress. A read records how many operations each client had finished when it started.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub(crate) enum Step {
     #[default]
@@ -61,7 +63,7 @@ pub(crate) enum Message {
     Learn(Ballot, Client),
 }
 
-/// The position of a client, which is also the value that it writes.
+/// A client's index, which is also the value that it writes.
 type Client = u8;
 /// A round and a server.
 type Ballot = (u8, u8);
@@ -111,7 +113,8 @@ impl Server {
     }
 }
 
-/// Whether the operations that are not `done` have an order in which each read returns the last written value.
+/// Whether the operations that aren't yet `done` can be ordered so that every read returns the most recently written
+/// value.
 fn is_linearizable(steps: &[Step], done: [u8; MOST], value: Option<Client>) -> bool {
     let next = |client: usize, value| {
         let mut done = done;
@@ -136,7 +139,7 @@ impl Process for Actor {
     type Record = ();
     type Timer = ();
     type Request = ();
-    /// The history is not linearizable.
+    /// The only output reports that the history is not linearizable.
     type Output = ();
 
     fn step(&mut self, event: EventOf<Self>, out: &mut EffectsOf<Self>) {
@@ -196,7 +199,7 @@ impl Observed for Actor {
         None
     }
 
-    /// The checker sees no votes, so this fact violates an invariant.
+    /// The checker never sees any votes, so reporting this fact violates an invariant.
     fn told(&self, (): &()) -> Option<Fact<()>> {
         Some(Fact::Learned { slot: Slot::ONLY, value: () })
     }
@@ -214,7 +217,7 @@ impl Observed for Actor {
     }
 }
 
-/// The process of all clients.
+/// The single process that represents all clients.
 const CLIENTS: NodeId = NodeId(4);
 /// The maximum number of clients.
 const MOST: usize = 3;

@@ -1,24 +1,24 @@
-//! Turns the small program of an article into Paxos, one repair at a time. After each repair, a model checker shows
-//! what still fails.
+//! Turns the kind of sketch found in introductory articles into Paxos, one fix at a time. After each fix, a model
+//! checker shows what still goes wrong.
 //!
-//! Many introductions contain this sketch. It is an object with three operations. `propose(value)` numbers a proposal
-//! with a counter. `decide(value, number)` and `learn(number, value)` store the value of the caller. Here, the sketch
-//! runs on three nodes, which send each other these operations as messages of Paxos: `Accept` asks a node to decide, and
-//! `Accepted` reports that it has done so. Then come six repairs. After each one, the example prints which invariants
-//! still fail, and after how many choices. A choice is one step of a run: a request, the arrival of a message, or a
-//! crash.
+//! Many introductions present this sketch as an object with three operations. `propose(value)` numbers a proposal using
+//! a counter, while `decide(value, number)` and `learn(number, value)` store the caller's value. Here the sketch runs
+//! on three nodes, which invoke these operations on each other through Paxos messages: `Accept` asks a node to decide,
+//! and `Accepted` reports that it has done so. The example then applies six fixes. After each one, it prints which
+//! invariants still fail and how many choices that takes. A choice is one step of a run: a request, the arrival of a
+//! message, or a crash.
 //!
 //! ```text
 //! cargo run --example article_sketch         # draws how the sketch chooses two values, lists all repairs
 //! cargo run --example article_sketch -- 4    # draws what still fails after four repairs
 //! ```
 //!
-//! Look at the shortest run in which two values are chosen. The article's sketch needs only 4 choices for this. After
-//! four repairs, it takes 11 choices. At first, any manual test finds the mistake. Later, only a search finds it. To
-//! bring a mistake back, replace a call of `self.rules.keep` in `toy.rs` by `false`.
+//! Watch the length of the shortest run in which two values are chosen. It is only 4 choices for the original sketch,
+//! but 11 after four fixes. Any manual test would find the early bugs, whereas the later ones take a search. To bring a
+//! bug back, replace a call to `self.rules.keep` in `toy.rs` with `false`.
 //!
-//! The file `rules.rs` lists what is missing in the sketch. The file `toy.rs` contains the operations, and marks each
-//! difference from Paxos with a rule.
+//! `rules.rs` lists the rules that the sketch is missing. `toy.rs` implements the operations and marks each difference
+//! from Paxos with the corresponding rule.
 
 mod rules;
 mod toy;
@@ -51,16 +51,16 @@ pub fn main() {
     }
 }
 
-/// The bounds of a search with three nodes. If the search finds no violation, the invariants hold only within these
-/// bounds. A node receives its own messages at once. So the search leaves out some runs, but it still finds all
-/// mistakes of the sketch.
+/// The bounds of a search with three nodes. If the search finds no violation, the invariants are only known to hold
+/// within these bounds. A node receives its own messages immediately, so the search skips some runs, but it still finds
+/// all of the sketch's bugs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Trial {
-    /// n1 proposes a, and n2 proposes b. Messages arrive in any order, late or never. No node crashes.
+    /// n1 proposes a, and n2 proposes b. Messages can be reordered, delayed or lost, but no node crashes.
     TwoProposals,
-    /// The same, and n1 proposes a once more.
+    /// The same, except that n1 proposes a for a second time.
     ThreeProposals,
-    /// Two proposals, and n3 crashes at any moment, before or after its records are on disk.
+    /// Two proposals, and n3 can crash at any moment, before or after its records reach the disk.
     OneCrash,
 }
 
@@ -88,21 +88,22 @@ impl Trial {
 
     fn world(self, rules: Rules) -> World<Toy> {
         let quorums = Quorums::majority(NodeSet::first(3)).expect("three nodes have majorities");
-        // The moment of a disk write matters only if the node can crash before it.
+        // The timing of a disk write matters only if the node can crash before it completes.
         let disk = if self == Self::OneCrash { Disk::Manual } else { Disk::AtOnce };
         World::new(Setting { quorums, disk, loopback: Loopback::AtOnce }, |id| Toy::new(id, quorums, rules))
     }
 
-    /// All invariants, but `DurableBeforeVote` only if a node can crash. Without a crash, a node loses nothing that it
-    /// has in memory.
+    /// Returns the invariants to check. `DurableBeforeVote` is included only if a node can crash, because otherwise
+    /// nothing in memory is ever lost.
     fn invariants(self) -> Vec<Invariant> {
         let judged = |invariant: &Invariant| self == Self::OneCrash || *invariant != Invariant::DurableBeforeVote;
         Invariant::ALL.into_iter().filter(judged).collect()
     }
 
-    /// Searches all runs of the sketch with `rules` for a violation of `invariants`, the shortest runs first.
+    /// Searches all runs of the sketch with `rules` for a violation of `invariants`, starting with the shortest runs.
     fn check(self, rules: Rules, invariants: &[Invariant]) -> Report<ChoiceOf<Toy>> {
-        // With three proposals, a complete search would take too long. The first states include all *short* runs.
+        // With three proposals, an exhaustive search would take too long. The states visited first cover all *short*
+        // runs.
         let states = if self == Self::ThreeProposals { 300_000 } else { Limits::default().states };
         let limits = Limits { invariants: invariants.to_vec(), states, ..Limits::default() };
         check(&self.world(rules), &self.bounds(), &limits, |_| {})
@@ -130,7 +131,7 @@ fn draw_two_values(rules: Rules) -> String {
     format!("{}\n{votes}", diagram.text())
 }
 
-/// Searches larger and larger trials until two values are chosen, and prints the invariants that fail.
+/// Searches increasingly large trials until two values are chosen, and prints the invariants that fail.
 fn report(repairs: usize) {
     let rules = Rules::repaired(repairs);
     let name = repairs.checked_sub(1).map_or("the article's sketch", |last| Rule::ALL[last].name());
@@ -146,8 +147,8 @@ fn report(repairs: usize) {
     }
 }
 
-/// The invariants that fail, up to `Agreement`, each with the length of its shortest run. The text says how the search
-/// ended. It is empty if `Agreement` fails.
+/// Returns the invariants that fail, up to and including `Agreement`, each with the length of its shortest
+/// counterexample. The accompanying text says how the search ended, and is empty if `Agreement` fails.
 fn failures(trial: Trial, rules: Rules) -> (Vec<(Invariant, usize)>, String) {
     let (mut invariants, mut failed) = (trial.invariants(), Vec::new());
     loop {
@@ -169,7 +170,8 @@ fn failures(trial: Trial, rules: Rules) -> (Vec<(Invariant, usize)>, String) {
     }
 }
 
-/// The first trial in which Paxos without `rule` breaks a requirement of consensus, and after how many choices.
+/// Finds the first trial in which Paxos without `rule` violates a requirement of consensus, and how many choices that
+/// takes.
 fn without(rule: Rule) -> (Trial, (Invariant, usize)) {
     let found = Trial::ALL.into_iter().find_map(|trial| {
         match trial.check(Rules::all_but(rule), &Invariant::CONSENSUS).verdict {

@@ -1,19 +1,20 @@
-//! The six repairs, in the order in which a student would find them.
+//! The six fixes, in the order in which a student would discover them.
 
-/// A rule that Paxos has and the sketch does not have.
+/// A rule of Paxos that the sketch lacks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Rule {
-    /// Each proposal number belongs to one proposer. If every proposer only counts, they all use the same numbers.
+    /// Each proposal number belongs to one proposer. With plain counters, all proposers would use the same numbers.
     UniqueNumbers,
-    /// A value is chosen, and may be learned, when a quorum has voted for it under one number.
+    /// A value is chosen, and may be learned, once a quorum has voted for it under the same proposal number.
     QuorumLearns,
-    /// Before it proposes, a proposer asks a quorum. Each node that answers promises to refuse all lower numbers.
+    /// A proposer contacts a quorum before it proposes. Each node that replies promises to refuse all lower numbers.
     PromiseAndRefuse,
-    /// The answers report votes. The value of the vote with the highest number replaces the proposer's own value.
+    /// The replies report earlier votes, and the proposer adopts the value of the highest-numbered vote in place of its
+    /// own.
     AdoptTheHighest,
     /// A vote is also a promise: it raises the promise of the node that votes.
     VotesRaiseThePromise,
-    /// A proposal number, a promise or a vote is on disk before it is sent.
+    /// A proposal number, promise or vote must be on disk before it is sent.
     StableBeforeSaid,
 }
 
@@ -44,7 +45,7 @@ impl Rule {
 pub(crate) struct Rules([bool; Rule::ALL.len()]);
 
 impl Rules {
-    /// The sketch after the first `repairs` repairs: 0 is the article, and 6 is Paxos.
+    /// The sketch after the first `repairs` fixes: 0 gives the article's version, and 6 gives Paxos.
     pub(crate) fn repaired(repairs: usize) -> Self {
         Self(std::array::from_fn(|position| position < repairs))
     }

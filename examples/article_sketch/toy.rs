@@ -1,7 +1,6 @@
-//! The process that runs on every node. Without any rule, it is the sketch of the article. With all six rules, it is
-//! Paxos.
+//! The process that runs on every node. With no rules enabled it is the article's sketch, and with all six it is Paxos.
 //!
-//! Look for `self.rules.keep(`: it marks every difference between the sketch and Paxos.
+//! Search for `self.rules.keep(`, which marks every difference between the sketch and Paxos.
 
 use std::{collections::BTreeMap, convert::Infallible};
 
@@ -22,23 +21,21 @@ pub(crate) struct Toy {
     id: NodeId,
     rules: Rules,
     quorums: Quorums,
-    /// The number of this node's last proposal. In the article, this is the size of the map `proposals`.
+    /// The number of this node's latest proposal. In the article, this is the size of the `proposals` map.
     proposed: Option<Ballot>,
-    /// The election for the last proposal. `None` before the first proposal, after the node is elected, and without the
-    /// rule `PromiseAndRefuse`.
+    /// The election for the latest proposal. This is `None` before the first proposal, once the node is elected, and
+    /// whenever the `PromiseAndRefuse` rule is disabled.
     election: Option<Election>,
-    /// The last number that this node has promised. With the rule `PromiseAndRefuse`, the node refuses all lower
-    /// numbers.
+    /// The last number that this node promised. Under the `PromiseAndRefuse` rule, it refuses all lower numbers.
     promised: Option<Ballot>,
-    /// The last vote of this node. In the article, this is `accepted_values`.
+    /// This node's latest vote. In the article, this is `accepted_values`.
     accepted: Option<Vote<char>>,
     /// The nodes that have voted for each value under each number, as far as this node knows.
     voters: BTreeMap<Vote<char>, NodeSet>,
     learned: Option<char>,
 }
 
-/// An election in progress: the node's own value, the nodes that have promised, and the highest vote that they have
-/// reported.
+/// An election in progress: the node's own value, the nodes that have promised, and the highest vote they reported.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct Election {
     value: char,
@@ -62,8 +59,8 @@ impl Toy {
         }
     }
 
-    /// In the article, each node uses its own count of proposals as the number. The article's `propose` stores the
-    /// value under this number, and returns the number.
+    /// In the article, each node numbers its proposals with its own counter. The article's `propose` stores the value
+    /// under that number and returns the number.
     fn propose(&mut self, value: char, out: &mut Effect) {
         let number = if self.rules.keep(Rule::UniqueNumbers) {
             Ballot::above(self.proposed.max(self.promised), self.id).expect("a short run")
@@ -80,7 +77,7 @@ impl Toy {
         self.say(Record::Round(number), self.quorums.members(), message, out);
     }
 
-    /// The article has no such step: any node can make itself the leader.
+    /// The article has no such step, so any node can make itself the leader.
     fn promise(&mut self, from: NodeId, number: Ballot, out: &mut Effect) {
         if self.promised > Some(number) {
             return; // refused
@@ -107,7 +104,7 @@ impl Toy {
         out.send(self.quorums.members(), Message::Accept { ballot: number, value });
     }
 
-    /// In the article, `decide` refuses an unknown number. Otherwise, it stores the value of the caller as accepted.
+    /// In the article, `decide` refuses an unknown number and otherwise stores the caller's value as accepted.
     fn decide(&mut self, from: NodeId, value: char, number: Ballot, out: &mut Effect) {
         if self.rules.keep(Rule::PromiseAndRefuse) && self.promised > Some(number) {
             return; // refused
@@ -115,16 +112,16 @@ impl Toy {
         if self.rules.keep(Rule::VotesRaiseThePromise) {
             self.promised = Some(number);
         }
-        // This vote replaces the last one. Without the fifth repair, its number may be lower, and then the vote with
-        // the higher number is lost. (If you keep the highest vote instead, the promise can still become lower, but the
-        // checker finds no second chosen value.)
+        // This vote replaces the previous one. Without the fifth fix its number may be lower, in which case the
+        // higher-numbered vote is lost. (If you keep the highest vote instead, the promise can still decrease, but the
+        // checker finds no run that chooses a second value.)
         let vote = Vote { ballot: number, value };
         self.accepted = Some(vote.clone());
         self.say(Record::Accepted(vote), NodeSet::only(from), Message::Accepted { ballot: number, value }, out);
     }
 
-    /// The text of the article says: the votes are collected, a proposal with a majority has passed, and all nodes are
-    /// informed. But its code does not collect votes.
+    /// The article's text says that votes are collected, that a proposal passes with a majority, and that all nodes are
+    /// then informed. Its code, however, never collects votes.
     fn decided_by(&mut self, from: NodeId, value: char, number: Ballot, out: &mut Effect) {
         if self.learned.is_some() {
             return;
@@ -140,14 +137,14 @@ impl Toy {
         out.send(self.quorums.members().without(self.id), Message::Learn { value });
     }
 
-    /// In the article, `learn` also stores the value of the caller as accepted under this number.
+    /// In the article, `learn` also stores the caller's value as accepted under this number.
     fn learn(&mut self, value: char, out: &mut Effect) {
         self.voters.clear();
         self.learned = Some(value);
         out.emit(Output::Learned(value));
     }
 
-    /// Sends a message that must not leave before its record is on disk. The article writes nothing to a disk.
+    /// Sends a message that must wait until its record is on disk. The article's version never writes to disk.
     fn say(&self, record: Record<char>, to: NodeSet, message: Message<char>, out: &mut Effect) {
         if self.rules.keep(Rule::StableBeforeSaid) {
             out.persist(record);
@@ -161,7 +158,7 @@ impl Toy {
 impl Process for Toy {
     type Message = Message<char>;
     type Record = Record<char>;
-    type Timer = Infallible; // there are no timers: to try again, the application repeats its request
+    type Timer = Infallible; // there are no timers, so the application retries by resending its request
     type Request = Request<char>;
     type Output = Output<char>;
 
@@ -174,7 +171,7 @@ impl Process for Toy {
                 Message::Accept { ballot, value } => self.decide(from, value, ballot, out),
                 Message::Accepted { ballot, value } => self.decided_by(from, value, ballot, out),
                 Message::Learn { value } => self.learn(value, out),
-                Message::Refused { .. } => {} // a node that refuses does not answer
+                Message::Refused { .. } => {} // a node that refuses doesn't reply
             },
             Event::Request(Request::Learn) | Event::Start => {}
             Event::Timeout(never) => match never {},
@@ -201,12 +198,12 @@ impl Process for Toy {
     }
 }
 
-/// What the checker reads from the messages and the state of a node.
+/// Tells the checker how to interpret a node's messages and state.
 impl Observed for Toy {
     type Decree = char;
 
     fn said(&self, message: &Message<char>) -> Option<Fact<char>> {
-        // Only the checkers of traces need the quorum that elected the proposer. The invariants do not use it.
+        // The invariants don't use the quorum that elected the proposer. Only the trace checkers need it.
         message.fact(NodeSet::EMPTY)
     }
 
@@ -229,5 +226,5 @@ impl Observed for Toy {
     }
 }
 
-/// The node ID in proposal numbers that do not belong to one proposer.
+/// The node ID used in proposal numbers that don't belong to any one proposer.
 const NOBODY: NodeId = NodeId(0);

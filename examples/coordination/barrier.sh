@@ -1,5 +1,5 @@
 #!/bin/sh
-# A double barrier: three workers begin when all are there, and end when all have finished.
+# A double barrier: three workers start once all of them have arrived, and exit once all of them have finished.
 . "$(dirname "$0")/common.sh"
 
 worker() {

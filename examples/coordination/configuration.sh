@@ -1,9 +1,9 @@
 #!/bin/sh
-# Two operators change a setting at the same time, and a program follows it.
+# Two operators change a setting concurrently while a program watches it.
 . "$(dirname "$0")/common.sh"
 
 # ANCHOR: all
-# Changes the setting only if it is still the one that the operator has read: `change REVISION VALUE`.
+# Changes the setting only if it hasn't been modified since the operator read it: `change REVISION VALUE`.
 change() {
     printf 'mod("config/workers") = "%s"\n\nput config/workers "%s"\n\n\n' "$1" "$2" | etcdctl txn | head -n 1
 }

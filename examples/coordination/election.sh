@@ -1,5 +1,5 @@
 #!/bin/sh
-# Two candidates. The second one leads when the first one has gone.
+# Leader election with two candidates. The second takes over when the first goes away.
 . "$(dirname "$0")/common.sh"
 
 # ANCHOR: all
@@ -15,7 +15,7 @@ bob=$!
 wait_for 2 scheduler/
 leader
 
-kill "$ann" # she resigns. After a crash, her key would go with her lease
+kill "$ann" # she resigns; after a crash, her key would expire with her lease
 wait_for 1 scheduler/
 leader
 # ANCHOR_END: all

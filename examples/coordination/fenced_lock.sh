@@ -1,9 +1,9 @@
 #!/bin/sh
-# A holder of a lock is paused for longer than its lease. It still believes that it has the lock, but cannot write.
+# Fencing: a lock holder is paused for longer than its lease. It still believes it holds the lock, but can't write.
 . "$(dirname "$0")/common.sh"
 
 # ANCHOR: all
-# Writes a value only if the key of the lock is still the one from this revision: `write KEY REVISION VALUE`.
+# Writes a value only if the lock's key is still the one from the given revision: `write KEY REVISION VALUE`.
 write() {
     printf 'create("%s") = "%s"\n\nput account "%s"\n\n\n' "$1" "$2" "$3" | etcdctl txn | head -n 1
 }

@@ -1,5 +1,5 @@
-//! Runs the roles of a log on seven machines: three acceptors, two proposers, and two learners as read replicas.
-//! `README.md` in this folder leads through this program.
+//! Runs the Multi-Paxos roles on seven separate machines: three acceptors, two proposers, and two learners that act as
+//! read replicas. The `README.md` in this folder walks through the program.
 //!
 //! ```text
 //! cargo run --example roles_apart
@@ -23,18 +23,18 @@ pub(crate) const ALL: NodeSet = ACCEPTORS.union(PROPOSERS).union(REPLICAS);
 
 type Command = u64;
 
-/// The process of one machine.
+/// The process that runs on one machine.
 pub(crate) enum Node {
     Acceptor(Acceptor<Command>),
     Proposer(Box<Leader>),
     Replica(Box<Learner<Command>>),
 }
 
-/// A proposer counts no votes, so its machine has a learner too.
+/// A proposer doesn't count votes, so its machine also runs a learner.
 pub(crate) struct Leader {
     proposer: Proposer<Command>,
     learner: Learner<Command>,
-    /// For each replica, the first slot that it has not reported to be on its disk.
+    /// For each replica, the first slot that it hasn't yet reported as durable.
     synced: BTreeMap<NodeId, Slot>,
     /// The sender and first slot of each page received in this proposer's latest ballot.
     pages: BTreeSet<(NodeId, Slot)>,
@@ -58,7 +58,8 @@ impl Node {
 
 fn accept(acceptor: &mut Acceptor<Command>, event: Event<Command>, out: &mut Effects<Command>) {
     match event {
-        // Not below `chosen`: the votes may still be the only copies of these values on a disk.
+        // Don't forget everything below `chosen`, because the votes may still be the only durable copies of those
+        // values.
         Event::Receive { message: Message::Heartbeat { everywhere, .. }, .. } => acceptor.forget_below(everywhere),
         event => acceptor.step(event, out),
     }
@@ -99,7 +100,7 @@ impl Leader {
                 self.lead(out);
                 out.set_timer(Timer::Heartbeat);
             }
-            // The other proposer leads, so the next election can wait.
+            // The other proposer is leading, so postpone the next election.
             Event::Receive { message: Message::Heartbeat { ballot, .. }, .. } => {
                 self.proposer.heard_of(Some(ballot));
                 if self.proposer.opened() < Some(ballot) {
@@ -137,7 +138,8 @@ impl Leader {
         let (chosen, everywhere) = (self.learner.learned(), synced.min().unwrap_or(Slot(0)));
         out.send(ALL.without(ballot.node), Message::Heartbeat { ballot, round: 0, chosen, everywhere });
 
-        // An acceptor does not vote in a slot that it has forgotten. So a leader that is behind needs the replicas.
+        // An acceptor doesn't vote in slots that it has forgotten, so a leader that is behind must fetch them from the
+        // replicas.
         self.learner.fetch(REPLICAS, out);
 
         // A leader normally backs off when it retransmits, which is too slow for a backlog on a lossy network. While it
@@ -200,7 +202,8 @@ fn main() {
     assert_eq!(order(&mut network, NodeId(5), 30), 0);
 }
 
-/// Waits for an election, and has `command` chosen. Returns the number of votes that the acceptor n1 then keeps.
+/// Waits for an election and gets `command` chosen. Returns the number of votes that acceptor n1 still holds
+/// afterwards.
 fn order(network: &mut Network<Node>, leader: NodeId, command: Command) -> usize {
     let mut outputs = network.run(1_000);
     network.request(leader, Request::Propose(command));

@@ -1,7 +1,7 @@
-//! Short programs that run the protocols step by step. Each example is a file in this package, beside `Cargo.toml`. Run
-//! one with `cargo run --example NAME`. `README.md` lists them in the order of reading.
+//! Short programs that run the protocols step by step. Each example is a file in this package, next to `Cargo.toml`.
+//! Run one with `cargo run --example NAME`. `README.md` lists them in the recommended reading order.
 //!
-//! The examples of logs and registers use [`Cluster`], a simulated cluster that prints what happens in it. `roles_apart`
+//! The log and register examples use [`Cluster`], a simulated cluster that prints what happens inside it. `roles_apart`
 //! uses [`Network`], which has a clock.
 
 mod network;
@@ -17,20 +17,20 @@ use paxos_sim::{Choice, ChoiceOf, Disk, Happening, Invariant, Loopback, Packet, 
 pub use self::{network::Network, store::show_store_output};
 
 // ANCHOR: cluster
-/// A simulated cluster: some nodes and the network between them. The example decides what happens next, and the cluster
-/// prints the effects.
+/// A simulated cluster, made up of nodes and the network between them. The example decides what happens next, and the
+/// cluster prints the effects.
 ///
-/// Each line shows a message that arrives or is lost, an output of a node to its application, or a fault. When a
-/// message arrives, it is not printed if a node has sent it to itself, or if it begins with a word in `quiet`.
+/// Each line shows a message that arrives or is lost, a node's output to its application, or a fault. An arriving
+/// message isn't printed if the node sent it to itself or if it starts with one of the words in `quiet`.
 #[derive(Debug)]
 pub struct Cluster<P: Observed> {
     /// The nodes, their disks and the network.
     pub world: World<P>,
-    /// Arriving messages that begin with one of these words are not printed.
+    /// Arriving messages that start with one of these words aren't printed.
     pub quiet: Vec<&'static str>,
     /// The number of messages that have arrived from another node, including those that were not printed.
     pub travelled: usize,
-    /// What is checked after each step. By default, these are all invariants.
+    /// The invariants to check after each step. The default is all of them.
     pub invariants: Vec<Invariant>,
     /// How a message is printed. The default is its `Display` text.
     pub show_message: fn(&P::Message) -> String,
@@ -39,19 +39,19 @@ pub struct Cluster<P: Observed> {
 }
 // ANCHOR_END: cluster
 
-/// The messages of the failure detector. Most examples are about other messages, and do not print these.
+/// The failure detector's messages. Most examples hide them to focus on other messages.
 pub const BACKGROUND: [&str; 4] = ["Probe", "Willing", "Heartbeat", "Alive"];
 
 impl<P> Cluster<P>
 where
     P: Observed<Message: std::fmt::Display, Output: std::fmt::Display> + Clone + Hash,
 {
-    /// Creates a cluster of three nodes with `make`. Every write is on disk at once, because these examples are not
+    /// Creates a three-node cluster with `make`. Every write is durable immediately, because these examples aren't
     /// about disks.
     ///
     /// # Errors
     ///
-    /// Never, because three nodes have majorities.
+    /// Never fails, because majority quorums are always valid for three nodes.
     pub fn new(make: impl Fn(NodeId, Quorums) -> P) -> Result<Self, QuorumError> {
         Ok(Self::of(Quorums::majority(NodeSet::first(3))?, make))
     }
@@ -85,25 +85,25 @@ where
         assert_eq!(self.world.violated(&self.invariants), None, "no invariant fails in any run");
     }
 
-    /// Lets the application of a node send a request to its node. Call [`settle`](Self::settle) to deliver all
+    /// Submits a request from a node's application to that node. Call [`settle`](Self::settle) to deliver the resulting
     /// messages.
     pub fn ask(&mut self, node: u8, request: P::Request) -> &mut Self {
         self.apply(&Choice::Request(NodeId(node), request));
         self
     }
 
-    /// Lets a timer of a node fire.
+    /// Fires one of a node's timers.
     pub fn fire(&mut self, node: u8, timer: P::Timer) -> &mut Self {
         self.apply(&Choice::Fire(NodeId(node), timer));
         self
     }
 
-    /// Lets a node crash.
+    /// Crashes a node.
     pub fn crash(&mut self, node: u8) {
         self.apply(&Choice::Crash(NodeId(node)));
     }
 
-    /// Restarts a node with the records on its disk.
+    /// Restarts a node from the records on its disk.
     pub fn restart(&mut self, node: u8) {
         self.apply(&Choice::Restart(NodeId(node)));
     }
@@ -117,7 +117,7 @@ where
         assert_eq!(self.world.violated(&self.invariants), None, "no invariant fails in any run");
     }
 
-    /// Delivers the message from one node to another that begins with `text`.
+    /// Delivers the message between the given nodes that starts with `text`.
     ///
     /// # Panics
     ///
@@ -126,7 +126,7 @@ where
         self.apply(&Choice::Deliver(self.flying(from, to, text)));
     }
 
-    /// Loses the message from one node to another that begins with `text`.
+    /// Drops the message between the given nodes that starts with `text`.
     ///
     /// # Panics
     ///
@@ -155,7 +155,7 @@ where
         }
     }
 
-    /// Repairs all links.
+    /// Restores all links.
     pub fn heal(&mut self) {
         println!("    heal     all links");
         for (from, to) in self.world.cut_links() {

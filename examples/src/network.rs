@@ -1,4 +1,5 @@
-//! Simulated machines with a clock, for processes of your own. Each runs on the [`Driver`] that a real machine would use.
+//! Simulated machines with a clock, for running your own processes. Each machine uses the same [`Driver`] as a real one
+//! would.
 
 use std::{collections::BTreeMap, convert::Infallible, mem, time::Duration};
 
@@ -8,18 +9,18 @@ use paxos_process::{NodeId, NodeSet, Process};
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
-/// Machines, and the messages between them. A message takes a random time, so it can overtake others.
+/// A set of machines and the messages between them. Each message has a random delay, so messages can be reordered.
 pub struct Network<P: Process> {
-    /// The chance that a message is lost.
+    /// The probability that a message is lost.
     pub loss: f64,
-    /// The chance that a message arrives a second time, up to a second later.
+    /// The probability that a message is duplicated. The copy arrives up to a second later.
     pub repetition: f64,
     make: fn(NodeId) -> P,
     rng: ChaCha8Rng,
     milliseconds: u64,
     running: BTreeMap<NodeId, Driver<P>>,
     machines: BTreeMap<NodeId, Machine<P>>,
-    /// For each time of arrival, the senders, receivers and messages.
+    /// The messages in flight with their senders and receivers, keyed by arrival time.
     in_flight: BTreeMap<u64, Vec<(NodeId, NodeId, P::Message)>>,
 }
 
@@ -65,13 +66,13 @@ impl<P: Process<Timer: Timed>> Network<P> {
         network
     }
 
-    /// The process of a node, unless it is down.
+    /// Returns a node's process, or `None` if the node is down.
     #[must_use]
     pub fn node(&self, id: NodeId) -> Option<&P> {
         self.running.get(&id).map(Driver::process)
     }
 
-    /// Cuts the power of a node. It loses the records that it has not synced.
+    /// Cuts the power to a node, which loses any records that it hasn't synced.
     pub fn crash(&mut self, id: NodeId) {
         self.running.remove(&id);
         self.machine(id).unsynced.clear();
@@ -85,7 +86,7 @@ impl<P: Process<Timer: Timed>> Network<P> {
         }
     }
 
-    /// Replaces the records of a running node by its checkpoint.
+    /// Replaces a running node's records with its checkpoint.
     pub fn checkpoint(&mut self, id: NodeId) {
         if let Some(records) = self.node(id).map(P::checkpoint) {
             self.machine(id).synced = records;
@@ -93,14 +94,14 @@ impl<P: Process<Timer: Timed>> Network<P> {
         }
     }
 
-    /// Passes a request of its application to a node, unless it is down.
+    /// Passes an application request to a node, unless the node is down.
     pub fn request(&mut self, id: NodeId, request: P::Request) {
         if let Some(driver) = self.running.get_mut(&id) {
             driver.request(request);
         }
     }
 
-    /// Lets this much time pass. Returns the outputs of all nodes.
+    /// Advances the clock by the given time and returns the outputs of all nodes.
     pub fn run(&mut self, milliseconds: u64) -> Vec<(NodeId, P::Output)> {
         let mut outputs = Vec::new();
         for _ in 0..milliseconds.div_ceil(TICK) {
@@ -145,5 +146,5 @@ impl<P: Process<Timer: Timed>> Network<P> {
     }
 }
 
-/// The step of the clock, in milliseconds.
+/// The clock's resolution in milliseconds.
 const TICK: u64 = 10;

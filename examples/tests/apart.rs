@@ -1,4 +1,4 @@
-//! Users copy the nodes of `roles_apart`. So they must also work with faults that the example does not show.
+//! People copy the nodes of `roles_apart`, so they must also handle faults that the example doesn't show.
 
 #[path = "../roles_apart/main.rs"]
 #[expect(dead_code, reason = "only the nodes are tested here")]
@@ -36,10 +36,11 @@ fn values_are_lost_if_learners_report_before_their_sync() {
     assert!((0..SEEDS).any(|seed| !survives(|id| Tested::new(id, Some(Mistake::ReportsBeforeSync)), seed)));
 }
 
-/// How the proposers come to be behind. In each case, n4 leads and n5 is down while the backlog is chosen.
+/// The ways in which the proposers fall behind. In each case, n4 leads and n5 is down while the backlog is chosen.
 #[derive(Clone, Copy, Debug, PartialEq)]
 enum Outage {
-    /// n5 replaces n4. Both replicas ran, so the acceptors have forgotten their votes and n5 must fetch the values.
+    /// n5 replaces n4. Both replicas were running, so the acceptors have forgotten their votes and n5 must fetch the
+    /// values.
     Failover,
     /// n5 replaces n4. The replica n7 was down, so the acceptors have kept their votes.
     ReplicaWasDown,
@@ -69,7 +70,8 @@ fn a_proposer_that_is_behind_recovers_in_time_proportional_to_the_backlog() {
     assert!(late.is_empty(), "no recovery in time: {late:?}");
 }
 
-/// The milliseconds until both replicas deliver a new command, or `None` after 5 s plus 60 ms per missed command.
+/// Returns the milliseconds until both replicas deliver a new command, or `None` if that takes longer than 5 s plus 60
+/// ms per missed command.
 fn recovery_time(outage: Outage, backlog: u64, loss: f64, seed: u64) -> Option<u64> {
     let [n3, n4, n5, n6, n7] = [3, 4, 5, 6, 7].map(NodeId);
     let (mut network, mut judge) = (Network::new(ALL, Node::new, seed), Judge::default());
@@ -155,8 +157,8 @@ fn delivers(network: &mut Network<Tested>, judge: &mut Judge, command: u64) -> b
     })
 }
 
-/// Runs with lost and repeated messages, crashes and checkpoints. Then one acceptor, one proposer and one replica stay down.
-/// Returns whether the other replica delivers a new command.
+/// Runs with lost and duplicated messages, crashes and checkpoints, and then leaves one acceptor, one proposer and one
+/// replica down. Returns whether the remaining replica delivers a new command.
 fn survives(make: fn(NodeId) -> Tested, seed: u64) -> bool {
     let (mut network, mut judge) = (Network::new(ALL, make, seed), Judge::default());
     let rng = &mut ChaCha8Rng::seed_from_u64(seed);
@@ -179,7 +181,8 @@ fn survives(make: fn(NodeId) -> Tested, seed: u64) -> bool {
         judge.see(network.run(20));
     }
 
-    // A power cut hits all learners. The acceptors run on, so they do not get removed votes back from their disks.
+    // A power cut hits all learners. The acceptors keep running, so they don't recover forgotten votes from their
+    // disks.
     for learner in PROPOSERS.union(REPLICAS).iter() {
         network.crash(learner);
         judge.next.remove(&learner);
@@ -200,11 +203,11 @@ fn any(nodes: NodeSet, rng: &mut ChaCha8Rng) -> NodeId {
     nodes.iter().choose(rng).unwrap()
 }
 
-/// Checks that all learners deliver the same values, in slot order and without gaps, also after their restarts.
+/// Checks that all learners deliver the same values in slot order and without gaps, even across restarts.
 #[derive(Default)]
 struct Judge {
     log: BTreeMap<Slot, Entry<u64>>,
-    /// For each learner, the first slot that it has not delivered since its start.
+    /// For each learner, the first slot that it hasn't delivered since it last started.
     next: BTreeMap<NodeId, Slot>,
 }
 
@@ -223,17 +226,17 @@ impl Judge {
     }
 }
 
-/// The two halves of the rule for forgetting.
+/// The two parts of the rule that says when acceptors may forget.
 #[derive(Clone, Copy, PartialEq)]
 enum Mistake {
     ForgetsBelowChosen,
     ReportsBeforeSync,
 }
 
-/// A node of the example, perhaps with a mistake.
+/// A node from the example, optionally with a deliberate bug.
 struct Tested {
     id: NodeId,
-    /// Whether this message to this node is lost.
+    /// Decides whether a given message to a given node is lost.
     loses: fn(NodeId, &Message<u64>) -> bool,
     node: Node,
     mistake: Option<Mistake>,

@@ -1,4 +1,4 @@
-//! The recipes of `docs/src/bare-replica.md` that its example does not show, with lost messages and crashes.
+//! Tests the recipes in `docs/src/bare-replica.md` that its example doesn't show, under message loss and crashes.
 
 use std::{
     collections::{BTreeMap, VecDeque},
@@ -35,7 +35,7 @@ const CHANGES: Commands<Command> = Commands::new(
 trait Log: Process<Timer = Timer, Request = Request<Command>, Output = Output<Command>> + Changeable {}
 impl<P: Process<Timer = Timer, Request = Request<Command>, Output = Output<Command>> + Changeable> Log for P {}
 
-/// No slots are kept for slow nodes, so these need snapshots.
+/// No slots are retained for slow nodes, so they have to catch up from snapshots.
 const OPTIONS: Options = Options { window: 8, retain: 0 };
 
 fn multi(id: NodeId) -> paxos_multi::Replica<Command> {
@@ -141,8 +141,9 @@ fn a_goal_replaces_a_node() {
 }
 
 // ANCHOR: members
-/// The command for the next step towards `goal`, if `replica` should propose one now. `Ok(None)` means that the goal is reached.
-/// After an objection, such as `InProgress` or `Behind`, wait and try again. A follower refuses the command.
+/// Returns the command for the next step towards `goal`, if `replica` should propose one now. `Ok(None)` means that the
+/// goal has been reached. After an objection such as `InProgress` or `Behind`, wait and try again. A follower rejects
+/// the command.
 fn next_step(replica: &impl Changeable, goal: &Goal) -> Result<Option<Command>, Objection> {
     let report = replica.report().expect("the replica is changeable");
     goal.check(&report.configuration)?;
@@ -151,13 +152,13 @@ fn next_step(replica: &impl Changeable, goal: &Goal) -> Result<Option<Command>, 
     Ok(Some(Command::Members(Change::To(members))))
 }
 
-/// Your network finds the address of n4 in `configuration()` of each replica.
+/// Your network layer can look up n4's address in each replica's `configuration()`.
 fn n4_replaces_n1() -> Goal {
     Goal { joins: Some((NodeId(4), "host4:7001".into())), leaves: Some(NodeId(1)), ..Goal::default() }
 }
 // ANCHOR_END: members
 
-/// n4 replaces n1. Afterwards, it makes a quorum with n3.
+/// n4 replaces n1 and then forms a quorum with n3.
 fn replace_a_node<P: Log>(mut network: Network<P>) {
     (network.loss, network.repetition) = (0.1, 0.1);
     let is_reached = (0..300).any(|_| {
@@ -182,10 +183,10 @@ fn replace_a_node<P: Log>(mut network: Network<P>) {
     }));
 }
 
-/// The state of an application, which survives a crash.
+/// An application's state, which survives crashes.
 #[derive(Clone, Debug, PartialEq)]
 struct Database {
-    /// The first slot that is not in the state.
+    /// The first slot that hasn't been applied to the state.
     next: Slot,
     numbers: Vec<u64>,
 }
@@ -200,13 +201,14 @@ fn a_database_needs_only_one_byte_as_its_snapshot() {
     }
 }
 
-/// All three databases must end with the same numbers. Returns how often a node has copied the database of a peer.
+/// Checks that all three databases end up with the same numbers. Returns how many times a node copied a peer's
+/// database.
 fn keep_databases<P: Log>(make: fn(NodeId) -> P, seed: u64) -> u32 {
     let (all, mut rng, mut copies) = (NodeSet::first(3), ChaCha8Rng::seed_from_u64(seed), 0);
     let mut network = Network::new(all, make, seed);
     let mut databases: BTreeMap<_, _> =
         all.iter().map(|id| (id, Database { next: Slot(0), numbers: Vec::new() })).collect();
-    // The outputs that a node has not handled yet, because it waits for a copy.
+    // The outputs that a node hasn't handled yet because it is waiting for a copy.
     let mut waiting: BTreeMap<_, _> = all.iter().map(|id| (id, VecDeque::new())).collect();
     for step in 0..400 {
         let node = NodeId(rng.random_range(1..=3));

@@ -125,7 +125,7 @@ async fn a_full_queue_does_not_block_the_node() {
 #[tokio::test]
 async fn a_bad_frame_closes_only_its_own_connection() {
     let cluster = Cluster::bind();
-    let (mut n1, n2) = (cluster.start(N1), cluster.start(N2)); // n3 never answers
+    let (mut n1, n2) = (cluster.start(N1), cluster.start(N2)); // n3 never replies
     let envelope = |from| encode(&Envelope { from, message: prepare(1) }).unwrap();
     let mut flipped = envelope(N3);
     flipped[HEADER] ^= 1;
@@ -199,7 +199,7 @@ impl Cluster {
     }
 }
 
-/// Node n1 without a network, and a short queue that gets everything it sends.
+/// Node n1 without a network, and a short queue that receives everything it sends.
 fn node_with(log: Log, records: Vec<Record<Value>>) -> (Node, Receiver<Vec<u8>>) {
     let (outbox, sent) = mpsc::channel(4);
     (Node::new(N1, log, records, [N1, N2, N3].map(|id| (id, outbox.clone())).into()), sent)

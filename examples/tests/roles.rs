@@ -1,4 +1,4 @@
-//! Users copy the node of `multi_from_roles`. So it must also work with faults that the example does not show.
+//! People copy the node of `multi_from_roles`, so it must also handle faults that the example doesn't show.
 
 #[path = "../multi_from_roles.rs"]
 #[expect(dead_code, reason = "only the node is tested here")]
@@ -20,7 +20,7 @@ type Colour = &'static str;
 
 struct Cluster {
     rng: ChaCha8Rng,
-    /// The nodes that run, and the values that they have delivered.
+    /// The running nodes and the values that they have delivered.
     nodes: BTreeMap<NodeId, (Node, Vec<Entry<Colour>>)>,
     in_flight: Vec<(NodeId, Event<Colour>)>,
 }
@@ -31,7 +31,7 @@ impl Cluster {
         Self { rng: ChaCha8Rng::seed_from_u64(seed), nodes, in_flight: Vec::new() }
     }
 
-    /// Returns whether the node has refused a command because it does not lead.
+    /// Returns whether the node rejected a command because it isn't the leader.
     fn step(&mut self, id: NodeId, event: Event<Colour>) -> bool {
         let Some((node, log)) = self.nodes.get_mut(&id) else { return false };
         let mut out = Effects::new();
@@ -63,7 +63,7 @@ impl Cluster {
     }
 }
 
-/// A cluster after lost and late messages.
+/// Returns a cluster that has been through lost and delayed messages.
 fn disturbed(seed: u64) -> Cluster {
     let mut cluster = Cluster::new(seed);
     for _ in 0..200 {
@@ -78,7 +78,7 @@ fn disturbed(seed: u64) -> Cluster {
     cluster
 }
 
-/// n1 stops. n2 is elected, unless it leads already. Returns whether n2 and n3 then deliver a new command.
+/// Stops n1 and elects n2, unless n2 is already the leader. Returns whether n2 and n3 then deliver a new command.
 fn recovers(mut cluster: Cluster) -> bool {
     let (_, stopped) = cluster.nodes.remove(&NodeId(1)).unwrap();
     let (leader, mut follows) = (NodeId(2), false);
@@ -103,7 +103,7 @@ fn the_node_of_three_roles_never_stalls() {
     assert!(stalled.is_empty(), "{} runs stall: {stalled:?}", stalled.len());
 }
 
-/// n2 is elected with the promise of n1, which reports a slot as chosen. Only n1 has learned its value.
+/// n2 is elected with n1's promise, which reports a slot as chosen. Only n1 has learned that slot's value.
 #[test]
 fn a_leader_is_elected_again_if_the_only_node_with_a_value_stops() {
     let mut cluster = Cluster::new(0);
@@ -202,8 +202,8 @@ fn nodes_that_are_behind_recover_in_time_proportional_to_the_backlog() {
     assert!(late.is_empty(), "no recovery in time: {late:?}");
 }
 
-/// The milliseconds from the crash of the leader n1 until both other nodes deliver a new command, or `None` after 5 s
-/// plus 60 ms per missed command.
+/// Returns the milliseconds from the crash of the leader n1 until both other nodes deliver a new command, or `None` if
+/// that takes longer than 5 s plus 60 ms per missed command.
 fn recovery_time(missed: Missed, backlog: u64, loss: f64, seed: u64) -> Option<u64> {
     let (n1, all) = (NodeId(1), NodeSet::first(3));
     let mut network = match missed {

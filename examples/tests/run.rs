@@ -1,5 +1,6 @@
-//! Every example must run to its end, and print what its file in `output` contains. The examples check their own claims
-//! with assertions. `UPDATE_GOLDEN=1 cargo test -p examples` writes the files again. Check the difference.
+//! Every example must run to completion and print exactly what its file in `output` contains. The examples check their
+//! own claims with assertions. To regenerate the files, run `UPDATE_GOLDEN=1 cargo test -p examples` and review the
+//! diff.
 
 use std::{
     collections::BTreeSet,
@@ -63,8 +64,8 @@ fn the_readme_lists_every_example() {
     }
 }
 
-/// A program that imports one role must depend only on this role, its messages and the trait between a role and its
-/// driver.
+/// A program that imports one role must depend only on that role, its messages and the trait that connects a role to
+/// its driver.
 #[test]
 fn a_program_with_one_role_depends_on_three_crates() {
     let output = cargo(&["run", "--quiet", "--package", "import_one_role"]);
@@ -74,11 +75,11 @@ fn a_program_with_one_role_depends_on_three_crates() {
     assert_eq!(names, BTreeSet::from(["import_one_role", "paxos-acceptor", "paxos-messages", "paxos-process"]));
 }
 
-/// The command that runs the example `name`.
+/// Returns the command that runs the example `name`.
 ///
-/// Usually, `cargo test` has just built this example, and the finished program runs. `cargo run` would build half of
-/// the workspace again, because the examples alone need fewer features. So `cargo run` is used only if a source file
-/// has changed since the build, for example because only these tests were built.
+/// Usually `cargo test` has just built the example, so this runs the existing binary. `cargo run` would rebuild half of
+/// the workspace, because the examples alone need fewer features. It is therefore used only if a source file has
+/// changed since the last build, which can happen when only these tests were built.
 fn example(name: &str) -> Command {
     let tests = current_exe().expect("this test is a file");
     let built = tests.parent().expect("target/…/deps").with_file_name("examples").join(format!("{name}{EXE_SUFFIX}"));
@@ -91,7 +92,7 @@ fn example(name: &str) -> Command {
     command
 }
 
-/// The output of cargo. Cargo holds no lock while it runs tests, so a test can start cargo again.
+/// Runs cargo and returns its output. Cargo holds no lock while it runs tests, so a test can invoke it again.
 fn cargo(arguments: &[&str]) -> String {
     run(Command::new(env!("CARGO")).args(arguments))
 }
@@ -103,8 +104,7 @@ fn run(command: &mut Command) -> String {
     text.into_owned()
 }
 
-/// Whether the program is at least as new as all of its source files. Cargo lists these files in a file beside the
-/// program.
+/// Whether the binary is at least as new as all its source files, which cargo lists in a file next to it.
 fn is_new(built: &Path) -> bool {
     let changed = |file: &Path| fs::metadata(file).and_then(|file| file.modified()).ok();
     let sources = fs::read_to_string(built.with_extension("d")).unwrap_or_default();

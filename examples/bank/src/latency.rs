@@ -1,4 +1,5 @@
-//! The time of one `apply` at a handle and through a client. The ways take turns, so they meet the same disk and load.
+//! Measures the latency of one `apply`, both on a handle and through a client. The measurements alternate so that they
+//! see the same disk conditions and load.
 
 use std::time::Instant;
 

@@ -1,4 +1,4 @@
-//! A replicated bank. Three processes keep the accounts, and a crash of one of them loses nothing.
+//! A replicated bank. Three processes hold the accounts, and no data is lost if one of them crashes.
 //!
 //! ```text
 //! cargo run -p bank -- cluster here               # Ctrl-C stops it
@@ -40,7 +40,7 @@ impl StateMachine for Bank {
             }
         };
         let balance = self.0.entry(to).or_default();
-        *balance += u128::from(amount); // too large for an overflow
+        *balance += u128::from(amount); // `u128` is too wide to overflow here
         Ok(*balance)
     }
 

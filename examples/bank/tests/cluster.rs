@@ -1,4 +1,4 @@
-//! Runs the bank as its users do: a cluster of processes, and one process for each request.
+//! Runs the bank the way a user would, with a cluster of processes and a separate process for each request.
 
 use std::{
     fs,
@@ -7,11 +7,11 @@ use std::{
     process::{Child, Command, Output, Stdio},
 };
 
-/// The running cluster. Its nodes end together with it.
+/// The running cluster. Its nodes exit when it does.
 struct Cluster(Child);
 
 impl Cluster {
-    /// Starts the cluster, and waits until its three nodes are ready.
+    /// Starts the cluster and waits until all three nodes are ready.
     fn start(dir: &Path) -> Self {
         let mut child = program("cluster", dir).stderr(Stdio::piped()).spawn().unwrap();
         let lines = BufReader::new(child.stderr.take().unwrap()).lines().map(Result::unwrap);

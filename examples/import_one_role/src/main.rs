@@ -1,20 +1,20 @@
-//! One acceptor in a program of your own, with a socket, a file and a driver. The program needs only one dependency.
+//! Runs a single acceptor in your own program, with a socket, a file and a driver. The program has only one dependency.
 //!
 //! ```text
 //! cargo run -p import_one_role
 //! ```
 //!
-//! Look at `Cargo.toml` beside `src`. `cargo tree -p import_one_role` shows that the acceptor itself needs only two small
-//! crates: its messages, and the trait that connects a role with its driver.
+//! Start with this package's `Cargo.toml`. `cargo tree -p import_one_role` shows that the acceptor itself depends on
+//! just two small crates: one for its messages, and one for the trait that connects a role to its driver.
 //!
-//! Then look at `answer`, the driver. It has about a dozen lines, and their order is important: it writes and syncs the
-//! records first, and then sends the answers that wait for them.
+//! Then read `answer`, which is the driver. It is only about a dozen lines long, but their order matters: it writes and
+//! syncs the records first, and only then sends the replies that depend on them.
 //!
-//! The messages on the connection are lines of text, in a format that was made up for this program. The acceptor does
-//! not depend on this format.
+//! Messages travel over the connection as lines of text, in a format made up for this program. The acceptor doesn't
+//! depend on that format.
 //!
-//! To see why the order is important, remove the `sync_data` and imagine that the power fails right after this line.
-//! The page "Crash and disk" of the book explains what can happen.
+//! To see why the order matters, remove the `sync_data` call and imagine a power failure right after that line. The
+//! book's "Crash recovery" chapter explains what can go wrong.
 
 use std::{
     error::Error,
@@ -54,7 +54,7 @@ fn main() -> Result<(), Box<dyn Error>> {
     Ok(())
 }
 
-/// Serves one loopback connection with the acceptor that is stored in the file `path`, and sends these lines to it.
+/// Serves one loopback connection with the acceptor stored in the file `path`, and sends it `lines`.
 fn talk(path: &Path, lines: &[(&str, &str)]) -> Result<(), Box<dyn Error>> {
     let listener = TcpListener::bind(("127.0.0.1", 0))?;
     let address = listener.local_addr()?;
@@ -90,7 +90,7 @@ fn serve(stream: &TcpStream, path: &Path) -> io::Result<()> {
     Ok(())
 }
 
-/// Runs one step of the acceptor. The messages in `sends_after_sync` leave only when the records are on disk.
+/// Runs one step of the acceptor. The messages in `sends_after_sync` are sent only once the records are on disk.
 fn answer(
     acceptor: &mut Acceptor<String>,
     message: Message<String>,

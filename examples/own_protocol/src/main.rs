@@ -1,8 +1,8 @@
-//! A replicated log of your own, beside Multi-Paxos and Raft: `cargo run --release -- --help`.
+//! Benchmarks your own replicated log against Multi-Paxos and Raft. Start with `cargo run --release -- --help`.
 //!
-//! The protocol here is the simplest correct one. The node n1 is always the *primary*. It writes a command to its own disk,
-//! and only then sends it to the others, so their logs are prefixes of its own. A command is chosen when a majority has it.
-//! There is no election, so the log stops while n1 is down.
+//! This example uses the simplest correct protocol. Node n1 is always the *primary*. It writes each command to its own
+//! disk before sending it to the others, so their logs are always prefixes of its own. A command is chosen once a
+//! majority has stored it. There are no elections, so the log is unavailable while n1 is down.
 
 use std::process::ExitCode;
 
@@ -40,13 +40,13 @@ struct PrimaryBackup {
     log: Vec<Batch>,
     /// The number of commands that the application has received.
     delivered: usize,
-    /// On the primary: how many commands each node has on its disk, by its number.
+    /// On the primary: how many commands each node has on disk, indexed by node number.
     stored: [usize; 16],
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 enum Message {
-    /// "These commands begin at the slot `from`, and the slots below `chosen` are chosen."
+    /// "These commands start at slot `from`, and the slots below `chosen` are chosen."
     Append { from: usize, commands: Vec<Batch>, chosen: usize },
     /// "I have this many commands on my disk."
     Stored(usize),
@@ -88,7 +88,7 @@ impl Process for PrimaryBackup {
                     self.deliver(count, out);
                 }
             }
-            // Messages can be lost, so the primary regularly sends each node the commands that it lacks.
+            // Messages can be lost, so the primary periodically retransmits the commands that each node is missing.
             Event::Timeout(_) => {
                 out.set_timer(Timer::Heartbeat);
                 for node in self.quorums.members() {
@@ -109,7 +109,7 @@ impl Process for PrimaryBackup {
 // ANCHOR_END: process
 
 impl PrimaryBackup {
-    /// Sends some commands from this slot on, when they are on the disk of the primary.
+    /// Sends some of the commands starting at slot `from`, once they are on the primary's disk.
     fn send(&self, to: NodeSet, from: usize, out: &mut EffectsOf<Self>) {
         let commands = self.log[from..].iter().take(256).cloned().collect();
         out.send_after_sync(to, Message::Append { from, commands, chosen: self.delivered });

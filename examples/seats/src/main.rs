@@ -1,4 +1,4 @@
-//! A web service for seat reservations. `service.rs` has all of it besides the state machine.
+//! A web service for seat reservations. Everything except the state machine is in `service.rs`.
 
 mod service;
 mod v1;

@@ -1,4 +1,4 @@
-//! The flags, the log, the routes and the signals of the service.
+//! The service's flags, logging, routes and signal handling.
 
 // ANCHOR: service
 use std::path::PathBuf;

@@ -12,7 +12,7 @@ pub struct Seats {
 
 impl StateMachine for Seats {
     const NAME: &'static str = "seats";
-    /// A seat, and the guest who wants it.
+    /// A seat and the guest who wants it.
     type Command = (u32, String);
     type Query = u32;
     /// Whether the seat was free.

@@ -1,4 +1,4 @@
-//! The second version of the state machine: a guest who comes too late is put on a waiting list.
+//! The second version of the state machine, which puts a guest on a waiting list if the seat is already taken.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! The life of a cluster of this service, while a guest reserves one seat after the other.
+//! Takes a cluster of this service through its life cycle while a guest keeps reserving seats, one after another.
 #![cfg(unix)]
 
 use std::{
@@ -50,7 +50,7 @@ fn no_acknowledged_seat_is_lost() {
         cluster.ask(4, "GET /seats", "").filter(|seats| seats.contains(r#""waiting":["bob""#))
     });
 
-    // The third disk may lack the newest seats, but it has all that its node has shown.
+    // The third disk may be missing the newest seats, but it holds every seat that its node has shown.
     cluster.wipe(1);
     cluster.wipe(2);
     cluster.interrupt(4);
@@ -124,7 +124,7 @@ impl Cluster {
         ask(&self.http[&id], request, body)
     }
 
-    /// Waits for ten more seats. Each running node must then show all acknowledged ones.
+    /// Waits for ten more reservations, and then checks that every running node shows all the acknowledged ones.
     fn check(&mut self, step: &str) {
         let goal = self.collect() + 10;
         until(&format!("seats after {step}"), || (goal <= self.collect()).then_some(()));
@@ -135,7 +135,7 @@ impl Cluster {
         }
     }
 
-    /// Takes the answers that the guest has got. Returns the number of all acknowledged seats.
+    /// Collects the responses that the guest has received, and returns the total number of acknowledged seats.
     fn collect(&mut self) -> usize {
         for (seat, answer) in self.answers.try_iter().filter_map(|(seat, answer)| Some((seat, answer?))) {
             assert_eq!(answer, "true", "the command for seat {seat} was executed twice");
@@ -151,12 +151,12 @@ impl Drop for Cluster {
     }
 }
 
-/// Asks once for each seat from `first` on, at the nodes in turn, until the result is dropped.
+/// Requests each seat once, starting at `first` and rotating through the nodes, until the returned receiver is dropped.
 fn guest(nodes: &Addresses, first: u32) -> Receiver<(u32, Option<String>)> {
     let (nodes, (sender, answers)) = (nodes.clone(), channel());
     thread::spawn(move || {
         (first..).zip(nodes.values().cycle()).try_for_each(|(seat, node)| {
-            thread::sleep(Duration::from_millis(1)); // leaves the processor to nodes that start
+            thread::sleep(Duration::from_millis(1)); // leaves CPU time for nodes that are starting
             sender.send((seat, ask(node, &format!("POST /seats/{seat}/ann"), "")))
         })
     });

@@ -1,4 +1,4 @@
-//! The same service before its state had a second field. The test updates a cluster from this program.
+//! The same service before a second field was added to its state. The test upgrades a cluster from this version.
 
 #[path = "../service.rs"]
 mod service;
