@@ -1,17 +1,17 @@
-//! The maintenance commands of the project: `cargo xtask <chore>`. They are written in Rust so that they run on every
-//! platform on which the project builds.
+//! The project's maintenance commands, run as `cargo xtask <chore>`. They are written in Rust so that they work on
+//! every platform where the project builds.
 //!
-//! - `tidy` checks the rules of `ARCHITECTURE.md` that no compiler checks. They are about the dependencies between
-//!   crates and between modules, the content of the pure crates, the length of files, and the excerpts, links,
-//!   length and figures of the book.
-//! - `excerpts` copies code, scripts and output from their files into the pages of the book.
-//! - `book` builds the book in `docs/`, and installs mdbook, the one tool that it needs.
-//! - `page` checks the page of `paxos play`: its types, its style, and its behaviour in a browser.
-//! - `prove` proves that the source of Basic Paxos, of the small log and of the roles of Multi-Paxos is safe.
-//! - `released` checks that programs which use the last release of the libraries still compile.
+//! - `tidy` enforces the rules in `ARCHITECTURE.md` that the compiler can't check. These cover dependencies between
+//!   crates and between modules, what the pure crates may contain, file lengths, and the book's excerpts, links, length
+//!   and figures.
+//! - `excerpts` copies code, scripts and output from their source files into the book's pages.
+//! - `book` builds the book in `docs/` and installs mdbook, the only tool that this requires.
+//! - `page` checks the `paxos play` page: its types, its style and its behaviour in a browser.
+//! - `prove` proves the safety of the source code of Basic Paxos, `paxos-small` and the Multi-Paxos roles.
+//! - `released` checks that programs written against the last release of the libraries still compile.
 //! - `systems` checks that the workspace compiles for Windows and macOS.
-//! - `ci` runs everything that must pass before a change is merged, in the order that finds mistakes soonest.
-//! - `archive` packs the program for a release.
+//! - `ci` runs every check that must pass before a change is merged, ordered to find problems as early as possible.
+//! - `archive` packages the program for a release.
 
 mod tidy;
 

@@ -1,29 +1,31 @@
-//! A comparison of consensus protocols. All protocols run with the same key-value store, clients and faults.
+//! Benchmarks that compare consensus protocols. Every protocol runs with the same key-value store, clients and faults.
 //!
-//! A benchmark of consensus is easy to get wrong, and it is hard to check from outside. So this crate has five rules:
+//! Consensus benchmarks are easy to get wrong and hard for an outsider to verify, so this crate follows five rules:
 //!
-//! - Every protocol is a [`Contender`]: the process that users run, unchanged. All of them serve a key-value store to
-//!   the same clients, and all logs have the same limits for their batches.
-//! - Every run is checked, and the result is its [`Verdict`]. The client history must be linearizable, no slot may have
-//!   two chosen values, and acknowledged writes must still be there after all nodes have crashed. If a check fails, the
-//!   run is void, and its numbers are not used.
-//! - Latency counts from the moment when an operation *should* have begun. If it counted from the sending of the
-//!   request, the time that an operation waits for a busy client would be missing (*coordinated omission*).
-//! - A table says [what it has run](Results::setup). A row says which settings it has ignored, and whether a limit of ours
-//!   or a default has decided it: see [`Experiment::warnings`].
-//! - `tests/theory.rs` checks that the simulator gives the numbers of messages, delays and syncs that the papers state.
+//! - Each protocol, called a [`Contender`], is the unmodified code that users run. All of them serve a key-value store
+//!   to the same clients, and all the replicated logs have the same batch limits.
+//! - Every run is checked for correctness and gets a [`Verdict`]. The client history must be linearizable, no slot may
+//!   have two chosen values, and acknowledged writes must survive a crash of all nodes. If a check fails, the run is
+//!   invalid and its measurements aren't used.
+//! - Latency is measured from the moment an operation *should* have started. Measuring from when the request is sent
+//!   would leave out the time that the operation spent waiting for a busy client, an error known as *coordinated
+//!   omission*.
+//! - Each table of results describes [its setup](Results::setup). Each row reports the settings that it ignored, and
+//!   whether one of our own limits or a default determined its result (see [`Experiment::warnings`]).
+//! - `tests/theory.rs` checks that the simulator reproduces the numbers of messages, message delays and disk syncs that
+//!   the papers state.
 //!
-//! To read the source, take these parts in this order:
+//! Read the source in this order:
 //!
-//! 1. [`Setting`] has everything that is the same for all protocols, and [`Workload`] describes the requests of the
-//!    clients. `window` derives the timeouts and the length of a run from them.
+//! 1. [`Setting`] holds the configuration that all protocols share, and [`Workload`] describes the clients' requests.
+//!    `window` derives the timeouts and the length of a run from them.
 //! 2. `clients` implements the clients.
-//! 3. `steps` has the steps of a run, which are the same for simulated and for real nodes. `sim` simulates the loop of
-//!    a real node in virtual time, and `real` runs nodes as threads or as [`Processes`].
+//! 3. `steps` defines the steps of a run, which are the same for simulated and real nodes. `sim` simulates a real
+//!    node's event loop in virtual time, and `real` runs nodes as threads or as [`Processes`].
 //! 4. [`Outcome`] is the result of a run.
-//! 5. [`Machine`] has the costs that the simulator needs to predict measurements on a real machine.
+//! 5. [`Machine`] holds the costs that the simulator uses to predict performance on a real machine.
 //!
-//! To compare a protocol from outside this workspace, implement [`OwnLog`], and call [`compare_with`].
+//! To benchmark a protocol from outside this workspace, implement [`OwnLog`] and call [`compare_with`].
 
 mod setting;
 

@@ -1,15 +1,16 @@
-//! What the page of `paxos play` shows: a cluster to which a student applies one command after the other.
+//! The state behind the `paxos play` page: a simulated cluster that a student controls one command at a time.
 //!
-//! The state of the page is a script and a position in it. Each click appends one command of the script language, such
-//! as `deliver n1 n2 Prepare` or `crash n3`. A step back moves the position. So every state of the page is a script for
-//! `cargo paxos run`, and every script opens in the page.
+//! The page's state consists of a script and a position in that script. Each click appends one script command, such as
+//! `deliver n1 n2 Prepare` (deliver node 1's `Prepare` to node 2) or `crash n3`, and stepping back moves the position.
+//! As a result, `cargo paxos run` can replay any state of the page, and the page can open any script.
 //!
-//! - [`Game`] replays the commands with the real protocol, and describes the cluster as plain data, a [`View`].
-//! - While the clock runs, it appends the commands instead of the student: see `clock.rs`.
-//! - [`Engine`] answers the questions of the page. The page draws the answers, and contains no rules of a protocol.
+//! - [`Game`] replays the commands against the real protocol and describes the cluster as plain data, a [`View`].
+//! - While the clock is running, it appends commands on the student's behalf (see `clock.rs`).
+//! - [`Engine`] responds to the page's requests. The page draws the responses and contains no protocol logic.
 //!
-//! This crate contains no protocol. `paxos-play` shows all of them. `paxos-labs` shows only the node with the rule of a
-//! student, so the student does not wait until the others are compiled. Each of the two crates has an [`Offer`].
+//! This crate doesn't contain any protocol itself. Instead, two other crates each supply an [`Offer`]. `paxos-play`
+//! offers all the protocols, while `paxos-labs` offers only the node that runs the student's rule, so that the student
+//! doesn't have to wait for the others to compile.
 
 mod application;
 mod attempts;

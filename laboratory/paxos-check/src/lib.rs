@@ -1,30 +1,34 @@
-//! A model checker with short source code that is easy to read. It searches the runs of a simulated cluster, a
-//! [`World`](paxos_sim::World), breadth-first.
+//! A small model checker, written to be easy to read. It explores the runs of a simulated cluster, a
+//! [`World`](paxos_sim::World), in breadth-first order.
 //!
-//! The search begins with one state of the cluster. It tries every choice that [`Bounds`] allow. There are three
-//! possible results:
+//! Starting from one state of the cluster, the search tries every *choice* (a possible next step, such as delivering a
+//! message) that the [`Bounds`] allow. It ends in one of three ways:
 //!
-//! - **An invariant fails.** The search reports a *shortest* run in which it fails, because a breadth-first search has
-//!   checked all shorter runs within the bounds before. This run can still contain a sync that the failure does not
-//!   need: when no further crash is possible, a node with unsynced records must sync before the search tries any other
-//!   choice. The search removes unnecessary choices before it reports the run.
-//! - **There are no new states, and no invariant has failed.** The invariants hold in every run within the bounds. This
+//! - **An invariant is violated.** The search reports a *shortest* counterexample, because a breadth-first search has
+//!   already checked every shorter run within the bounds. That run may still contain a disk sync that has nothing to do
+//!   with the violation: once no more crashes are possible, a node with unsynced records must sync before the search
+//!   tries any other choice. The search therefore removes unnecessary choices before reporting the run.
+//! - **No new states remain, and no invariant was violated.** The invariants hold in every run within the bounds. This
 //!   is a proof, but only for these bounds and this code.
-//! - **A limit is reached.** No invariant has failed so far, but one can fail in the remaining states.
+//! - **A limit is reached.** No invariant has been violated so far, but a violation may exist in the unexplored states.
 //!
-//! # How a search stays small
+//! # Limiting time and memory
 //!
-//! - **Order of choices** (`asleep.rs`): if two choices lead to the same state in either order, the search tries only one
-//!   order. So it skips about half of the choices, but finds the same states.
-//! - **Memory** (`seen.rs`, `steps.rs`, `walk.rs`): a state takes 16 to 19 bytes, for its fingerprint of 64 bits and the
-//!   step that led to it. To continue from a state, the search computes it again from the steps. With *n* states, the
-//!   probability that two of them have the same fingerprint is at most n²/2⁶⁵. Then the search misses one of them.
-//! - **Threads** (`expand.rs`) do not change the result. On two cores, two threads are 1.7 times as fast as one.
-//! - **A file** (`state_file.rs`) can keep the known states, so that a stopped search can continue. After you change the
-//!   code, start with a new file. The search notices a change only if it affects the first state of a batch of 8,192.
-//! - **No symmetry reduction**: such a search treats two states as one if they differ only in the names of the nodes.
-//!   Only nodes that do not propose can exchange their names. With four nodes, this leaves a fifth of the states with one
-//!   proposer, and half of them with two. But the search then needs as much time to compute the renamed states.
+//! - **Order of choices** (`asleep.rs`). If two choices lead to the same state in either order, the search tries only
+//!   one of the orders. This skips about half of the choices and still finds the same states.
+//! - **Memory** (`seen.rs`, `steps.rs`, `walk.rs`). Each state takes 16 to 19 bytes, which hold its 64-bit fingerprint
+//!   and the step that led to it. To continue from a state, the search recomputes it by replaying the steps. If two
+//!   states have the same fingerprint, the search misses one of them. With *n* states, the probability of such a
+//!   collision is at most n²/2⁶⁵.
+//! - **Threads** (`expand.rs`). The number of threads doesn't affect the result. On two cores, two threads are 1.7
+//!   times as fast as one.
+//! - **Resuming a search** (`state_file.rs`). The known states can be saved to a file, so that an interrupted search
+//!   can continue later. Start a new file whenever you change the code, because the search detects a change only if it
+//!   affects the first state in a batch of 8,192.
+//! - **No symmetry reduction.** Symmetry reduction treats two states as the same if they differ only in the names of
+//!   the nodes, but only nodes that don't propose are interchangeable. With four nodes, it would leave a fifth of the
+//!   states if there is one proposer, and half if there are two. However, computing the renamed states takes as much
+//!   time as the reduction saves.
 //!
 //! # Example
 //!

@@ -1,4 +1,5 @@
-//! `paxos bench`: compares protocols, and checks every run. `paxos-bench` makes the runs.
+//! The `paxos bench` command, which benchmarks the protocols against each other and checks every run for correctness.
+//! The runs themselves are implemented in `paxos-bench`.
 
 mod how;
 mod output;

@@ -1,46 +1,49 @@
-//! `paxos lab`: a student writes a rule of Paxos, and the judge searches for a run that breaks it.
+//! The `paxos lab` command. In a lab, a student implements one rule of Paxos, and a grader searches for a run in which
+//! the student's version fails.
 //!
-//! The judge is the crate `paxos-labs`. This program contains its sources, and copies them into the folder of the
-//! student. There, cargo builds the judge once, and after each edit only the file of the student.
+//! The grader is the `paxos-labs` crate. This program embeds the grader's source code and copies it into the student's
+//! folder. Cargo builds the grader there once, and after each edit recompiles only the student's file.
 //!
-//! - `course.rs` has the files of each lab.
-//! - `folder.rs` keeps the folder of the student, with the functions of `files.rs`. `encoding.rs` reads an answer.
-//! - `verdict.rs` builds and runs the judge with the limits of `limits.rs`, and reads its verdict.
-//! - `page.rs` shows an answer in the browser, with the page of `paxos play`.
-//! - `grade.rs` grades the answers of many students.
-//! - `cluster.rs` runs the log of a student as three real processes.
-//! - `project.rs` has what only lab 13 needs. Its judge is the crate `paxos-project`.
+//! - `course.rs` holds the files for each lab.
+//! - `folder.rs` manages the student's folder, using the functions in `files.rs`. `encoding.rs` reads a student's
+//!   answer.
+//! - `verdict.rs` builds and runs the grader within the limits set in `limits.rs`, then reads its verdict.
+//! - `page.rs` shows an answer in the browser, using the `paxos play` page.
+//! - `grade.rs` grades many students' answers at once.
+//! - `cluster.rs` runs a student's replicated log as three real processes.
+//! - `project.rs` contains the code specific to lab 13, whose grader is the `paxos-project` crate.
 //!
-//! # Add a lab
+//! # Adding a single-decree lab
 //!
-//! A lab of one decision is a folder in `laboratory/paxos-labs/labs`, with a starter, three hints, a solution, and
-//! wrong versions that have the names of mutants.
+//! Each single-decree lab is a folder in `laboratory/paxos-labs/labs`. It contains starter code, three hints, a
+//! solution, and wrong versions named after the corresponding mutants (protocols with one deliberate bug).
 //!
-//! 1. Write the folder. `main.rs` connects the function of the student with a rule of the node. `chapter.txt` names the
-//!    chapter that explains the rule.
+//! 1. Create the folder. Its `main.rs` plugs the student's function into one of the node's rules, and `chapter.txt`
+//!    specifies the chapter that explains the rule.
 //! 2. Add the solution and the wrong versions to `src/answers.rs`.
-//! 3. Add the rule to `src/rules.rs`, and call it in `src/roles`.
-//! 4. Write a file like `src/choose.rs`, with the cases of the rule and a sentence for each mistake.
-//! 5. Add the lab to `src/lab.rs`, and its starter to `tests/verdicts/main.rs`.
-//! 6. `UPDATE_GOLDEN=1 cargo test -p paxos-labs` stores the verdicts. The test fails if two wrong versions have the
-//!    same sentence. Then describe what the rule does in `src/lab.rs`, as for M3.
+//! 3. Add the rule to `src/rules.rs` and call it from `src/roles`.
+//! 4. Write a file like `src/choose.rs`, containing the rule's test cases and a sentence that explains each mistake.
+//! 5. Add the lab to `src/lab.rs` and its starter code to `tests/verdicts/main.rs`.
+//! 6. Run `UPDATE_GOLDEN=1 cargo test -p paxos-labs` to record the verdicts. The test fails if two wrong versions get
+//!    the same explanation. In that case, describe what the rule does in `src/lab.rs`, following the entry for M3.
 //!
-//! # Add a lab of the log
+//! # Adding a replicated log lab
 //!
-//! The node and the labs are in `laboratory/paxos-lab-log`, and their judge is in `laboratory/paxos-labs`.
+//! The node and the labs are in `laboratory/paxos-lab-log`, and their grader is in `laboratory/paxos-labs`.
 //!
-//! 1. In `paxos-lab-log`, copy a folder of `labs`, and write its starter, hints, solution, `chapter.txt` and `main.rs`.
-//!    The wrong versions are functions in `wrong.rs`.
-//! 2. Add the types that the student gets to `src/given.rs`, and the rule to `src/rules.rs`. Call the rule in
+//! 1. In `paxos-lab-log`, copy one of the folders in `labs` and write its starter code, hints, solution, `chapter.txt`
+//!    and `main.rs`. The wrong versions are functions in `wrong.rs`.
+//! 2. Add the types provided to the student to `src/given.rs`. Add the rule to `src/rules.rs` and call it from
 //!    `src/node`.
-//! 3. Add the files to `src/answers.rs`, and list the wrong versions in `src/wrong.rs`. For each, write a run that
-//!    reaches the mistake as `wrong/NAME.script`. The judge also begins its searches in these runs.
-//! 4. In `paxos-labs`, write a file like `src/log/takeover.rs`, with small and long cases and a sentence for each wrong result.
-//!    Do not compare with the solution, because several results can be right. Add the lab to `src/log/verdict.rs` and
-//!    `tests/log/main.rs`.
-//! 5. Add a different correct answer to `tests/log/correct.rs`.
-//! 6. `UPDATE_GOLDEN=1 cargo test -p paxos-labs --test log` stores each run with its verdict. The test fails if two
-//!    wrong versions have the same sentence.
+//! 3. Add the files to `src/answers.rs` and list the wrong versions in `src/wrong.rs`. For each wrong version, write a
+//!    run that triggers the mistake and save it as `wrong/NAME.script`. The grader also uses these runs as starting
+//!    points for its searches.
+//! 4. In `paxos-labs`, write a file like `src/log/takeover.rs`, containing both small and long test cases and a
+//!    sentence that explains each wrong result. Don't compare the result with the solution's, because more than one
+//!    result can be correct. Add the lab to `src/log/verdict.rs` and `tests/log/main.rs`.
+//! 5. Add a correct answer that differs from the solution to `tests/log/correct.rs`.
+//! 6. Run `UPDATE_GOLDEN=1 cargo test -p paxos-labs --test log` to record each run with its verdict. The test fails if
+//!    two wrong versions get the same explanation.
 
 mod cluster;
 mod course;

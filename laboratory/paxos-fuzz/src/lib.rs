@@ -1,36 +1,35 @@
-//! Fuzzing: rules that must hold for every input.
+//! Fuzz targets that check properties which must hold for every input.
 //!
-//! Our readers of connections, logs, snapshots, certificates and recorded runs each have a *target* here:
-//! a function that takes bytes and panics if a rule does not hold.
-//! Every target checks more than "the code does not panic". The first comment of each file in `targets` lists the
-//! rules, for example:
+//! Each of our parsers for network connections, logs, snapshots, certificates and recorded runs has a *target* here: a
+//! function that takes arbitrary bytes and panics if a property is violated. Every target checks more than the absence
+//! of panics. The comment at the top of each file in `targets` lists its properties, for example:
 //!
-//! - Data that is read, written and read again is the same.
-//! - The records that are read from a damaged log are exactly the first ones that were written, or the log is refused.
-//! - A connection without the cluster key is not admitted.
+//! - Data that is parsed, written out and parsed again is unchanged.
+//! - Reading a corrupted log either returns an exact prefix of the records that were written or rejects the log.
+//! - A connection without the cluster key is rejected.
 //!
-//! Three programs run the targets:
+//! There are three ways to run the targets:
 //!
-//! - The tests of this crate use the seeds in `corpus`, and a few thousand inputs that [`Mutator`] makes from them.
-//!   These inputs are the same in every run. The tests also measure that no target uses more memory than its limit.
-//! - `cargo paxos fuzz` makes new inputs from a seed, for as long as you want.
-//! - libFuzzer also sees which branches of the code an input reaches. It has its own workspace, `fuzz`, in the root of
-//!   the project.
+//! - This crate's tests use the seed inputs in `corpus`, plus a few thousand inputs that [`Mutator`] derives from them.
+//!   These inputs are the same in every run. The tests also check that each target stays within its memory limit.
+//! - `cargo paxos fuzz` generates new inputs from a seed for as long as you let it run.
+//! - libFuzzer adds coverage guidance: it sees which branches each input reaches. It has its own workspace, `fuzz`, in
+//!   the project root.
 //!
 //! ```
 //! let frames = paxos_fuzz::Target::named("frames").expect("there is one");
 //! frames.run(b"GET / HTTP/1.1\r\n\r\n");
 //! ```
 //!
-//! An input that has once made a target panic stays in `corpus`. The name of its file begins with `failed-` and
+//! Any input that has ever made a target panic is kept in `corpus`, under a file name that starts with `failed-` and
 //! describes the input.
 //!
-//! # What it does not do
+//! # Limitations
 //!
-//! - Options, backups, the tables of the comparison and the requests of the coordination service have no target.
-//! - Fuzzing finds no deadlocks and no races, because each target uses one thread.
-//! - Paxos trusts the nodes of its cluster. So no target sends false messages of such a node to a process. The only
-//!   exception is `parts`, which sends false parts of snapshots.
+//! - There are no targets for options, backups, the benchmark's tables or requests to the coordination service.
+//! - Each target is single-threaded, so fuzzing can't find deadlocks or race conditions.
+//! - Paxos trusts the nodes in its cluster, so the targets don't send a process forged messages from those nodes. The
+//!   only exception is `parts`, which sends forged snapshot parts.
 
 // The header filter of `paxos-etcd`. With a dependency on that crate, the first build of the laboratory would include the whole
 // gRPC server.

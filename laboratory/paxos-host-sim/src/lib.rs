@@ -1,19 +1,19 @@
-//! Simulates the *host*: nodes as they are shipped, their clients, and an operator who makes slips. This is
-//! `paxos sweep --protocol host`, and `host-raft`.
+//! Simulates the *host*, meaning complete nodes as they are shipped, together with their clients and an operator who
+//! makes mistakes. This crate implements the `host` and `host-raft` protocols of `paxos sweep --protocol`.
 //!
-//! `paxos-sim` gives each protocol one cluster whose nodes know who they are. Here a node has only its options, its files and
-//! addresses at which any cluster can answer. All decisions come from `paxos-host`. This crate replaces the threads, sockets and
-//! files that carry them out.
+//! `paxos-sim` runs each protocol in a single cluster whose nodes already know their identities. Here, a node has only
+//! its options, its files and some addresses, and any cluster might respond at those addresses. `paxos-host` makes all
+//! the decisions, and this crate replaces the threads, sockets and files that carry them out.
 //!
 //! Read the files in this order:
 //!
-//! - `setup.rs` defines a run, and `judge.rs` has what it checks.
-//! - `operator.rs` is the story of a run, and `users.rs` has the clients that write and read meanwhile.
-//! - `node.rs` has the state of a node. `life.rs` starts it, `links.rs` connects it, `driver.rs` runs its `replica.rs`, and
-//!   `answers.rs` answers its clients.
-//! - `client.rs` finds the leader, and `tools.rs` has the commands of the operator.
-//! - `world.rs` has the network, and `clock.rs` the virtual time.
-//! - `mutant.rs` takes back three repairs.
+//! - `setup.rs` defines a run, and `judge.rs` contains the checks applied to it.
+//! - `operator.rs` drives the run by playing the operator, while the clients in `users.rs` read and write concurrently.
+//! - `node.rs` holds a node's state. `life.rs` starts the node, `links.rs` connects it, `driver.rs` runs its replica
+//!   (`replica.rs`), and `answers.rs` responds to its clients.
+//! - `client.rs` finds the leader, and `tools.rs` implements the operator's commands.
+//! - `world.rs` simulates the network, and `clock.rs` provides virtual time.
+//! - `mutant.rs` reverts three bug fixes.
 
 mod answers;
 mod client;

@@ -1,7 +1,8 @@
-//! The log of the labs 7 to 12: the small log of `paxos-small`, with six [`Rules`] that can be replaced.
+//! The replicated log used in labs 7 to 12: a version of `paxos-small` with six replaceable [`Rules`].
 //!
-//! A student replaces a rule with an answer. The lessons and the book replace it with one of the [`WRONG`] versions. The
-//! application is a text, to which each [`Command`] appends a letter.
+//! Students replace a rule with their own answer, while the lessons and the book replace it with one of the [`WRONG`]
+//! versions. The replicated state machine is a string, to which each [`Command`] appends a letter. This script runs the
+//! log with one of the wrong versions:
 //!
 //! ```text
 //! protocol lab
@@ -13,14 +14,16 @@
 //! request n1 propose A1:x
 //! ```
 //!
-//! `paxos-small` calls its rules directly, so that a reader can follow it. So this crate has a [`Node`] of its own, and a test
-//! of `paxos-labs` shows that both have the same effects. Only their layers differ:
+//! `paxos-small` calls its rules directly to keep its code easy to follow, so this crate needs its own [`Node`]. A test
+//! in `paxos-labs` checks that the two produce the same effects. They differ only in the layers built on top of the
+//! log:
 //!
-//! - For a read, this leader asks a quorum, as in `paxos-multi`. It needs no slot.
-//! - The voters can change, but a new voter gets no snapshot: see [`Cluster`].
-//! - A [`Request`] can skip rounds and slots, so that a short run can have large numbers.
+//! - To serve a read, this leader contacts a quorum, as in `paxos-multi`, so reads don't take up a log slot.
+//! - The set of voters can change, but a new voter doesn't receive a snapshot (see [`Cluster`]).
+//! - A [`Request`] can skip rounds and slots, which lets a short run reach large round and slot numbers.
 //!
-//! The folder `labs` has the files that students see, and the wrong versions with their runs. `paxos-labs` has the judge.
+//! The `labs` folder contains the files that students see, along with the wrong versions and their runs. The grader is
+//! in `paxos-labs`.
 
 // The answers in the folder `labs` use this crate by its name.
 extern crate self as paxos_lab_log;

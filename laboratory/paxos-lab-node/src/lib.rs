@@ -1,8 +1,8 @@
-//! The log of the labs as a real node. `paxos-node` gives it a disk, TCP connections and timers, as it does for the
-//! key-value store. `cargo paxos lab cluster` starts three such processes with the rules of a student.
+//! Runs the labs' replicated log as a real node. `paxos-node` provides the disk storage, TCP connections and timers, as
+//! it does for the key-value store. `cargo paxos lab cluster` starts three of these processes using a student's rules.
 //!
-//! `service.rs` has the requests of clients, and `examples/lab_node.rs` is the program. `project.rs` and
-//! `examples/project_node.rs` are the same for lab 13.
+//! `service.rs` defines the client requests, and `examples/lab_node.rs` is the executable. `project.rs` and
+//! `examples/project_node.rs` are their counterparts for lab 13.
 
 mod service;
 

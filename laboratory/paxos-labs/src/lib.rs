@@ -1,32 +1,33 @@
-//! The judge of the labs.
+//! The grader for the labs.
 //!
-//! In a lab, a student writes one rule of Paxos as a plain function. This crate runs the function in a compact node of
-//! Basic Paxos, in which all other rules are correct. It judges the rule in three steps:
+//! In a lab, a student writes one rule of Paxos as a plain function. This crate runs that function inside a compact
+//! Basic Paxos node whose other rules are all correct, and grades it in three steps:
 //!
-//! 1. **Cases**: the rule is called in more than a thousand small states, and in long ones from `far.rs`.
-//! 2. **Search**: the model checker searches small clusters for a shortest run that violates an invariant.
-//! 3. **Progress**: after every short beginning of a run, the cluster must still be able to choose a value.
+//! 1. **Test cases.** The rule is called in more than a thousand small states, and in the large ones from `far.rs`.
+//! 2. **Search.** The model checker explores small clusters, looking for a shortest run that violates an invariant.
+//! 3. **Progress.** After every short prefix of a run, the cluster must still be able to choose a value.
 //!
-//! The rule is a function pointer, so the search is compiled only once. After an edit, only the file of the student is
-//! compiled.
+//! The rule is passed as a function pointer, so the search code is compiled only once. After an edit, only the
+//! student's file needs recompiling.
 //!
-//! To read the source, take the files in this order:
+//! Read the source in this order:
 //!
-//! 1. `promise.rs` is the first lab: its types, its cases, and the sentences about mistakes.
-//! 2. `rules.rs` lists the rules of a node. Those of the solutions are correct.
-//! 3. `node.rs` is the node, and `roles.rs` has its roles.
-//! 4. `lab.rs` lists the labs, each with the clusters that are searched and with its wrong versions.
-//! 5. `judge.rs` judges a rule, with the searches of `search.rs` and `progress.rs`. In lab 5, the student writes a whole
-//!    node, so `suite.rs` judges it too. If only a case fails, `story.rs` makes a run from it.
-//! 6. `notes.rs` finds the mistake that explains a run. `run.rs` writes the run for the student and for the page, and
-//!    `screen.rs` keeps the verdict short.
-//! 7. `student.rs` is the program of a student. `panics.rs` judges a rule that panics, and `page.rs` shows the rule in the
-//!    browser.
+//! 1. `promise.rs` is the first lab, with its types, its test cases and the sentences that explain mistakes.
+//! 2. `rules.rs` lists a node's rules. The correct versions come from the labs' solutions.
+//! 3. `node.rs` implements the node, and `roles.rs` implements its roles.
+//! 4. `lab.rs` lists the labs, each with its wrong versions and the clusters to search.
+//! 5. `judge.rs` grades a rule using the searches in `search.rs` and `progress.rs`. In lab 5 the student writes a
+//!    complete node, which `suite.rs` tests as well. If the only failure is a test case, `story.rs` turns that case
+//!    into a run.
+//! 6. `notes.rs` identifies the mistake that explains a run. `run.rs` formats the run for the student and for the
+//!    `paxos play` page, and `screen.rs` keeps the verdict short.
+//! 7. `student.rs` is the program that the student runs. `panics.rs` handles a rule that panics, and `page.rs` shows
+//!    the rule in the browser.
 //!
-//! In lab 6, the student writes tests instead of a rule. `catch.rs` judges them. `log.rs` judges the labs 7 to 12, in
-//! which the student writes the rules of a log.
+//! In lab 6 the student writes tests instead of a rule, and `catch.rs` grades them. `log.rs` grades labs 7 to 12, in
+//! which the student writes the rules of a replicated log.
 //!
-//! The folder `labs` contains the files that students see. `cargo paxos lab` copies them.
+//! The `labs` folder contains the files that students see, which `cargo paxos lab` copies for them.
 
 // The answers in the folder `labs` use this crate by its name.
 extern crate self as paxos_labs;

@@ -1,14 +1,15 @@
-//! The commands of the laboratory. Each command has a module here, and its flags are in the module with the same name
-//! in `paxos_quick::flags`.
+//! The commands of the laboratory, the part of this project that tests and compares the protocols. Most commands are
+//! implemented in a module here, with their flags in the module of the same name in `paxos_quick::flags`.
 //!
-//! To read the source, take the modules in this order:
+//! Read the source in this order:
 //!
-//! 1. `sim.rs` and `sweep.rs` simulate random runs. `check.rs` searches all runs within given bounds.
-//! 2. `trace.rs` replays recorded runs. `paxos-play` has the commands for scripts and mutants, and their clusters.
-//! 3. The crate `paxos-compare` compares the protocols, and `paxos-problems` makes problems for students.
-//! 4. `torture.rs` injects faults into real processes, `corrupt.rs` damages the files of a store, and `fuzz.rs` sends
-//!    generated input to code that reads external data.
-//! 5. `maelstrom.rs` runs a node for Maelstrom, a test tool from the author of Jepsen.
+//! 1. `sim.rs` and `sweep.rs` simulate random runs, while `check.rs` explores every run within given bounds.
+//! 2. `trace.rs` replays recorded runs. The commands for scripts and mutants (protocols with one deliberate bug) are in
+//!    `paxos-play`, along with their clusters.
+//! 3. The `paxos-compare` crate benchmarks the protocols, and `paxos-problems` generates problems for students.
+//! 4. `torture.rs` injects faults into real processes, `corrupt.rs` corrupts a store's files, and `fuzz.rs` feeds
+//!    generated input to code that parses external data.
+//! 5. `maelstrom.rs` runs a node for Maelstrom, a testing tool by the author of Jepsen.
 
 use std::process::ExitCode;
 

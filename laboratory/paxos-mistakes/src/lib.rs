@@ -1,8 +1,8 @@
-//! The known mistakes in consensus protocols, each with an explanation and a run that shows it.
+//! Known bugs in consensus protocols, each with an explanation and a run that demonstrates it.
 //!
-//! `paxos-mutants` has a wrong version of a protocol for each mistake, and `paxos-labs` compares the rules of students
-//! with them. Both take their texts from here, and so do the book and the page. The script of a mistake begins with its
-//! explanation, and is in the folder `laboratory/paxos-mutants/scripts`.
+//! For each bug, `paxos-mutants` provides a version of a protocol that contains it, and `paxos-labs` compares students'
+//! rules with those versions. Both crates take their explanations from here, as do the book and the `paxos play` page.
+//! Each bug's script is in `laboratory/paxos-mutants/scripts` and starts with the explanation.
 
 #![no_std]
 #![expect(non_upper_case_globals, reason = "a constant has the name of its mistake, such as `M2b`")]

@@ -1,13 +1,13 @@
-//! The models and systems that the laboratory checks and measures, with the expected results.
+//! The models and simulated systems that the laboratory's tools check and measure, with their expected results.
 //!
-//! - [`changed`]: processes in which one thing is different, such as a process with a mistake.
-//! - [`claims`]: all searches of the model checker that the workspace relies on, each with its bounds and its expected
-//!   number of states. If a number changes, the protocol or the simulated cluster has changed, and you must find out
-//!   why.
-//! - [`lamport`]: our own acceptor and our own proposer, in place of the rules of Lamport's specification. The number
-//!   of states of this specification is known.
-//! - [`simulated`]: clusters for the simulation with time, each with the requests that its nodes get.
-//! - [`theory`]: the cost of a decision in messages, message delays and disk syncs.
+//! - [`changed`] provides processes that are modified in one respect, for example by adding a bug.
+//! - [`claims`] lists every model checker search that the workspace relies on, with its bounds and its expected number
+//!   of states. If one of these numbers changes, then the protocol or the simulated cluster has changed, and you must
+//!   find out why.
+//! - [`lamport`] substitutes our acceptor and proposer for the rules in Lamport's specification, whose number of states
+//!   is known.
+//! - [`simulated`] defines the clusters for timed simulations, each with the requests that its nodes receive.
+//! - [`theory`] gives the cost of a decision in messages, message delays and disk syncs.
 //!
 //! ```
 //! let counted = paxos_models::lamport::count(2, 10_000);

@@ -1,10 +1,10 @@
 //! Mutants: versions of the protocols in which exactly one rule is wrong.
 //!
-//! Many rules of Paxos look unnecessary. Each [`Mutant`] breaks one of them, with a mistake that people really make.
-//! Five [`Layer`]s of tests search for these mistakes. The first layer runs one node with a few messages. The last one
-//! checks the answers that clients received. Each layer that can see a mistake must find it, and `matrix.rs` lists the
-//! exceptions. Each mutant also has a script: a run in which it fails, and which you can replay. These commands show
-//! the mutants:
+//! Many of the rules in Paxos look unnecessary. Each [`Mutant`] breaks one of them by introducing a bug that people
+//! make in practice. Five [`Layer`]s of tests then look for these bugs, ranging from a single node that receives a few
+//! messages to a check of the responses that clients received. Every layer that is able to observe a bug must detect
+//! it, apart from the exceptions listed in `matrix.rs`. Each mutant also comes with a script, which you can replay to
+//! watch it fail. Use these commands to explore the mutants:
 //!
 //! ```text
 //! cargo paxos mutants             # all mutants under all layers: the kill matrix
@@ -14,25 +14,24 @@
 //!
 //! # How the mutants are built
 //!
-//! The roles of the workspace have no switches for wrong rules. Each group of mutants has its own way to change a rule:
+//! The real roles have no options that enable wrong behaviour, so each group of mutants changes a rule in its own way:
 //!
-//! - **Basic Paxos**: [`Wrong`] is a second, compact version of the protocol. All its rules are in one file,
+//! - **Basic Paxos.** [`Wrong`] is a second, compact implementation of the protocol, with all its rules in one file,
 //!   `wrong/rules.rs`.
-//! - **Fast Paxos, CASPaxos, Egalitarian Paxos, Multi-Paxos and Raft**: [`WrongReplica`] contains the real replica and changes its inputs
-//!   and outputs.
-//! - **The key-value store**: [`WrongService`] does the same with the real service.
-//! - **Disks**: [`WrongStore`] is one node with a simulated disk. The code that writes to this disk has the wrong
-//!   rules.
+//! - **Fast Paxos, CASPaxos, Egalitarian Paxos, Multi-Paxos and Raft.** [`WrongReplica`] wraps the real replica and
+//!   alters its inputs and outputs.
+//! - **The key-value store.** [`WrongService`] wraps the real service in the same way.
+//! - **Disks.** [`WrongStore`] is a single node with a simulated disk, and the bugs are in the code that writes to that
+//!   disk.
 //!
-//! The file `rules.rs` of each group contains its changes. If no rule is wrong, a mutant must behave exactly like the
-//! correct version. For the six protocols, a test runs both side by side, and each step must have the same effects in
-//! both. So if a mutant fails, its one wrong rule is the reason.
+//! Each group keeps its changes in its own `rules.rs`. With no wrong rule enabled, a mutant must behave exactly like
+//! the correct implementation. For the six protocols, a test runs the two side by side and checks that every step has
+//! the same effects in both. When a mutant fails, its one wrong rule must therefore be the cause.
 //!
-//! # The catalogue
+//! # Catalogue of bugs
 //!
-//! This table lists mistakes and their mutants. Every test suite for Paxos should find the mistakes with a number. The
-//! others are further mistakes that people make. A test checks that the table names every mutant, and no mutant that
-//! does not exist.
+//! The table maps each bug to its mutants. Any test suite for Paxos should detect the numbered bugs, and the rest are
+//! other bugs that people make. A test checks that the table lists every mutant and only mutants that exist.
 //!
 //! | the mistake | mutant |
 //! |---|---|
@@ -106,12 +105,12 @@
 //! | EPaxos: a cycle is executed by arrival, or an unknown dependency is ignored | E10, E11 |
 //! | a watcher misses an event when the log is compacted | none: the store has no watchers |
 //!
-//! The coordination service has six further mutants, of its client leases, watches and reads. They have no scripts, and are
-//! in `tests/coordination.rs`.
+//! The coordination service has six more mutants, which affect its client leases, watches and reads. They are defined
+//! in `tests/coordination.rs` and don't have scripts.
 //!
-//! In the literature, L9 is a mistake that stops progress. Here, it delays progress only once, because a leader stops
-//! when no quorum answers it. But it makes reads wrong. A follower that has promised a higher ballot still confirms to
-//! the old leader that it leads. So the old leader can answer reads with old data.
+//! The literature describes L9 as a bug that prevents progress. Here it delays progress only once, because a leader
+//! steps down when it doesn't hear from a quorum. It does make reads incorrect, however. A follower that has promised a
+//! higher ballot still confirms the old leader's leadership, so the old leader can serve stale reads.
 
 mod clients;
 mod kill;

@@ -1,7 +1,8 @@
-//! The attribute `#[needs]` for tests that start other programs. `paxos-testbed` exports it.
+//! The `#[needs]` attribute, for tests that run external programs. `paxos-testbed` re-exports it.
 //!
-//! A test that returns early without its tool would count as passed, and a running test cannot declare itself ignored. So the
-//! decision is made when the test is compiled. Only a crate of its own can define an attribute.
+//! A test that returned early because its tool was missing would count as passed, and a test can't mark itself as
+//! ignored once it is running. The attribute therefore makes the decision at compile time. It lives here because Rust
+//! requires attribute macros to be defined in a separate crate.
 
 use std::{
     env,

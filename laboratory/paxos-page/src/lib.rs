@@ -1,6 +1,8 @@
-//! The engine of the page as WebAssembly. `page/program.js` of `paxos-play` calls these functions in a worker.
+//! The engine behind the `paxos play` page, compiled to WebAssembly. `page/program.js` in `paxos-play` calls these
+//! functions from a web worker.
 //!
-//! The page writes a question into [`question`], calls [`answer`], and reads the result at [`text`].
+//! The page writes a request into the buffer returned by [`question`], calls [`answer`], and reads the response from
+//! [`text`].
 
 use std::sync::{LazyLock, Mutex, MutexGuard, PoisonError};
 

@@ -1,10 +1,13 @@
-//! The page on which a student plays a run: click a message, and it arrives.
+//! An interactive page on which a student steps through a run, clicking each message to deliver it.
 //!
-//! The page itself is in the folder `page`. [`OFFER`] has what it shows: clusters with each protocol and each mutant, and
-//! one node with its disk. `paxos-board` replays the commands of the student there.
+//! The page itself is in the `page` folder. [`OFFER`] lists what it can show: a cluster for each protocol and each
+//! mutant (a protocol with one deliberate bug), and a single node with its disk. `paxos-board` replays the student's
+//! commands against them.
 //!
-//! - `run` is the command `play`. `paxos-site` serves the page, and `paxos-page` compiles it into one file.
-//! - `mutants` and `scripts` are the commands that show wrong protocols without the page, in the clusters of `worlds`.
+//! - `run` implements the `play` command. `paxos-site` serves the page, and `paxos-page` compiles it into a single
+//!   file.
+//! - `mutants` and `scripts` implement the commands that demonstrate buggy protocols without the page, using the
+//!   clusters in `worlds`.
 //!
 //! ```
 //! let mut board = paxos_play::board("protocol basic\nnodes 3\ndisk at-once\n")?;

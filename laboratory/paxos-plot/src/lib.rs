@@ -1,15 +1,15 @@
-//! Figures as deterministic SVG, and reports of them as one self-contained HTML file.
+//! Renders figures as deterministic SVG and combines them into a report, a single self-contained HTML file.
 //!
-//! The input is data and the output is text. The crate uses no clock, no files and no random numbers, so the same
-//! report always gives the same bytes. It works with any numbers and knows nothing about Paxos.
+//! The crate takes data and returns text. It doesn't use the clock, files or random numbers, so the same report always
+//! produces the same bytes. It can plot any numbers and knows nothing about Paxos.
 //!
-//! The layout is our own code. The crates `plotters` and `kuva` use fixed colours, so their charts have no dark mode,
-//! and long legends are cut off or cover the chart.
+//! We lay out the charts ourselves because the `plotters` and `kuva` crates use fixed colours, which rules out a dark
+//! mode, and their long legends are cut off or cover the chart.
 //!
-//! A [`Figure`] has [`Curves`] or [`Bars`], and the texts around them. There are two ways to draw it:
+//! A [`Figure`] consists of [`Curves`] or [`Bars`] and the text around them. There are two ways to render it:
 //!
-//! - [`Figure::svg`] draws it alone, with all its texts, for example for a paper or a slide.
-//! - In a [`Report`], it is drawn once for a page and once for a phone, and a table has its numbers.
+//! - [`Figure::svg`] renders a standalone figure with all its text, for example for a paper or a slide.
+//! - A [`Report`] renders it twice, once for a full page and once for a phone, and lists its numbers in a table.
 //!
 //! ```
 //! use paxos_plot::{Axis, Chart, Curve, Curves, Figure, Line, Point};

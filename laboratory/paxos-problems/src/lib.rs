@@ -1,16 +1,18 @@
-//! `paxos problems`: makes a sheet of problems from a seed, and a sheet of answers with their reasons.
+//! The `paxos problems` command, which uses a seed to generate a problem sheet and an answer sheet with explanations.
 //!
-//! Each problem is drawn again until it is worth setting. The real roles give its answer. The code that
-//! writes the reason asserts that it agrees with them.
+//! The generator keeps producing random candidates for each problem until it finds one that makes a worthwhile
+//! exercise. The answer comes from running the real Paxos roles, and the code that writes the explanation asserts that
+//! it agrees with them.
 //!
-//! To read the source, take the files in this order:
+//! Read the source in this order:
 //!
-//! 1. `roles.rs` asks the real acceptor, proposer and learner what they do.
-//! 2. `run.rs` plays one ballot after the other, and writes their script. It explains why this covers all runs.
-//! 3. `chosen.rs`, `propose.rs`, `arise.rs` and `broken.rs` are the four kinds of problems.
-//! 4. `draw.rs` has the random numbers, and `text.rs` writes lists and tables.
+//! 1. `roles.rs` runs the real acceptor, proposer and learner to find out what they do.
+//! 2. `run.rs` executes ballots one after another and writes their script. It also explains why this covers all runs.
+//! 3. `chosen.rs`, `propose.rs`, `arise.rs` and `broken.rs` generate the four kinds of problem.
+//! 4. `draw.rs` provides the random numbers, and `text.rs` formats lists and tables.
 //!
-//! `docs/src/exercises.md` shows some problems. `UPDATE_GOLDEN=1 cargo test -p paxos-problems` writes them again.
+//! `docs/src/exercises.md` includes some of the problems. Run `UPDATE_GOLDEN=1 cargo test -p paxos-problems` to
+//! regenerate them.
 
 mod roles;
 mod run;

@@ -1,27 +1,32 @@
-//! Lab 13, the project: a student writes a whole node of a replicated log, with its own messages, records and timers.
+//! Lab 13, the final project, in which a student writes a complete replicated log node with its own messages, disk
+//! records and timers.
 //!
-//! The judge knows none of these types. It sees only what the nodes deliver, answer, send and store. So each correct
-//! design passes, also one that is not Paxos.
+//! The grader knows nothing about these types. It observes only what the nodes deliver, reply, send and store, so any
+//! correct design passes, even one that isn't Paxos.
 //!
-//! To read the source, take the files in this order:
+//! Read the source in this order:
 //!
-//! 1. `node.rs` is all that a student needs: [`Node`] and [`Out`].
-//! 2. `adapter.rs` makes such a node a process of this workspace. The judge, `paxos-lab-node` and the example `project` of
-//!    `paxos-bench` all run this [`Adapter`]. It hides the types of the student, so only one file is compiled after an edit.
-//! 3. `stage.rs` has the five stages and their [bounds]. `plan.rs` and `step.rs` describe the faults of a run, and
-//!    `faults.rs` draws them.
-//! 4. `run.rs` carries out a plan in a `World` of `paxos-sim`, and `ledger.rs` checks what the nodes deliver.
-//! 5. `search.rs` adds runs without a clock, which aim at no mistake. `outcome.rs` and `clock.rs` serve both kinds of runs.
-//! 6. `judge.rs` tries many plans, and shortens one that fails. `pulse.rs` shows it a step without an end.
-//! 7. `story.rs` tells this run with the quorums of `quorum.rs`, and `drawing.rs` draws it.
-//! 8. `program.rs` is the program that `paxos lab` builds with the file of the student.
+//! 1. `node.rs` contains everything that a student needs: [`Node`] and [`Out`].
+//! 2. `adapter.rs` wraps the student's node as a *process*, the interface through which this workspace runs protocols.
+//!    The grader, `paxos-lab-node` and the `project` example in `paxos-bench` all run this [`Adapter`]. It hides the
+//!    student's types, so only one file needs recompiling after an edit.
+//! 3. `stage.rs` defines the five stages and their [bounds]. `plan.rs` and `step.rs` describe the faults in a run, and
+//!    `faults.rs` picks them at random.
+//! 4. `run.rs` executes a plan in a `World`, the simulated cluster from `paxos-sim`, and `ledger.rs` checks what the
+//!    nodes deliver.
+//! 5. `search.rs` adds untimed runs, which don't target any particular bug. `outcome.rs` and `clock.rs` are shared by
+//!    both kinds of run.
+//! 6. `judge.rs` tries many plans and shrinks one that fails. `pulse.rs` lets it detect a step that never finishes.
+//! 7. `story.rs` describes the failing run, including the quorums found by `quorum.rs`, and `drawing.rs` draws it.
+//! 8. `program.rs` is the program that `paxos lab` builds together with the student's file.
 //!
-//! The folder `labs` contains the files that students see.
+//! The `labs` folder contains the files that students see.
 //!
-//! # What it does not do
+//! # Limitations
 //!
-//! - The runs are samples, so "passed" is not a proof. `tests/generated` measures what they miss.
-//! - It has no reads, no snapshots and no changes of members. A crash never damages a record.
+//! - The grader tries only a sample of the possible runs, so passing doesn't prove that a node is correct.
+//!   `tests/generated` measures what the sample misses.
+//! - The project doesn't cover reads, snapshots or membership changes, and a crash never corrupts a record.
 
 mod node;
 

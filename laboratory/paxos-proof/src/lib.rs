@@ -1,23 +1,25 @@
-//! `cargo xtask prove`: proves that the source of Basic Paxos, of the small log and of the roles of Multi-Paxos is safe, for any
-//! number of nodes, ballots and slots. The chapter `docs/src/choosing-the-value.md` teaches the idea, and `README.md` lists what
-//! is trusted.
+//! The prover behind `cargo xtask prove`. It proves that the source code of Basic Paxos, `paxos-small` and the
+//! Multi-Paxos roles is safe for any number of nodes, ballots and slots. The chapter `docs/src/choosing-the-value.md`
+//! explains the idea, and `README.md` lists what the proof has to trust.
 //!
-//! The prover reads the files as they are. It runs each path of `step`, `replay` and `checkpoint` on a state about which it
-//! knows only the invariants, and asks the program z3 whether they still hold afterwards. Read it in this order:
+//! The prover reads the unmodified source files. It symbolically executes every path through `step`, `replay` and
+//! `checkpoint`, starting from a state about which it knows only that the invariants hold. It then asks the z3 solver
+//! whether they still hold afterwards. Read the crate in this order:
 //!
-//! | where | what | trusted |
+//! | location | contents | trusted |
 //! |---|---|---|
-//! | `claims/` | what is proved, and for the roles of a log, the nodes around them | yes |
-//! | `invariants/` | why it is true | no: z3 checks them |
-//! | `src/trusted/` | the interpreter, the model of the network and the disks, and the induction | yes |
-//! | `src/counterexample.rs` | the report of a failure | no |
-//! | `src/wrong.rs`, `src/comparison.rs` | the tests of the trusted part: wrong rules, and steps of the compiled code | no |
+//! | `claims/` | the properties to prove and, for the Multi-Paxos roles, the nodes built around them | yes |
+//! | `invariants/` | the invariants that explain why the properties hold | no: z3 checks them |
+//! | `src/trusted/` | the interpreter, the model of the network and disks, and the induction | yes |
+//! | `src/counterexample.rs` | the report for a failed proof | no |
+//! | `src/wrong.rs`, `src/comparison.rs` | tests of the trusted part, using wrong rules and steps of the compiled code | no |
 //!
-//! # What it does not do
+//! # Limitations
 //!
-//! - It proves no progress, and nothing about `paxos-multi` or the drivers. Each proof ends with its own limits.
-//! - It knows only the Rust that the proved files use, and refuses the rest.
-//! - It cannot grade an exercise, because a safe change can break an invariant.
+//! - It doesn't prove liveness, or anything about `paxos-multi` or the drivers that run the protocols. Each proof ends
+//!   by stating its own limitations.
+//! - It supports only the subset of Rust that the proved files use, and rejects everything else.
+//! - It can't grade exercises, because even a safe change can break an invariant.
 
 mod trusted;
 

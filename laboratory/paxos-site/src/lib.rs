@@ -1,9 +1,10 @@
-//! Serves the page of `paxos play` at an address of this machine.
+//! Serves the `paxos play` page at a local address.
 //!
-//! The files of the page are in `laboratory/paxos-play/page`. `paxos play` and `paxos lab play` answer its questions.
+//! The page's files are in `laboratory/paxos-play/page`, and its requests are handled by `paxos play` or
+//! `paxos lab play`.
 //!
-//! Only the page itself may use the server. A browser sends the address of the server (`Host`) and of the page that
-//! asks (`Origin`), so the server refuses requests that other sites cause.
+//! Only the page itself is allowed to use the server. Browsers send the server's address in the `Host` header and the
+//! requesting page's address in the `Origin` header, which lets the server reject requests triggered by other sites.
 
 use std::{
     io::{self, IsTerminal as _},

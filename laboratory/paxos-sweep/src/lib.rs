@@ -1,8 +1,9 @@
-//! The runs of `paxos sweep`. Each seed draws a service, the features that a user can turn on, and its faults.
+//! The simulation runs behind `paxos sweep`. A *sweep* runs many seeds, each of which randomly selects a service, the
+//! optional features to enable and the faults to inject.
 //!
-//! A feature that is correct alone can be wrong together with another one, such as leases with a change of members. There
-//! are too many combinations for a list of tests. So a [`Plan`] names only what must be the same in all runs, and each seed
-//! draws the rest: a [`Combination`].
+//! Two features that are correct on their own can fail in combination, such as leases and membership changes, and there
+//! are too many combinations to write a test for each. A [`Plan`] therefore specifies only what must be the same in
+//! every run. Each seed picks the rest, producing a [`Combination`].
 //!
 //! ```
 //! use paxos_sweep::{Plan, Wanted};
@@ -13,11 +14,13 @@
 //!
 //! Read the files in this order:
 //!
-//! - `feature.rs` lists the features, and which services have them.
-//! - `combination.rs` defines one run, `plan.rs` draws it, and `run.rs` runs it.
-//! - `systems.rs` creates its simulated cluster, and `simulated.rs` hides the type of this cluster. `host.rs` is one too.
-//! - `smaller.rs` makes a run that fails smaller.
-//! - `undone.rs` has nine mutants, with which the tests show that a sweep finds such mistakes.
+//! - `feature.rs` lists the features and the services that support them.
+//! - `combination.rs` defines one run, `plan.rs` generates it from a seed, and `run.rs` executes it.
+//! - `systems.rs` creates the run's simulated cluster, and `simulated.rs` hides that cluster's concrete type. `host.rs`
+//!   provides another such cluster.
+//! - `smaller.rs` shrinks a failing run.
+//! - `undone.rs` defines nine mutants (deliberate bugs), which the tests use to show that a sweep finds bugs of this
+//!   kind.
 
 mod combination;
 mod feature;

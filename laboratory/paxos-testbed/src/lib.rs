@@ -1,7 +1,8 @@
-//! Processes, waits, ports and TCP relays for all tests with real nodes.
+//! Helpers for all tests that run real nodes: managing processes, waiting for conditions, reserving ports and relaying
+//! TCP connections.
 //!
-//! This crate needs no protocol and no package of another project, so the tests of every crate may use it. Its functions fail
-//! the test with a panic, and return no errors.
+//! This crate doesn't depend on any protocol or third-party package, so any crate's tests can use it. Its functions
+//! panic to fail the test instead of returning errors.
 
 mod logs;
 mod ports;

@@ -1,15 +1,16 @@
-//! Tests a store of real processes: injects faults, and checks the run. `paxos torture` is this library with flags and
-//! output. `maelstrom.rs` is a node for Maelstrom, which tests a store in a similar way.
+//! Tests a store running as real processes by injecting faults and checking the results. The `paxos torture` command
+//! adds flags and output to this library. `maelstrom.rs` provides a node for Maelstrom, a tool that tests stores in a
+//! similar way.
 //!
-//! To read the source, take the files in this order:
+//! Read the source in this order:
 //!
-//! 1. `combination.rs` selects the features with a seed, and `plan.rs` the faults.
-//! 2. `network.rs` has the proxies between the nodes. You can also use them without the rest.
-//! 3. `nemesis.rs` injects the faults and checks how the processes end. `changes.rs` adds and removes nodes, and
-//!    `copy.rs` makes old copies of their data.
-//! 4. `run.rs` executes the run, `witness.rs` looks for stale reads, and `verdict.rs` checks its results.
+//! 1. `combination.rs` uses a seed to select the features, and `plan.rs` selects the faults.
+//! 2. `network.rs` implements the proxies between the nodes, which you can also use on their own.
+//! 3. `nemesis.rs` injects the faults and checks how the processes exit. `changes.rs` adds and removes nodes, and
+//!    `copy.rs` makes stale copies of their data.
+//! 4. `run.rs` executes the run, `witness.rs` looks for stale reads, and `verdict.rs` checks the run's results.
 //!
-//! The processes are those of `paxos cluster`, and the clients are those of `paxos kv load`.
+//! The test uses the same node processes as `paxos cluster` and the same clients as `paxos kv load`.
 
 mod changes;
 mod combination;

@@ -1,12 +1,13 @@
-//! Records runs in files, and replays them.
+//! Records runs to files and replays them.
 //!
-//! A process is deterministic, so its *inputs* determine the whole run. The inputs of a node are the messages that it
-//! receives, the timers that fire, its requests, the moments when everything is on its disk, and its crashes. This
-//! crate writes them to a file in the format `paxos-run/1` while the run happens. The run can happen in a simulated
-//! cluster, a [`World`](paxos_sim::World), or between real nodes with network connections and disks.
+//! A process (one node's protocol logic) is deterministic, so its *inputs* determine the entire run. A node's inputs
+//! are the messages it receives, the timers that fire, its requests, the moments when all its writes become durable,
+//! and its crashes. This crate writes those inputs to a file in the `paxos-run/1` format while the run is in progress.
+//! The run can take place in a simulated cluster, a [`World`](paxos_sim::World), or on real nodes with network
+//! connections and disks.
 //!
-//! The crate can replay each of these files in a simulated cluster. There, you can check the invariants, write the run
-//! as a script, keep it as a test, or draw it.
+//! Either kind of recording can be replayed in a simulated cluster, where you can check the invariants, convert the run
+//! to a script, keep it as a test or draw it.
 //!
 //! ```text
 //!  simulated cluster ──┐                                   ┌── script, Rust test
@@ -14,12 +15,12 @@
 //!  real nodes ─────────┘                                   └── Mermaid, SVG, text
 //! ```
 //!
-//! To read the source, take these parts in this order:
+//! Read the source in this order:
 //!
-//! 1. [`Recorder`] writes the file of a run.
-//! 2. [`Run`] reads it.
-//! 3. [`replay`] replays it in a simulated cluster.
-//! 4. [`Mermaid`], [`SpaceTime`] and [`rust_test`] make diagrams and tests from a run.
+//! 1. [`Recorder`] writes a run to a file.
+//! 2. [`Run`] reads the file.
+//! 3. [`replay`] replays the run in a simulated cluster.
+//! 4. [`Mermaid`], [`SpaceTime`] and [`rust_test`] turn a run into diagrams and tests.
 //!
 //! ```
 //! use paxos_basic::Replica;
@@ -42,12 +43,12 @@
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 //!
-//! # What it does not do
+//! # Limitations
 //!
-//! - The clients of a real node are not recorded, only their requests to the node.
-//! - The file of a real node must begin with the first start of the node. The replay refuses a file that begins later.
-//! - The replay also refuses the file of a real node that has restarted without its data. It accepts such a restart
-//!   only in the run of a simulated cluster.
+//! - A real node's clients aren't recorded, apart from the requests that they send to the node.
+//! - A real node's recording must start when the node first starts. Replay rejects a recording that starts later.
+//! - Replay also rejects the recording of a real node that restarted without its data. It accepts such a restart only
+//!   in a run of a simulated cluster.
 
 #[cfg(feature = "files")]
 mod run;

@@ -1,23 +1,25 @@
-//! Benchmarks that compare our replicated log with those of other libraries: in memory (`memory.rs`), and with disks and
-//! network connections (`durable.rs`). `options.rs` has the command line of both, and `rows.rs` their output.
+//! Benchmarks that compare our replicated log with other libraries, both in memory (`memory.rs`) and with disks and
+//! network connections (`durable.rs`). `options.rs` parses the command line for both, and `rows.rs` formats their
+//! output.
 //!
-//! To run them, use `cargo bench -p benches --bench log_memory` and `--bench log_durable` in the root of the project.
+//! To run them, use `cargo bench -p benches --bench log_memory` or `--bench log_durable` in the project root.
 //!
-//! With the feature `comparison`, the program `omnipaxos` runs that library in the scenarios of `paxos bench`.
+//! With the `comparison` feature enabled, the `omnipaxos` program runs that library through the `paxos bench`
+//! scenarios.
 //!
-//! A [`Node`] is one library on one node. Each library has one implementation of it, in `libraries`, which also explains
-//! its configuration. The same loop drives every library, so that only the libraries differ. The exception is
-//! `openraft`, which has its own tasks: see `memory/open_raft.rs`.
+//! A [`Node`] represents one library running on one node. Each library has one implementation in `libraries`, which
+//! also explains how the library is configured. The same loop drives all of them, so that the library is the only thing
+//! that varies. The exception is `openraft`, which runs its own tasks (see `memory/open_raft.rs`).
 //!
-//! - All libraries get the same commands, as [`Bytes`], whose copies share their memory.
-//! - The application can also join all commands that wait to one entry of the log. Each library is measured with such
-//!   joined commands and with an entry for each command. So the results show how much of the speed comes from the
-//!   library, and how much from joining.
-//! - The application of each node checks every command that it receives, in order. If a command is missing, changed,
-//!   repeated or in the wrong place, the run is void. It is also void if a node has not applied all commands at the end.
-//! - Nothing is compacted, so every library keeps its whole log in memory. The timers for elections and heartbeats are
-//!   off. Some leaders report only with the next commands which commands are decided. So after the last commands, the
-//!   leader must report this separately ([`Node::close`]).
+//! - All libraries receive the same commands as [`Bytes`], whose clones share the same memory.
+//! - The application can also batch all pending commands into a single log entry. Each library is measured both with
+//!   this batching and with one entry per command, so the results show how much of the performance comes from the
+//!   library and how much from batching.
+//! - On each node, the application checks every command that it receives, in order. The run is invalid if a command is
+//!   missing, altered, duplicated or out of order, or if a node hasn't applied all commands by the end.
+//! - Log compaction is disabled, so every library keeps its entire log in memory. Election and heartbeat timers are off
+//!   too. Some leaders announce which commands are decided only when they send the next commands, so after the last
+//!   ones the leader has to announce this separately ([`Node::close`]).
 
 pub mod durable;
 pub mod memory;

@@ -1,10 +1,12 @@
-//! This crate builds only if no pure crate links the standard library.
+//! This crate builds only if none of the pure crates links the standard library.
 //!
-//! A program has exactly one panic handler. This crate defines one, and std defines another. So if any dependency links
-//! std, rustc stops with E0152, duplicate lang item `panic_impl`. This check needs no special target. A crate is linked
-//! only if the code uses it. `paxos` exports all other pure crates, so this file uses `paxos`. It also uses `paxos-kv`,
-//! which is pure without its features. `xtask/tests/no_std.rs` builds this crate, and shows that it does not build with
-//! the features `with-std` and `with-std-below`.
+//! A program must have exactly one panic handler. This crate defines one and std defines another, so if any dependency
+//! links std, rustc fails with E0152, duplicate lang item `panic_impl`. The check therefore works without a special
+//! compilation target.
+//!
+//! A dependency is linked only if the code uses it. This file uses `paxos`, which re-exports all the other pure crates,
+//! and `paxos-kv`, which is pure when its features are disabled. `xtask/tests/no_std.rs` builds this crate and checks
+//! that the build fails with the `with-std` and `with-std-below` features.
 
 #![no_std]
 
