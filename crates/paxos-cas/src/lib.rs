@@ -1,48 +1,52 @@
-//! CASPaxos: registers that are changed in place, without a log and without a leader.
+//! CASPaxos: replicated registers that are updated in place, without a log or a leader.
 //!
-//! The protocol is that of *CASPaxos: Replicated State Machines without logs* (Rystsov, 2018, arXiv 1802.07000; section
-//! numbers here refer to it). It is similar to `paxos-basic`, but an acceptor can decide more than once. Phase 1 reads
-//! the value that was voted for in the highest ballot. The proposer applies a *change* to this value, and phase 2
-//! writes the result. A chosen value can be replaced, but it is never lost: "all future states are its descendants".
+//! This crate implements the protocol from *CASPaxos: Replicated State Machines without logs* (Rystsov, 2018,
+//! arXiv 1802.07000), and section numbers refer to that paper. It resembles `paxos-basic`, except that the acceptors
+//! can decide more than once. Phase 1 reads the value of the highest-ballot vote. The proposer applies a *change* to
+//! that value, and phase 2 writes the result. A chosen value can therefore be replaced, but it is never lost: "all
+//! future states are its descendants".
 //!
 //! | phase | what happens | role |
 //! |---|---|---|
-//! | elect | `Prepare` to all; each answers `Promise` with its highest vote, or `Refused` | proposer, acceptors |
-//! | propose | with a quorum of promises: `Accept` with the *changed* value of the highest vote | proposer |
-//! | decide | each votes and answers `Accepted`, or `Refused` | acceptors |
-//! | learn | with a quorum of votes, the change is made | proposer |
+//! | elect | The proposer sends `Prepare` to all acceptors. Each replies `Promise` with its highest vote, or `Refused`. | proposer, acceptors |
+//! | propose | After a quorum promises, the proposer sends `Accept` with the *changed* value of the highest vote. | proposer |
+//! | decide | Each acceptor either votes and replies `Accepted`, or replies `Refused`. | acceptors |
+//! | learn | Once a quorum has voted, the change has taken effect. | proposer |
 //!
-//! With its vote, an acceptor also promises the proposer's next ballot. So the next change of the same proposer starts
-//! with phase 2.
+//! When an acceptor votes, it also promises the proposer's next ballot, so that the same proposer can skip phase 1 for
+//! its next change.
 //!
-//! A change costs 4(N-1) messages and two disk syncs, one after the other. The next change at the same node costs half
-//! of that.
+//! In a cluster of N nodes, a change costs 4(N-1) messages and two sequential disk syncs. The next change at the same
+//! node costs half as much.
 //!
 //! # How to use it
 //!
-//! [`Replica`] is one node. It is a [`Process`](paxos_process::Process), so write and sync its `records` first, and
-//! send `sends_after_sync` only then. After a restart, create a new replica and call `replay` for each record on disk.
+//! A [`Replica`] is one node. It is a [`Process`](paxos_process::Process), a state machine that leaves all I/O to its
+//! *driver*. The driver must write the `records` to disk and sync them (`fsync`) before it sends the messages in
+//! `sends_after_sync`.
+//!
+//! After a restart, create a new replica and call `replay` for each record on disk.
 //!
 //! # Files
 //!
-//! - `replica.rs` passes each message to the role that needs it.
-//! - `register.rs` defines the content of a register and what a change is. `edit.rs` has changes of a text.
-//! - `acceptors.rs` has one acceptor for each register.
-//! - `round.rs` is one change at its proposer, and `proposer.rs` has all of them.
-//! - `past.rs` has the numbers by which nodes notice an old copy of their data.
-//! - `observed.rs` presents a register as the log of its changes, so that the checkers of logs can check it.
+//! - `replica.rs` dispatches each message to the role that handles it.
+//! - `register.rs` defines a register's contents and what a change is. `edit.rs` implements changes to a string.
+//! - `acceptors.rs` keeps one acceptor per register.
+//! - `round.rs` tracks a single change at its proposer, and `proposer.rs` manages all of these rounds.
+//! - `past.rs` provides the numbers that nodes use to detect an outdated copy of their data.
+//! - `observed.rs` presents a register as a log of its changes, so that checkers written for logs can check it too.
 //!
 //! # Example
 //!
-//! One dependency is enough. Add the feature `serde` for a driver that encodes messages and records, such as
-//! `paxos-node`.
+//! This crate is the only dependency you need. Enable the `serde` feature if your driver serialises messages and
+//! records, as `paxos-node` does.
 //!
 //! ```toml
 //! [dependencies]
 //! paxos-cas = { git = "URL", rev = "COMMIT" }
 //! ```
 //!
-//! This cluster has one node. The node also sends messages to itself, by the same rules as to other nodes:
+//! This example runs a one-node cluster. A node's messages to itself follow the same rules as those to other nodes:
 //!
 //! ```
 //! use paxos_cas::{
@@ -72,27 +76,29 @@
 //!
 //! # Differences from the paper
 //!
-//! - **A ballot is on disk before a value is proposed in it**, without an additional write. A proposer needs the
-//!   promise of the acceptor on its own node, and that promise is a record. So every proposer is also an acceptor.
-//! - **A change is made only once**, although its proposer tries again when it gets no answer. The register contains
-//!   the last ballot of each proposer whose change it includes. In the paper, the change itself must ensure this.
-//! - **A deleted register can be removed** (§3.1) without a message to every proposer, and without an *age* in every
-//!   message. An acceptor that removes registers keeps one ballot for all of them, and refuses lower ballots.
-//! - **Acceptors are added or removed one at a time** (§2.3), and each node writes its registers again before the next
-//!   acceptor is added or removed. If two sets of members differ by one node, their majorities always share a node. So
-//!   a node can use the new set in both phases at once. In the paper, the two phases change one after the other. With
-//!   other quorums than majorities, an old and a new quorum may have no node in common, so the acceptors cannot change.
+//! - **A ballot is durable before any value is proposed in it**, at no extra cost in writes. The proposer waits for the
+//!   promise of the acceptor on its own node, and that promise is already recorded on disk. Every proposer must
+//!   therefore also be an acceptor.
+//! - **A change is applied only once**, even though its proposer retries when it gets no reply. For each proposer whose
+//!   change it includes, the register stores that proposer's last ballot. The paper leaves it to the change itself to
+//!   avoid being applied twice.
+//! - **A deleted register can be removed** (§3.1) without notifying every proposer and without adding an *age* to every
+//!   message. An acceptor keeps a single ballot for all the registers it has removed, and refuses lower ballots.
+//! - **Acceptors are added or removed one at a time** (§2.3), and every node rewrites its registers before the next
+//!   membership change. If two sets of members differ by one node, their majorities always intersect, so a node can
+//!   switch both phases to the new set at once. The paper switches one phase after the other. With quorums other than
+//!   majorities, an old and a new quorum might not intersect, so the set of acceptors cannot change.
 //!
 //! # What it does not do
 //!
-//! - There is no order between registers, and no operation on two registers at once.
-//! - A change sends the whole value, not only the difference. Each `Accept` contains it, and so does each `Promise` if
-//!   phase 1 is necessary.
+//! - Changes to different registers are not ordered, and no operation can span two registers.
+//! - A change sends the whole value instead of a delta. Every `Accept` carries the value, and so does every `Promise`
+//!   if phase 1 is needed.
 //! - A read costs as much as a write, because it is also a change.
-//! - Two proposers that always change the same register delay each other.
-//! - If a client repeats a request at *another* node, its change can be made twice. To avoid this, use changes that
-//!   cannot apply twice, such as `swap`, or store the clients' requests in the register, as `paxos-registers` does.
-//! - A node that has lost its disk, or that was not an acceptor for some time, must not return with its old ID.
+//! - Two proposers that keep changing the same register delay each other.
+//! - If a client retries a request at *another* node, the change can be applied twice. To avoid this, use changes that
+//!   cannot apply twice, such as `swap`, or record the clients' requests in the register, as `paxos-registers` does.
+//! - A node that has lost its disk, or that stopped being an acceptor for a while, must not rejoin under its old ID.
 #![no_std]
 
 extern crate alloc;

@@ -1,11 +1,12 @@
-//! The catalogue: the only list of all protocols, with their names and their processes.
+//! The catalogue: the single list of all protocols, with their names and the processes that implement them.
 //!
-//! A protocol makes one decision, keeps a log, keeps registers or orders conflicts: see [`Purpose`]. A store on a protocol is a process
-//! too. [`enter`] finds a protocol by its name, and gives a [`Visitor`] the function that creates its processes. So a
-//! script, a simulation, the model checker and a real node work with every protocol, and none of them has a list of its
-//! own.
+//! A protocol either makes a single decision, replicates a log, replicates registers or orders conflicting commands
+//! (see [`Purpose`]). Each is implemented as a *process*, a state machine without I/O, and so is a store built on a
+//! protocol. [`enter`] looks up a protocol by name and passes a [`Visitor`] the function that creates its processes.
+//! This lets scripts, simulations, the model checker and real nodes work with every protocol without keeping their own
+//! lists.
 //!
-//! The feature `clap` makes [`Protocol`] an option of a command line. The example does not need it:
+//! The `clap` feature lets you use [`Protocol`] as a command-line option. This example doesn't need it:
 //!
 //! ```toml
 //! [dependencies]

@@ -1,4 +1,4 @@
-//! The whole program `paxos`, as `cargo install` installs it. It contains all commands. Only the labs need cargo,
+//! The full `paxos` binary, as installed by `cargo install`. It includes every command. Only the labs need cargo,
 //! because they compile the student's code.
 
 use std::process::ExitCode;

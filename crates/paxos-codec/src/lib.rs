@@ -1,15 +1,16 @@
-//! Converts values to bytes and back, and splits byte streams into frames.
+//! Serialises and deserialises values, and splits byte streams into frames.
 //!
-//! A *payload* is usually one value: a message for a peer, or a record for the log. Use [`encode`] and [`decode`].
-//! Numbers have their natural width and are little-endian. A length takes 8 bytes, and the variant of an enum takes 4.
-//! A payload does not contain its type or a version, so both ends must use the same `T`. It has at most 1 MiB. For longer
-//! values, such as the state of an application in a snapshot, use [`encode_long`] and [`decode_long`].
+//! A *payload* usually holds one value, such as a message for a peer or a record for the log. Use [`encode`] to create
+//! one and [`decode`] to read it. Numbers are stored little-endian at their natural width. A length takes 8 bytes, and
+//! an enum's variant tag takes 4. A payload doesn't record its type or a version, so both ends must use the same `T`.
+//! Payloads are limited to 1 MiB. For larger values, such as the application state in a snapshot, use [`encode_long`]
+//! and [`decode_long`].
 //!
 //! This is the only crate that uses [bincode](https://docs.rs/bincode/2.0.1), which is no longer maintained. To replace
 //! it, you only need to change `payload.rs`.
 //!
-//! A *frame* is a payload on a byte stream, such as a TCP connection. A stream does not keep the boundaries between
-//! values, and it can end anywhere, so each frame has a header:
+//! A *frame* carries a payload over a byte stream, such as a TCP connection. A stream doesn't preserve the boundaries
+//! between values and can end at any point, so each frame starts with a header:
 //!
 //! ```text
 //!  0        3  4         8             12              16
@@ -20,14 +21,14 @@
 //!              └ version
 //! ```
 //!
-//! The last field of the header is the checksum of the 12 bytes before it, so a damaged length is detected at once.
-//! Without this checksum, the receiver could wait for a megabyte that never arrives.
+//! The header's last field is a checksum of the preceding 12 bytes, which lets the receiver detect a corrupt length
+//! immediately. Without it, the receiver could wait for a megabyte that never arrives.
 //!
-//! - [`encode_frame`] writes a frame with one value.
-//! - [`close_frame`] writes a frame with other content, such as several values. The receiver reads these values with
+//! - [`encode_frame`] writes a frame that holds one value.
+//! - [`close_frame`] writes a frame with other contents, such as several values, which the receiver reads with
 //!   [`decode_first`].
-//! - [`Frames`] splits a stream into payloads. It does not read from the socket: you pass it the bytes that have
-//!   arrived.
+//! - [`Frames`] splits a stream into payloads. It doesn't read from the socket itself, so you pass it the bytes as they
+//!   arrive.
 //!
 //! ```toml
 //! [dependencies]
@@ -54,16 +55,16 @@
 //!
 //! # Invalid and hostile input
 //!
-//! Invalid bytes are refused with an error that gives the reason. They cannot make this crate panic, and it never
-//! buffers more than [`MAX_FRAME`] bytes of a stream. Decoding allocates what the value needs. For elements that were
-//! announced but are missing, it allocates at most 1 MiB for each level of nested collections. Three things are not
-//! covered:
+//! Invalid input is rejected with an error that gives the reason. It cannot make this crate panic, and the crate never
+//! buffers more than [`MAX_FRAME`] bytes of a stream. Decoding allocates as much memory as the value needs. If the
+//! input declares elements that it doesn't contain, the decoder allocates at most 1 MiB for them per level of nested
+//! collections. These protections leave three gaps:
 //!
-//! - A collection whose elements take no bytes, such as `Vec<()>`, can announce any length in 8 bytes, and decoding
-//!   repeats a loop as many times. Do not send or store such types.
-//! - A type that contains itself is decoded by recursion. One megabyte of input can overflow the stack. Do not send or
-//!   store such types.
-//! - A checksum is not a signature. It detects accidental damage, but not a forgery.
+//! - A collection of zero-sized elements, such as `Vec<()>`, can declare any length in 8 bytes, and the decoder then
+//!   loops that many times. Do not send or store such types.
+//! - A recursive type is decoded recursively, so one megabyte of input can overflow the stack. Do not send or store
+//!   such types.
+//! - Unlike a signature, a checksum detects only accidental corruption. It doesn't protect against forgery.
 
 mod error;
 mod frame;

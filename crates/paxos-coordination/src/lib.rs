@@ -1,24 +1,25 @@
-//! A coordination service on Multi-Paxos: keys with revisions, transactions, client leases and watches. It has the data
-//! model and the messages of etcd. `paxos-etcd` adds the gRPC server, so that the clients of etcd can use it.
+//! A coordination service built on Multi-Paxos, with versioned keys, transactions, client leases and watches. It uses
+//! etcd's data model and messages. `paxos-etcd` adds a gRPC server so that etcd clients can connect to it.
 //!
-//! This crate is pure: it has no clock, no random numbers and no input or output. So the simulator and the model checker
-//! run the same code as a real node.
+//! This crate is pure: it doesn't read a clock, generate random numbers or perform I/O. The simulator and the model
+//! checker can therefore run the same code as a real node.
 //!
 //! # Files, in reading order
 //!
-//! - `api` has the messages of etcd, `call` the requests to a node, and `error` the reasons for a refusal.
-//!   `envelope` explains how they travel inside the types of `paxos-kv`.
-//! - `store` is the replicated state. `range` reads it, `txn` runs transactions, `history` keeps the old versions, and
-//!   `saving` turns the state into bytes. `keys` is the index of the history, and `changes` searches it for a watch. `restoring` loads a backup.
-//! - `halves` divides a long write, as soon as `updates` says that all members can read it.
-//! - `clerk` and `deadlines` measure the time of client leases. `state` puts the store and the clerk on the service of `paxos-kv`, which
-//!   has the batches, sessions, confirmed reads and snapshots.
-//! - `member` is a whole node. With `relay`, it lets the leader order the requests of its clients, and `watches` sends
-//!   them the changes. `cost` says which calls are long, and which are too long.
+//! - `api` defines etcd's messages, `call` the requests that a node accepts, and `error` the reasons for rejecting one.
+//!   `envelope` explains how they are carried inside the `paxos-kv` types.
+//! - `store` is the replicated state. `range` reads from it, `txn` runs transactions, `history` keeps old versions, and
+//!   `saving` serialises the state. `keys` indexes the history, `changes` searches it on behalf of a watch, and
+//!   `restoring` loads a backup.
+//! - `halves` splits a large write into two commands, once `updates` reports that every member can read them.
+//! - `clerk` and `deadlines` track when client leases expire. `state` plugs the store and the clerk into the `paxos-kv`
+//!   service, which provides batching, sessions, confirmed reads and snapshots.
+//! - `member` is a complete node. It uses `relay` to have the leader order its clients' requests, and `watches` to
+//!   notify those clients of changes. `cost` decides which calls are expensive and which are too expensive to run.
 //!
 //! # Example
 //!
-//! The store without a cluster:
+//! This example uses the store on its own, without a cluster:
 //!
 //! ```toml
 //! [dependencies]

@@ -1,54 +1,59 @@
-//! Egalitarian Paxos: no leader, and an order only between commands that conflict.
+//! Egalitarian Paxos: a leaderless protocol that orders only conflicting commands.
 //!
-//! The protocol is EPaxos\* from *Making Democracy Work: Fixing and Simplifying Egalitarian Paxos* (Ryabinin, Gotsman and
-//! Sutra, OPODIS 2025, arXiv 2511.02743). Line numbers here refer to its Figures 3 and 5. It corrects the recovery of
-//! EPaxos (Moraru, Andersen and Kaminsky, SOSP 2013).
+//! This crate implements EPaxos\* from *Making Democracy Work: Fixing and Simplifying Egalitarian Paxos* (Ryabinin,
+//! Gotsman and Sutra, OPODIS 2025, arXiv 2511.02743). Line numbers refer to Figures 3 and 5 of that paper. EPaxos\*
+//! corrects the recovery procedure of the original EPaxos (Moraru, Andersen and Kaminsky, SOSP 2013).
 //!
-//! The node that gets a command is its *owner*. The nodes do not agree on a position in a log, but on the *dependencies*
-//! of the command: the conflicting commands that may come before it. Each command is an instance of Basic Paxos whose
-//! value is the command with its dependencies, and whose first ballot has a shortcut:
+//! The node that receives a command is its *owner*. Instead of agreeing on the command's position in a log, the nodes
+//! agree on its *dependencies*: the conflicting commands that may precede it. Each command gets its own instance of
+//! Basic Paxos, whose value is the command together with its dependencies. The first ballot of that instance has a
+//! shortcut, the *fast path*:
 //!
 //! | phase | what happens | message |
 //! |---|---|---|
-//! | propose | the owner sends the conflicts that it knows, and each node adds those that it knows | `PreAccept` |
-//! | decide | fast path: a fast quorum has added nothing. Slow path: a majority votes for the union | `Accept` |
-//! | learn | the command is *committed*. A node *executes* it when its dependencies are committed too | `Commit` |
-//! | elect | only after a failure: another node finds out whether the fast path may have succeeded | `Recover` |
+//! | propose | The owner sends the conflicts it knows of, and each node adds any others that it knows of. | `PreAccept` |
+//! | decide | On the fast path, a fast quorum has added nothing. On the slow path, a majority votes for the union. | `Accept` |
+//! | learn | The command is *committed*. A node *executes* it once its dependencies are committed too. | `Commit` |
+//! | elect | Only after a failure, another node finds out whether the fast path may have succeeded. | `Recover` |
 //!
-//! The fast path costs 3(N-1) messages and one round trip, and the slow path 5(N-1) and two. A client waits for three syncs.
+//! In a cluster of N nodes, the fast path costs 3(N-1) messages and one round trip, and the slow path costs 5(N-1)
+//! messages and two round trips. A client waits for three disk syncs.
 //!
 //! # How to use it
 //!
-//! Implement [`Command`] for your commands. [`Replica`] is one node, and contains the state of all keys. It is a
-//! [`Process`](paxos_process::Process), so write and sync its `records` first, and send `sends_after_sync` only then. After a
-//! restart, create a new replica and call `replay` for each record on disk. On a real network, call
-//! [`tuned(Tuning::SHIPPED)`](Tunable::tuned). Otherwise, a node can stall for seconds after a few lost messages.
+//! Implement [`Command`] for your command type. A [`Replica`] is one node and holds the state of every key. It is a
+//! [`Process`](paxos_process::Process), a state machine that leaves all I/O to its *driver*. The driver must write the
+//! `records` to disk and sync them (`fsync`) before it sends the messages in `sends_after_sync`.
+//!
+//! After a restart, create a new replica and call `replay` for each record on disk. On a real network, call
+//! [`tuned(Tuning::SHIPPED)`](Tunable::tuned). Without it, a few lost messages can stall a node for seconds.
 //!
 //! # Files
 //!
-//! - `command.rs` defines conflicts and dependencies. `command/keys.rs` has the state and finds conflicts.
-//! - `message.rs` has the messages and records, and `note.rs` the commands of the examples.
-//! - `instance.rs` has what a node stores about one command.
-//! - `replica.rs` passes each message to the rule that needs it. The rules are in `replica/`:
-//!   - `acceptor.rs` answers requests, and `proposer.rs` is the fast and the slow path of the owner.
-//!   - `execution.rs` finds the order.
-//!   - `recovery.rs` finishes the command of a node that has stopped, and `suspicion.rs` decides when.
-//!   - `catch_up.rs` and `snapshot.rs` help a node that has missed commands.
-//!   - `short.rs` sends a long command only once.
-//!   - `past.rs` stops a node that was started with an old copy of its data.
-//! - `observed.rs` defines what checkers can see.
+//! - `command.rs` defines conflicts and dependencies. `command/keys.rs` holds the state and detects conflicts.
+//! - `message.rs` defines the messages and records, and `note.rs` the commands used in the examples.
+//! - `instance.rs` defines what a node stores about one command.
+//! - `replica.rs` dispatches each message to the rule that handles it. The rules are in `replica/`:
+//!   - `acceptor.rs` replies to requests, and `proposer.rs` implements the owner's fast and slow paths.
+//!   - `execution.rs` computes the execution order.
+//!   - `recovery.rs` completes a command whose owner has stopped, and `suspicion.rs` decides when to do so.
+//!   - `catch_up.rs` and `snapshot.rs` bring a node up to date after it has missed commands.
+//!   - `short.rs` avoids sending a large command more than once.
+//!   - `past.rs` stops a node that was started from an outdated copy of its data.
+//! - `observed.rs` defines what checkers can observe.
 //!
 //! # Example
 //!
-//! One dependency is enough. Add the feature `serde` for a driver that encodes messages and records, such as
-//! `paxos-node`.
+//! This crate is the only dependency you need. Enable the `serde` feature if your driver serialises messages and
+//! records, as `paxos-node` does.
 //!
 //! ```toml
 //! [dependencies]
 //! paxos-epaxos = { git = "URL", rev = "COMMIT" }
 //! ```
 //!
-//! Two of three nodes append to the same key at the same time. All nodes execute both commands in the same order:
+//! In this example, two of three nodes append to the same key concurrently. Every node executes the two commands in the
+//! same order:
 //!
 //! ```
 //! use paxos_epaxos::{
@@ -74,24 +79,28 @@
 //!
 //! # Differences from the paper
 //!
-//! The paper has reliable links, and no restarts.
+//! The paper assumes that links are reliable and that nodes never restart.
 //!
-//! - **Dependencies are one number for each owner**, as in the paper of 2013 (§4.5). It covers all lower numbers too.
-//! - **The owner votes last in the fast ballot.** It commits only when this vote is on its disk. So an owner that reports
-//!   no vote to a recovery has not committed, even if it has restarted.
-//! - **Requests are repeated** until they have an answer. A node that knows the result answers every request with it.
-//! - **A late report ends a validation at once**, if it has a vote or comes from the owner. The paper first waits.
-//! - **A no-op conflicts with nothing.** Instead, a node never forgets that it has seen a command on a key.
-//! - **An owner has one open command on each key**, or [a few](Replica::pipelining). Without a limit, a command can wait
-//!   for ever: see `execution.rs`.
-//! - **A snapshot is merged** with the state of its receiver, because neither needs to contain the other.
+//! - **Dependencies are stored as one number per owner**, as in the 2013 paper (§4.5). Each number also covers all of
+//!   that owner's lower numbers.
+//! - **The owner votes last in the fast ballot**, and commits only once that vote is on its disk. If an owner reports
+//!   no vote during recovery, it therefore cannot have committed, even if it has restarted.
+//! - **Requests are retransmitted** until they are answered. A node that knows the result replies to every request with
+//!   it.
+//! - **A late report ends the validation step of recovery immediately** if it contains a vote or comes from the owner.
+//!   The paper waits first.
+//! - **A no-op doesn't conflict with anything.** Instead, a node never forgets that it has seen a command on a key.
+//! - **An owner has only one command in flight per key**, or [a few](Replica::pipelining) with pipelining. Without this
+//!   limit, a command could wait forever, as `execution.rs` explains.
+//! - **A snapshot is merged** into the receiver's state, because each may contain commands that the other lacks.
 //!
 //! # What it does not do
 //!
-//! - A command writes one key. It reads one key, or all keys.
-//! - No key is removed completely: a node keeps a few numbers for each key that a command has named.
-//! - A snapshot and a checkpoint copy the list of all keys in one step.
-//! - The quorums are majorities, and the members cannot change. A node that has lost its disk must not return.
+//! - A command can write only one key, and it reads either one key or all of them.
+//! - Keys are never removed completely. A node keeps a few numbers for every key that a command has mentioned.
+//! - Taking a snapshot or a checkpoint copies the list of all keys in a single step.
+//! - Only majority quorums are supported, and the membership cannot change. A node that has lost its disk must not
+//!   rejoin.
 #![no_std]
 
 extern crate alloc;

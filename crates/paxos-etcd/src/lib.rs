@@ -1,19 +1,22 @@
-//! A node of the coordination service, with the gRPC API of etcd. The programs `paxos` and `paxos-etcd` contain it.
-//! This library is only for them, and can change in any release.
+//! A node of the coordination service that serves etcd's gRPC API. This library exists only for the `paxos` and
+//! `paxos-etcd` binaries, and can change in any release.
 //!
-//! `paxos-coordination` has all rules, and `paxos-server` runs them as a node. This crate only translates. To read it,
-//! take the files in this order:
+//! `paxos-coordination` implements all of the service's rules, and `paxos-server` runs them as a node. This crate only
+//! translates between them and gRPC. Read the files in this order:
 //!
-//! 1. `server.rs` accepts connections, within the `limits.rs`, and `stages.rs` decides when it takes calls, which `shared.rs` tells them.
-//!    `wire.rs`, `frames.rs` and `headers.rs` pass the bytes of a connection to the crate h2.
-//!    `grpc.rs`, `requests.rs`, `responses.rs` and `status.rs` run one call. `methods.rs` and `routes.rs` list all calls.
-//! 2. `node.rs` passes a request to the process of the node, and `clock.rs` the time. `compactor.rs` removes old history.
-//!    `allocator.rs` limits the memory of a start.
-//! 3. `streams.rs` has the streams of watches and of renewals, and `events.rs` the responses of watches.
-//! 4. `queue.rs` builds locks and elections from keys, leases and watches, as a client could. `candidates.rs` decides
-//!    when the key of a failed call is removed.
-//! 5. `members.rs` lists and changes the members. `backup.rs` saves all keys, and `restore.rs` restores them.
-//! 6. `health.rs`, `pages.rs` and `metrics.rs` answer probes and monitoring. `refusals.rs` reports the limits that refuse clients.
+//! 1. `server.rs` accepts connections, up to the limits in `limits.rs`. `stages.rs` decides when the node accepts
+//!    calls, and `shared.rs` makes that known to the calls. `wire.rs`, `frames.rs` and `headers.rs` pass a connection's
+//!    bytes to the `h2` crate. `grpc.rs`, `requests.rs`, `responses.rs` and `status.rs` handle a single call, while
+//!    `methods.rs` and `routes.rs` list all the calls.
+//! 2. `node.rs` passes requests to the node's process, and `clock.rs` tells it the time. `compactor.rs` removes old
+//!    history, and `allocator.rs` limits memory use during startup.
+//! 3. `streams.rs` implements the streams for watches and lease renewals, and `events.rs` builds the watch responses.
+//! 4. `queue.rs` builds locks and elections out of keys, leases and watches, just as a client could. `candidates.rs`
+//!    decides when to remove the key that a failed call left behind.
+//! 5. `members.rs` lists the members and changes the membership. `backup.rs` backs up all keys, and `restore.rs`
+//!    restores them.
+//! 6. `health.rs`, `pages.rs` and `metrics.rs` serve health probes and monitoring. `refusals.rs` reports when a limit
+//!    causes a client's call to be rejected.
 
 use std::process::ExitCode;
 

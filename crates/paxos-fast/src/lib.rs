@@ -1,52 +1,57 @@
-//! Fast Paxos: one message delay less than Basic Paxos, if only one value is proposed at a time.
+//! Fast Paxos, which saves one message delay over Basic Paxos as long as only one value is proposed at a time.
 //!
-//! In Basic Paxos, a value goes to an elected proposer, and from there to the acceptors. In Fast Paxos, each node can
-//! send its value to all acceptors at once. This crate implements the protocol of Lamport's *Fast Paxos*
-//! (MSR-TR-2005-112; Distributed Computing, 2006) for one decision, with its recovery.
+//! In Basic Paxos, a value travels to an elected proposer and from there to the acceptors. In Fast Paxos, any node can
+//! send its value directly to all acceptors. This crate implements the single-decree protocol from Lamport's *Fast
+//! Paxos* (MSR-TR-2005-112; Distributed Computing, 2006), including its recovery.
 //!
-//! The ballots are those of Basic Paxos, and one more below all of them: the *fast* ballot, `b0.0`. No node has to be
-//! elected in it.
+//! It uses the same ballots as Basic Paxos, written `bROUND.NODE`, and adds one that is lower than all of them: the
+//! *fast* ballot, `b0.0`. A node can propose in this ballot without being elected.
 //!
 //! | phase | in the fast ballot | in other ballots |
 //! |---|---|---|
-//! | elect | not needed: there is no lower ballot | the same as in Basic Paxos |
-//! | propose | each node can send `Accept` with its value to all | the proposer sends the one safe value |
-//! | decide | acceptors vote for the first value; proposer and coordinator get the votes | the proposer gets them |
-//! | learn | proposer and coordinator each need a *fast* quorum: 3 of 3, 4 of 5, 6 of 7 | a majority is enough |
+//! | elect | Not needed, because there is no lower ballot. | The same as in Basic Paxos. |
+//! | propose | Any node can send `Accept` with its own value to all acceptors. | The proposer sends the one safe value. |
+//! | decide | Each acceptor votes for the first value it receives, and tells the proposer and the coordinator. | The votes go to the proposer. |
+//! | learn | The proposer and the coordinator each need a *fast* quorum: 3 of 3, 4 of 5, or 6 of 7. | A majority is enough. |
 //!
-//! The safe value is selected from *all* reported votes in the highest ballot: a value must be kept if its voters and
-//! the acceptors that have not answered form a fast quorum. In Basic Paxos, one of these votes is enough.
+//! To select the safe value, a proposer must consider *all* the reported votes in the highest ballot, whereas in Basic
+//! Paxos any one of them is enough. It must keep a value if the acceptors that voted for it, together with those that
+//! haven't replied, form a fast quorum.
 //!
-//! If two nodes propose different values at the same time, it is possible that neither gets a fast quorum. This is a
-//! *collision*. The coordinator, by default the member with the lowest number, sees it in the votes. It uses the next
-//! ballot, `b0.1`. Each vote that it has received also counts as a promise for this ballot, so it proposes at once. If
-//! the coordinator does not answer, a waiting node opens its own ballot, as in Basic Paxos.
+//! If two nodes propose different values concurrently, it is possible that neither reaches a fast quorum. This is
+//! called a *collision*. The coordinator, by default the lowest-numbered member, detects the collision from the votes
+//! and recovers in the next ballot, `b0.1`. Each vote it has received also counts as a promise for that ballot, so it
+//! can propose immediately. If the coordinator doesn't respond, a waiting node starts its own ballot, as in Basic
+//! Paxos.
 //!
 //! # How to use it
 //!
-//! [`Replica`] is one node. It is a [`Process`](paxos_process::Process), so write and sync its `records` first, and
-//! send `sends_after_sync` only then. After a restart, create a new replica and call `replay` for each record on disk.
+//! A [`Replica`] is one node. It is a [`Process`](paxos_process::Process), a state machine that leaves all I/O to its
+//! *driver*. The driver must write the `records` to disk and sync them (`fsync`) before it sends the messages in
+//! `sends_after_sync`.
+//!
+//! After a restart, create a new replica and call `replay` for each record on disk.
 //!
 //! # Files
 //!
-//! - `replica.rs` passes each message to the role that needs it.
-//! - `choosing.rs` has the rule that selects a safe value.
-//! - `proposer.rs` proposes and recovers.
+//! - `replica.rs` dispatches each message to the role that handles it.
+//! - `choosing.rs` implements the rule for selecting a safe value.
+//! - `proposer.rs` proposes values and runs the recovery.
 //!
-//! The acceptor and the learner are those of Basic Paxos. A fast ballot only requires that an acceptor keeps its first
-//! vote in a ballot, and the acceptor does this anyway.
+//! The acceptor and the learner are the same as in Basic Paxos. The fast ballot only requires an acceptor to keep its
+//! first vote in a ballot, which the Basic Paxos acceptor already does.
 //!
 //! # Example
 //!
-//! One dependency is enough. Add the feature `serde` for a driver that encodes messages and records, such as
-//! `paxos-node`.
+//! This crate is the only dependency you need. Enable the `serde` feature if your driver serialises messages and
+//! records, as `paxos-node` does.
 //!
 //! ```toml
 //! [dependencies]
 //! paxos-fast = { git = "URL", rev = "COMMIT" }
 //! ```
 //!
-//! This cluster has one node. The node also sends messages to itself, by the same rules as to other nodes:
+//! This example runs a one-node cluster. A node's messages to itself follow the same rules as those to other nodes:
 //!
 //! ```
 //! use paxos_fast::{
@@ -77,14 +82,15 @@
 //!
 //! # What it does not do
 //!
-//! - It makes only one decision, and the members of a cluster cannot change.
-//! - Acceptors send their votes only to the proposer and the coordinator. In the paper, they can send them to all
-//!   nodes. Here the other nodes learn the value from the proposer or the coordinator, one message delay later. This
-//!   saves messages in clusters of five and more.
-//! - It has no *uncoordinated* recovery, in which the acceptors themselves select a value from the votes of all (§3.2).
-//!   This would save one more delay after a collision, but each acceptor would have to send its vote to all others.
-//! - With quorums that have no fast quorums, such as [`Quorums::majority`](paxos_quorums::Quorums::majority), the
-//!   protocol is safe but not useful: each decision waits for a retry.
+//! - It makes only one decision, and it doesn't support membership changes.
+//! - Acceptors send their votes only to the proposer and the coordinator, whereas the paper lets them send votes to
+//!   every node. The other nodes learn the value from the proposer or the coordinator, one message delay later. This
+//!   saves messages in clusters of five or more nodes.
+//! - It doesn't implement *uncoordinated* recovery, in which the acceptors select a value themselves from everyone's
+//!   votes (§3.2). That would save another message delay after a collision, but every acceptor would have to send its
+//!   vote to all the others.
+//! - With a quorum system that has no fast quorums, such as [`Quorums::majority`](paxos_quorums::Quorums::majority),
+//!   the protocol is safe but not useful, because every decision has to wait for a retry.
 #![no_std]
 
 extern crate alloc;

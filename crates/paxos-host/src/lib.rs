@@ -1,25 +1,28 @@
-//! The decisions of the *host*: the code that runs a protocol on real machines, with its clients and tools.
+//! The decision logic of the *host*, the code that runs a protocol on real machines, including its clients and tools.
 //!
-//! **This crate is internal, and promises importers nothing.** Use `paxos-node`, `paxos-kv` or `paxos-server`.
+//! **This crate is internal and makes no guarantees to programs that import it.** Use `paxos-node`, `paxos-kv` or
+//! `paxos-server` instead.
 //!
-//! A decision is a function, or a small state machine. It gets facts, and returns a value that says what to do. Threads,
-//! sockets and files only collect the facts and carry out the result. So `paxos-host-sim` and `paxos-sim` run the same decisions as a
-//! real node. The time is an argument: a `Duration` since any fixed moment.
+//! Each decision is a function or a small state machine that takes facts as input and returns a value saying what to
+//! do. The code that handles threads, sockets and files only gathers those facts and acts on the result. This lets
+//! `paxos-host-sim` and `paxos-sim` run the same logic as a real node. The current time is passed in as a `Duration`
+//! since an arbitrary fixed moment.
 //!
 //! | question | modules |
 //! |---|---|
-//! | Is this node new, lost or removed? | [`start`] |
-//! | Whose data are these, and may two nodes connect? | [`peers`], [`cluster_id`] |
-//! | At which address is a member? | [`routes`], [`membership`] |
-//! | When does the disk sync, and when may a vote leave? | [`writer`] |
-//! | To which node does a leader hand over? | [`successor`] |
-//! | Can a node vote now? | [`readiness`] |
-//! | May the members change now? | [`changes`], [`reachability`] |
-//! | How does a client change them? | [`course`] |
-//! | Which cluster does a client or tool believe? | [`belief`] |
-//! | Which node does a client ask next? | [`search`] |
+//! | Is this node new, has it lost its data, or was it removed? | [`start`] |
+//! | Who does this data belong to, and may two nodes connect? | [`peers`], [`cluster_id`] |
+//! | What is a member's address? | [`routes`], [`membership`] |
+//! | When is the disk synced, and when may a vote be sent? | [`writer`] |
+//! | Which node should a leader transfer leadership to? | [`successor`] |
+//! | Is a node ready to vote? | [`readiness`] |
+//! | Is a membership change allowed now? | [`changes`], [`reachability`] |
+//! | How does a client carry out a membership change? | [`course`] |
+//! | Which cluster should a client or tool trust? | [`belief`] |
+//! | Which node should a client try next? | [`search`] |
 //!
-//! For example, a node with `--new-cluster` and an empty log is not new if it has a file of known nodes:
+//! For example, a node started with `--new-cluster` and an empty log doesn't count as new if it already has a file of
+//! known nodes:
 //!
 //! ```toml
 //! [dependencies]

@@ -1,71 +1,76 @@
-//! A log without a leader: each slot is its own instance of Paxos.
+//! A leaderless replicated log in which each slot is a separate instance of Paxos.
 //!
 //! "We implement a sequence of separate instances of the Paxos consensus algorithm, the value chosen by the i-th
 //! instance being the i-th state machine command in the sequence" (Lamport, *Paxos Made Simple*, 2001, §3). The paper
-//! then elects one leader for all instances: that is `paxos-multi`. This crate is the log without that step. Any node
-//! can propose, in the first slot after all slots for which it has received messages. So you can compare a log with and
-//! without a leader.
+//! goes on to elect one leader for all instances, as `paxos-multi` does. This crate leaves out that step, so that you
+//! can compare logs with and without a leader. Any node can propose a command, using the slot after the highest one for
+//! which it has received a message.
 //!
-//! The protocol of a slot is a parameter, a [`Decision`]: `paxos_basic::Replica` or `paxos_fast::Replica`, for example.
-//! Both are used unchanged. Each of their messages is sent together with its slot.
+//! The protocol that decides each slot is a type parameter that implements [`Decision`], such as `paxos_basic::Replica`
+//! or `paxos_fast::Replica`. Both are used unchanged, and the log tags each of their messages with its slot.
 //!
 //! | | log with a leader | this log |
 //! |---|---|---|
-//! | accepts commands | the leader | every node |
-//! | cost of a command | phase 2 | both phases of a decision, or one fast ballot |
-//! | two nodes want the same slot | cannot happen | one gets it, and the other proposes again in a later slot |
-//! | a node stops | if it led, the others elect another leader | the others wait for the slots that it has started |
+//! | who accepts commands | the leader | every node |
+//! | cost per command | phase 2 | both phases, or one fast ballot |
+//! | two nodes compete for a slot | cannot happen | one wins, and the other proposes again in a later slot |
+//! | a node stops | if it was the leader, the others elect a new one | the others wait for the slots that it started |
 //!
-//! With Fast Paxos, a stopped node can be missing in the fast quorum, or be the coordinator of a slot. When a proposer has
-//! noticed this, it uses both phases in such slots, until the node answers again.
+//! With Fast Paxos, a stopped node may be needed for the fast quorum, or it may be a slot's coordinator. Once a
+//! proposer notices this, it runs both phases in the affected slots until that node responds again.
 //!
-//! If a command loses its slot, the node proposes it again in a later slot. It does this only after it knows which
-//! value was chosen in the earlier slot. Otherwise the command could be chosen twice.
+//! If a command loses its slot to another value, the node proposes it again in a later slot. It first waits to learn
+//! which value was chosen in the earlier slot, because the command could otherwise be chosen twice.
 //!
 //! # How to use it
 //!
-//! A value of type [`OfBasic`] or [`OfFast`] is one node. It is a [`Process`](paxos_process::Process), so write and
-//! sync its `records` first, and send `sends_after_sync` only then. After a restart, create a new node and call
-//! `replay` for each record on disk.
+//! A value of type [`OfBasic`] or [`OfFast`] is one node. It is a [`Process`](paxos_process::Process), a state machine
+//! that leaves all I/O to its *driver*. The driver must write the `records` to disk and sync them (`fsync`) before it
+//! sends the messages in `sends_after_sync`.
+//!
+//! After a restart, create a new replica and call `replay` for each record on disk.
 //!
 //! # The output `Leads`
 //!
-//! Applications of a log send their commands to the node that reports [`Leads`](paxos_messages::multi::Output::Leads).
-//! In this log, the output means: *this node accepts commands*. Each node reports it when it starts.
+//! An application sends its commands to the node that reports [`Leads`](paxos_messages::multi::Output::Leads). Since
+//! this log has no leader, the output only means that *this node accepts commands*, and every node reports it at
+//! startup.
 //!
-//! A snapshot can replace a slot in which the node has proposed a command. Then it is unknown whether that command was
-//! chosen. To inform the application, the node reports that it follows no leader, and immediately `Leads` again.
+//! A snapshot can replace a slot in which the node has proposed a command, leaving it unknown whether that command was
+//! chosen. To signal this to the application, the node reports that it follows no leader and then immediately reports
+//! `Leads` again.
 //!
 //! # Reads
 //!
-//! There is no leader that knows how far the log is chosen. So the node asks a quorum: "For which slots have you
-//! received messages?" A value that was chosen before the read has the votes of a quorum, and any two quorums share a
-//! node. The read is answered when the node has learned all these slots (the quorum reads of Charapko, Ailijiang and
-//! Demirbas, *Linearizable Quorum Reads in Paxos*, 2019). Reads write nothing to disk and do not delay proposers.
+//! Without a leader, there is no single node that knows how much of the log has been chosen. A node that wants to read
+//! therefore asks a quorum which slots they have received messages for, and serves the read once it has learned all of
+//! those slots. This is safe because any value chosen before the read has votes from a quorum, and any two quorums
+//! intersect. The technique comes from Charapko, Ailijiang and Demirbas, *Linearizable Quorum Reads in Paxos* (2019).
+//! Reads don't write to disk or delay proposers.
 //!
 //! # Files
 //!
-//! - `replica.rs` passes each message to the part that needs it.
-//! - `instance.rs` is one slot that is not learned yet.
-//! - `proposing.rs` selects the slot for a command, and fills slots that no node finishes.
-//! - `absent.rs` notices nodes that do not answer.
-//! - `learning.rs` has the chosen values and their records.
-//! - `reads.rs` has the reads.
-//! - `past.rs` has the numbers by which nodes notice an old copy of their data.
+//! - `replica.rs` dispatches each message to the component that handles it.
+//! - `instance.rs` holds the state of one slot that hasn't been learned yet.
+//! - `proposing.rs` picks a slot for each command and fills slots that no node completes.
+//! - `absent.rs` detects unresponsive nodes.
+//! - `learning.rs` manages the chosen values and their records.
+//! - `reads.rs` implements reads.
+//! - `past.rs` provides the numbers that nodes use to detect an outdated copy of their data.
 //!
-//! The learner is that of `paxos-multi`, with its snapshots and its transfer of missing slots.
+//! The learner is the same as in `paxos-multi`, including its snapshots and its transfer of missing slots.
 //!
 //! # Example
 //!
-//! One dependency is enough. Add the feature `serde` for a driver that encodes messages and records, such as
-//! `paxos-node`.
+//! This crate is the only dependency you need. Enable the `serde` feature if your driver serialises messages and
+//! records, as `paxos-node` does.
 //!
 //! ```toml
 //! [dependencies]
 //! paxos-instances = { git = "URL", rev = "COMMIT" }
 //! ```
 //!
-//! This cluster has one node. The node also sends messages to itself, by the same rules as to other nodes:
+//! This example runs a one-node cluster. A node's messages to itself follow the same rules as those to other nodes:
 //!
 //! ```
 //! use paxos_instances::{
@@ -99,15 +104,15 @@
 //!
 //! # What it does not do
 //!
-//! - It does not distinguish two equal commands that meet in one slot: they count as one. So the commands of different
-//!   clients must differ, for example by the session of a store.
-//! - A node that stops can leave unfinished slots. All later slots wait until another node fills the unfinished ones,
-//!   after one or two timeouts. With Fast Paxos it can take up to four, because the node first tries the fast ballot,
+//! - It cannot tell apart two identical commands that are proposed in the same slot, and treats them as one. Commands
+//!   from different clients must therefore differ, for example by including a store's session.
+//! - A node that stops can leave slots unfinished. All later slots wait until another node fills them, which happens
+//!   after one or two timeouts. With Fast Paxos it can take up to four, because that node first tries the fast ballot,
 //!   in which other nodes may already have voted.
-//! - With Fast Paxos, each proposer needs up to two timeouts to notice that a node has stopped. If no fast quorum is left,
-//!   its slots wait until then.
-//! - Nodes that always want the same slots delay each other, and there is no fairness between them.
-//! - The members of a cluster cannot change, and a node that has lost its disk must not return.
+//! - With Fast Paxos, each proposer takes up to two timeouts to notice that a node has stopped. If the remaining nodes
+//!   don't form a fast quorum, the proposer's slots are blocked until then.
+//! - Nodes that keep competing for the same slots delay each other, with no guarantee of fairness.
+//! - It doesn't support membership changes, and a node that has lost its disk must not rejoin.
 #![no_std]
 
 extern crate alloc;

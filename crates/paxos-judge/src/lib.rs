@@ -1,25 +1,27 @@
-//! Checks the histories of clients and the traces of nodes.
+//! A linearizability checker for client histories, and a checker for traces of the messages between nodes.
 //!
-//! A *history* contains the requests of all clients and the answers that they received. This crate checks a store from
-//! the outside, by its history alone. It shares no protocol code with the store, so it cannot repeat a mistake of the
-//! store.
+//! A *history* records every client's requests and the responses it received. This crate checks a store from the
+//! outside, using only that history. It shares no protocol code with the store, so it cannot repeat one of the store's
+//! bugs.
 //!
-//! The check is for linearizability (Herlihy and Wing, 1990). Is there one moment for each operation, between its
-//! beginning and its end, so that all answers are right? Then the clients got the answers that a single store would
-//! give if it executed one operation at a time. Otherwise, some answer was wrong: for example a stale read, a lost
-//! update, a command that was executed twice, or an acknowledged write that is missing.
+//! A history is *linearizable* (Herlihy and Wing, 1990) if each operation can be assigned an instant between its start
+//! and its end such that every response is correct. The clients then saw the same responses as they would from a single
+//! store that executes one operation at a time. If no such assignment exists, some response was wrong, for example
+//! because of a stale read, a lost update, a command that was executed twice, or an acknowledged write that went
+//! missing.
 //!
 //! # Which functions to use
 //!
-//! - [`read_history`] reads a file in the format `paxos-history/1`. Each [`Call`] is one operation of a client.
-//! - [`judge`] checks the history and returns a [`Verdict`]. If the history is not linearizable, an [`Explanation`]
-//!   names the operation that does not fit.
-//! - [`check_appends`] checks only that each append was executed once, and names the appends that were lost or
-//!   repeated.
-//! - A [`Generator`] makes operations for clients, so that their history can be checked quickly.
-//! - [`revisions`] checks a store whose answers name revisions, with its ranges, transactions and watches.
-//! - [`judge_trace`] checks something else: the messages of the *nodes* (`paxos-trace/1`) against Lamport's
-//!   specification.
+//! - [`read_history`] reads a file in the `paxos-history/1` format. Each [`Call`] is one client operation.
+//! - [`judge`] checks a history and returns a [`Verdict`]. If the history is not linearizable, an [`Explanation`]
+//!   identifies the operation that doesn't fit.
+//! - [`check_appends`] checks only that each append was executed exactly once, and lists those that were lost or
+//!   duplicated.
+//! - A [`Generator`] produces client operations whose history can be checked quickly.
+//! - [`revisions`] checks a store whose responses include revisions, and covers its range reads, transactions and
+//!   watches.
+//! - [`judge_trace`] checks the messages between the *nodes* (`paxos-trace/1`) against Lamport's specification, instead
+//!   of a client history.
 //!
 //! ```toml
 //! [dependencies]
@@ -43,14 +45,14 @@
 //!
 //! # What it does not do
 //!
-//! - [`judge`] does not check operations on several keys, such as ranges. It checks each key alone. This is fast, and
-//!   it is enough: a history is linearizable if the history of each key is.
-//! - It cannot decide every history, because the problem is NP-complete. If the search becomes too large, the result is
+//! - [`judge`] doesn't check multi-key operations, such as range reads. It checks each key separately, which is fast
+//!   and also sufficient, because a history is linearizable if each key's history is.
+//! - It cannot decide every history, because the problem is NP-complete. If the search grows too large, it returns
 //!   [`Verdict::Undecided`].
 //!
-//! The search is short even for many clients if all writes to a key have different values, so let your clients write
-//! different values. It can be long if the clients write the same few values, or if they use compare-and-swap and
-//! append often and read rarely.
+//! Have your clients write unique values: if all writes to a key differ, the search is fast even with many clients. It
+//! can be slow if the clients keep writing the same few values, or if they use compare-and-swap and append often but
+//! rarely read.
 
 mod call;
 

@@ -1,47 +1,49 @@
 //! A replicated key-value store that executes each command once.
 //!
-//! A replicated log gives every node the same commands in the same order. This crate executes them, so every node has
-//! the same keys and values (Schneider, *Implementing Fault-Tolerant Services Using the State Machine Approach*, 1990).
+//! A replicated log delivers the same commands to every node in the same order. This crate executes them, so that every
+//! node ends up with the same keys and values. This technique is called *state machine replication* (Schneider,
+//! *Implementing Fault-Tolerant Services Using the State Machine Approach*, 1990).
 //!
 //! # Which types to use
 //!
-//! - [`Service`] is one node of the store. It is a [`Process`](paxos_process::Process) around the replica of a log,
-//!   such as `paxos_multi::Replica`. On a real network, call [`tuned(Tuning::SHIPPED)`](Tunable::tuned) on the service.
-//!   Its snapshots have the same bytes on all nodes, so call `with_equal_snapshots(true)` on the replica.
-//! - `client`, with the feature of the same name, sends commands to these nodes over the network.
-//! - `history`, with the feature of the same name, translates the operations of a client history for `paxos-judge`.
-//! - [`Command`] is a command in the log. It opens a session, or executes one operation: get, put, delete,
+//! - [`Service`] is one node of the store. It is a [`Process`](paxos_process::Process) that wraps a log replica, such
+//!   as `paxos_multi::Replica`. On a real network, call [`tuned(Tuning::SHIPPED)`](Tunable::tuned) on the service. Its
+//!   snapshots are byte-for-byte identical on all nodes, so also call `with_equal_snapshots(true)` on the replica.
+//! - The `client` module, behind the feature of the same name, sends commands to these nodes over the network.
+//! - The `history` module, behind the feature of the same name, converts the operations in a client history for the
+//!   linearizability checker, `paxos-judge`.
+//! - [`Command`] is a command in the log. It either opens a session or executes one operation: get, put, delete,
 //!   compare-and-swap, append or range.
-//! - [`Machine`] is the store without a cluster. It applies the commands of a log.
-//! - `StateMachine`, with the feature `custom`, is for a state of your own instead of keys and values.
+//! - [`Machine`] is the store on its own, without a cluster. It applies the commands from a log.
+//! - `StateMachine`, behind the `custom` feature, lets you replicate your own state instead of keys and values.
 //!
-//! All parts except the client are pure: they have no clock, no random numbers and no input or output. The client is in
-//! this crate because client and store must number the commands in the same way. Without the feature `client`, no async
-//! runtime is compiled.
+//! Everything except the client is pure: it doesn't read a clock, generate random numbers or perform I/O. The client
+//! lives in this crate because it must number commands in the same way as the store. Without the `client` feature, no
+//! async runtime is compiled.
 //!
 //! # Files, in reading order
 //!
-//! - `command` has the commands, and `one_key` executes those that concern one key.
-//! - `batch` combines many commands into one value of the log, which is encoded once.
-//! - `machine` applies the commands. `session` makes sure that a repeated command is executed once. `snapshot` turns the
-//!   whole state into bytes.
-//! - `state` is the interface to the state below the sessions. `store` has the keys and values, in the sorted map of
-//!   `map`. `custom` has a state machine of your own.
-//! - `ask` has the requests of clients and the answers, and `status` the state of a node. `comparable` lets a
-//!   program compare the states of its nodes, and `witness` shows it each executed operation.
-//! - `service` is the node. `queue` makes batches of commands, `reads` confirms reads, and `part` has what the state needs
-//!   on one node besides the log.
+//! - `command` defines the commands, and `one_key` executes those that involve a single key.
+//! - `batch` combines many commands into one log value, which is encoded only once.
+//! - `machine` applies the commands, `session` deduplicates retried ones, and `snapshot` serialises the whole state.
+//! - `state` is the interface to the state beneath the session layer. `store` keeps the keys and values in the sorted
+//!   map from `map`, and `custom` supports your own state machine.
+//! - `ask` defines client requests and responses, and `status` describes a node's state. `comparable` lets a program
+//!   compare the states of its nodes, and `witness` lets it observe every executed operation.
+//! - `service` is the node. `queue` batches commands, `reads` confirms reads, and `part` covers the node-local work
+//!   that the state needs outside the log.
 //!
 //! # Example
 //!
-//! The example needs no feature. A client of a running store needs `client`, and your own state machine needs `custom`.
+//! This example doesn't need any features. Enable `client` to connect to a running store, or `custom` to use your own
+//! state machine.
 //!
 //! ```toml
 //! [dependencies]
 //! paxos-kv = { git = "URL", rev = "COMMIT" }
 //! ```
 //!
-//! The log of this store contains the same command twice. The store executes it once:
+//! Here the log contains the same command twice, but the store executes it only once:
 //!
 //! ```
 //! use paxos_kv::{
@@ -67,13 +69,13 @@
 //!
 //! # What it does not do
 //!
-//! - A write does not return the value that it replaces. The store keeps each answer until the client has received it,
-//!   so an answer must be small.
-//! - The store does not know the time, so keys and sessions do not expire after a time.
-//! - A transaction covers only one key.
-//! - The store does not free the memory of its last snapshot. Values that have not changed since then share this
-//!   memory, so they are in memory only once.
-//! - Followers do not answer reads of the current state. They only answer reads whose result may be old.
+//! - A write doesn't return the value it replaces. The store keeps each response until the client has received it, so
+//!   responses must be small.
+//! - The store has no notion of time, so keys and sessions never time out.
+//! - A transaction can involve only one key.
+//! - The store keeps its latest snapshot in memory. Values that haven't changed since then share memory with the
+//!   snapshot, so they aren't held twice.
+//! - Followers don't serve reads of the current state. They serve only reads that allow a stale result.
 #![no_std]
 
 extern crate alloc;

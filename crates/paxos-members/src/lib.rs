@@ -1,25 +1,26 @@
-//! The members of a log, and the commands that change them. Multi-Paxos and Raft share these types.
+//! The membership of a replicated log and the commands that change it (reconfiguration). Multi-Paxos and Raft share
+//! these types.
 //!
-//! A [`Change`] is a command in the log, as in *Paxos Made Simple*, §3: the state machine names its own members. All
-//! nodes see the same commands in the same slots, so they all compute the same [`Configuration`]. A change of the voters
-//! takes two commands:
+//! A [`Change`] is a command in the log, so the state machine determines its own membership, as in *Paxos Made Simple*,
+//! §3. Because all nodes see the same commands in the same slots, they all compute the same [`Configuration`]. Changing
+//! the voters takes two commands:
 //!
-//! 1. [`Change::To`] names the new members. The old voters are now *leaving*, but the log still needs them.
-//! 2. [`Change::Settle`] says that the old voters may stop. The leader proposes it by itself.
+//! 1. [`Change::To`] specifies the new members. The old voters are now *leaving*, but the log still needs them.
+//! 2. [`Change::Settle`] declares that the old voters may stop. The leader proposes it automatically.
 //!
-//! This crate has no protocol. `change.rs` of `paxos-multi` and of `paxos-raft` say whose votes count between the two
-//! commands. Read the files in this order:
+//! This crate doesn't contain a protocol. `paxos-multi` and `paxos-raft` each define, in their `change.rs`, whose votes
+//! count between the two commands. Read this crate's files in the following order:
 //!
-//! | file | content |
+//! | file | contents |
 //! |---|---|
-//! | `configuration.rs` | [`Members`], [`Change`], and what a change does to a [`Configuration`] |
-//! | `membership.rs` | [`Membership`]: how a replica finds the changes in its log, and remembers their results |
-//! | `plan.rs` | [`Goal`]: the changes that add, replace or remove a node, and the reasons against them |
-//! | `roles.rs`, `addition.rs` | [`Roles`] and [`Addition`]: a change that also says whether its learner should vote later |
-//! | `text.rs` | the text form, which scripts, logs, snapshots and clients use |
+//! | `configuration.rs` | [`Members`], [`Change`], and how a change affects a [`Configuration`] |
+//! | `membership.rs` | [`Membership`]: how a replica finds the changes in its log and remembers their results |
+//! | `plan.rs` | [`Goal`]: the changes needed to add, replace or remove a node, and the reasons for rejecting them |
+//! | `roles.rs`, `addition.rs` | [`Roles`] and [`Addition`]: a change that adds a learner and says whether it should become a voter later |
+//! | `text.rs` | the text format used by scripts, logs, snapshots and clients |
 //!
-//! One dependency is enough. Add the feature `serde` for a driver that encodes messages and records, such as
-//! `paxos-node`.
+//! This crate is the only dependency you need. Enable the `serde` feature if your driver serialises messages and
+//! records, as `paxos-node` does.
 //!
 //! ```toml
 //! [dependencies]

@@ -1,42 +1,43 @@
-//! Runs any process on a real machine, with a thread, a disk, network connections and timers.
+//! Runs any protocol on a real machine, providing its thread, disk, network connections and timers.
 //!
-//! A [`Process`](paxos_process::Process) only returns its effects: messages, records, timers and outputs. This crate
-//! carries them out, and it contains no protocol. [`drive()`] is its loop, which handles one batch of events after the
-//! other. All durability claims depend on this loop: it sends a vote only when all earlier records are stable. A [`Node`] goes on
-//! with other work while a slow disk syncs, by the rules of [`Syncs`](paxos_process::Syncs).
+//! A protocol is written as a [`Process`](paxos_process::Process), a state machine that only returns the effects it
+//! wants: messages, records, timers and outputs. This crate carries out those effects and contains no protocol logic
+//! itself. Its event loop, [`drive()`], handles one batch of events at a time. Every durability guarantee rests on this
+//! loop, which sends a vote only after all earlier records are on stable storage. While a slow disk syncs (`fsync`), a
+//! [`Node`] continues with other work, following the rules in [`Syncs`](paxos_process::Syncs).
 //!
 //! # Which types to use
 //!
-//! - [`Node`] runs a process with everything that it needs. Its settings are in [`Config`].
-//! - [`NodeData`] opens the data of a node, and finds out whether the node has lost them. Its page has an example of a
-//!   whole node.
-//! - [`Store`] is the log on disk. It also contains its [`Identity`]: the node, the cluster and the protocol to which
-//!   it belongs.
-//! - [`Client`] sends one request at a time to a node, and [`Connection`] sends thousands.
-//! - To write your own environment, call [`drive()`] with a [`Disk`], an [`Outbox`] and an [`Observer`].
+//! - [`Node`] runs a process and provides everything it needs. You configure it with a [`Config`].
+//! - [`NodeData`] opens a node's data and detects whether that data has been lost. Its documentation includes an
+//!   example of a complete node.
+//! - [`Store`] is the on-disk log. It also records its [`Identity`]: the node, cluster and protocol that it belongs to.
+//! - [`Client`] sends a node one request at a time, whereas [`Connection`] can have thousands in flight.
+//! - To supply your own environment, call [`drive()`] with a [`Disk`], an [`Outbox`] and an [`Observer`].
 //!
 //! After a restart, [`NodeData::open`] returns the stored records, and [`NodeData::start`] replays them.
 //!
 //! # Files, in reading order
 //!
-//! - `node` starts a node, and `drive` is its loop. `environment` has the traits that the loop needs.
-//! - `data` opens the data of a node at its start, and finds out whether the node has lost them.
-//! - `local` combines the inputs of the process, its timers ([`Clock`]) and the requests that wait for an answer.
-//! - `clients` has both sides of a client's connection. On the node, it passes requests to the process and returns the
-//!   answers.
-//! - `network` runs the connections on the thread of the process.
-//! - `listen` accepts the connections of peers and clients.
-//! - `link` has the handshake and the frames of all connections, and the messages for other nodes.
-//! - `leases` limits the leases of a leader by the settings of all nodes.
-//! - `store` is the log on disk. It also has a disk that fails on purpose.
-//! - `stats` counts events, and `metrics` publishes the counters, with the server in `http`.
-//! - `ports` selects free ports for a cluster on one machine.
-//! - `fuzzing` has both ends of a connection without a socket.
+//! - `node` starts a node, and `drive` is its event loop. `environment` defines the traits that the loop depends on.
+//! - `data` opens a node's data at startup and detects whether it has been lost.
+//! - `local` brings together the process's inputs, its timers ([`Clock`]) and the requests that are awaiting a
+//!   response.
+//! - `clients` implements both ends of a client connection. The node's end passes requests to the process and returns
+//!   the responses.
+//! - `network` runs the connections on the process's thread.
+//! - `listen` accepts connections from peers and clients.
+//! - `link` implements the handshake and framing for all connections, and handles the messages for other nodes.
+//! - `leases` limits a leader's leases according to the settings of all nodes.
+//! - `store` is the on-disk log. It also provides a disk that injects failures.
+//! - `stats` counts events, and `metrics` publishes the counters through the server in `http`.
+//! - `ports` picks free ports for a cluster that runs on one machine.
+//! - `fuzzing` provides both ends of a connection without a socket.
 //!
 //! # Example
 //!
-//! One node is enough for a durable cluster. The crate of the protocol needs the feature `serde`, because its messages are
-//! sent and its records are stored:
+//! This example runs a durable cluster of just one node. Enable the protocol crate's `serde` feature, because the node
+//! serialises messages to send them and records to store them:
 //!
 //! ```toml
 //! [dependencies]
@@ -86,82 +87,82 @@
 //!
 //! # A replicated log
 //!
-//! The replicas of `paxos-multi` and `paxos-raft` report to your application with `messages::multi::Output`:
+//! The `paxos-multi` and `paxos-raft` replicas report to your application through `messages::multi::Output`:
 //!
 //! | output | what your application does |
 //! |---|---|
-//! | `Chosen { slot, value }` | Applies the command, unless `value` is a no-op. If this node has proposed it, answers the client |
-//! | `Installed { upto, state }` | Replaces its whole state by `state`. The slots below `upto` are not delivered |
-//! | `Leads { .. }` | Begins to accept commands from clients |
-//! | `Follows { leader }` | Accepts no commands, and sends clients to `leader`. Commands that this node has proposed can still be chosen, so their outcome is unknown |
-//! | `Refused { value, why }` | Answers that the command was not executed. The client can send it again: to the leader, or later if `why` is `Busy` |
-//! | `Readable(number)` | Answers the read with this number from its current state |
-//! | `Unreadable { read, why }` | Refuses this read. The client can ask the leader |
+//! | `Chosen { slot, value }` | Applies the command, unless `value` is a no-op. Replies to the client if this node proposed the command. |
+//! | `Installed { upto, state }` | Replaces its entire state with `state`. The slots below `upto` are not delivered. |
+//! | `Leads { .. }` | Starts accepting commands from clients. |
+//! | `Follows { leader }` | Stops accepting commands and redirects clients to `leader`. Commands that this node has proposed may still be chosen, so their outcome is unknown. |
+//! | `Refused { value, why }` | Replies that the command was not executed. The client can retry at the leader, or later if `why` is `Busy`. |
+//! | `Readable(number)` | Serves the read with this number from its current state. |
+//! | `Unreadable { read, why }` | Rejects this read. The client can retry at the leader. |
 //!
-//! When the log has grown, the application sends `Request::Compact` with its state. A log can contain a command twice,
-//! because a client repeats its request when it gets no answer. So give commands a number, as `paxos-kv` does, and execute
-//! each number only once.
+//! When the log has grown, the application compacts it by sending `Request::Compact` with its state. Because a client
+//! retries a request when it gets no reply, the log can contain the same command twice. To deduplicate commands, number
+//! them and execute each number only once, as `paxos-kv` does.
 //!
 //! # Memory limits
 //!
-//! A node limits the memory that it uses for other nodes and for clients. The table does not include the state of the
-//! process itself. The names are those of the constants in the code. A buffer that grows can take twice its size for a
-//! moment.
+//! A node limits how much memory it uses on behalf of peers and clients. The table lists these limits under the names
+//! of their constants in the code. It doesn't include the state of the process itself. While a buffer is growing, it
+//! can briefly take twice its size.
 //!
-//! | for | what | limit | how many |
+//! | used for | contents | limit | how many |
 //! |---|---|---|---|
-//! | a connection before the end of its handshake | a buffer and a frame | 2 × `HANDSHAKE` = 2 KiB | 64 |
-//! | each connection with TLS | in addition: records, and the handshake of TLS | about 200 KiB | |
+//! | a connection that hasn't finished its handshake | a buffer and a frame | 2 × `HANDSHAKE` = 2 KiB | 64 |
+//! | each TLS connection | TLS records and the TLS handshake, on top of the other limits | about 200 KiB | |
 //! | a client | received data: a buffer and a frame | `BUFFER` + `MAX_FRAME` = 1.25 MiB | 4096 |
-//! | | unread answers, the last answer, and refusals for the requests of one read | `UNREAD` + 1.75 MiB | |
-//! | | long answers that wait until the client has read the earlier ones | `CLIENT` = 16 MiB | |
-//! | | short answers that wait, of at most 256 bytes each | `OPEN_REQUESTS` = 8192 answers | |
-//! | all clients | long answers that wait, except one for each client | `ALL_CLIENTS` = 256 MiB | |
-//! | an operator | the same as a client, but at most 4 open requests | | 16 |
-//! | a peer, incoming connection | a buffer and a frame | 1.25 MiB | one each |
-//! | a peer, outgoing connection | waiting messages: see `Backlog` of `paxos-process` | 16 MiB, and 66 MiB of old values | one each |
-//! | | the messages that are being written | 64 messages of up to 1 MiB | |
+//! | | unread responses, the latest response, and rejections of the requests from one socket read | `UNREAD` + 1.75 MiB | |
+//! | | large responses, queued until the client has read the earlier ones | `CLIENT` = 16 MiB | |
+//! | | small queued responses, of at most 256 bytes each | `OPEN_REQUESTS` = 8192 responses | |
+//! | all clients | large queued responses, not counting one per client | `ALL_CLIENTS` = 256 MiB | |
+//! | an operator | the same as a client, but with at most 4 outstanding requests | | 16 |
+//! | a peer's incoming connection | a buffer and a frame | 1.25 MiB | one per peer |
+//! | a peer's outgoing connection | queued messages (see `Backlog` in `paxos-process`) | 16 MiB, plus 66 MiB of old values | one per peer |
+//! | | messages being written | 64 messages of up to 1 MiB | |
 //! | | received data: a buffer and a frame | 1.25 MiB | |
-//! | a peer that is not connected | waiting messages | 2 MiB | one each |
-//! | the process | inputs that it has not handled | `INBOX` = 64 MiB | |
-//! | | records that are not stable | 2 × `Syncs::MANY` = 64 MiB, and those of one batch | |
-//! | all clients | requests without an answer | `WAITING` = 65,536 requests, and `WAITING_BYTES` = 128 MiB in total | |
+//! | a disconnected peer | queued messages | 2 MiB | one per peer |
+//! | the process | inputs that it hasn't handled yet | `INBOX` = 64 MiB | |
+//! | | records that aren't durable yet | 2 × `Syncs::MANY` = 64 MiB, plus one batch's records | |
+//! | all clients | unanswered requests | `WAITING` = 65,536 requests, and `WAITING_BYTES` = 128 MiB in total | |
 //!
-//! The numbers of connections are those of `Places` in `listen`. They are smaller if the process may not open enough
-//! files. The node raises the limit of open files itself, as far as the system allows it.
+//! The connection counts come from `Places` in `listen`. They are lower if the operating system doesn't let the node
+//! open enough files. The node raises its own open-file limit as far as the system allows.
 //!
-//! An *operator* is a client that may only ask about the node itself. It can connect even when the node accepts no more
-//! clients.
+//! An *operator* is a client that may only ask about the node itself. It can connect even when the node has stopped
+//! accepting further clients.
 //!
-//! In total:
+//! These limits add up as follows:
 //!
-//! - Each peer costs up to 148.5 MiB, but only if it is slow and catches up with values of 1 MiB. Usually it costs less
-//!   than 20 MiB, and 3.25 MiB if it is down.
-//! - The inputs and records of the process, the open requests and the waiting answers cost up to 512 MiB.
-//! - A client can cost up to 7 MiB, and 2 MiB more for 8192 short answers. A client that waits for each answer costs a
-//!   few KiB.
+//! - A peer can cost up to 148.5 MiB, but only if it is slow and is catching up on 1 MiB values. It usually costs less
+//!   than 20 MiB, or 3.25 MiB while it is down.
+//! - The process's inputs and records, the outstanding requests and the queued responses together cost up to 512 MiB.
+//! - A client can cost up to 7 MiB, plus 2 MiB for 8192 small responses. A client that waits for each response before
+//!   sending its next request costs a few KiB.
 //!
-//! Answers count with their size on the connection. An answer that shares its bytes with the process takes less memory,
-//! as in the key-value store. A list of very short elements can take up to four times as much.
+//! Responses are counted by their size on the wire. A response takes less memory than that if it shares its bytes with
+//! the process, as in the key-value store. A list of very small elements can take up to four times as much.
 //!
-//! Every program that can connect can make a node use this memory. So set a [`Key`], and give the key only to programs
-//! that you trust.
+//! Any program that can connect to a node can make it use this much memory, so set a [`Key`] and share it only with
+//! programs that you trust.
 //!
 //! # What it does not do
 //!
-//! - **No encryption without [`Tls`].** An attacker on the network between two nodes can then read all data.
-//! - **No authentication without a key.** With a [`Key`], only programs that have it can be peers or clients, and an
-//!   attacker cannot change, repeat or insert messages. Without a key, a node accepts every program that reaches its
-//!   port and knows the name of the cluster. So use a node without a key only on a network that you trust.
-//! - **No different rights without [`Tls`].** All programs with the key are trusted equally: a client could pretend to be
-//!   a peer. To change the key, restart all nodes with the new one.
-//! - **No changes to the identity.** The first members, their quorums and the protocol are part of the [`Identity`] of
-//!   each node. A node rejects stores and peers with other values. Only the process can change the members: the
-//!   application then tells the [`Roster`] of the node.
-//! - **No guaranteed delivery.** A message is dropped and counted when a queue is full, and it can be lost when a
-//!   connection breaks. Only the process sends messages again.
-//! - **No check for progress.** The crate knows only the name of the protocol, so it cannot detect that the protocol
-//!   makes no progress.
+//! - **No encryption without [`Tls`].** An attacker on the network between two nodes can then read all their traffic.
+//! - **No authentication without a key.** With a [`Key`], only programs that hold it can act as peers or clients, and
+//!   an attacker cannot modify, replay or inject messages. Without one, a node accepts any program that can reach its
+//!   port and knows the cluster's name, so run such a node only on a trusted network.
+//! - **No separate permissions without [`Tls`].** All programs that hold the key are trusted equally, so a client could
+//!   impersonate a peer. To rotate the key, restart all nodes with the new one.
+//! - **No identity changes.** The initial members, their quorums and the protocol are part of each node's [`Identity`],
+//!   and a node rejects stores and peers whose values differ. Only the process can change the membership, after which
+//!   the application updates the node's [`Roster`].
+//! - **No guaranteed delivery.** When a queue is full, the node drops the message and counts the drop. Messages can
+//!   also be lost when a connection breaks. Retransmission is left to the process.
+//! - **No liveness check.** This crate knows only the protocol's name, so it cannot detect that the protocol has
+//!   stopped making progress.
 
 mod node;
 

@@ -1,31 +1,35 @@
-//! The protocols of this workspace and their roles in one crate.
+//! All the protocols of this workspace, and their roles, in one crate.
 //!
-//! This crate contains no code of its own. It re-exports the crates below, which are listed in reading order. All of
-//! them are *pure*: they use no clock, no random numbers, no network access and no disk access.
+//! This crate has no code of its own. It re-exports the crates below, which are listed in reading order. All of them
+//! are *pure*: they don't read a clock, generate random numbers, or access the network or the disk.
 //!
-//! 1. [`process`]: the interface. A protocol is a state machine, and a *driver* carries out its effects.
-//! 2. [`messages`]: ballots, phases, messages and records.
-//! 3. [`quorums`]: how many acceptors are enough, and why every phase-1 quorum shares a node with every phase-2 quorum.
-//! 4. [`acceptor`]: promises and votes. Both must be on disk before the answer is sent.
-//! 5. [`proposer`]: asks a quorum for promises, and then proposes the value that may already be chosen, or its own.
-//! 6. [`learner`]: counts votes for each ballot and reports the chosen value.
-//! 7. [`basic`]: Basic Paxos, with these three roles on each node.
-//! 8. [`fast`]: Fast Paxos. It saves one message delay and needs larger quorums.
-//! 9. [`instances`]: a log of such decisions, without a leader.
-//! 10. [`leader`]: failure detection and reads, for every log with a leader.
-//! 11. [`members`]: the commands that change the members of such a log.
-//! 12. [`multi`]: Multi-Paxos, a log with a leader, built from the same roles. [`small`] has its rules in one file.
-//! 13. [`raft`]: Raft, for comparison.
-//! 14. [`cas`]: CASPaxos, registers without a log.
-//! 15. [`epaxos`]: Egalitarian Paxos. It has no leader, and orders only commands that conflict.
+//! 1. [`process`] defines the interface: a protocol is a state machine, and a *driver* carries out its effects.
+//! 2. [`messages`] defines ballots, phases, messages and records.
+//! 3. [`quorums`] defines how many acceptors are enough, and explains why every phase-1 quorum intersects every phase-2
+//!    quorum.
+//! 4. [`acceptor`] makes promises and casts votes. Both must be on disk before it replies.
+//! 5. [`proposer`] collects promises from a quorum. It then proposes the value that may already have been chosen, or
+//!    its own if there is none.
+//! 6. [`learner`] counts the votes in each ballot and reports the chosen value.
+//! 7. [`basic`] is Basic (single-decree) Paxos, in which every node plays all three roles.
+//! 8. [`fast`] is Fast Paxos, which saves one message delay but needs larger quorums.
+//! 9. [`instances`] builds a leaderless log out of such single decisions.
+//! 10. [`leader`] provides failure detection and reads for any leader-based log.
+//! 11. [`members`] defines the commands that change the membership of such a log.
+//! 12. [`multi`] is Multi-Paxos, a leader-based log built from the same roles. [`small`] presents its rules in one
+//!     file.
+//! 13. [`raft`] is Raft, for comparison.
+//! 14. [`cas`] is CASPaxos, which replicates registers without a log.
+//! 15. [`epaxos`] is Egalitarian Paxos, a leaderless protocol that orders only conflicting commands.
 //!
 //! # A cluster in a `for` loop
 //!
-//! This example needs no framework: three replicas, a list of events, and the rule that votes are sent after the sync.
-//! Node 1 and node 2 propose different values. Only one of them is chosen, whatever the order of the messages.
+//! You don't need a framework to run a cluster. This example uses three replicas, a list of events, and the rule that
+//! votes are sent only after the records are synced to disk. Node 1 and node 2 propose different values, and only one
+//! of those values is chosen, whatever order the messages arrive in.
 //!
-//! One dependency is enough. Add the feature `serde` for a driver that encodes messages and records, such as
-//! `paxos-node`.
+//! This crate is the only dependency you need. Enable the `serde` feature if your driver serialises messages and
+//! records, as `paxos-node` does.
 //!
 //! ```toml
 //! [dependencies]
@@ -62,10 +66,10 @@
 //!
 //! # Where to go next
 //!
-//! - To run a protocol on real machines, see the crates `paxos-node` and `paxos-wal`.
-//! - To search its runs for mistakes, see `paxos-sim` and `paxos-check`.
-//! - To see what happens when a rule is missing, see `paxos-mutants`.
-//! - If you need only one role, depend on the crate of that role.
+//! - To run a protocol on real machines, see `paxos-node` and `paxos-wal`.
+//! - To search a protocol's executions for bugs, see `paxos-sim` and `paxos-check`.
+//! - To see what goes wrong when a rule is left out, see `paxos-mutants`.
+//! - If you need only one role, depend on that role's crate.
 #![no_std]
 
 pub use paxos_acceptor as acceptor;

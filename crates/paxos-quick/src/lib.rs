@@ -1,27 +1,28 @@
-//! The command-line program `paxos`: the first commands to try, a replicated store, and the flags of all other
+//! The `paxos` command line: the introductory commands, a replicated store, and the flag definitions for all other
 //! commands.
 //!
-//! These programs use this crate:
+//! Several programs use this crate:
 //!
-//! - `paxos-quick`, the *quick program*, contains only this crate, so that its first build is short. `cargo paxos` runs
-//!   it.
-//! - `paxos`, the *whole program*, is in the crate `paxos-cli`. It also contains the labs, the commands of the
-//!   [`Laboratory`], and the nodes of the command `etcd`. So it needs no sources.
-//! - `paxos-course`, `paxos-play`, `paxos-problems` and `paxos-compare` contain a few of these commands. The quick program
-//!   builds and starts them with `whole.rs`, and also `paxos-etcd`, the nodes of the command `etcd`.
+//! - `paxos-quick`, the *quick program*, contains only this crate, which keeps its first build short. It is what
+//!   `cargo paxos` runs.
+//! - The full `paxos` binary is built by the `paxos-cli` crate. It adds the labs, the [`Laboratory`] commands and the
+//!   nodes that the `etcd` command runs, so it works without the source tree.
+//! - `paxos-course`, `paxos-play`, `paxos-problems` and `paxos-compare` each contain a few of those commands. The quick
+//!   program builds and launches them in `whole.rs`. It does the same for `paxos-etcd`, which provides the nodes for
+//!   the `etcd` command.
 //!
-//! All programs know the flags of all commands, so all refuse an invalid command line with the same message.
+//! Every program knows the flags of every command, so they all reject an invalid command line with the same message.
 //!
-//! To read the source, take the files in this order:
+//! Read the source files in this order:
 //!
-//! 1. `demo.rs` is the first command to try.
-//! 2. `replay.rs` runs scripts, in the simulated clusters of `worlds.rs`.
-//! 3. `cluster.rs` keeps a cluster of node processes running, also for `etcd.rs`.
-//! 4. `kv.rs`, `client.rs` and `load.rs` are clients. `members.rs` adds and removes nodes. The commands for
-//!    backups are in `paxos-server`, because `paxos-etcd` has them too.
+//! 1. `demo.rs` implements the first command to try.
+//! 2. `replay.rs` runs scripts in the simulated clusters from `worlds.rs`.
+//! 3. `cluster.rs` supervises a cluster of node processes. `etcd.rs` uses it too.
+//! 4. `kv.rs`, `client.rs` and `load.rs` are clients, and `members.rs` adds and removes nodes. The backup commands are
+//!    in `paxos-server`, because `paxos-etcd` offers them too.
 //! 5. `judge.rs` checks client histories and traces.
-//! 6. `flags.rs` has the flags of the laboratory's commands, and `help.rs` has the overview of all commands.
-//!    `protocol.rs` lets all commands take the protocol in the same way.
+//! 6. `flags.rs` defines the flags of the laboratory's commands, and `help.rs` contains the overview of all commands.
+//!    `protocol.rs` gives every command the same way of selecting a protocol.
 
 use std::{env, ffi::OsString, process::ExitCode};
 

@@ -1,81 +1,85 @@
-//! Raft: a replicated log with a leader, for comparison with Multi-Paxos.
+//! Raft, a leader-based replicated log, for comparison with Multi-Paxos.
 //!
-//! The protocol is that of *In Search of an Understandable Consensus Algorithm* (Ongaro and Ousterhout, 2014; section
-//! numbers here refer to its extended version). Pre-vote, leadership transfer and reads come from Ongaro's dissertation
-//! (2014). This crate has the same interface as `paxos-multi`, and runs under the same store, simulators and checker.
-//! Compare the two phase by phase:
+//! This crate implements the protocol from *In Search of an Understandable Consensus Algorithm* (Ongaro and
+//! Ousterhout, 2014), and section numbers refer to the extended version of that paper. Pre-vote, leadership transfer
+//! and reads come from Ongaro's dissertation (2014). The crate has the same interface as `paxos-multi` and works with
+//! the same store, simulators and model checker. The table compares the two protocols phase by phase:
 //!
 //! | phase | Multi-Paxos | Raft |
 //! |---|---|---|
-//! | elect | any node can win | only a node with an up-to-date log can win |
-//! | | promises report votes, and the leader proposes the value of the highest vote | votes report no values |
-//! | propose | `Accept`, slot by slot, and holes are allowed | `AppendEntries`, always after the previous entry |
-//! | decide | votes in one slot and one ballot | a quorum has stored the log up to an entry of the current term |
-//! | learn | the leader reports how far the log is chosen | the same (`chosen`, the *commit index* of Raft) |
+//! | elect | Any node can win. | Only a node with an up-to-date log can win. |
+//! | | Promises report earlier votes, and the leader proposes the value of the highest one. | Votes don't report any values. |
+//! | propose | `Accept` fills individual slots, so the log can have holes. | `AppendEntries` always extends the previous entry. |
+//! | decide | Votes are counted per slot and ballot. | A quorum has stored the log up to an entry from the current term. |
+//! | learn | The leader announces how much of the log is chosen. | The same (`chosen` is Raft's *commit index*). |
 //!
-//! With a stable leader, both cost the same for each entry: 2(N-1) messages, and one disk sync on each node. Commands that
-//! arrive together share them, if the driver calls `step_all`. The protocols differ in the cost of an election, in the nodes that can win it, and in what must be on disk.
+//! With a stable leader, an entry costs the same in both protocols: 2(N-1) messages in a cluster of N nodes, and one
+//! disk sync on each node. Commands that arrive together share that cost if the driver calls `step_all`. The protocols
+//! differ in what an election costs, which nodes can win it, and what must be stored on disk.
 //!
 //! # What each operation must do
 //!
-//! Some articles show Raft as a small program with these operations, and leave out most of the rules:
+//! Some articles present Raft as a small program with the following operations, but leave out most of their rules:
 //!
-//! - **Append entries** (`on_append_entries`): refuse an entry if the entry before it is missing or different. If an entry
-//!   differs from that of the leader, delete it and all entries after it, but no others. Answer only when the new entry
-//!   is on disk.
-//! - **Request votes** (`campaign`): report the last entry of the candidate's log. Use a term that is higher than all
-//!   terms that this node has ever seen, also before a restart.
-//! - **Vote** (`on_request_vote`): vote for only one candidate in a term, and only if its log is at least as up-to-date as
-//!   the log of this node. Write the vote to disk before sending it.
-//! - **Commit** (`count`): commit entries when a quorum has stored them and the last of them is from the current
-//!   term. A follower commits only entries that it knows to match the leader's.
-//! - **Start an election** (`on_election_timeout`): start when no heartbeats arrive. Ask the other nodes first whether they
-//!   receive heartbeats, so that the election does not replace a leader that works.
+//! - **Append entries** (`on_append_entries`): reject an entry if the preceding entry is missing or different. If an
+//!   existing entry conflicts with the leader's, delete it and all later entries, but no others. Reply only once the
+//!   new entry is on disk.
+//! - **Request votes** (`campaign`): report the last entry in the candidate's log. Use a term higher than any that this
+//!   node has ever seen, including before a restart.
+//! - **Vote** (`on_request_vote`): vote for at most one candidate per term, and only if its log is at least as
+//!   up-to-date as this node's. Write the vote to disk before sending it.
+//! - **Commit** (`count`): commit entries once a quorum has stored them and the last of them is from the current term.
+//!   A follower commits only entries that it knows match the leader's.
+//! - **Start an election** (`on_election_timeout`): start one when heartbeats stop arriving. First ask the other nodes
+//!   whether they still receive heartbeats (a *pre-vote*), to avoid deposing a working leader.
 //!
 //! # How to use it
 //!
-//! [`Replica`] is one node. It is a [`Process`](paxos_process::Process), so write and sync its `records` first, and
-//! send `sends_after_sync` only then. After a restart, create a new replica and call `replay` for each record on disk.
+//! A [`Replica`] is one node. It is a [`Process`](paxos_process::Process), a state machine that leaves all I/O to its
+//! *driver*. The driver must write the `records` to disk and sync them (`fsync`) before it sends the messages in
+//! `sends_after_sync`.
+//!
+//! After a restart, create a new replica and call `replay` for each record on disk.
 //!
 //! # Files
 //!
-//! The first two files are enough to follow a command and a change of leader. A file with the same name in `paxos-multi`
-//! has the same topic.
+//! The first two files are enough to follow a command and a leader change. Where `paxos-multi` has a file of the same
+//! name, it covers the same topic.
 //!
-//! | file | content |
+//! | file | contents |
 //! |---|---|
-//! | `replica.rs` | the node, and one line for each message |
-//! | `phases.rs` | the paper: elect, propose, decide, learn, with all operations above |
-//! | `log.rs` | the entries and the snapshot of one node |
+//! | `replica.rs` | the node, which dispatches each message in one line |
+//! | `phases.rs` | the protocol from the paper (elect, propose, decide, learn), including all the operations above |
+//! | `log.rs` | a node's entries and snapshot |
 //! | `leading.rs` | pre-votes, heartbeats and stepping down |
-//! | `progress.rs`, `catch_up.rs` | what the leader sends next to each follower, and snapshots |
-//! | `restart.rs`, `past.rs` | replay and checkpoints, and the numbers by which nodes notice an old copy of their data |
-//! | `extensions.rs` | where the paper meets the extensions below |
-//! | `tuning.rs` | which of them a real node turns on: [`Tuning`] |
-//! | `reads.rs`, `replica/leases.rs` | reads that add no entry, [`Replica::with_overlapping_reads`], and reads without messages: [`Replica::leased`] |
-//! | `replica/bookmark.rs` | the chosen entries after a restart without a leader: [`Replica::with_bookmark`] |
-//! | `replica/repeats.rs` | no copies of entries that still wait for a full link: [`Replica::with_receipts`] |
-//! | `replica/origin.rs` | no mixture of two snapshots: [`Replica::with_equal_snapshots`] |
-//! | `replica/early.rs` | answers to heartbeats while the disk syncs: [`Replica::with_early_answers`] |
-//! | `joined.rs` | one message and one record for commands that arrive together |
-//! | `transfer.rs` | handing over to another leader |
-//! | `replica/change.rs` | changes of members: [`Replica::changeable`] |
+//! | `progress.rs`, `catch_up.rs` | what the leader sends to each follower next, and snapshots |
+//! | `restart.rs`, `past.rs` | replay, checkpoints, and the numbers that nodes use to detect an outdated copy of their data |
+//! | `extensions.rs` | the points where the extensions below hook into the paper's protocol |
+//! | `tuning.rs` | which extensions a real node enables: [`Tuning`] |
+//! | `reads.rs`, `replica/leases.rs` | reads that don't append an entry, [`Replica::with_overlapping_reads`], and reads that don't send messages: [`Replica::leased`] |
+//! | `replica/bookmark.rs` | knowing which entries are chosen after a restart, without a leader: [`Replica::with_bookmark`] |
+//! | `replica/repeats.rs` | not retransmitting entries that are still queued on a saturated link: [`Replica::with_receipts`] |
+//! | `replica/origin.rs` | keeping the parts of two snapshots from being mixed: [`Replica::with_equal_snapshots`] |
+//! | `replica/early.rs` | replying to heartbeats while the disk syncs: [`Replica::with_early_answers`] |
+//! | `joined.rs` | batching commands that arrive together into one message and one record |
+//! | `transfer.rs` | leadership transfer |
+//! | `replica/change.rs` | membership changes: [`Replica::changeable`] |
 //!
-//! The failure detector and the reads come from `paxos-leader`, and the transfer of snapshots from `paxos-messages`, as
-//! in `paxos-multi`.
+//! As in `paxos-multi`, the failure detector and reads come from `paxos-leader`, and snapshot transfer comes from
+//! `paxos-messages`.
 //!
 //! # Example
 //!
-//! One dependency is enough. Add the feature `serde` for a driver that encodes messages and records, such as
-//! `paxos-node`.
+//! This crate is the only dependency you need. Enable the `serde` feature if your driver serialises messages and
+//! records, as `paxos-node` does.
 //!
 //! ```toml
 //! [dependencies]
 //! paxos-raft = { git = "URL", rev = "COMMIT" }
 //! ```
 //!
-//! This cluster has one node, which keeps its records in memory. `docs/src/bare-replica.md` in the repository leads through three nodes
-//! with files, a restart and a snapshot.
+//! This example runs a one-node cluster that keeps its records in memory. For a walkthrough with three nodes, files, a
+//! restart and a snapshot, see `docs/src/bare-replica.md` in the repository.
 //!
 //! ```
 //! use std::{convert::Infallible, time::Duration};
@@ -113,10 +117,10 @@
 //!
 //! # What it does not do
 //!
-//! - A node that has lost its disk must not return, because its votes are lost. Raft has only one rule for this case:
-//!   replace the node by a new member with a new ID.
-//! - If a node needs more time to receive a snapshot than the leader needs to make the next one, it never gets a
-//!   complete snapshot. So make the next snapshot only when the log is much longer.
+//! - A node that has lost its disk must not rejoin, because it has lost its votes. Raft's only remedy is to replace the
+//!   node with a new member that has a new ID.
+//! - If a node takes longer to receive a snapshot than the leader takes to create the next one, it never receives a
+//!   complete snapshot. To avoid this, let the log grow substantially between snapshots.
 #![no_std]
 
 extern crate alloc;

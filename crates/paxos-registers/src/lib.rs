@@ -1,38 +1,41 @@
-//! The key-value store without a log: each key is a register of CASPaxos.
+//! The key-value store without a log, in which each key is a CASPaxos register.
 //!
-//! [`Registers`] is one node. It uses the commands and answers of `paxos-kv`, like [`Service`](paxos_kv::Service),
-//! which uses a log. So the same clients, benchmarks and checkers work with both stores, and you can compare them:
+//! [`Registers`] is one node. It uses the same `paxos-kv` commands and responses as the log-based
+//! [`Service`](paxos_kv::Service), so the same clients, benchmarks and checkers work with both stores and you can
+//! compare them:
 //!
-//! | | on a log | on registers |
+//! | | with a log | with registers |
 //! |---|---|---|
-//! | which node answers | the leader | any node |
-//! | a node stops | if it was the leader, no node answers until there is a new one | the others continue |
-//! | what a command waits for | all earlier commands | earlier changes of the same key |
-//! | a read | asks a quorum whether the leader still leads | is a change that keeps the value |
-//! | a range of keys | is read at one moment | is refused, because registers have no common order |
-//! | answers for repeated requests | are stored in one place | are stored in each register, and sent with it |
+//! | which node responds | the leader | any node |
+//! | when a node stops | if it was the leader, no node responds until a new one is elected | the others continue |
+//! | what a command waits for | all earlier commands | earlier changes to the same key |
+//! | a read | asks a quorum to confirm the leadership | is a change that leaves the value as it is |
+//! | a range of keys | is read at a single point in time | is rejected, because registers share no common order |
+//! | responses to retried requests | are stored in one place | are stored in each register and sent along with it |
 //!
-//! `Registers` is a [`Process`](paxos_process::Process), so write and sync its `records` first, and send
-//! `sends_after_sync` only then. After a restart, create a new value and call `replay` for each record on disk.
+//! `Registers` is a [`Process`](paxos_process::Process), a state machine that leaves all I/O to its *driver*. The
+//! driver must write the `records` to disk and sync them (`fsync`) before it sends the messages in `sends_after_sync`.
+//! After a restart, create a new node and call `replay` for each record on disk.
 //!
-//! [`Egalitarian`] is the same store on Egalitarian Paxos. Its keys have the same state, but its nodes know which commands
-//! are executed. So it can also read ranges, and old values without a quorum. The other limits below apply to it too.
+//! [`Egalitarian`] is the same store built on Egalitarian Paxos. It keeps the same state for each key, but its nodes
+//! know which commands have been executed. It can therefore also read ranges, and serve stale reads without a quorum.
+//! The other limitations below apply to it too.
 //!
-//! Files, in reading order: `registers` is the node. `state` defines the content of a register and how it changes.
-//! `once` makes sure that a repeated write is executed once. `waiting` groups the operations on a key. `observed`
-//! defines what checkers can see. `egalitarian` is the other node.
+//! To read the source, start with `registers`, which is the node. `state` defines a register's contents and how they
+//! change, `once` deduplicates retried writes, and `waiting` groups the operations on a key. `observed` defines what
+//! checkers can observe, and `egalitarian` is the Egalitarian Paxos node.
 //!
 //! # Example
 //!
-//! One dependency is enough. Add the feature `serde` for a driver that encodes messages and records, such as
-//! `paxos-node`.
+//! This crate is the only dependency you need. Enable the `serde` feature if your driver serialises messages and
+//! records, as `paxos-node` does.
 //!
 //! ```toml
 //! [dependencies]
 //! paxos-registers = { git = "URL", rev = "COMMIT" }
 //! ```
 //!
-//! This cluster has one node:
+//! This example runs a one-node cluster:
 //!
 //! ```
 //! use paxos_registers::{
@@ -69,17 +72,17 @@
 //!
 //! # What it does not do
 //!
-//! - **No ranges.** A client that asks for a range gets [`NoRanges`](paxos_kv::Failure::NoRanges).
-//! - **No cheap reads.** A read needs a quorum even if an old value is good enough, because no single node knows which
-//!   value is chosen.
-//! - **No key is removed completely.** A deleted key keeps the answers to its clients. Without them, a late copy of a
-//!   request would be executed again. For a key that was only read, the nodes keep their promises. There is also no
-//!   limit for the size of all keys together, because no node knows that size.
-//! - **At most 1,024 answers for each register.** These are answers to writes that the clients may not have received.
-//!   If there are more, the oldest session expires in this register. Its client then gets
-//!   [`SessionExpired`](paxos_kv::Failure::SessionExpired) and opens another session. If the client was repeating a
-//!   write at that moment, the outcome of this write stays unknown.
-//! - A node that has lost its disk must not return.
+//! - **No range reads.** A client that requests a range gets [`NoRanges`](paxos_kv::Failure::NoRanges).
+//! - **No cheap reads.** A read needs a quorum even if a stale value would do, because no single node knows which value
+//!   is chosen.
+//! - **Keys are never removed completely.** A deleted key keeps the responses to its clients, because a delayed
+//!   duplicate of a request would otherwise be executed again. Even for a key that was only read, the nodes keep their
+//!   promises stored. The total size of all keys isn't limited either, because no node knows that size.
+//! - **Each register holds at most 1,024 responses.** These are responses to writes that the clients may not have
+//!   received. Beyond that limit, the oldest session expires in that register. Its client then gets
+//!   [`SessionExpired`](paxos_kv::Failure::SessionExpired) and opens a new session. If the client was retrying a write
+//!   at the time, the outcome of that write remains unknown.
+//! - A node that has lost its disk must not rejoin.
 #![no_std]
 
 extern crate alloc;

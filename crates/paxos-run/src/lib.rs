@@ -1,7 +1,8 @@
-//! Describes a run, and records it in a file while it happens.
+//! Describes a *run*, one execution of a cluster, and records it to a file as it happens.
 //!
-//! The simulator and real nodes share this crate, so that a node does not need the simulator. A [`Header`] describes the
-//! world of a run. With the feature `recorder`, a `Recorder` writes the run in the format `paxos-run/1`.
+//! The simulator and real nodes share this crate, so that a node doesn't have to depend on the simulator. A [`Header`]
+//! describes the cluster in which a run takes place. With the `recorder` feature, a `Recorder` writes the run in the
+//! `paxos-run/1` format.
 //!
 //! ```toml
 //! [dependencies]

@@ -1,9 +1,10 @@
-//! A complete node: a protocol, the store, the driver and the disk. This crate implements the command `paxos node`.
-//! Its code is generic over the protocol, and is compiled once for each.
+//! A complete node, which combines a protocol, the store, the driver and the disk. This crate implements the
+//! `paxos node` command. Its code is generic over the protocol and is compiled once for each protocol.
 //!
-//! - **To replicate a state inside your own program**, implement [`StateMachine`], and start with [`Replicated`]. The
-//!   feature `simulation` adds `Simulation`, which tests your state machine with faults.
-//! - **For a program that is only a node**, [`Node`] adds the flags, the log, the signals and the exit codes of `paxos node`:
+//! - **To replicate state inside your own program**, implement [`StateMachine`] and start with [`Replicated`]. The
+//!   `simulation` feature adds `Simulation`, which tests your state machine under injected faults.
+//! - **To build a standalone node**, use [`Node`], which adds the flags, logging, signal handling and exit codes of
+//!   `paxos node`:
 //!
 //! ```toml
 //! [dependencies]
@@ -28,20 +29,21 @@
 //! }
 //! ```
 //!
-//! The decisions of a node are pure, and in `paxos-host`. This crate collects their facts, and carries them out. Each folder uses
-//! only those below it in this table. To read the source, begin with `start/life.rs`.
+//! A node's decision logic is pure and lives in `paxos-host`. This crate gathers the facts for those decisions and
+//! carries out the results. Each folder in the table depends only on the folders below it. To read the source, start
+//! with `start/life.rs`.
 //!
-//! | folder | content |
+//! | folder | contents |
 //! |---|---|
-//! | `program` | a node as a whole program, with flags and exit codes, and the commands that the programs share |
-//! | `embedded` | a node inside your own program |
-//! | `start` | the way from the options to a running process |
-//! | `node` | the parts around the running process: answers, members, metrics and the log of events |
-//! | `backup` | takes and restores backups |
-//! | `cluster` | runs the nodes of a cluster as processes on this machine |
-//! | `operator` | the questions that tools ask running nodes |
-//! | `data` | the small files beside the log |
-//! | `options` | the options of a node, its errors, and the advice for them |
+//! | `program` | a node as a standalone program, with flags and exit codes, and the commands that the programs share |
+//! | `embedded` | a node embedded in your own program |
+//! | `start` | the startup sequence, from the options to a running process |
+//! | `node` | the components around the running process: responses, membership, metrics and event logging |
+//! | `backup` | taking and restoring backups |
+//! | `cluster` | running a cluster's nodes as processes on the local machine |
+//! | `operator` | the queries that tools send to running nodes |
+//! | `data` | the small files stored alongside the log |
+//! | `options` | a node's options, its errors, and advice on fixing them |
 //! | `os` | signals, threads and output |
 
 use std::process::ExitCode;

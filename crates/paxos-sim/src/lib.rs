@@ -1,34 +1,34 @@
-//! A simulated cluster: every run is a list of choices.
+//! A deterministic cluster simulator in which every run is a list of choices.
 //!
-//! A [`World`] contains a cluster between two events: its processes, the synced and unsynced records, the votes that
-//! wait for a sync, the timers, and the messages in flight. A [`Choice`] is one thing that can happen next. A run is a
-//! list of choices, and so is a counterexample. There are several ways to choose:
+//! A [`World`] holds the state of a cluster between two events: its processes, their synced and unsynced records, the
+//! votes that are waiting for a disk sync, the timers, and the messages in flight. A [`Choice`] is one thing that can
+//! happen next. A run is a list of choices, and so is a counterexample. There are several ways to make these choices:
 //!
-//! - [`Random`] uses a seed. The same seed always gives exactly the same run.
-//! - [`Script`] uses a text file that you write. It contains the choices and the expected results, so it can be an
-//!   example, a test or a replay.
-//! - [`timed`] uses a simulated clock. Delays, syncs, timers and faults come from a seed. Its runs can have [`Step`]s
-//!   that are no choices.
-//! - `paxos-check`, a model checker, tries all choices.
+//! - [`Random`] derives them from a seed. The same seed always produces exactly the same run.
+//! - [`Script`] reads them from a text file that you write. The file also states the expected results, so it can serve
+//!   as an example, a test or a replay.
+//! - [`timed`] follows a simulated clock, and derives delays, syncs, timers and faults from a seed. Its runs can
+//!   include [`Step`]s that aren't choices.
+//! - The model checker, `paxos-check`, explores every choice.
 //!
-//! [`conformance`](mod@conformance) checks that a protocol follows the rules of `paxos-process`. It uses runs of the
-//! simulated clock.
+//! [`conformance`](mod@conformance) uses runs on the simulated clock to check that a protocol follows the rules of
+//! `paxos-process`.
 //!
-//! The world contains no protocol. It runs any [`Process`](paxos_process::Process) that implements
-//! [`Observed`](paxos_messages::Observed). After each step it can check the [`Invariant`]s. They are about the messages
-//! that were *sent* (promises, votes, proposals), not about what the processes believe.
+//! The world isn't tied to a protocol. It runs any [`Process`](paxos_process::Process) that implements
+//! [`Observed`](paxos_messages::Observed), and can check the [`Invariant`]s after each step. The invariants are defined
+//! over the messages that were *sent* (promises, votes and proposals), regardless of what the processes believe.
 //!
 //! # What can happen
 //!
-//! - The network can deliver messages in any order, late, twice or never.
-//! - A link can fail in one direction or both, and work again later.
-//! - A node can crash at any moment. It then loses all or some of its unsynced records, and the votes that wait for
-//!   them. It restarts with the records on its disk.
+//! - The network can reorder, delay, duplicate or drop messages.
+//! - A link can fail in one or both directions and recover later.
+//! - A node can crash at any moment, losing some or all of its unsynced records and the votes that were waiting for
+//!   them. It restarts from the records on its disk.
 //!
-//! Messages are never invented. Synced records are lost only together with the whole disk, and only if the protocol has
-//! a recovery rule for this.
+//! The network never invents messages. Synced records are lost only when the whole disk is lost, which happens only if
+//! the protocol has a rule for recovering from that.
 //!
-//! The default feature `random` adds random runs and the simulated clock. Scripts do not need it.
+//! The `random` feature, enabled by default, adds random runs and the simulated clock. Scripts don't need it.
 //!
 //! ```toml
 //! [dependencies]

@@ -1,11 +1,12 @@
-//! The tags that authenticate the frames of a connection. This crate is internal, and can change in every release.
+//! Authentication tags for the frames of a connection. This crate is internal and can change in any release.
 //!
-//! A tag is that of AES-128-GCM-SIV (RFC 8452). The payload is the associated data, and the plaintext is empty, so
-//! nothing is encrypted. The nonce is the number of the frame. `link/seal.rs` in `paxos-node` derives the keys, and
-//! compares this construction with others.
+//! Tags are computed with AES-128-GCM-SIV (RFC 8452). The payload is passed as associated data and the plaintext is
+//! empty, so nothing is encrypted. The frame number serves as the nonce. `link/seal.rs` in `paxos-node` derives the
+//! keys and compares this construction with the alternatives.
 //!
-//! The code of the library is generic, so the crate that calls it also compiles it. `cargo paxos` does not optimise
-//! `paxos-node`, where a short frame would take 20 times as long. It optimises this crate, which is not generic.
+//! This is a separate crate for performance reasons. The cipher library is generic, so its code is compiled as part of
+//! whichever crate calls it. `cargo paxos` builds `paxos-node` without optimisation, and a short frame would take 20
+//! times as long there. This crate isn't generic, and `cargo paxos` does optimise it.
 //!
 //! ```toml
 //! [dependencies]

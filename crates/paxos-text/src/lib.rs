@@ -1,19 +1,20 @@
-//! Reads text files in the forms in which editors, Windows programs and spreadsheets save them.
+//! Reads text files in the forms that editors, Windows programs and spreadsheets produce.
 //!
-//! All programs and crates of this project read their text with this crate: scripts, commands, histories, traces, runs,
-//! results, fault schedules, keys and configuration. So the same rules apply to all of them:
+//! Every program and crate in this project reads its text through this crate, including scripts, commands, histories,
+//! traces, runs, results, fault schedules, keys and configuration. The same rules therefore apply to all of them:
 //!
-//! - Text is in UTF-8 or UTF-16. A byte order mark at its beginning is ignored.
-//! - The end of a line is a newline, a carriage return, or both. Space around a line is ignored.
-//! - In a file with one JSON value on each line, a carriage return alone does not end a line, and a comma after the
-//!   value is ignored.
+//! - Text is encoded in UTF-8 or UTF-16. A leading byte order mark is ignored.
+//! - A line ends with a newline, a carriage return, or both. Leading and trailing whitespace is ignored.
+//! - In a file with one JSON value per line, a lone carriage return doesn't end a line, and a comma after the value is
+//!   ignored.
 //!
 //! # Which functions to use
 //!
-//! - [`read_file`] and [`read`] return a whole text, and [`lines`] its lines.
-//! - [`json_lines`] reads a file with one JSON value on each line. Such a file can be larger than the memory.
-//! - [`as_utf8`] is for a program that reads a part of such a file itself.
-//! - [`without_comment`] and [`first_word`] split a command that a person has typed, and [`duration`] reads a time in it.
+//! - [`read_file`] and [`read`] return the whole text, and [`lines`] splits it into lines.
+//! - [`json_lines`] reads a file with one JSON value per line. The file doesn't have to fit in memory.
+//! - [`as_utf8`] is for programs that read part of such a file themselves.
+//! - [`without_comment`] and [`first_word`] split up a command that a user has typed, and [`duration`] parses a
+//!   duration in it.
 //!
 //! ```toml
 //! [dependencies]

@@ -1,15 +1,16 @@
-//! Stable storage: a log on disk that keeps its records after a crash.
+//! Stable storage: a write-ahead log whose records survive a crash.
 //!
-//! An acceptor may send a promise or a vote only after it is on disk. So this crate gives one guarantee: **a record
-//! that was synced is returned each time the log is opened, or the log does not open.** If one record were lost without
-//! an error, the acceptor would break a promise, and two values could be chosen.
+//! An acceptor may send a promise or a vote only once it is on disk. If even one such record were silently lost, the
+//! acceptor would break a promise, and two different values could be chosen. This crate therefore gives one durability
+//! guarantee: **once a record has been synced (`fsync`), every later attempt to open the log either returns that record
+//! or fails.**
 //!
 //! # How to use it
 //!
-//! 1. Open the log with [`Wal::open`]. It returns the records of earlier runs: replay them.
-//! 2. Append the new records, and call [`Wal::sync`].
-//! 3. Only then send the promises and votes that depend on them.
-//! 4. When the log is long, replace it with [`Wal::checkpoint`].
+//! 1. Open the log with [`Wal::open`], and replay the records that it returns from earlier runs.
+//! 2. Append new records and call [`Wal::sync`].
+//! 3. Only then send the promises and votes that depend on those records.
+//! 4. When the log has grown long, replace it by calling [`Wal::checkpoint`].
 //!
 //! ```toml
 //! [dependencies]
@@ -36,15 +37,16 @@
 //! # std::fs::remove_dir_all(dir).unwrap();
 //! ```
 //!
-//! Records are bytes. `paxos-codec` can convert values to bytes.
+//! Records are plain bytes. You can use `paxos-codec` to serialise your values.
 //!
 //! # File format
 //!
-//! The directory has up to three files:
+//! The directory contains up to three files:
 //!
-//! - `lock` is locked while a [`Wal`] is open. It also contains a note, which shows how long the log must be at least.
+//! - `lock` is locked while a [`Wal`] is open. It also holds a *note* that records the minimum length the log must
+//!   have.
 //! - `wal` is the log.
-//! - `wal.new` is the next log, while a checkpoint is written.
+//! - `wal.new` is the replacement log, which exists while a checkpoint is being written.
 //!
 //! All numbers are little-endian, and every checksum is a CRC-32:
 //!
@@ -53,41 +55,41 @@
 //! record:  length u32 │ sequence number u64 │ payload CRC u32 │ CRC of these │ payload
 //! ```
 //!
-//! The checksum of the payload also covers the sequence number. So an old block in the place of a new one is detected,
-//! even if it has the right length. For the same reason, two synced records in a directory never have the same sequence
-//! number. A checkpoint does not start again at 1: the header of the new file contains a number that no record has
-//! used, and the first record gets it.
+//! The payload checksum also covers the sequence number, so a stale block in place of a new one is detected even if it
+//! has the right length. For the same reason, no two synced records in a directory ever share a sequence number. A
+//! checkpoint doesn't restart the numbering at 1. Instead, the new file's header holds a number that no record has
+//! used, and the first record takes that number.
 //!
 //! # Files, in reading order
 //!
-//! - `wal.rs` has the write operations: append, sync and replace.
-//! - `log_file.rs` opens the file, and writes a new one beside it.
+//! - `wal.rs` implements the write operations: append, sync and replace.
+//! - `log_file.rs` opens the file and writes its replacement alongside it.
 //! - `recovery.rs` decides which records are valid when the log is opened, and explains why.
-//! - `format.rs` is the file format as code.
-//! - `image.rs` is a log without a disk, for simulations.
+//! - `format.rs` implements the file format.
+//! - `image.rs` is an in-memory log for simulations.
 //! - `directory.rs` locks the directory.
-//! - `files.rs` creates private directories and files, and makes sure that the file system keeps their names.
-//! - `note.rs` has the note about the length of the log.
+//! - `files.rs` creates private directories and files, and makes their directory entries durable.
+//! - `note.rs` implements the note that records the log's length.
 //!
 //! # What it does not do
 //!
-//! - It does not repair a damaged log: the log does not open (see [`WalError::Corrupt`]). A correct repair needs the
-//!   *other* nodes, as in Alagappan et al., *Protocol-Aware Recovery for Consensus-Based Storage* (FAST 2018). That is
-//!   a protocol of its own.
-//! - It cannot detect that the whole directory was replaced by an older copy, or emptied. An empty directory looks like
-//!   a new node, and only the operator can decide whether a node is new. If only the *log* was replaced by an older
-//!   copy or cut off, the note in `lock` shows it. But the note does not cover the records that were appended after it,
-//!   which are about a megabyte at most.
-//! - It does not guess. All records since the last sync are written as one *group*. If the power fails during this
-//!   write, the end of the group can be missing. This is detected, and the incomplete record at the end is removed. But
-//!   the group can also have a hole: later blocks are on disk, and earlier ones are not. The file then looks the same
-//!   as if a synced record were damaged, so the log does not open. No synced record is lost in this case, but the node
-//!   stays down until an operator has decided what to do.
-//! - It cannot detect a disk that reports a sync that it has not done.
-//! - It does not reserve space in advance. On ext4, this would save a third to a half of the time of a sync (0.11 ms
-//!   instead of 0.21 ms for a group of 64 KiB). But the length of the file shows whether a group was cut off or
-//!   damaged. With reserved space, every ordinary power failure would look like damage.
-//! - It uses one file, and reads all of it when it opens. Keep the file short with [`Wal::checkpoint`].
+//! - It doesn't repair a corrupt log, which fails to open instead (see [`WalError::Corrupt`]). A correct repair needs
+//!   help from the *other* nodes, as described by Alagappan et al. in *Protocol-Aware Recovery for Consensus-Based
+//!   Storage* (FAST 2018), and is a protocol in its own right.
+//! - It cannot detect that the whole directory was emptied or replaced with an older copy. An empty directory looks
+//!   like a new node, and only the operator can decide whether a node really is new. If only the *log* was truncated or
+//!   replaced with an older copy, the note in `lock` reveals this. However, the note doesn't cover the records appended
+//!   since it was written, which amount to about a megabyte at most.
+//! - It doesn't guess when the damage is ambiguous. All records appended since the last sync are written as one
+//!   *group*. If the power fails during that write, the end of the group may be missing, in which case the log detects
+//!   and removes the incomplete final record. But the group may also have a hole, where later blocks reached the disk
+//!   and earlier ones didn't. That is indistinguishable from a corrupt synced record, so the log fails to open. No
+//!   synced record has been lost, but the node stays down until an operator decides what to do.
+//! - It cannot detect a disk that acknowledges a sync without performing it.
+//! - It doesn't preallocate space. On ext4, preallocation would cut the time of a sync by a third to a half (0.11 ms
+//!   instead of 0.21 ms for a 64 KiB group). However, the log relies on the file's length to tell a truncated group
+//!   from a corrupt one. With preallocated space, every ordinary power failure would look like corruption.
+//! - It uses a single file and reads all of it on opening. Use [`Wal::checkpoint`] to keep the file short.
 
 mod wal;
 

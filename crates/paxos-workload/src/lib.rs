@@ -1,5 +1,5 @@
-//! Tests a state machine of your own in a simulated cluster. `paxos-server` exports [`Simulation`] with its feature
-//! `simulation`. To use this crate alone:
+//! Tests your own state machine in a simulated cluster. `paxos-server` re-exports [`Simulation`] when its `simulation`
+//! feature is enabled. You can also use this crate directly:
 //!
 //! ```toml
 //! [dependencies]
@@ -23,8 +23,8 @@
 //! paxos_workload::Simulation::<Sum>::new(|number| number % 10).run(0..2);
 //! ```
 //!
-//! `cluster.rs` describes a simulated cluster, `custom.rs` has its clients, and `operator.rs` changes its members.
-//! `application.rs` updates the program, and checks the answers and the invariants.
+//! `cluster.rs` describes a simulated cluster, `custom.rs` implements its clients, and `operator.rs` changes its
+//! membership. `application.rs` upgrades the program and checks the responses and invariants.
 
 mod application;
 mod cluster;

@@ -1,5 +1,5 @@
-//! The earlier name of the crate `paxos-protocols`, for programs that depend on this repository. Another package has the
-//! name `paxos` on crates.io.
+//! The former name of the `paxos-protocols` crate, kept for programs that depend on this repository. On crates.io, the
+//! name `paxos` belongs to another package.
 
 #![no_std]
 
