@@ -22,10 +22,10 @@ const GROUPS: [(&str, &str); 8] = [
     ("fast", "Fast Paxos"),
     ("cas", "CASPaxos"),
     ("epaxos", "Egalitarian Paxos"),
-    ("multi", "A replicated log"),
-    ("kv", "The store"),
+    ("multi", "Multi-Paxos"),
+    ("kv", "The key-value store"),
     ("raft", "Raft"),
-    ("store", "The disk"),
+    ("store", "Disk storage"),
 ];
 
 #[test]
@@ -54,12 +54,12 @@ fn entry(mutant: Mutant, about: &str) -> String {
     let (rule, story) = about.split_once("\n\n").expect("a rule and its explanation");
     let rule = rule.split_once(": ").expect("a name, a colon and a rule").1;
     let (first, rest) = rule.split_at(1);
-    let mut text =
-        format!("\n### {mutant}\n\n**{}{rest}**\n{story}\n\n`cargo paxos mutants {mutant}`", first.to_uppercase());
+    let mut text = format!("\n### {mutant}\n\n**{}{rest}**\n{story}\n\n", first.to_uppercase());
+    text += &format!("To see the run, use `cargo paxos mutants {mutant}`.");
     if let Home::World(_, invariant) = mutant.home() {
         let (_, commands) = mutant.script().split_once("\n\n").expect("a header and commands");
         let choices = commands.lines().filter(|line| !line.starts_with(' ')).count();
-        text += &format!(": `{invariant}` fails after {choices} choices.");
+        text += &format!(" It violates `{invariant}` after {choices} choices.");
     }
     text += "\n";
     if path(&format!("docs/src/figures/runs/{mutant}.svg")).exists() {
@@ -70,18 +70,18 @@ fn entry(mutant: Mutant, about: &str) -> String {
 
 /// The drawings of a run. A test of `paxos-cli` makes them.
 const RUN: &str = "
-<details><summary>The run, drawn without the rule and with it</summary>
+<details><summary>Diagrams of the run without and with the correct rule</summary>
 <div class=\"side-by-side\"><div>
 
 **Without the rule:**
 
-![Without the rule](figures/runs/NAME.svg)
+![The run without the rule](figures/runs/NAME.svg)
 
 </div><div>
 
 **The same choices with the rule:**
 
-![With the rule](figures/runs/NAME-correct.svg)
+![The same choices with the rule](figures/runs/NAME-correct.svg)
 
 </div></div></details>
 ";
