@@ -33,9 +33,9 @@
 //!
 //! When you use the role crates directly, every node must use the same quorums for the lifetime of the log or decision,
 //! across all restarts. The quorums aren't recorded on disk, so a change goes undetected. Don't replace a lost acceptor
-//! with one that has a new ID, even if you stop every node first. Suppose that nodes 1 and 3 have chosen a value, and
-//! you replace node 3 with node 8. Nodes 2 and 8 now form a quorum that has never seen the value, so they can choose a
-//! second one. Use `paxos-multi` for membership changes.
+//! with one that has a new ID, even if you stop every node first. Suppose that nodes 1 and 3 of a three-node cluster
+//! have chosen a value, and you replace node 3 with node 8. Nodes 2 and 8 now form a quorum that has never seen the
+//! value, so they can choose a second one. Use `paxos-multi` for membership changes.
 //!
 //! # Messages for one decision
 //!

@@ -37,9 +37,9 @@
 //! | `Accepted` | received | An acceptor has voted for this value in this ballot. |
 //! | `Learn` | sent and received | This value is chosen. |
 //!
-//! **The learner ignores all messages from nodes that aren't acceptors**, that is, members of its quorums. If the
-//! proposer runs on a separate machine, the other learners therefore ignore any `Learn` sent from there. In that case,
-//! have the acceptors send each `Accepted` to all learners instead:
+//! The acceptors are the members of the learner's quorums, and **it ignores all messages from any other node**. If the
+//! proposer runs on a machine without an acceptor, the other learners therefore ignore any `Learn` sent from there. In
+//! that case, have the acceptors send each `Accepted` to all learners instead:
 //!
 //! ```
 //! # use paxos_learner::{

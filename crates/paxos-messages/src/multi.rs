@@ -349,8 +349,8 @@ pub enum Request<V> {
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum Output<V> {
-    /// This value is chosen in this slot. Values are delivered in slot order, without gaps, and only once until the
-    /// node restarts.
+    /// This value is chosen in this slot. Values are delivered in slot order, without gaps, and only once between
+    /// restarts of the node.
     Chosen {
         /// The slot of the value.
         slot: Slot,

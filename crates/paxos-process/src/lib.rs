@@ -176,7 +176,7 @@ pub trait Process {
     /// only when all records have been appended, as they are after [`turn()`]. If they were appended after the
     /// checkpoint, the next replay would see them twice and panic.
     ///
-    /// The new process must respond to all later events exactly like one that has replayed the whole log. The records
+    /// The new process must respond to all later events like one that has replayed the whole log. The records
     /// must therefore also capture what the process has discarded and why, and whether it is recovering, including
     /// changes made through methods other than `step`. They may omit only data that the process can fetch again or
     /// keeps only for slow nodes. `a_checkpoint_answers_like` in `paxos_sim::conformance` tests this requirement.

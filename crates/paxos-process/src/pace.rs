@@ -109,7 +109,7 @@ impl Pace {
         self.failed_ballots
     }
 
-    /// The combined delay of this node and its slowest peer.
+    /// The delay of the slowest peer, using this node's sync time if that is longer. Without peers, this node's delay.
     #[must_use]
     pub fn slowest(&self) -> Delay {
         self.delays().map(|(_, delay)| delay).max_by_key(Delay::timeout).unwrap_or(self.own())

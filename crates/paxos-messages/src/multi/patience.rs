@@ -10,8 +10,8 @@
 /// A fixed timeout would fail on a slow link, where a large value takes many intervals to arrive. The node would keep
 /// requesting the value while it was still in transit, and the copies would saturate the link. The node therefore
 /// remembers how long it had to wait for a reply, and forgets this only once nothing is missing. As in TCP, a reply
-/// that follows a retry is not measured, because it might be the reply to the original request (Karn's algorithm, RFC
-/// 6298).
+/// that follows a retry is not measured, because it might be the reply to the original request (Karn's algorithm,
+/// RFC 6298).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize))]
 pub struct Patience {

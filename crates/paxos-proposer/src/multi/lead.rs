@@ -207,8 +207,8 @@ impl<V: Value> Proposer<V> {
     }
     // ANCHOR_END: learned
 
-    /// Like [`learned`](Self::learned), for the case where all the slots in which this leader proposed values were
-    /// chosen in its own ballot. A ballot has only one value per slot, so there is nothing to compare.
+    /// Like [`learned`](Self::learned), for the case where all of this leader's proposals below `slot` were chosen in
+    /// its own ballot. A ballot has only one value per slot, so there is nothing to compare.
     #[inline(always)]
     pub fn learned_own(&mut self, slot: Slot, out: &mut Effects<V>) {
         self.chosen = slot;
