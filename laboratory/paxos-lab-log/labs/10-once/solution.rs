@@ -1,11 +1,11 @@
 //! The solution of lab 10.
 //!
-//! A client has one command in progress, so its last number is enough to recognise all copies. A copy of the last command
-//! gets the stored answer, because other clients may have changed the text since. No client waits for a copy of an
-//! earlier one.
+//! A client has only one command in progress at a time, so the number of its last command is enough to recognise every
+//! duplicate. A duplicate of the last command gets the stored reply, because other clients may have changed the text
+//! since. No client is waiting for the reply to a duplicate of an earlier command.
 //!
-//! The table decides what a command does, so it is a part of the replicated state. Each node keeps it, whether it leads or
-//! not, and each snapshot contains it.
+//! The table determines what a command does, which makes it part of the replicated state. Every node maintains it,
+//! whether or not it is the leader, and every snapshot includes it.
 
 use std::collections::BTreeMap;
 

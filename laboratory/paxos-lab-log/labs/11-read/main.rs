@@ -1,4 +1,4 @@
-//! The program that judges your answer. `cargo paxos lab check read` builds and runs it.
+//! The program that grades your answer. `cargo paxos lab check read` builds and runs it.
 
 #![forbid(unsafe_code)]
 

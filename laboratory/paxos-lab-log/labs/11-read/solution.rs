@@ -1,10 +1,12 @@
 //! The solution of lab 11.
 //!
-//! Earlier leaders have answered writes only in the slots that this leader has taken over. So it must execute these first.
+//! Earlier leaders can only have acknowledged writes in the slots that this leader took over, so it must execute those
+//! slots before it serves a read.
 //!
-//! A later leader needs the promises of a majority before it can answer a write. If a majority confirms this ballot after
-//! the read began, there was no such leader at that moment. The answer to an earlier question may have left before the
-//! read began, so it does not count. And a majority consists of different nodes, so the leader keeps a set and no counter.
+//! A later leader needs promises from a majority before it can acknowledge a write. If a majority confirms this ballot
+//! after the read started, no such leader existed when the read started. A reply to an earlier question doesn't count,
+//! because it may have been sent before the read started. A majority must consist of distinct nodes, so the leader
+//! keeps a set rather than a counter.
 
 use paxos_lab_log::read::{Leader, NodeId, NodeSet, ReadId, Step};
 

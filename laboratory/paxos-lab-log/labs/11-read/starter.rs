@@ -1,38 +1,42 @@
 //! Lab 11, Read: when may a leader answer a read?
 //!
-//! A read must see each write that was answered before the read began. It needs no slot: the leader returns its own text.
-//! But this text can be old. Another node may have been elected since, or the leader may be so new that it has not yet
-//! executed the commands of the last one.
+//! A linearizable read must see every write that was acknowledged before the read started. A read doesn't need a slot
+//! in the log, because the leader can return its own copy of the text. That copy can be stale, though. Another node may
+//! have been elected in the meantime, or the leader may be so new that it hasn't yet executed its predecessor's
+//! commands.
 //!
-//! The leader can send a numbered `Question` to all nodes, also to itself. A node answers with `Confirm` if it has promised
-//! no higher ballot. Answers can be late or lost. The leader repeats the question of each read that still waits.
+//! The leader can send a numbered `Question` to all nodes, including itself. A node replies with `Confirm` unless it
+//! has promised a higher ballot. Replies can be delayed or lost, so the leader retransmits the question for each read
+//! that is still waiting.
 //!
 //! - `leader.executed`: the leader has executed all slots below this one.
-//! - `leader.taken_over`: the slots below this one may contain commands of earlier leaders.
-//! - `leader.next_question` is a `u64`, and grows with each question.
-//! - `leader.is_quorum(nodes)` takes a `NodeSet`, which has `NodeSet::EMPTY` and `nodes.insert(node)`. Import it like `NodeId`.
+//! - `leader.taken_over`: the slots below this one may contain commands from earlier leaders.
+//! - `leader.next_question` is a `u64` that increases with each question.
+//! - `leader.is_quorum(nodes)` takes a `NodeSet`, which you can build with `NodeSet::EMPTY` and `nodes.insert(node)`.
+//!   Import it from the same module as `NodeId`.
 //!
-//! Give `Reads` the fields that you need, and repair both functions. Then run `cargo paxos lab check`.
+//! Add the fields that you need to `Reads` and fix both functions, then run `cargo paxos lab check`.
 
 use paxos_lab_log::read::{Leader, NodeId, ReadId, Step};
 
-/// What a leader remembers about reads. It needs `Clone` and `Default`. A node that hears of a higher ballot refuses all
-/// reads that wait, and forgets this value.
+/// What a leader remembers about reads. It must implement `Clone` and `Default`. When a node hears of a higher ballot,
+/// it refuses all waiting reads and discards this state.
 #[derive(Clone, Default)]
 pub struct Reads {}
 
-/// A read arrives, perhaps while others wait. Return one of these:
+/// Handles a new read, which may arrive while others are waiting. Return one of the following:
 ///
-/// - `Step::Answer`: the leader returns its text now.
-/// - `Step::AskQuorum`: the read waits, and the leader sends the question `leader.next_question`.
-/// - `Step::Refuse`: the client must try again. This is allowed only until the leader has executed what it took over.
+/// - `Step::Answer`: the leader returns its text immediately.
+/// - `Step::AskQuorum`: the read waits, and the leader sends the question numbered `leader.next_question`.
+/// - `Step::Refuse`: the client must retry. This is allowed only until the leader has executed the slots that it took
+///   over.
 pub fn on_read(reads: &mut Reads, leader: &Leader, read: ReadId) -> Step {
-    // This leader is sure that it leads.
+    // This leader assumes that it is still the leader.
     let _ = (reads, leader, read);
     Step::Answer
 }
 
-/// The node `from` has confirmed a question of this ballot. Returns the reads that the leader answers now.
+/// Handles a `Confirm` from node `from` for a question in this ballot. Returns the reads that the leader can now serve.
 pub fn on_confirm(reads: &mut Reads, leader: &Leader, from: NodeId, question: u64) -> Vec<ReadId> {
     let _ = (reads, leader, from, question);
     Vec::new()

@@ -1,11 +1,13 @@
 //! The solution of lab 12.
 //!
-//! The slots up to s − α decide who votes in slot s. While one of them is not learned, a change may still be chosen there,
-//! and a proposed change may still be replaced. So the node waits. The later slots make no difference, which lets a leader
-//! have α slots in flight. Chosen values never change, so all nodes get the same answer.
+//! The slots up to s − α determine who votes in slot s. Until the node has learned all of them, it must wait, because a
+//! change may still be chosen in one of them, and a change that was only proposed may still be replaced. Later slots
+//! make no difference, which allows a leader to have α slots in flight. Chosen values never change, so all nodes
+//! compute the same voters.
 //!
-//! A leader must find each value that may be chosen in a slot. So the nodes that have promised must share a node with
-//! each majority of this slot's voters. A majority of these voters does, and so does exactly half of an even number.
+//! A leader must find any value that may be chosen in a slot, so the nodes that have promised must intersect every
+//! majority of that slot's voters. A majority of the voters does, and so does exactly half of them if their number is
+//! even.
 
 use paxos_lab_log::members::{Log, NodeSet, Slot, new_voters};
 

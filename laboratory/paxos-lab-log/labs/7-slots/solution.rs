@@ -1,10 +1,12 @@
 //! The solution of lab 7.
 //!
-//! A promise that reports no vote in a slot lets the leader propose any command there, at any later time. So the promise
-//! must hold in this slot too, although no leader has used it. One ballot for the whole log covers all slots at once.
+//! A promise that reports no vote in a slot allows the leader to propose any command there, at any later time. The
+//! promise must therefore cover that slot too, even though no leader has used it yet. Storing one promised ballot for
+//! the whole log covers all slots at once.
 //!
-//! Each slot keeps its own vote, also after a promise, because the next leader needs it again. A vote raises the promise
-//! too. Otherwise a late `Accept` of a lower ballot could replace the vote for a chosen value.
+//! Each slot keeps its own vote even after a promise has reported it, because the next leader will need it again.
+//! Voting also raises the promise. Otherwise a delayed `Accept` from a lower ballot could replace the vote for a chosen
+//! value.
 
 use std::collections::BTreeMap;
 

@@ -1,32 +1,32 @@
 //! Lab 7, Slots: how can one promise cover a whole log?
 //!
-//! Each slot of a log is one decision. But a leader sends only one `Prepare`. After it, the leader sends `Accept` for one
-//! slot after the other, also for slots that no node had used at its election.
+//! Each slot of a log (s0, s1 and so on) is a separate instance of consensus, yet a leader sends only one `Prepare`. It
+//! then sends an `Accept` for one slot after another, including slots that no node had used when it was elected.
 //!
-//! The acceptor below has one acceptor of Basic Paxos for each slot that it has seen. This is not enough. Change its
-//! fields and its functions as you like. The node writes the records and sends the messages for you.
+//! The acceptor below keeps a Basic Paxos acceptor for each slot that it has seen, which is not enough. You may change
+//! its fields and functions as you like. The node writes the disk records and sends the messages for you.
 //!
-//! Then run `cargo paxos lab check`.
+//! When you are done, run `cargo paxos lab check`.
 
 use std::collections::BTreeMap;
 
 use paxos_lab_log::slots::{Ballot, Slot, Vote};
 
-/// What an acceptor remembers. It needs `Clone` and `Default`.
+/// The acceptor's state. It must implement `Clone` and `Default`.
 #[derive(Clone, Default)]
 pub struct Acceptor {
     slots: BTreeMap<Slot, Instance>,
 }
 
-/// An acceptor of Basic Paxos.
+/// A Basic Paxos acceptor for one slot.
 #[derive(Clone, Default)]
 struct Instance {
     promised: Option<Ballot>,
     vote: Option<Vote>,
 }
 
-/// Answers a `Prepare`. To refuse, return `None`. To promise `ballot`, return the last vote in each slot from `from` on.
-/// The leader has already learned the slots below `from`.
+/// Handles a `Prepare`. To refuse, return `None`. To promise `ballot`, return the last vote in each slot, starting at
+/// `from`. The leader has already learned the slots below `from`.
 pub fn prepare(acceptor: &mut Acceptor, ballot: Ballot, from: Slot) -> Option<Vec<(Slot, Vote)>> {
     if acceptor.slots.values().any(|instance| Some(ballot) < instance.promised) {
         return None;
@@ -37,8 +37,8 @@ pub fn prepare(acceptor: &mut Acceptor, ballot: Ballot, from: Slot) -> Option<Ve
     Some(acceptor.slots.range(from..).filter_map(|(slot, instance)| Some((*slot, instance.vote.clone()?))).collect())
 }
 
-/// Answers an `Accept` for `vote.value` in `vote.ballot`. Returns whether the acceptor votes. The `Prepare` of this ballot
-/// may be lost, and the same `Accept` may arrive again.
+/// Handles an `Accept` for `vote.value` in `vote.ballot`, and returns whether the acceptor votes. The `Prepare` for
+/// this ballot may have been lost, and the same `Accept` may arrive more than once.
 pub fn accept(acceptor: &mut Acceptor, slot: Slot, vote: Vote) -> bool {
     let instance = acceptor.slots.entry(slot).or_default();
     if Some(vote.ballot) < instance.promised {

@@ -1,11 +1,11 @@
 //! The solution of lab 8.
 //!
-//! Each slot is a decision of its own, so the rule of lab 3 holds in each: the vote with the highest ballot counts. A
-//! longer log proves nothing, and a value must stay in its slot.
+//! Each slot is a separate instance of consensus, so the rule from lab 3 applies to each one: follow the vote with the
+//! highest ballot. A longer log proves nothing, and a value must stay in its slot.
 //!
-//! If no promise reports a vote in a slot, no lower ballot has chosen a value there, and none will. So any value is safe.
-//! If a later slot has a vote, a value is also needed, because no node executes past a hole. A no-op changes nothing, and
-//! the leader need not wait for a client.
+//! If no promise reports a vote in a slot, no lower ballot has chosen a value there and none ever will, so any value is
+//! safe. If a later slot has a vote, the leader also has to propose something, because no node executes past a hole. A
+//! no-op fills the hole without changing the state and without waiting for a client.
 
 use std::collections::BTreeMap;
 

@@ -1,10 +1,11 @@
 //! The solution of lab 9.
 //!
-//! The mark says that a slot is chosen, but not which value. A leader proposes only one value in each slot, so a vote in
-//! its ballot has the value that it has counted. A vote in an earlier ballot may have lost. The follower then fetches the
-//! value, as it does without a vote.
+//! The mark says that a slot is chosen, but not which value it holds. A leader proposes only one value in each slot, so
+//! a vote in the leader's ballot must be for the value whose votes it counted. A vote in an earlier ballot may have
+//! lost, so the follower fetches the value, as it does when it has no vote.
 //!
-//! A node waits at a hole, because other nodes may execute a command there. A no-op is no hole: the node steps over it.
+//! A node must wait at a hole, because other nodes may execute a command there. A no-op is not a hole, so the node
+//! skips it.
 
 use paxos_lab_log::deliver::{Ballot, Command, Entry, Log, Slot};
 

@@ -1,22 +1,23 @@
 //! Lab 9, Deliver: what may a follower execute?
 //!
-//! Only the leader counts votes. Its heartbeat tells the followers a mark, such as `chosen below s2`, but no values. A
-//! follower may know a value from its own vote. It must fetch the others. Slots are learned in any order, but all nodes
-//! must execute the same commands in the same order.
+//! Only the leader counts votes. Its heartbeats carry a *mark*, such as `chosen below s2`, which tells the followers
+//! how much of the log is chosen but not what the values are. A follower may know a value from its own vote, and must
+//! fetch the others. Slots can be learned in any order, but all nodes must execute the same commands in the same order.
 //!
-//! - `log.votes()` is a `BTreeMap<Slot, Vote>` with the last votes of this node. A vote has a `ballot` and a `value`.
-//! - `log.chosen()` is a `BTreeMap<Slot, Entry>` with the learned values, and `log.learn(slot, value)` adds one.
-//! - `log.next` is the first slot that is not executed. Only your functions change it.
+//! - `log.votes()` is a `BTreeMap<Slot, Vote>` of this node's last vote in each slot. A vote has a `ballot` and a
+//!   `value`.
+//! - `log.chosen()` is a `BTreeMap<Slot, Entry>` of the values learned so far, and `log.learn(slot, value)` adds one.
+//! - `log.next` is the first slot that has not been executed. Only your functions change it.
 //!
-//! Repair both functions. Then run `cargo paxos lab check`.
+//! Fix both functions, then run `cargo paxos lab check`.
 
 use paxos_lab_log::deliver::{Ballot, Command, Entry, Log, Slot};
 
-/// The leader of the ballot `leader` says that all slots below `below` are chosen. Learn the values that this node can be
-/// sure of, and return the slots whose values it must fetch. A heartbeat can be late, so `below` can be less than
-/// `log.next`.
+/// Handles a mark: the leader of ballot `leader` reports that all slots below `below` are chosen. Learn the values that
+/// this node can be sure of, and return the slots whose values it must fetch. A heartbeat can be delayed, so `below`
+/// may be less than `log.next`.
 pub fn on_mark(log: &mut Log, leader: Ballot, below: Slot) -> Vec<Slot> {
-    // This follower believes that each of its votes has won.
+    // This follower assumes that every value it voted for was chosen.
     let _ = leader;
     for slot in (log.next.0..below.0).map(Slot) {
         if let Some(vote) = log.votes().get(&slot) {
@@ -26,10 +27,11 @@ pub fn on_mark(log: &mut Log, leader: Ballot, below: Slot) -> Vec<Slot> {
     Vec::new()
 }
 
-/// Returns the next command to execute with its slot, and moves `log.next` past it. Returns `None` if the node must wait.
-/// Each node calls this after each event, also the leader, and repeats the call while `log.next` moves.
+/// Returns the next command to execute together with its slot, and advances `log.next` past it. Returns `None` if the
+/// node must wait. Every node, including the leader, calls this after each event, and keeps calling it as long as
+/// `log.next` advances.
 pub fn next_command(log: &mut Log) -> Option<(Slot, Command)> {
-    // This node takes the next command that it knows.
+    // This node takes the next command that it happens to know.
     let (slot, command) = log.chosen().range(log.next..).find_map(|(slot, value)| match value {
         Entry::Command(command) => Some((*slot, *command)),
         Entry::Noop => None,

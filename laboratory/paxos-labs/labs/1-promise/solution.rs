@@ -1,11 +1,11 @@
 //! The solution of lab 1.
 //!
-//! A promise excludes all lower ballots, so the acceptor must compare each `Prepare` with its highest promise. It
-//! refuses a lower ballot. Otherwise the later promise would cancel the earlier one, and a proposer that relies on the
-//! earlier one would miss a vote. An equal ballot is the same promise, so the acceptor may give it again.
+//! A promise rules out all lower ballots, so the acceptor must compare each `Prepare` with its highest promise and
+//! refuse a lower ballot. Otherwise the later promise would cancel the earlier one, and a proposer relying on the
+//! earlier promise would miss a vote. An equal ballot asks for the same promise, so the acceptor may repeat it.
 //!
-//! The promise reports the last vote with the ballot in which it was cast. The proposer compares these ballots to find
-//! the value that may be chosen.
+//! The promise reports the last vote together with the ballot in which it was cast. The proposer compares these ballots
+//! to find the value that may be chosen.
 
 use paxos_labs::promise::{Acceptor, Answer, Ballot};
 

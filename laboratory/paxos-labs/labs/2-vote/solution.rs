@@ -1,9 +1,9 @@
 //! The solution of lab 2.
 //!
-//! - The acceptor compares the ballot with its highest promise, and refuses a lower one. So it keeps its promise.
-//! - A vote is a promise too. If the vote did not raise the promise, the acceptor could vote in a lower ballot later,
-//!   and its lower vote would replace the higher one.
-//! - The vote leaves only after the sync. Otherwise a crash could destroy a vote that was already counted.
+//! - The acceptor keeps its promise by refusing any ballot lower than the highest one that it has promised.
+//! - A vote also counts as a promise. If voting didn't raise the promise, the acceptor could later vote in a lower
+//!   ballot, and that vote would replace the higher one.
+//! - The vote is sent only after the sync. Otherwise a crash could destroy a vote that had already been counted.
 
 use paxos_labs::vote::{Acceptor, Answer, Disk, Vote};
 

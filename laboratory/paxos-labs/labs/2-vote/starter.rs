@@ -1,27 +1,27 @@
 //! Lab 2, Vote: when may an acceptor vote, and what must be on its disk before the vote leaves?
 //!
-//! An elected proposer sends `Accept` with its ballot and a value. It asks each acceptor to vote for this value. If a
-//! majority votes for it in the same ballot, the value is chosen, and it must stay chosen permanently.
+//! Once elected, a proposer sends `Accept` with its ballot and a value, asking each acceptor to vote for that value. If
+//! a majority votes for it in the same ballot, the value is chosen, and it must stay chosen forever.
 //!
-//! A proposer is elected by a majority of the acceptors. So an `Accept` can also arrive at an acceptor that has not
-//! received the `Prepare` of this ballot. Its vote is needed too. If an `Accept` arrives twice, the acceptor can repeat its
-//! vote or refuse it.
+//! A proposer needs only a majority of the acceptors to be elected, so an `Accept` can reach an acceptor that never
+//! received the `Prepare` for that ballot. That acceptor's vote is needed too. If the same `Accept` arrives twice, the
+//! acceptor may either repeat its vote or refuse.
 //!
-//! A node can crash at any moment. Then it loses everything that is not on its disk. `disk.write(vote)` only begins to
-//! write: the vote is on the disk after the next sync. After a restart, the acceptor has its last promise and its last
-//! vote from the disk. The judge already writes the promises of lab 1.
+//! A node can crash at any moment, losing everything that is not on its disk. `disk.write(vote)` only starts a write:
+//! the vote becomes durable at the next sync (`fsync`). After a restart, the acceptor recovers its last promise and its
+//! last vote from disk. The grader already writes the promises from lab 1 for you.
 //!
-//! The answer is `Answer::Vote`, `Answer::VoteAfterSync` or `Answer::Refuse`. `Vote` leaves at once. `VoteAfterSync`
-//! leaves when everything that was written is on the disk.
+//! Return `Answer::Vote`, `Answer::VoteAfterSync` or `Answer::Refuse`. `Vote` is sent immediately, whereas
+//! `VoteAfterSync` is held back until everything written so far is on disk.
 //!
-//! Repair the function below. Then run `cargo paxos lab check`.
+//! Fix the function below, then run `cargo paxos lab check`.
 
 use paxos_labs::vote::{Acceptor, Answer, Disk, Vote};
 
-/// Answers an `Accept`, which asks the acceptor to cast `vote`. The fields of a vote are `vote.ballot` and `vote.value`.
-/// Those of an acceptor are `acceptor.promised` and `acceptor.accepted`, as in lab 1.
+/// Handles an `Accept`, which asks the acceptor to cast `vote`. A vote has the fields `vote.ballot` and `vote.value`.
+/// As in lab 1, an acceptor has the fields `acceptor.promised` and `acceptor.accepted`.
 pub fn accept(acceptor: &mut Acceptor, vote: Vote, disk: &mut Disk) -> Answer {
-    // This acceptor votes whenever a proposer asks. Two lines of a good answer are already here.
+    // This acceptor votes whenever a proposer asks. Two of its lines also belong in a correct answer.
     disk.write(vote.clone());
     acceptor.accepted = Some(vote);
     Answer::Vote

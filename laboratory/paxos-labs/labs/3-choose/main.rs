@@ -1,4 +1,4 @@
-//! The program that judges your function. `cargo paxos lab check choose` builds and runs it.
+//! The program that grades your function. `cargo paxos lab check choose` builds and runs it.
 
 #![forbid(unsafe_code)]
 

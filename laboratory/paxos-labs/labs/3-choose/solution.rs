@@ -1,11 +1,12 @@
 //! The solution of lab 3.
 //!
-//! If a value is chosen, every later proposer must propose it again. A majority has voted for it in some ballot, so one
-//! of the promises reports it. In lower ballots, acceptors may have voted for other values. In higher ballots, they can
-//! only have voted for the chosen value. So the vote with the highest ballot counts. The number of votes and their order
-//! of arrival say nothing.
+//! Once a value is chosen, every later proposer must propose it again. A majority voted for it in some ballot, so one
+//! of the promises reports it. Acceptors may have voted for other values in lower ballots, but in higher ballots they
+//! can only have voted for the chosen value. The proposer must therefore follow the vote with the highest ballot. The
+//! number of votes and their order of arrival are irrelevant.
 //!
-//! If no vote was reported, no value is chosen in a lower ballot, and none will be. Then the proposer is free.
+//! If no vote was reported, no value has been chosen in a lower ballot and none ever will be, so the proposer is free
+//! to propose its own value.
 
 use paxos_labs::choose::Vote;
 

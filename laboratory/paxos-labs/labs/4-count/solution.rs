@@ -1,8 +1,8 @@
 //! The solution of lab 4.
 //!
-//! The learner counts acceptors, not messages, because a message can arrive twice. It counts each ballot separately: one
-//! vote in `b1.1` and one vote in `b2.1` are not a majority. A majority is more than half of the nodes, so that any two
-//! majorities have a node in common.
+//! The learner counts acceptors rather than messages, because a message can arrive twice. It also counts each ballot
+//! separately: one vote in `b1.1` and one in `b2.1` don't add up to a majority. A majority is more than half of the
+//! nodes, which guarantees that any two majorities have a node in common.
 
 use std::collections::BTreeSet;
 

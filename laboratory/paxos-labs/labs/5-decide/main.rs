@@ -1,4 +1,4 @@
-//! The program that judges your functions. `cargo paxos lab check decide` builds and runs it.
+//! The program that grades your functions. `cargo paxos lab check decide` builds and runs it.
 
 #![forbid(unsafe_code)]
 

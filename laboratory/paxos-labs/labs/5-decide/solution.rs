@@ -1,10 +1,10 @@
 //! The solution of lab 5.
 //!
-//! Each message goes to the part that it concerns. Three lines are easy to forget:
+//! Each message is dispatched to the part that handles it. Three things are easy to forget:
 //!
-//! - When the value is chosen, the proposer must stop. Otherwise it opens new ballots again and again.
-//! - A client that asks after the decision gets the learned value.
-//! - After a restart, the proposer must know its last ballot. Otherwise it uses the ballot again, with another value.
+//! - The proposer must stop once the value is chosen. Otherwise it keeps starting new ballots.
+//! - A client that asks after the decision must get the learned value.
+//! - After a restart, the proposer must know its last ballot. Otherwise it reuses that ballot with a different value.
 
 use paxos_labs::decide::{Effects, Event, Message, Output, Parts, Record, Request, Timer, Vote};
 

@@ -1,25 +1,26 @@
 //! Lab 5, Decide: how do three parts become a node that decides?
 //!
-//! A node has three parts. They contain the solutions of the labs 1 to 4, so your verdict depends only on this file. Each
-//! part keeps its state, and sends its messages. You write only the connection between the parts:
+//! A node consists of three parts: an acceptor, a proposer and a learner. They already contain the solutions to labs 1
+//! to 4, so your result depends only on this file. Each part keeps its own state and sends its own messages. You only
+//! write the code that connects them:
 //!
 //! - `node.acceptor` has `prepare(from, ballot, out)`, `accept(from, vote, out)`, `replay_promise(ballot)` and
 //!   `replay_vote(vote)`.
-//! - `node.proposer` has `propose(value, out)`, `promise(from, ballot, accepted, out)`, `refused(ballot, promised, out)`,
-//!   `retry(out)`, `stop(out)` and `replay(ballot)`.
-//! - `node.learner` has `vote(from, vote, out)`, `learn(value, out)` and `learned()`. `vote` returns true if the value is
-//!   chosen now. `learned` returns the value that the node has learned, or `None`.
+//! - `node.proposer` has `propose(value, out)`, `promise(from, ballot, accepted, out)`,
+//!   `refused(ballot, promised, out)`, `retry(out)`, `stop(out)` and `replay(ballot)`.
+//! - `node.learner` has `vote(from, vote, out)`, `learn(value, out)` and `learned()`. `vote` returns true if the value
+//!   is now chosen. `learned` returns the value that the node has learned, or `None`.
 //!
-//! A vote is `Vote { ballot, value }`. The parts write their effects into `out`: messages, records for the disk, timers,
-//! and answers to the client. Your functions pass each event to the right part.
+//! A vote is `Vote { ballot, value }`. The parts write their effects to `out`: messages, disk records, timers and
+//! replies to the client. Your functions dispatch each event to the right part.
 //!
-//! Only one answer is not written by a part. If a client asks to propose a value when the node has already learned one,
-//! answer this `Request::Propose` with `out.emit(Output::Learned(learned))`. `Request::Learn` never arrives in this lab.
-//! `Output` and `Vote` are in `paxos_labs::decide` too.
+//! There is one reply that you must produce yourself. If a `Request::Propose` arrives after the node has learned a
+//! value, respond with `out.emit(Output::Learned(learned))`. You can import `Output` and `Vote` from
+//! `paxos_labs::decide`. `Request::Learn` never arrives in this lab.
 //!
-//! After a restart, a node has only the records from its disk, and `replay` gets them one by one.
+//! After a restart, a node has only the records on its disk, which are passed to `replay` one at a time.
 //!
-//! Repair the functions below. Then run `cargo paxos lab check`.
+//! Fix the functions below, then run `cargo paxos lab check`.
 
 use paxos_labs::decide::{Effects, Event, Message, NodeId, Parts, Record, Request, Timer};
 
@@ -27,7 +28,7 @@ use paxos_labs::decide::{Effects, Event, Message, NodeId, Parts, Record, Request
 pub fn step(node: &mut Parts, event: Event, out: &mut Effects) {
     match event {
         Event::Start | Event::Request(Request::Learn) => {}
-        // What must happen if `node.learner.learned()` is a value?
+        // What should happen if `node.learner.learned()` already returns a value?
         Event::Request(Request::Propose(value)) => node.proposer.propose(value, out),
         Event::Timeout(Timer::Retry) => {}
         Event::Receive { from, message } => receive(node, from, message, out),
@@ -45,7 +46,7 @@ fn receive(node: &mut Parts, from: NodeId, message: Message, out: &mut Effects) 
     }
 }
 
-/// Handles one record from the disk after a restart.
+/// Replays one record from disk after a restart.
 pub fn replay(node: &mut Parts, record: Record) {
     match record {
         Record::Round(_) => {}

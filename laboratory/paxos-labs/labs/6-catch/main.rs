@@ -1,4 +1,4 @@
-//! The program that judges your tests. `cargo paxos lab check catch` builds and runs it.
+//! The program that grades your tests. `cargo paxos lab check catch` builds and runs it.
 
 #![forbid(unsafe_code)]
 

@@ -1,9 +1,11 @@
 //! The solution of lab 6.
 //!
-//! Most of these are the shortest runs that the model checker has found. In each of them, a message of the old ballot
-//! arrives late, or a vote is counted that should not count. A test with messages in their usual order finds almost nothing.
+//! Most of these tests are the shortest runs that the model checker found. In each of them, either a message from the
+//! old ballot arrives late or a vote is counted that shouldn't be. A test that delivers messages in their usual order
+//! finds almost nothing.
 //!
-//! P1 and P2 never choose a wrong value, so only an expectation catches them: what must be chosen at this moment?
+//! P1 and P2 never choose a wrong value, so the only way to catch them is an expectation that states what must be
+//! chosen at that point.
 
 /// Each text is one test.
 pub const TESTS: &[&str] = &[

@@ -1,13 +1,14 @@
 //! The solution of lab 13: the log of the chapter "Multi-Paxos in one file".
 //!
-//! This file only connects it. Its rules are in `judge/crates/paxos-small/src/replica.rs` in your folder:
+//! This file is only an adapter. The log's rules are in `judge/crates/paxos-small/src/replica.rs` in your folder:
 //!
-//! 1. Agree: the leader gives each command a slot, and `on_accepted` waits for the votes of a majority.
-//! 2. Fail over: a node without heartbeats campaigns. `take_over` keeps the highest vote in each slot, and fills holes.
-//! 3. Bad network: votes are a set of nodes in one ballot. `send_heartbeat` repeats proposals, and `on_alive` sends what a
-//!    follower lacks. Random election timeouts end a duel.
-//! 4. Restart: ballots, promises and votes leave with `send_after_sync`, also those that a node sends to itself.
-//! 5. Economy: one `Prepare` is enough for all slots, and a heartbeat has only the number of a slot.
+//! 1. Agree: the leader assigns each command a slot, and `on_accepted` waits for votes from a majority.
+//! 2. Fail over: a node that stops receiving heartbeats campaigns. `take_over` keeps the highest vote in each slot and
+//!    fills the holes.
+//! 3. Bad network: votes are counted as a set of nodes within one ballot. `send_heartbeat` retransmits proposals, and
+//!    `on_alive` sends a follower what it is missing. Random election timeouts end duels.
+//! 4. Restart: ballots, promises and votes are sent with `send_after_sync`, even when a node sends them to itself.
+//! 5. Economy: one `Prepare` covers all slots, and a heartbeat carries a slot number rather than the log.
 
 use paxos_project::{Command, Event, Node, NodeId, NodeSet, Out};
 use paxos_small::{

@@ -1,21 +1,23 @@
 //! Lab 13, Project: can you write a whole node?
 //!
-//! All nodes must deliver the commands of the clients in one order, while messages are lost and nodes crash. You design the
-//! messages, the records and the timers. The judge has five stages: docs/src/project.md describes them, and their bounds.
+//! All nodes must deliver the clients' commands in the same order, even when messages are lost and nodes crash. You
+//! design the messages, the disk records and the timers. The grader tests your node in five stages, which
+//! docs/src/project.md describes along with their limits.
 //!
-//! Keep all code in this file and all state in `Replica`, and reach the disk and other nodes only through `out`.
+//! Keep all your code in this file and all state in `Replica`, and access the disk and other nodes only through `out`.
 //!
-//! Replace this node with your own. Then run `cargo paxos lab check`.
+//! Replace this node with your own, then run `cargo paxos lab check`.
 
-// `Ballot { round, node }` and `Slot(0)` are in `paxos_project` too. Ballots are ordered by their round and then by their
-// node, and a slot has `next()`. Both, and `Command`, are `Clone`, `Debug` and `Ord`, and can be in messages and records.
+// `paxos_project` also provides `Ballot { round, node }` and `Slot(0)`. Ballots are ordered by round and then by node,
+// and a slot has a `next()` method. Both types, like `Command`, implement `Clone`, `Debug` and `Ord`, and can be used
+// in messages and records.
 use paxos_project::{Command, Event, Node, NodeId, NodeSet, Out};
 use serde::{Deserialize, Serialize};
 
 pub struct Replica {
     id: NodeId,
-    /// All nodes. A set has `len()`, `iter()`, `contains(id)`, `with(id)` and `without(id)`. `NodeSet::only(id)` has one node,
-    /// and `NodeSet::EMPTY` none.
+    /// All nodes in the cluster. A set has the methods `len()`, `iter()`, `contains(id)`, `with(id)` and `without(id)`.
+    /// `NodeSet::only(id)` contains a single node, and `NodeSet::EMPTY` contains none.
     nodes: NodeSet,
 }
 
@@ -27,7 +29,7 @@ pub enum Message {
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum Record {}
 
-/// A timer can contain data, such as a slot.
+/// A timer can carry data, such as a slot.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Timer {}
 
@@ -40,19 +42,21 @@ impl Node for Replica {
         Self { id, nodes }
     }
 
-    /// After a crash, a new node gets each record on the disk, in order, and then `Event::Start`.
+    /// After a crash, a fresh node replays each record on its disk, in order, and then receives `Event::Start`.
     fn replay(&mut self, record: Record) {
         match record {}
     }
 
-    /// A step can have these effects:
+    /// A step can have the following effects:
     ///
-    /// - `out.send(nodes, message)` sends at once. A node can also send to itself.
-    /// - `out.persist(record)` writes to the disk. A crash before the next sync can lose it and all later records.
-    /// - `out.send_after_sync(nodes, message)` sends when all records so far are synced.
-    /// - `out.set_timer(timer, 200..=400)` sets or restarts a timer. It fires once, after a random number of milliseconds.
+    /// - `out.send(nodes, message)` sends a message immediately. A node can also send to itself.
+    /// - `out.persist(record)` writes a record to disk. A crash before the next sync can lose it and all later records.
+    /// - `out.send_after_sync(nodes, message)` sends a message once all records written so far are synced.
+    /// - `out.set_timer(timer, 200..=400)` starts or restarts a timer. It fires once, after a random number of
+    ///   milliseconds in that range.
     /// - `out.cancel_timer(timer)` stops a timer.
-    /// - `out.deliver(command)` delivers the next command of the log. After a restart, begin with the first one again.
+    /// - `out.deliver(command)` delivers the next command in the log. After a restart, start again from the first
+    ///   command.
     fn step(&mut self, event: Event<Message, Timer, Command>, out: &mut Out<Self>) {
         match event {
             Event::Start => {}
@@ -64,7 +68,7 @@ impl Node for Replica {
         }
     }
 
-    /// True if this node proposes commands itself, without forwarding. Clients look for such a node.
+    /// Returns true if this node proposes commands itself instead of forwarding them. Clients look for such a node.
     fn leads(&self) -> bool {
         self.id == NodeId(1)
     }
