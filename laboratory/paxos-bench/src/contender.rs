@@ -48,21 +48,21 @@ pub(crate) enum Kind {
 pub const fn contenders() -> &'static [Contender] {
     const ALL: &[Contender] = &[
         of(Protocol::Multi, 0, "one leader, elected for all slots"),
-        of(Protocol::Raft, 1, "one leader, whose log must have all committed entries"),
+        of(Protocol::Raft, 1, "one leader, whose log must contain all committed entries"),
         Contender {
             name: "thrifty",
             title: "Multi-Paxos, thrifty",
             cluster: Some(THRIFTY),
-            ..of(Protocol::Multi, 2, "a leader that asks only as many nodes as it needs")
+            ..of(Protocol::Multi, 2, "a leader that contacts only as many nodes as it needs")
         },
         Contender {
             about: "two nodes can choose a value, so an election needs all nodes except one",
             ..flexible("flexible", "Flexible Paxos, two nodes choose", 3, 2)
         },
-        of(Protocol::Basic, 4, "no leader: both phases for each slot"),
-        of(Protocol::Fast, 5, "no leader: any node asks for votes at once, and a coordinator resolves collisions"),
+        of(Protocol::Basic, 4, "no leader: every slot runs both phases"),
+        of(Protocol::Fast, 5, "no leader: any node asks for votes directly, and a coordinator resolves collisions"),
         of(Protocol::Cas, 6, "no log: any node can change any register"),
-        of(Protocol::Epaxos, 8, "no leader: an order only between commands on the same key"),
+        of(Protocol::Epaxos, 8, "no leader: only commands on the same key are ordered"),
     ];
     ALL
 }
@@ -76,13 +76,13 @@ const UNLISTED: &[Contender] = &[
     flexible("flexible-5", "Flexible Paxos, five nodes choose", 6, 5),
     Contender {
         hue: 7,
-        about: "as in its paper of 2014: no back-off either, and a leader never steps down",
+        about: "as in the 2014 paper: also has no backoff, and a leader never steps down",
         ..Contender::own::<EarlyRaft>("raft-2014", "Raft without pre-votes")
     },
     Contender {
         name: "stubborn",
         title: "Multi-Paxos whose leader never steps down",
-        ..wrong(Mistake::Stays, 7, "incorrect on purpose: a leader stays although no quorum answers it")
+        ..wrong(Mistake::Stays, 7, "incorrect on purpose: a leader stays even if no quorum responds")
     },
     Contender {
         name: "forgetful",
@@ -97,7 +97,7 @@ const UNLISTED: &[Contender] = &[
     Contender {
         name: "insistent",
         title: "Multi-Paxos that asks again too early",
-        ..wrong(Mistake::Insists, 9, "incorrect on purpose: a node asks for missing values at each heartbeat")
+        ..wrong(Mistake::Insists, 9, "incorrect on purpose: a node requests missing values at every heartbeat")
     },
 ];
 
@@ -107,7 +107,7 @@ const fn of(protocol: Protocol, hue: u8, about: &'static str) -> Contender {
 }
 
 const fn flexible(name: &'static str, title: &'static str, hue: u8, nodes: u8) -> Contender {
-    let about = "the fewer nodes choose a value, the more an election needs";
+    let about = "the smaller the quorum that chooses a value, the larger the election quorum";
     Contender { name, title, chosen_by: Some(nodes), cluster: Some(THRIFTY), ..of(Protocol::Multi, hue, about) }
 }
 

@@ -10,23 +10,27 @@ use crate::{
 pub const SHORT_NAMES: [(&str, &str, &str); 14] = [
     ("nodes", "5", "number of nodes"),
     ("clients", "40", "number of clients"),
-    ("rate", "5000", "operations per second, at random times. Without it, a client asks again when it has its answer"),
+    (
+        "rate",
+        "5000",
+        "operations per second, issued at random times. Without it, each client sends its next request as soon as it gets a reply",
+    ),
     ("reads", "50", "percentage of reads"),
     ("read", "leased", "how clients read: confirmed, leased, logged or stale"),
     ("value", "4kB", "size of a value"),
     (
         "network",
         "10ms",
-        "delay of each message, also of those of clients. Or `regions`, for up to five distant regions. Or a file of \
-         round trips, as for `bench place`, or some of its places: rtt.csv:Oslo+Rome+Lima",
+        "delay of every message, including client messages. Alternatively `regions`, for up to five distant regions, or \
+         a round-trip time file as for `bench place`, optionally with some of its locations: rtt.csv:Oslo+Rome+Lima",
     ),
-    ("loss", "5", "percentage of the messages between nodes that are lost. With 1-2:5, only between n1 and n2"),
-    ("delay", "1-2:20ms", "additional delay between n1 and n2, in each direction. With 20ms alone, between all nodes"),
-    ("disk", "1ms", "time of a disk sync, or a range such as 1ms..5ms"),
+    ("loss", "5", "percentage of messages between nodes that are lost. 1-2:5 affects only the link between n1 and n2"),
+    ("delay", "1-2:20ms", "extra delay in each direction between n1 and n2. 20ms on its own applies between all nodes"),
+    ("disk", "1ms", "duration of a disk sync, or a range such as 1ms..5ms"),
     ("batch", "16", "maximum number of commands in a batch"),
-    ("pipeline", "16", "maximum number of batches in progress"),
-    ("slow-disk", "2:10", "the disk of n2 needs ten times as long"),
-    ("slow-node", "2:10", "n2 needs ten times as long for everything"),
+    ("pipeline", "16", "maximum number of batches in flight"),
+    ("slow-disk", "2:10", "n2's disk is ten times slower"),
+    ("slow-node", "2:10", "n2 is ten times slower at everything"),
 ];
 
 impl Setting {

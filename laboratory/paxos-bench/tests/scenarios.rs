@@ -46,15 +46,19 @@ const IN_THE_BOOK: &str = "rate-3 regions conflict egalitarian egalitarian-tail 
 
 /// The beginning of the page with all expected results.
 const EXPECTED: &str = "\
-# Which protocol wins where
+# Results by scenario
 
-Each row is an expected result of [a scenario](comparison.md), with the numbers of `cargo paxos bench run --quick` and at least five runs. `±` is the
-distance to the farther end of the 95 % confidence interval, which is [too short with few runs](threats.md). A row holds for the settings of its
-scenario, which `cargo paxos bench list SCENARIO` prints. With other settings, the order can be different.
-Where two intervals overlap, these runs alone do not prove it: repeat them with more `--runs`.
+Each row states a result that we expect from [a benchmark scenario](comparison.md), next to the numbers measured with
+`cargo paxos bench run --quick` over at least five runs. A result applies to its scenario's settings, which
+`cargo paxos bench list SCENARIO` prints. With other settings, the protocols may rank differently.
 
-`PAXOS_FULL=1 cargo test -p paxos-bench --test scenarios` checks each row with the first runs, and that their numbers have not changed. With
-`UPDATE_GOLDEN=1`, it makes the further runs of changed scenarios, and writes this page.
+The number after `±` is the distance to the farther end of the 95% confidence interval, which is
+[too narrow when there are few runs](threats.md). Where two intervals overlap, these runs alone don't establish the
+ranking, so repeat the measurement with more `--runs`.
+
+`PAXOS_FULL=1 cargo test -p paxos-bench --test scenarios` checks each row against the scenario's first runs, and
+verifies that the numbers from those runs haven't changed. With `UPDATE_GOLDEN=1`, it also performs the remaining runs
+of any scenario that has changed and regenerates this page.
 ";
 
 /// The fewest runs of a row on this page. All of them take too long for CI, so each section ends with a checksum of its

@@ -45,7 +45,7 @@ pub fn epaxos() -> Vec<Claim> {
             .up_to(17)
             .long(),
         claim("epaxos-five-committed-short", short(five), COMMITTED, twice(asks(&[recover, again])), 42_058)
-            .about("5-node EPaxos: 2 recoveries beside a committed conflict, 1 duplicate message *"),
+            .about("5-node EPaxos: 2 recoveries, a committed conflicting command, 1 duplicate message *"),
         claim("epaxos-five-waiting-short", short(five), WAITING, twice(asks(&[recover, other])), 18_344)
             .about("5-node EPaxos: 2 recoveries that doubt each other, 1 duplicate message *"),
     ]

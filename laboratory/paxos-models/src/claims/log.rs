@@ -23,15 +23,17 @@ pub fn small() -> Vec<Claim> {
     let timer = Bounds { ahead: 1, fires: 1, may_fire: NodeSet::only(NodeId(2)), ..rivals.clone() };
     let claim = |name, setting, bounds, states| Claim::new(name, setting, Small(bounds), states);
     vec![
-        claim("small-read-short", three, read, 12_660).about("small log: 2 leaders, 1 command, 1 read *"),
-        claim("small-hole-short", three, hole, 143_880).about("small log: 2 commands, then another leader *").up_to(14),
+        claim("small-read-short", three, read, 12_660).about("paxos-small: 2 leaders, 1 command, 1 read *"),
+        claim("small-hole-short", three, hole, 143_880)
+            .about("paxos-small: 2 commands, then another leader *")
+            .up_to(14),
         claim("small-timer-short", three, timer, 198_550)
-            .about("small log: 2 leaders, 1 command each, 1 timeout *")
+            .about("paxos-small: 2 leaders, 1 command each, 1 timeout *")
             .up_to(13),
         claim("small-crash-short", crash, one_crash(3, takeover), 531_063)
-            .about("small log: 2 leaders, 1 command, 1 crash *"),
+            .about("paxos-small: 2 leaders, 1 command, 1 crash *"),
         claim("small-rivals-crash-short", crash, one_crash(3, rivals), 815_372)
-            .about("small log: 2 leaders, 1 command each, 1 crash *")
+            .about("paxos-small: 2 leaders, 1 command each, 1 crash *")
             .up_to(18),
     ]
 }
@@ -127,18 +129,17 @@ pub fn instances() -> Vec<Claim> {
     let claim = Claim::new;
     vec![
         claim("instances-crash-short", short_crash(majority(3)), OfBasic(one_crash(3, one)), 4_348)
-            .about("log without a leader: 1 command, 1 crash *"),
-        claim("instances-read-short", basic, OfBasic(read), 7_394).about("log without a leader: 1 command, 1 read *"),
-        claim("instances-two-short", basic, OfBasic(two), 247_169)
-            .about("log without a leader: 2 commands at 1 node *"),
+            .about("leaderless log: 1 command, 1 crash *"),
+        claim("instances-read-short", basic, OfBasic(read), 7_394).about("leaderless log: 1 command, 1 read *"),
+        claim("instances-two-short", basic, OfBasic(two), 247_169).about("leaderless log: 2 commands at 1 node *"),
         claim("instances-hole-short", basic, OfBasic(hole), 150_570)
-            .about("log without a leader: 1 command, 2 timeouts at another node *")
+            .about("leaderless log: 1 command, 2 timeouts at another node *")
             .up_to(14),
         claim("instances-rivals-short", basic, OfBasic(rivals.clone()), 182_884)
-            .about("log without a leader: 2 nodes, 1 command each *")
+            .about("leaderless log: 2 nodes, 1 command each *")
             .up_to(14),
         claim("instances-fast-short", fast, OfFast(rivals), 92_428)
-            .about("Fast Paxos log without a leader: 2 nodes, 1 command each *")
+            .about("leaderless Fast Paxos log: 2 nodes, 1 command each *")
             .up_to(14),
     ]
 }

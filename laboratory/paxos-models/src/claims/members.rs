@@ -29,14 +29,14 @@ pub fn members() -> Vec<Claim> {
     let claim = Claim::new;
     vec![
         claim("members-apart-short", short(majority(3)), Changing(1, apart), 68_046)
-            .about("n1 becomes n2, n3: 1 command *"),
+            .about("voters change from n1 to n2, n3: 1 command *"),
         claim("members-apart-crash-short", short_crash(majority(3)), Changing(1, crash), 562_164)
-            .about("n1 becomes n2, n3: 1 crash *"),
+            .about("voters change from n1 to n2, n3: 1 crash *"),
         claim("members-short", short(majority(4)), Changing(3, one), 858_572)
-            .about("n1, n2, n3 become n3, n4: 1 command *")
+            .about("voters change from n1, n2, n3 to n3, n4: 1 command *")
             .up_to(16),
         claim("members-campaigns-short", short(majority(4)), Changing(3, rivals), 528_716)
-            .about("n1, n2, n3 become n3, n4: 2 nodes campaign *")
+            .about("voters change from n1, n2, n3 to n3, n4: 2 nodes campaign *")
             .up_to(14),
     ]
 }
