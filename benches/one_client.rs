@@ -7,8 +7,8 @@
 //!
 //! In each of these programs, a client sends its request to a leader, which forwards it and waits for a reply.
 //!
-//! - With *one sync*, a single follower appends the request to a file and calls `fsync`. This is the best possible
-//!   result when each node has its own disk.
+//! - With *one sync*, a single follower appends the request to a file and syncs it. This is the best possible result
+//!   when each node has its own disk.
 //! - With *two syncs*, the leader does the same. This is the best possible result for a majority that shares one disk,
 //!   where the syncs wait for each other. It matches what the store does with `--thrifty`.
 //! - With *three syncs*, every node syncs, and the leader waits for its own sync and for the first follower. It matches

@@ -1,4 +1,4 @@
-//! People copy the nodes of `roles_apart`, so they must also handle faults that the example doesn't show.
+//! People copy the nodes of `roles_apart`, so those nodes must also handle faults that the example doesn't show.
 
 #[path = "../roles_apart/main.rs"]
 #[expect(dead_code, reason = "only the nodes are tested here")]
@@ -70,8 +70,8 @@ fn a_proposer_that_is_behind_recovers_in_time_proportional_to_the_backlog() {
     assert!(late.is_empty(), "no recovery in time: {late:?}");
 }
 
-/// Returns the milliseconds until both replicas deliver a new command, or `None` if that takes longer than 5 s plus 60
-/// ms per missed command.
+/// Returns the milliseconds until both replicas deliver a new command, or `None` if that takes longer than 5 s plus
+/// 60 ms per missed command.
 fn recovery_time(outage: Outage, backlog: u64, loss: f64, seed: u64) -> Option<u64> {
     let [n3, n4, n5, n6, n7] = [3, 4, 5, 6, 7].map(NodeId);
     let (mut network, mut judge) = (Network::new(ALL, Node::new, seed), Judge::default());

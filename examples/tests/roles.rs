@@ -1,4 +1,4 @@
-//! People copy the node of `multi_from_roles`, so it must also handle faults that the example doesn't show.
+//! People copy the node of `multi_from_roles`, so that node must also handle faults that the example doesn't show.
 
 #[path = "../multi_from_roles.rs"]
 #[expect(dead_code, reason = "only the node is tested here")]

@@ -15,7 +15,7 @@
 //! other nodes with its own messages and passes the replies in. It also decides which nodes can be elected and what an
 //! election must find out: see `paxos-multi` and `paxos-raft`.
 //!
-//! Nothing here is persistent, so after a restart you create new values instead of replaying records.
+//! These components have no durable state, so there is nothing to replay after a restart: just create new ones.
 //!
 //! [`Driver`] runs a complete replica of either protocol on your own disk and network.
 //!

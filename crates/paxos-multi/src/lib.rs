@@ -12,9 +12,9 @@
 //! | decide | once per slot | The acceptors vote and reply with `Accepted`. |
 //! | learn | no extra message | The next `Accept` or `Heartbeat` reports how much of the log is chosen. |
 //!
-//! Each slot follows the rules of Basic Paxos, so in a slot with reported votes, a new leader must propose the value
-//! with the highest ballot. When a leader reports a slot as chosen, a follower learns the value from its own vote only
-//! if it cast that vote in this leader's ballot.
+//! Each slot follows the rules of Basic Paxos, so in a slot with reported votes, a new leader must propose the value of
+//! the vote with the highest ballot. When a leader reports a slot as chosen, a follower learns the value from its own
+//! vote only if it cast that vote in this leader's ballot.
 //!
 //! With a stable leader and N nodes, each slot costs 2(N-1) messages and one disk sync (`fsync`) per node, and the
 //! nodes sync in parallel. If the driver calls `step_all`, commands that arrive together share the messages and the

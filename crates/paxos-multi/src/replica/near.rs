@@ -45,7 +45,7 @@ impl<V: Value> Replica<V> {
     }
 }
 
-/// Adds nothing, because saved searches contain hashes of replicas.
+/// Hashes nothing, because saved searches contain replica hashes.
 impl Hash for Near {
     fn hash<H: Hasher>(&self, _: &mut H) {}
 }
