@@ -93,7 +93,7 @@ impl<V: Value> Replica<V> {
     }
 }
 
-/// Adds nothing while the receipts are off, for the same reason as the hash of [`Receipts`].
+/// Hashes nothing if receipts are disabled, for the same reason as the hash of [`Receipts`].
 impl Hash for InFlight {
     fn hash<H: Hasher>(&self, state: &mut H) {
         if self.proposals.are_on() {
