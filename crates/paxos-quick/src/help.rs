@@ -11,7 +11,7 @@ const EXAMPLES: &str = "\
 Examples:
   cargo paxos demo                        kill a store's leader without losing a write
   cargo paxos demo basic                  choose one value while one of three nodes is killed
-  cargo paxos play                        step through Paxos in the browser
+  cargo paxos play                        in the browser, crash the leader or deliver each message
   cargo paxos lab next                    write a Paxos rule and let the checker try to break it
   cargo paxos run crates/paxos-basic/tests/scripts/refused_and_retry.script
   cargo paxos cluster                     run three nodes on this machine

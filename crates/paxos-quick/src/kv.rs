@@ -39,8 +39,8 @@ pub(crate) use paxos_server::tools::target::{Named, Target, client};
 /// Read and write a replicated key-value store
 ///
 /// By default, these commands use the store that `paxos cluster` runs in the current directory. To use another store,
-/// give its directory with --cluster or its nodes' addresses with --to. One running node is enough, and with
-/// Multi-Paxos and Raft it tells the client about the others.
+/// give its directory with --cluster or its nodes' addresses with --to. The address of one running node is enough. With
+/// Multi-Paxos and Raft, that node tells the client about the others.
 #[derive(clap::Args)]
 #[command(after_help = EXAMPLES)]
 pub(crate) struct Kv {

@@ -30,7 +30,7 @@
 //!   up-to-date as this node's. Write the vote to disk before sending it.
 //! - **Commit** (`count`): commit entries once a quorum has stored them and the last of them is from the current term.
 //!   A follower commits only entries that it knows match the leader's.
-//! - **Start an election** (`on_election_timeout`): start one when heartbeats stop arriving. First ask the other nodes
+//! - **Start an election** (`on_election_timeout`): start one when no heartbeats arrive. First ask the other nodes
 //!   whether they still receive heartbeats (a *pre-vote*), to avoid deposing a working leader.
 //!
 //! # How to use it

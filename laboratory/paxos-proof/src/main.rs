@@ -67,23 +67,23 @@ fn tasks(arguments: &[String]) -> Result<Vec<Task>, String> {
 const USAGE: &str = "\
 Usage: cargo xtask prove [PROOF [OPTIONS]]
 
-Proves that the source is safe, and says what the proof does not cover. It needs the program z3.
+Proves that the protocols' source code is safe and lists what each proof doesn't cover. Requires the z3 solver.
 
-Proofs (without one, all run):
+Proofs (all of them run by default):
   basic    Basic Paxos
-  small    the core of the small log
-  roles    the acceptor and the proposer of Multi-Paxos
-  learner  the learner of Multi-Paxos
+  small    the core of paxos-small
+  roles    the Multi-Paxos acceptor and proposer
+  learner  the Multi-Paxos learner
 
 Options:
-  --without INVARIANT  leave out an invariant of laboratory/paxos-proof/invariants
-  --wrong RULE         break one rule, without changing a file: see laboratory/paxos-proof/src/wrong.rs
+  --without INVARIANT  leave out one of the invariants in laboratory/paxos-proof/invariants
+  --wrong RULE         break one rule without modifying any files (see laboratory/paxos-proof/src/wrong.rs)
 
 Examples:
   cargo xtask prove basic --without ProposalsAreSafe
   cargo xtask prove basic --wrong M3c
   cargo xtask prove roles --wrong first-vote
 
-Exit code: 0 if all is proved, 1 if an invariant is not, 2 if an argument is wrong, z3 is missing, the source has Rust
-that the prover does not know, or it lacks a name that the proof uses.
+Exit code: 0 everything was proved; 1 an invariant could not be proved; 2 invalid arguments, z3 is missing, or the
+source code uses Rust that the prover doesn't support or lacks a name that the proof refers to.
 ";

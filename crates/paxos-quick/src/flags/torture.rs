@@ -201,8 +201,8 @@ pub enum Fault {
     /// Every disk acknowledges syncs without performing them. No protocol can tolerate this, so the verdict must be
     /// VIOLATED
     Lie,
-    /// Nodes are added, replaced and removed. Requires a leader, and can't be used with --record. A new node inherits
-    /// the faults of an original one: with five nodes, n6 and n11 get the faults of n1
+    /// Nodes are added, replaced and removed. Requires a leader-based protocol, and can't be used with --record. A new
+    /// node inherits the faults of an original one: with five nodes, n6 and n11 get the faults of n1
     Members,
     /// A follower is down during several membership changes and can't reach the leader when it returns. Implies
     /// `members`
@@ -212,6 +212,6 @@ pub enum Fault {
     /// A node loses its data directory. Requires multi, and can't be used with --record
     Wipe,
     /// The leader restarts from an old copy of its data. It must stop, after which its real data is restored. Requires
-    /// a leader, and can't be used with --record
+    /// a leader-based protocol, and can't be used with --record
     Copy,
 }

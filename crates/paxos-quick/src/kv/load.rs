@@ -27,8 +27,8 @@ pub(super) struct LoadCommand {
     /// Number of clients. Each client runs one operation at a time
     #[arg(long, default_value_t = 64, value_parser = clap::value_parser!(u64).range(1..=4096))]
     clients: u64,
-    /// Number of connections to each node. The clients share them, and each one has its own session [default: one per
-    /// 256 clients]
+    /// Number of connections to each node. The clients are spread over the connections, and those that share a
+    /// connection also share a session [default: one per 256 clients]
     #[arg(long, value_parser = clap::value_parser!(u64).range(1..=4096))]
     connections: Option<u64>,
     /// How long to generate load, in seconds

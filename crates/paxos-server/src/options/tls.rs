@@ -51,7 +51,7 @@ pub struct NodeFlags {
     #[arg(value_name = "true", hide_possible_values = true, help_heading = "TLS")]
     peer_client_cert_auth: Option<String>,
     /// Also allow connections without TLS. To enable TLS in a running cluster, restart each node with certificates and
-    /// this option. Once every node logs that all its connections use TLS, restart each node without this option
+    /// this option. Once every node logs "all connections use TLS", restart each node without this option
     #[arg(long, env = "PAXOS_ALLOW_PLAINTEXT", value_parser = BoolishValueParser::new(), help_heading = "TLS")]
     allow_plaintext: bool,
 }

@@ -40,9 +40,9 @@ use crate::{
 /// Back up a store from a running cluster or a single node, or verify a backup file
 ///
 /// This works for the key-value store, your own state machines and the coordination service. A backup of a running
-/// cluster contains every write that was acknowledged before the backup started. If you have lost a majority of the
-/// nodes, use --node or --data. The backup then contains only what that node knows, and the command reports what may be
-/// missing.
+/// cluster contains every write that was acknowledged before the backup started. If too few nodes remain to form a
+/// majority, use --node or --data. The backup then contains only what that node knows, and the command reports what may
+/// be missing.
 #[derive(clap::Args)]
 #[command(after_help = format!("{}.\n\n{SAVE}", needs_leader("Backups require a leader-based log")))]
 pub struct Save {
