@@ -128,5 +128,5 @@ test("an old address leads to the new one", () => visit("fairly.html", async (pa
 }));
 
 test("the old address of a section leads to its new page", () => visit("raft.html#changing-the-members", async (page) => {
-  await page.until(`location.pathname + location.hash === "${PATH}members.html#how-raft-changes-its-members"`);
+  await page.until(`location.pathname + location.hash === "${PATH}members.html#membership-changes-in-raft-joint-consensus"`);
 }));
