@@ -1,4 +1,5 @@
-//! Stores the version of the compiler for the reports. The machine that runs a program can have another compiler, or none.
+//! Stores the version of the compiler for the reports. The machine that runs a program can have another compiler, or
+//! none.
 
 use std::{env, process::Command};
 

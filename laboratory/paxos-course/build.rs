@@ -38,7 +38,8 @@ const FOLDERS: &[&str] = &[
 ];
 
 fn main() {
-    // Cargo runs this in the folder of the package. With a whole path, a copy of the workspace would use the files of the original.
+    // Cargo runs this in the folder of the package. With a whole path, a copy of the workspace would use the files of
+    // the original.
     let root = PathBuf::from("../..");
     println!("cargo::rerun-if-changed=build.rs");
     let mut files = Vec::new();

@@ -1,7 +1,7 @@
 //! `cargo xtask archive`: packs the program `paxos` for this system, so that users need not compile it.
 //!
-//! The archive and its checksum are in `target/archive`. The command then unpacks the archive outside the checkout, and tries the
-//! program there.
+//! The archive and its checksum are in `target/archive`. The command then unpacks the archive outside the checkout, and
+//! tries the program there.
 
 mod licences;
 

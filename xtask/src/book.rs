@@ -30,8 +30,9 @@ pub(crate) fn build(root: &Path) -> Result<Option<PathBuf>> {
     add_page(root)
 }
 
-/// Copies both editions of the essay into the book, with a preview for chat programs. The script of the essay knows by this preview
-/// that its links work. Chat programs need the whole address of the picture, so `PAXOS_SITE` names that of the site.
+/// Copies both editions of the essay into the book, with a preview for chat programs. The script of the essay knows by
+/// this preview that its links work. Chat programs need the whole address of the picture, so `PAXOS_SITE` names that of
+/// the site.
 fn add_essay(root: &Path) -> Result<()> {
     let site = std::env::var("PAXOS_SITE").map(|site| format!("{}/", site.trim_end_matches('/'))).unwrap_or_default();
     let picture = format!("{site}figures/invent/preview.png").replace('&', "&amp;").replace('"', "&quot;");
@@ -74,8 +75,8 @@ fn add_sources(root: &Path) -> Result<()> {
     Ok(pages.iter().try_for_each(|page| fs::write(book.join(&page.path), &page.text))?)
 }
 
-/// Puts the page of `paxos play` into the book as one file. Returns its path, or `None` if this machine cannot compile to
-/// WebAssembly. With `PAXOS_TOOLS=required`, as in CI, this is an error.
+/// Puts the page of `paxos play` into the book as one file. Returns its path, or `None` if this machine cannot compile
+/// to WebAssembly. With `PAXOS_TOOLS=required`, as in CI, this is an error.
 fn add_page(root: &Path) -> Result<Option<PathBuf>> {
     let file = root.join("docs/book/play.html");
     let engine = match wasm::compiler(root) {

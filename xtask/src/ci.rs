@@ -1,10 +1,11 @@
-//! `cargo xtask ci`: runs everything that must pass before a change is merged. `--long` adds the checks that seldom find anything.
+//! `cargo xtask ci`: runs everything that must pass before a change is merged. `--long` adds the checks that seldom
+//! find anything.
 //!
-//! Each step is a command, and is printed in the form in which a user can type it. The run goes on after a failure, and ends with
-//! a command for each one. Only a broken build stops it, because the later steps would report nothing new.
+//! Each step is a command, and is printed in the form in which a user can type it. The run goes on after a failure, and
+//! ends with a command for each one. Only a broken build stops it, because the later steps would report nothing new.
 //!
-//! Many tests wait for a cluster, or use only one core. So the steps without a deadline run beside the tests, with the lowest
-//! priority.
+//! Many tests wait for a cluster, or use only one core. So the steps without a deadline run beside the tests, with the
+//! lowest priority.
 
 mod failed_tests;
 mod step;
@@ -44,8 +45,8 @@ pub(crate) fn cargo() -> Command {
     without_package(Command::new(env::var_os("CARGO").unwrap_or_else(|| "cargo".into())))
 }
 
-/// Removes the variables that describe the package of this program. Otherwise cargo would build ring again, and all crates that
-/// use it, whenever a user also starts cargo directly.
+/// Removes the variables that describe the package of this program. Otherwise cargo would build ring again, and all
+/// crates that use it, whenever a user also starts cargo directly.
 fn without_package(mut command: Command) -> Command {
     let names = env::vars_os().filter_map(|(name, _)| name.into_string().ok());
     for name in names.filter(|name| name.starts_with("CARGO_PKG_") || name.starts_with("CARGO_MANIFEST_")) {

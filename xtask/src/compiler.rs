@@ -34,7 +34,8 @@ fn has_target(rustc: &Path, target: &str) -> bool {
     answer.is_ok_and(|answer| Path::new(String::from_utf8_lossy(&answer.stdout).trim()).exists())
 }
 
-/// A standard library works only with its own compiler, so this installs both. Build scripts need the library of this machine.
+/// A standard library works only with its own compiler, so this installs both. Build scripts need the library of this
+/// machine.
 fn from_conda_forge(targets: &[&str], folder: &Path) -> Result<()> {
     let host = output(Command::new("rustc").args(["--print", "host-tuple"]))?;
     let targets = targets.iter().copied().chain([host.trim()]);

@@ -1,7 +1,7 @@
 //! Joins the page of `paxos play` into one HTML file, which works from a web server and from the disk.
 //!
-//! The page consists of modules, a style sheet, and the engine. The file contains the engine as WebAssembly, compressed and as
-//! text. Each module becomes a function that returns what the module exports.
+//! The page consists of modules, a style sheet, and the engine. The file contains the engine as WebAssembly, compressed
+//! and as text. Each module becomes a function that returns what the module exports.
 
 use std::fs;
 use std::iter::successors;
@@ -62,8 +62,8 @@ fn packed(bytes: &[u8]) -> Result<Vec<u8>> {
     Ok(packed)
 }
 
-/// Writes four bytes as five digits of base 85, like Ascii85, which is 6 % shorter than base64. The digits begin at `(`, and
-/// `~` replaces `<`, so the text cannot end its element. `program.js` reads it.
+/// Writes four bytes as five digits of base 85, like Ascii85, which is 6 % shorter than base64. The digits begin at
+/// `(`, and `~` replaces `<`, so the text cannot end its element. `program.js` reads it.
 fn as_text(bytes: &[u8]) -> String {
     let digits = bytes.chunks(4).flat_map(|chunk| {
         let number = (0..4).fold(0, |number, at| number << 8 | u32::from(chunk.get(at).copied().unwrap_or(0)));

@@ -1,5 +1,5 @@
-//! `cargo xtask page`: checks the page of `paxos play`: its types, its style, and its behaviour in a browser. It also opens the
-//! essay there, and the book as a site below a path.
+//! `cargo xtask page`: checks the page of `paxos play`: its types, its style, and its behaviour in a browser. It also
+//! opens the essay there, and the book as a site below a path.
 //!
 //! The page is plain JavaScript, so it needs no build. The tools that check it are installed into `target/tools`. Node
 //! and Chromium must be on the `PATH`.

@@ -1,5 +1,5 @@
-//! `cargo xtask systems`: checks that all libraries, programs and examples, and most tests, compile for Windows
-//! and macOS without a warning. Nothing is linked or run, so the check needs only the standard libraries of these systems.
+//! `cargo xtask systems`: checks that all libraries, programs and examples, and most tests, compile for Windows and
+//! macOS without a warning. Nothing is linked or run, so the check needs only the standard libraries of these systems.
 
 use std::{fs, path::Path};
 
@@ -26,8 +26,8 @@ pub(crate) fn run(root: &Path) -> Result<()> {
     Ok(())
 }
 
-/// The options for the libraries in `crates/` with their tests and those of clusters, and for all other crates without tests.
-/// The benchmarks would need a C compiler for the other system, because of criterion.
+/// The options for the libraries in `crates/` with their tests and those of clusters, and for all other crates without
+/// tests. The benchmarks would need a C compiler for the other system, because of criterion.
 fn parts(root: &Path) -> Result<[String; 2]> {
     let mut tested = String::from("--all-targets --package paxos-cluster-tests");
     for entry in fs::read_dir(root.join("crates"))? {

@@ -7,8 +7,8 @@
 use std::process::{Command, Output};
 use std::sync::LazyLock;
 
-/// Whether `PAXOS_FULL` is set, as in the long checks. Then the pure crates are also built with serde, whose derive macros
-/// take most of the time.
+/// Whether `PAXOS_FULL` is set, as in the long checks. Then the pure crates are also built with serde, whose derive
+/// macros take most of the time.
 fn is_full() -> bool {
     std::env::var_os("PAXOS_FULL").is_some()
 }

@@ -1,8 +1,8 @@
 //! Programs outside this checkout, as engineers write them who import one role, the client or a whole node.
 //!
-//! Each program is checked with this repository as a git dependency, and runs with the packages that would be published.
-//! Its dependencies are the lines that the README and the book show, and so is its code. The test also runs the first
-//! example of every published crate, with the lines in front of the example.
+//! Each program is checked with this repository as a git dependency, and runs with the packages that would be
+//! published. Its dependencies are the lines that the README and the book show, and so is its code. The test also runs
+//! the first example of every published crate, with the lines in front of the example.
 //!
 //! The test uses the last commit, not the files of the work tree. Cargo must already have downloaded the packages of
 //! other projects that the workspace needs. It downloads those of the web service itself.

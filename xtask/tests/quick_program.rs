@@ -1,6 +1,6 @@
 //! A new user has to wait until the quick program is built. So this test compares the crates in its build with a stored
-//! list, and fails if a crate is new. `UPDATE_GOLDEN=1 cargo test -p xtask --test quick_program` writes the list again. The
-//! program of the labs is built after it, so it may only need a few small crates more.
+//! list, and fails if a crate is new. `UPDATE_GOLDEN=1 cargo test -p xtask --test quick_program` writes the list again.
+//! The program of the labs is built after it, so it may only need a few small crates more.
 
 use std::collections::BTreeSet;
 use std::process::Command;
@@ -113,8 +113,8 @@ fn cargo_test_needs_no_c_compiler() {
     assert!(compiles_c(with_tls), "TLS needs C, so this test must find it there");
 }
 
-/// Only the node, which gets TLS, and the crates above it are built again. `paxos-proof` has a build of proc-macro2 of its own,
-/// with line numbers. Cargo keeps this one apart from the one that the macros use.
+/// Only the node, which gets TLS, and the crates above it are built again. `paxos-proof` has a build of proc-macro2 of
+/// its own, with line numbers. Cargo keeps this one apart from the one that the macros use.
 #[test]
 fn all_tests_reuse_the_build_of_cargo_test() {
     let (first, all) = (tree_of_cargo_test("{p} {f}"), tree_with(&["--workspace"], "{p} {f}"));
@@ -124,8 +124,8 @@ fn all_tests_reuse_the_build_of_cargo_test() {
     assert!(for_macros.is_some_and(|line| all.contains(line)), "the macros must keep their build of proc-macro2");
 }
 
-/// The packages that have other features in the second build. Cargo builds them again, and then also all packages that use them.
-/// For `syn`, these would be serde, clap and tokio.
+/// The packages that have other features in the second build. Cargo builds them again, and then also all packages that
+/// use them. For `syn`, these would be serde, clap and tokio.
 fn built_again<'a>(first: &'a BTreeSet<String>, second: &'a BTreeSet<String>) -> Vec<&'a str> {
     let package = |line: &str| line.split_whitespace().take(2).collect::<Vec<_>>().join(" ");
     let is_again = |line: &&String| first.iter().any(|built| package(built) == package(line));

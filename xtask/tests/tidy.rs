@@ -1,5 +1,5 @@
-//! `cargo xtask tidy` must succeed for this workspace. `cargo xtask` must print its usage for `--help`, and also when the
-//! arguments are wrong.
+//! `cargo xtask tidy` must succeed for this workspace. `cargo xtask` must print its usage for `--help`, and also when
+//! the arguments are wrong.
 //!
 //! The unit tests show on made-up workspaces that each check can fail.
 

@@ -53,7 +53,8 @@ fn first(since: Option<Ballot>) -> Slot {
     Slot(since.map_or(0, |Ballot { round, node }| (round << 6 | u64::from(node.0)) << 16))
 }
 
-/// The slot of the first change that a register still lists. If it lists all of them, the slot of the no-op before them.
+/// The slot of the first change that a register still lists. If it lists all of them, the slot of the no-op before
+/// them.
 fn begin<S, C, H: Listed<C>>(register: &Register<S, H>) -> Slot {
     let (earlier, _) = register.lineage.listed();
     Slot(first(register.since).0 + earlier + u64::from(0 < earlier))

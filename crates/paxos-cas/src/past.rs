@@ -1,7 +1,8 @@
 //! What the acceptors and the messages prove about the disk of a node: see [`Past`].
 //!
-//! Each register has its own ballots, and a [`Past`] has room for one. It is the highest promise or vote in any register, which
-//! also stays when its register is removed. So a missing vote in a register with lower ballots is not noticed.
+//! Each register has its own ballots, and a [`Past`] has room for one. It is the highest promise or vote in any
+//! register, which also stays when its register is removed. So a missing vote in a register with lower ballots is not
+//! noticed.
 
 use paxos_acceptor::single::Acceptor;
 use paxos_messages::{Ballot, Slot};

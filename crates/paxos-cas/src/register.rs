@@ -90,11 +90,12 @@ impl<C: Value> Listed<C> for Vec<C> {
     }
 }
 
-/// The last changes of a register, for runs of any length. With `Vec<C>`, each change costs as much as all changes before it.
+/// The last changes of a register, for runs of any length. With `Vec<C>`, each change costs as much as all changes
+/// before it.
 ///
-/// A checker finds a value that does not descend from a chosen one, as long as the change that makes the difference is listed.
-/// It can miss one whose last twelve changes all come after this change and were never chosen. Until a register has more
-/// changes, the checks are the same as with `Vec<C>`.
+/// A checker finds a value that does not descend from a chosen one, as long as the change that makes the difference is
+/// listed. It can miss one whose last twelve changes all come after this change and were never chosen. Until a register
+/// has more changes, the checks are the same as with `Vec<C>`.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Recent<C> {

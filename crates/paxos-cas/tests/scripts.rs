@@ -1,4 +1,5 @@
-//! Golden scripts: runs of CASPaxos as text, with their expected results. Those in `rare` are for cases that are seldom.
+//! Golden scripts: runs of CASPaxos as text, with their expected results. Those in `rare` are for cases that are
+//! seldom.
 //!
 //! `UPDATE_GOLDEN=1 cargo test -p paxos-cas` writes the results again. Check the difference before you commit it.
 

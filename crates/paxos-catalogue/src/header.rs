@@ -72,8 +72,8 @@ pub fn tuning<I>(header: &Header<I>) -> Tuning {
     Tuning::named(&set.map(|(name, _)| name.as_str()).collect::<Vec<_>>())
 }
 
-/// The options with which the header of a run of `protocol` records `tuning`. It names each switch, so that the run still
-/// replays when [`Tuning::SHIPPED`] has more.
+/// The options with which the header of a run of `protocol` records `tuning`. It names each switch, so that the run
+/// still replays when [`Tuning::SHIPPED`] has more.
 pub fn options_for(protocol: &str, tuning: Tuning) -> impl Iterator<Item = (String, u64)> {
     tuning.names().filter(|name| switches(protocol).contains(name)).map(|name| (name.to_owned(), 1))
 }
@@ -111,8 +111,8 @@ pub fn has_short_waits<I>(header: &Header<I>) -> bool {
     tuning(header).short_waits
 }
 
-/// The quorums of the acceptors. The registers of `cas` can have fewer acceptors than nodes. So can a log with the option
-/// `members`, which is the number of its first members: the other nodes can join later.
+/// The quorums of the acceptors. The registers of `cas` can have fewer acceptors than nodes. So can a log with the
+/// option `members`, which is the number of its first members: the other nodes can join later.
 ///
 /// # Errors
 ///

@@ -274,8 +274,9 @@ pub struct Options {
     pub thrifty: bool,
     /// Whether leaders have leases.
     pub leases: bool,
-    /// The options of a store on a log. The store on Egalitarian Paxos has `pipeline` and `batch_commands`. With a `pipeline`
-    /// of 0, it is the plain [`Egalitarian::new`], as in the scripts and recorded runs that name no pipeline.
+    /// The options of a store on a log. The store on Egalitarian Paxos has `pipeline` and `batch_commands`. With a
+    /// `pipeline` of 0, it is the plain [`Egalitarian::new`], as in the scripts and recorded runs that name no
+    /// pipeline.
     pub store: paxos_kv::Options,
     /// The number of answers to clients that each register of a store keeps. `None` for the default number.
     pub answers: Option<usize>,

@@ -27,7 +27,8 @@ pub trait Visitor<V: Word>: Sized {
     /// The result of the task.
     type Output;
 
-    /// The switches of the processes. A real node has [`Tuning::SHIPPED`], and a run has [those of its header](crate::tuning).
+    /// The switches of the processes. A real node has [`Tuning::SHIPPED`], and a run has
+    /// [those of its header](crate::tuning).
     fn tuning(&self) -> Tuning {
         Tuning::NONE
     }
@@ -134,8 +135,8 @@ pub trait Subject:
         None
     }
 
-    /// In a log with a leader, lets commands such as `members 1: n1 n2 n4` change the members. Other processes stay as they
-    /// are. A store on such a log can always change its members.
+    /// In a log with a leader, lets commands such as `members 1: n1 n2 n4` change the members. Other processes stay as
+    /// they are. A store on such a log can always change its members.
     #[must_use]
     fn with_changes(self) -> Self {
         self

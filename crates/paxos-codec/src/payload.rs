@@ -53,8 +53,8 @@ pub fn decode<T: DeserializeOwned>(payload: &[u8]) -> Result<T, DecodeError> {
     exactly(payload, decode_from_slice(payload, FORMAT))
 }
 
-/// Encodes a value of any length, such as the state of an application for a snapshot. A short value has the same bytes as
-/// with [`encode`].
+/// Encodes a value of any length, such as the state of an application for a snapshot. A short value has the same bytes
+/// as with [`encode`].
 ///
 /// # Errors
 ///
@@ -63,7 +63,8 @@ pub fn encode_long<T: Serialize + ?Sized>(value: &T) -> Result<Vec<u8>, EncodeEr
     bincode::serde::encode_to_vec(value, LONG).map_err(|error| EncodeError::Unsupported(error.to_string()))
 }
 
-/// Passes the bytes of [`encode_long`] to `take`, without keeping them all in memory. Each piece except the last has 4 KiB.
+/// Passes the bytes of [`encode_long`] to `take`, without keeping them all in memory. Each piece except the last has 4
+/// KiB.
 ///
 /// # Errors
 ///

@@ -1,12 +1,13 @@
 //! The messages of version 3 of etcd's API that the state machine reads and writes. They have the names and the numbers
-//! of `rpc.proto` and `kv.proto` in etcd 3.5, whose documentation explains each field. A field has the number after that
-//! of the field before it, unless it has a `tag`.
+//! of `rpc.proto` and `kv.proto` in etcd 3.5, whose documentation explains each field. A field has the number after
+//! that of the field before it, unless it has a `tag`.
 
 use alloc::{string::String, vec::Vec};
 
 use prost::bytes::Bytes;
 
-/// Declares messages of Protocol Buffers, with one line for each field: its name, its type, and its options for `prost`.
+/// Declares messages of Protocol Buffers, with one line for each field: its name, its type, and its options for
+/// `prost`.
 #[macro_export]
 #[doc(hidden)]
 macro_rules! messages {

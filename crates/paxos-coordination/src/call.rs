@@ -23,8 +23,8 @@ messages! {
         /// Refuse the request if the node has not had a leader for a second.
         needs_leader: bool = [bool],
     }
-    /// A request in the stream of watches with this number. Streams whose numbers have the same upper 32 bits belong to one
-    /// connection, which cannot take all room for watches.
+    /// A request in the stream of watches with this number. Streams whose numbers have the same upper 32 bits belong to
+    /// one connection, which cannot take all room for watches.
     Stream { stream: u64 = [uint64], request: Option<WatchRequest> = [message] }
     /// The next responses of a stream of watches. There may be none.
     Events { responses: Vec<WatchResponse> = [message, repeated, tag = "2"] }
@@ -70,8 +70,8 @@ choice! {
         Close(Stream) = "13",
         Status(Empty) = "14",
         Hash(HashKvRequest) = "15",
-        /// Stores the addresses at which a member serves clients. Without addresses, it stores whether the member should
-        /// stay a learner.
+        /// Stores the addresses at which a member serves clients. Without addresses, it stores whether the member
+        /// should stay a learner.
         Publish(Member) = "16",
         /// Lists what was published.
         Published(Empty) = "17",
@@ -160,8 +160,8 @@ fn check_put(put: &PutRequest) -> Result<(), Error> {
 
 /// Checks a transaction whose lists may have `room` elements each. Returns the puts and deletions that it may run.
 ///
-/// A revision has one version of each key. So a key may be put only once, and not also be deleted. This does not concern
-/// the two branches of a transaction, because only one of them runs.
+/// A revision has one version of each key. So a key may be put only once, and not also be deleted. This does not
+/// concern the two branches of a transaction, because only one of them runs.
 fn check_txn(txn: &TxnRequest, room: usize) -> Result<Vec<&Operation>, Error> {
     let longest = txn.compare.len().max(txn.success.len()).max(txn.failure.len());
     let room = room.checked_sub(longest).ok_or(Error::TooManyOperations)?;
@@ -190,7 +190,8 @@ fn check_txn(txn: &TxnRequest, room: usize) -> Result<Vec<&Operation>, Error> {
     Ok(all)
 }
 
-/// Whether a key is put by one operation of a branch, and written by another one. `origins` has the operation of each write.
+/// Whether a key is put by one operation of a branch, and written by another one. `origins` has the operation of each
+/// write.
 fn conflict(writes: &[&Operation], origins: &[usize]) -> bool {
     let writes = || writes.iter().zip(origins);
     let mut puts: Vec<_> = writes()

@@ -1,8 +1,8 @@
 //! Finds the changes of a range in the history, for a watch.
 //!
-//! The search begins in the list of all changes, which is best for a watch that is nearly current or has many keys. If it
-//! finds mostly other keys there, it merges the versions of its own keys instead. So the work for an old revision depends on
-//! the events of the watch, and not on the length of the history.
+//! The search begins in the list of all changes, which is best for a watch that is nearly current or has many keys. If
+//! it finds mostly other keys there, it merges the versions of its own keys instead. So the work for an old revision
+//! depends on the events of the watch, and not on the length of the history.
 
 use alloc::{collections::BinaryHeap, vec::Vec};
 use core::{cmp::Reverse, ops::ControlFlow};
@@ -14,8 +14,8 @@ use crate::{
 };
 
 impl History {
-    /// Shows `visit` the changes of a range from `first` on, in order, until it breaks. It also gets some changes of other
-    /// keys, with `false`, so that it can end a long search. The last argument is the work of merging so far.
+    /// Shows `visit` the changes of a range from `first` on, in order, until it breaks. It also gets some changes of
+    /// other keys, with `false`, so that it can end a long search. The last argument is the work of merging so far.
     pub(crate) fn search<T>(
         &self,
         (start, end): (&[u8], &[u8]),

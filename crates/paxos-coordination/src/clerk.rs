@@ -1,7 +1,8 @@
 //! What the leader decides by its clock: that a client lease has ended, and that old history is freed.
 //!
-//! Clocks differ, so time is not a part of the store. The leader alone counts ticks, and writes its decisions to the log.
-//! Renewals are not logged. So a new leader does not know the deadlines, and gives each lease its whole time again.
+//! Clocks differ, so time is not a part of the store. The leader alone counts ticks, and writes its decisions to the
+//! log. Renewals are not logged. So a new leader does not know the deadlines, and gives each lease its whole time
+//! again.
 
 use alloc::{collections::BTreeMap, vec::Vec};
 
@@ -51,11 +52,11 @@ impl Clerk {
     // ANCHOR: renew
     /// Renews a lease. Returns its seconds, which are 0 if it has ended. Returns `None` if the client must ask again.
     ///
-    /// The caller has confirmed that this node still led after the request had arrived. So each later leader begins to count
-    /// after the client has sent its request.
+    /// The caller has confirmed that this node still led after the request had arrived. So each later leader begins to
+    /// count after the client has sent its request.
     pub fn renew(&mut self, id: i64, store: &Store) -> Option<i64> {
-        // There are no deadlines before this leader's `Lead` is applied. Until then, the decision of an earlier leader can
-        // still end the lease.
+        // There are no deadlines before this leader's `Lead` is applied. Until then, the decision of an earlier leader
+        // can still end the lease.
         let deadlines = self.deadlines.as_mut()?;
         let Some(lease) = store.lease(id) else { return Some(0) };
         // After the deadline, this leader has proposed the end of the lease, and cannot take that back.
@@ -105,8 +106,8 @@ impl Clerk {
         Some(Call::Free(Free { revision }))
     }
 
-    /// Returns the commands that this leader must propose now. A proposal can get lost, so the leader repeats it at each tick
-    /// until the store shows its effect.
+    /// Returns the commands that this leader must propose now. A proposal can get lost, so the leader repeats it at
+    /// each tick until the store shows its effect.
     pub(crate) fn tick(&mut self, store: &Store) -> Vec<Call> {
         let Some(deadlines) = &mut self.deadlines else {
             return self.leads.clone().map(Call::Lead).into_iter().collect();
@@ -148,8 +149,8 @@ impl Clerk {
         Vec::from_iter((lacks_room && compacted < store.revision()).then(|| compact(half)))
     }
 
-    /// Returns the commands that cut the history to [`KEPT`]. Call this after each command, because fast writes would add a
-    /// third to the history between two ticks.
+    /// Returns the commands that cut the history to [`KEPT`]. Call this after each command, because fast writes would
+    /// add a third to the history between two ticks.
     pub(crate) fn trim(&mut self, store: &Store) -> Vec<Call> {
         let (history, compacted) = (&store.history, store.compacted());
         let is_due = self.deadlines.is_some() && self.freeing.is_none() && compacted <= history.freed;

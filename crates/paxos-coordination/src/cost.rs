@@ -1,7 +1,7 @@
 //! How much work a call needs that runs in one step, and the limits for it.
 //!
-//! The node of the client checks the limits with its own store, before it passes the call on. A command in the log is always
-//! executed, so nodes with other limits reach the same state.
+//! The node of the client checks the limits with its own store, before it passes the call on. A command in the log is
+//! always executed, so nodes with other limits reach the same state.
 //!
 //! Clients take turns: after each batch, a member does a limited amount of work for watches and long calls.
 
@@ -117,7 +117,8 @@ impl Meter<'_> {
         Some(())
     }
 
-    /// Adds the keys of a range. At a given revision, deleted keys count too. Otherwise, a whole run of them counts as one.
+    /// Adds the keys of a range. At a given revision, deleted keys count too. Otherwise, a whole run of them counts as
+    /// one.
     fn visit(
         &mut self,
         start: &[u8],

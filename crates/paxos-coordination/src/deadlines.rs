@@ -3,8 +3,9 @@
 //! There are two measures of time. Neither is ever early, so a lease ends as soon as one of them says so:
 //!
 //! - **Ticks.** A driver sets the next tick after the step of the last one, so the count falls behind on a busy node.
-//! - **Readings of the clock**, if the driver sends some. A reading can wait in a queue, so it can be older than a renewal
-//!   that arrives before it. But the next reading is taken after the reply to this one. The lease counts from that reading.
+//! - **Readings of the clock**, if the driver sends some. A reading can wait in a queue, so it can be older than a
+//!   renewal that arrives before it. But the next reading is taken after the reply to this one. The lease counts from
+//!   that reading.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use core::{

@@ -1,7 +1,8 @@
 //! How calls travel inside the types of `paxos-kv`.
 //!
 //! A member runs on the host of the key-value store, whose enums are released and get no new variants. Logs and older
-//! nodes also expect these forms. So some variants are only an envelope here, and their names say nothing about the call:
+//! nodes also expect these forms. So some variants are only an envelope here, and their names say nothing about the
+//! call:
 //!
 //! | way | content | envelope |
 //! |---|---|---|
@@ -47,7 +48,8 @@ messages! {
     Half { is_second: bool = [bool], bytes: prost::bytes::Bytes = [bytes = "bytes"] }
 }
 
-/// The variants of [`Call`](crate::Call) whose messages a server can pass on without decoding them. The numbers are their tags.
+/// The variants of [`Call`](crate::Call) whose messages a server can pass on without decoding them. The numbers are
+/// their tags.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 #[allow(missing_docs, reason = "the names are those of `Call`")]
@@ -88,24 +90,24 @@ impl Request {
     }
 }
 
-/// Tells a [`Member`](crate::Member) that the caller of the request with this ID has gone. The member sends the request to no
-/// node from now on, and answers it soon.
+/// Tells a [`Member`](crate::Member) that the caller of the request with this ID has gone. The member sends the request
+/// to no node from now on, and answers it soon.
 #[must_use]
 pub fn withdrawal(id: u64) -> Ask {
     to_member(Notice { withdraws: Some(id), ..Notice::default() }.encode_to_vec())
 }
 
 /// Asks once for the answer to a [followed](Request::ask_followed) write that has timed out. First let the same member
-/// execute another write: the followed one is never executed after it. The answer is `TimedOut` if the member has not applied
-/// the write. Then it was not executed, unless the member has skipped it by installing a snapshot.
+/// execute another write: the followed one is never executed after it. The answer is `TimedOut` if the member has not
+/// applied the write. Then it was not executed, unless the member has skipped it by installing a snapshot.
 #[must_use]
 pub fn late_answer(id: u64) -> Ask {
     to_member(Notice { collects: Some(id), ..Notice::default() }.encode_to_vec())
 }
 
-/// Tells a [`Member`](crate::Member) the time since any fixed moment, so that leases end on time although its ticks are late.
-/// Send this about once in a [`TICK`](crate::TICK). Read the clock only after the reply to the last reading, or leases can
-/// end early.
+/// Tells a [`Member`](crate::Member) the time since any fixed moment, so that leases end on time although its ticks are
+/// late. Send this about once in a [`TICK`](crate::TICK). Read the clock only after the reply to the last reading, or
+/// leases can end early.
 #[must_use]
 pub fn clock_reading(time: Duration) -> Ask {
     to_member(Label { clock: Some(time.as_millis() as u64), ..Label::default() }.encode_to_vec())

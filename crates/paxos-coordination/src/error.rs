@@ -4,8 +4,8 @@ use core::fmt;
 
 macro_rules! errors {
     ($($name:ident = $code:ident $text:literal,)+) => {
-        /// Why a request has no result. After [`TimedOut`](Self::TimedOut), a write may still be executed. After any other
-        /// error, it never is.
+        /// Why a request has no result. After [`TimedOut`](Self::TimedOut), a write may still be executed. After any
+        /// other error, it never is.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
         pub enum Error { $(#[doc = $text] $name),+ }
 

@@ -1,11 +1,12 @@
 //! A write that is too long for a frame is two commands, each with a half of its bytes.
 //!
-//! The halves have their own numbers in the session, so each is applied at most once, in any order and under any leaders.
-//! The one that comes first waits in the store, and therefore in its snapshots. The other one executes the whole write. If
-//! it never comes, because its node has failed, the leader removes the waiting half: see `clerk.rs`.
+//! The halves have their own numbers in the session, so each is applied at most once, in any order and under any
+//! leaders. The one that comes first waits in the store, and therefore in its snapshots. The other one executes the
+//! whole write. If it never comes, because its node has failed, the leader removes the waiting half: see `clerk.rs`.
 //!
-//! The store has the same outcome for a half that waits as for an executed write, and older programs store this outcome in
-//! their sessions. So the leader corrects its reply: a client gets no success for a second half that has not met its first.
+//! The store has the same outcome for a half that waits as for an executed write, and older programs store this outcome
+//! in their sessions. So the leader corrects its reply: a client gets no success for a second half that has not met its
+//! first.
 //!
 //! An older program stops at a half, in the log or in a snapshot. So nodes send none before all members are updated.
 
@@ -21,9 +22,9 @@ use crate::{
 };
 
 impl Request {
-    /// The commands that execute this write: one, or two if it is too long for that. Send them in order: the last one has
-    /// the outcome. It is [`TimedOut`](crate::Error::TimedOut) if the leader has not seen the halves meet. The leader refuses
-    /// a half with `Failure::ValueTooLong` while a member is [outdated](Store::outdated).
+    /// The commands that execute this write: one, or two if it is too long for that. Send them in order: the last one
+    /// has the outcome. It is [`TimedOut`](crate::Error::TimedOut) if the leader has not seen the halves meet. The
+    /// leader refuses a half with `Failure::ValueTooLong` while a member is [outdated](Store::outdated).
     #[must_use]
     pub fn commands(&self) -> Vec<Bytes> {
         let bytes = self.encode_to_vec();

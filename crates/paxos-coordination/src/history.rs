@@ -14,8 +14,8 @@ use crate::{
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct History {
     pub(crate) keys: Keys,
-    /// The changes from the revision `freed` on, by their revision and their position in it. Each has the hash of the changes
-    /// before it.
+    /// The changes from the revision `freed` on, by their revision and their position in it. Each has the hash of the
+    /// changes before it.
     pub(crate) changes: Map<Stamp, (Version, u64)>,
     /// The current keys that have a lease, by its ID, and their number for each lease that has any.
     attached: Map<(i64, Bytes), ()>,
@@ -95,8 +95,8 @@ impl History {
         bytes < self.past_bytes.min(self.changed_bytes)
     }
 
-    /// A late revision from which on the changes have at least this many bytes, or 0. It is the last such revision, unless
-    /// more than [`VISITS`] changes come before that.
+    /// A late revision from which on the changes have at least this many bytes, or 0. It is the last such revision,
+    /// unless more than [`VISITS`] changes come before that.
     pub(crate) fn start_of_last(&self, bytes: usize) -> i64 {
         let mut rest = self.changed_bytes;
         let enough = self.changes.iter().take(VISITS).take_while(|(_, (change, _))| {
@@ -124,8 +124,8 @@ impl History {
     }
 
     // ANCHOR: free
-    /// Removes about `count` of the changes before `revision`, and the versions that are not needed from then on. The changes
-    /// *at* this revision stay, also deletions: a watch may begin there.
+    /// Removes about `count` of the changes before `revision`, and the versions that are not needed from then on. The
+    /// changes *at* this revision stay, also deletions: a watch may begin there.
     pub(crate) fn free(&mut self, revision: i64, count: usize) {
         let later = self.changes.iter().nth(count).map_or(revision, |((last, _), _)| last + 1);
         self.freed = self.freed.max(revision.min(later));

@@ -1,7 +1,8 @@
 //! All keys that have a version, in order. A deleted key stays in its place until its versions are freed.
 //!
-//! The keys are in chunks, which clones share, as in [`paxos_kv::Map`]. Each chunk also knows how many of its keys exist, and
-//! when the last of them has changed. So a count, or a search for changes, passes most chunks without a look at their keys.
+//! The keys are in chunks, which clones share, as in [`paxos_kv::Map`]. Each chunk also knows how many of its keys
+//! exist, and when the last of them has changed. So a count, or a search for changes, passes most chunks without a look
+//! at their keys.
 
 use alloc::{collections::VecDeque, sync::Arc, vec::Vec};
 use core::{
@@ -167,7 +168,8 @@ impl Chunk {
         Self { first: entries[0].key.clone(), existing, changed, entries: Arc::new(entries), tags }
     }
 
-    /// The index of a key, or the index at which it belongs. A client can choose keys with equal tags, so only two are tried.
+    /// The index of a key, or the index at which it belongs. A client can choose keys with equal tags, so only two are
+    /// tried.
     fn find(&self, key: &[u8]) -> Result<usize, usize> {
         let wanted = tag(key);
         let mut likely = (0..self.tags.len()).filter(|index| self.tags[*index] == wanted).take(2);

@@ -1,4 +1,5 @@
-//! A node of the coordination service. It contains the service of `paxos-kv`, which contains the replica of Multi-Paxos.
+//! A node of the coordination service. It contains the service of `paxos-kv`, which contains the replica of
+//! Multi-Paxos.
 //!
 //! The service answers only on the leader. This process lets every node answer its own clients: see `relay.rs`.
 //! `member/clients.rs` takes their calls, and `member/leader.rs` is what the leader does for all nodes.
@@ -82,8 +83,8 @@ pub struct Member<S: Hosted = Store> {
     has_news: bool,
 }
 
-/// All that the creator of a [`Member`] chooses beside its service. It is one value, so that a node that has lost its disk
-/// keeps each part.
+/// All that the creator of a [`Member`] chooses beside its service. It is one value, so that a node that has lost its
+/// disk keeps each part.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct Settings {
     keeps_history: bool,
@@ -94,7 +95,8 @@ pub(crate) struct Settings {
 }
 
 impl<S: Hosted> Member<S> {
-    /// Creates a node without data, with the [tuning](Tunable) of `replica`. With `keeps_history`, it never decides to compact the history.
+    /// Creates a node without data, with the [tuning](Tunable) of `replica`. With `keeps_history`, it never decides to
+    /// compact the history.
     #[must_use]
     pub fn new(replica: Replica<Batch>, options: Options, keeps_history: bool) -> Self {
         let mut tuning = replica.tuning();
@@ -104,16 +106,16 @@ impl<S: Hosted> Member<S> {
         Self::around(service.changeable(), settings)
     }
 
-    /// Sends each write with more bytes than this in two halves. The default and the maximum is [`MAX_REQUEST`]. With less, a
-    /// simulation needs no long values.
+    /// Sends each write with more bytes than this in two halves. The default and the maximum is [`MAX_REQUEST`]. With
+    /// less, a simulation needs no long values.
     #[must_use]
     pub fn halving_above(mut self, bytes: usize) -> Self {
         self.settings.longest_write = bytes.min(MAX_REQUEST);
         self
     }
 
-    /// Sets the time between the reports of progress to a quiet watch. It is rounded up to whole [`TICK`]s. Zero means the
-    /// default, which is ten minutes.
+    /// Sets the time between the reports of progress to a quiet watch. It is rounded up to whole [`TICK`]s. Zero means
+    /// the default, which is ten minutes.
     #[must_use]
     pub const fn reporting_every(mut self, interval: Duration) -> Self {
         self.settings.between_reports = if interval.is_zero() { BETWEEN_REPORTS } else { interval };
@@ -186,7 +188,8 @@ impl<S: Hosted> Member<S> {
             Event::Receive { from, message: Message::Log(message) } => {
                 self.drive(Event::Receive { from, message }, out);
             }
-            // A node that catches up counts heartbeats to decide when it asks again. Early ones would make it impatient.
+            // A node that catches up counts heartbeats to decide when it asks again. Early ones would make it
+            // impatient.
             Event::Receive { message: Message::News(_), .. } if self.service.replica().learner().is_fetching() => {}
             Event::Receive { from, message: Message::News(message) } => {
                 let mut inner = Effects::new();

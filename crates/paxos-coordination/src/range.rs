@@ -59,8 +59,8 @@ impl Store {
         Ok(page)
     }
 
-    /// About the bytes that a node visits to read a range. Transactions are refused by this number, so it must be the same in
-    /// all versions of the program.
+    /// About the bytes that a node visits to read a range. Transactions are refused by this number, so it must be the
+    /// same in all versions of the program.
     pub(crate) fn bytes_of(&self, request: &RangeRequest) -> Result<usize, Error> {
         let bytes = |version: Option<&Version>| version.filter(|_| !request.count_only).map_or(OVERHEAD, |it| size(it));
         Ok(match self.check_revision(request.revision)? {
@@ -88,8 +88,8 @@ impl Run<'_> {
 }
 
 impl RangeRequest {
-    /// The request for the page after `sofar`, which has all earlier pages. `None` if there is no further page. The request
-    /// must go to the same node.
+    /// The request for the page after `sofar`, which has all earlier pages. `None` if there is no further page. The
+    /// request must go to the same node.
     #[must_use]
     pub fn after(&self, sofar: &RangeResponse) -> Option<Self> {
         let first = sofar.header.as_ref().map_or(0, |header| header.revision);

@@ -1,14 +1,14 @@
 //! The requests of this node's clients that need the leader.
 //!
-//! The node is itself a client of the leader, with a session of `paxos-kv`. So it can repeat a write at the next leader, and
-//! the write is executed once. The leader only orders it. This node makes the answer when it applies the write, so a long
-//! answer is never sent between nodes.
+//! The node is itself a client of the leader, with a session of `paxos-kv`. So it can repeat a write at the next
+//! leader, and the write is executed once. The leader only orders it. This node makes the answer when it applies the
+//! write, so a long answer is never sent between nodes.
 //!
-//! For a read, the leader confirms that it still leads, and names the slots that it has applied. This node answers when it
-//! has applied them too (Ongaro's dissertation, 2014, §6.4).
+//! For a read, the leader confirms that it still leads, and names the slots that it has applied. This node answers when
+//! it has applied them too (Ongaro's dissertation, 2014, §6.4).
 //!
-//! A write that was sent times out only after all earlier writes have ended. So each later write acknowledges it, and the
-//! session never executes it after one of them.
+//! A write that was sent times out only after all earlier writes have ended. So each later write acknowledges it, and
+//! the session never executes it after one of them.
 
 use alloc::{
     collections::{BTreeMap, BTreeSet},
@@ -126,17 +126,19 @@ impl Relay {
         Some(waiting)
     }
 
-    /// The caller of a request has gone. Returns whether the request can be removed at once, or `None` if it is not here.
+    /// The caller of a request has gone. Returns whether the request can be removed at once, or `None` if it is not
+    /// here.
     pub(crate) fn withdraw(&mut self, id: u64) -> Option<bool> {
         let waiting = self.waiting.get_mut(&id)?;
         waiting.is_withdrawn = true;
-        // A repetition may be due in this step. The request for a session can have the same ID, and is repeated at each tick.
+        // A repetition may be due in this step. The request for a session can have the same ID, and is repeated at each
+        // tick.
         self.asks.retain(|(asked, _)| *asked != id);
         Some(!waiting.may_be_chosen())
     }
 
-    /// Takes what to ask the leader now. Writes wait while there is no leader, or while the session or the leader would have
-    /// no room for them.
+    /// Takes what to ask the leader now. Writes wait while there is no leader, or while the session or the leader would
+    /// have no room for them.
     pub(crate) fn asks(&mut self, has_leader: bool) -> Vec<(u64, Ask)> {
         while has_leader
             && let Some((&first, &oldest)) = self.writes.first_key_value()
@@ -251,5 +253,6 @@ pub(crate) const REQUEST_TICKS: u8 = 50;
 /// The maximum number of waiting requests, and their bytes.
 const MAX_WAITING: usize = 1 << 14;
 const MAX_BYTES: usize = 128 << 20;
-/// A node sends no further write while this many bytes are on their way. The queue of the leader has 8 MiB for all nodes.
+/// A node sends no further write while this many bytes are on their way. The queue of the leader has 8 MiB for all
+/// nodes.
 const MAX_SENT: usize = 1 << 20;

@@ -1,12 +1,12 @@
 //! How the keys and leases of a backup enter a new store.
 //!
-//! The store is closed to clients from the first step of a restore to the last one. This is replicated state, so it holds
-//! on all nodes, and after an interruption. The last step moves the revision to the time in microseconds since 1970. No
-//! cluster makes a million revisions in a second, so this is above all revisions of the lost cluster, and of an earlier
-//! restore from the same backup. The time comes through the log, so all nodes agree on it.
+//! The store is closed to clients from the first step of a restore to the last one. This is replicated state, so it
+//! holds on all nodes, and after an interruption. The last step moves the revision to the time in microseconds
+//! since 1970. No cluster makes a million revisions in a second, so this is above all revisions of the lost cluster,
+//! and of an earlier restore from the same backup. The time comes through the log, so all nodes agree on it.
 //!
-//! The answers to the parts do not prove that the store has them: a half can be removed, and a lease can be refused. So the
-//! caller compares the store with the backup before the last step, and loads the [`Difference`].
+//! The answers to the parts do not prove that the store has them: a half can be removed, and a lease can be refused. So
+//! the caller compares the store with the backup before the last step, and loads the [`Difference`].
 
 use core::{num::NonZeroU64, time::Duration};
 
@@ -42,7 +42,8 @@ impl Restore {
     }
 
     /// Closes the store for a backup with this revision. Fails with `NotEmpty` if the store has other data, and with
-    /// `Compacted` if this restore has ended. The leader answers `Failure::Unreadable` while a member has an older program.
+    /// `Compacted` if this restore has ended. The leader answers `Failure::Unreadable` while a member has an older
+    /// program.
     #[must_use]
     pub fn begin(self, revision: i64) -> Operation {
         Step { backup: self.0, revision, is_end: false }.into_command()
@@ -83,8 +84,8 @@ impl Store {
         if store.difference(&backup).is_none() { Ok(store) } else { Err(Error::Unreadable) }
     }
 
-    /// Compares the current keys and leases with a backup, also during a restore. Returns `None` if the store has all of
-    /// them, and no other key. Other leases do not count, because they have no keys then.
+    /// Compares the current keys and leases with a backup, also during a restore. Returns `None` if the store has all
+    /// of them, and no other key. Other leases do not count, because they have no keys then.
     #[must_use]
     pub fn difference(&self, backup: &Load) -> Option<Difference> {
         let (mut missing, mut equal) = (Load { revision: backup.revision, ..Load::default() }, 0);
@@ -104,8 +105,8 @@ impl Store {
         (0 < conflicts + missing.kvs.len() + missing.leases.len()).then_some(Difference { missing, conflicts })
     }
 
-    /// The current keys and leases, or `None` if a restore has loaded only a part of them. The members, the leader and the
-    /// alarms belong to this cluster, so they are left out.
+    /// The current keys and leases, or `None` if a restore has loaded only a part of them. The members, the leader and
+    /// the alarms belong to this cluster, so they are left out.
     #[must_use]
     pub fn backup(&self) -> Option<Load> {
         (self.why_closed() != Some(Restore::LOADING)).then(|| Load {
@@ -120,7 +121,8 @@ impl Store {
         Some(if Restore(begun.backup) == Restore::PREPARED { Restore::STARTING } else { Restore::LOADING })
     }
 
-    /// Refuses all calls about keys and leases during a restore. After `NoLeader`, clients know that they can try again.
+    /// Refuses all calls about keys and leases during a restore. After `NoLeader`, clients know that they can try
+    /// again.
     pub(crate) fn admit(&self, call: &Call) -> Result<(), Error> {
         match call {
             _ if self.why_closed().is_none() => Ok(()),
@@ -167,7 +169,8 @@ impl Store {
         kvs.retain(|kv| self.history.now(&kv.key).is_none()); // an interrupted restore begins again
         self.check_room(kvs.iter().map(size).sum())?;
         self.continue_at(revision + 1);
-        // All versions must execute this command alike, so a refused lease does not fail it. `difference` shows the lease.
+        // All versions must execute this command alike, so a refused lease does not fail it. `difference` shows the
+        // lease.
         leases.iter().for_each(|lease| _ = self.grant(&LeaseGrantRequest { id: lease.id, ttl: lease.ttl }));
         for kv in kvs {
             self.history.hash = hash(self.history.hash, &kv);

@@ -1,6 +1,7 @@
 //! The store as bytes, in a snapshot of `paxos-kv`. It is a sequence of [`Saved`] messages, each after its length:
 //!
-//! 1. the numbers of the store, the published members, the last step of a restore, and the waiting halves of long writes,
+//! 1. the numbers of the store, the published members, the last step of a restore, and the waiting halves of long
+//!    writes,
 //! 2. the leases,
 //! 3. the versions whose changes were freed: at most one of each key,
 //! 4. the changes, in order. They are recorded again when the store is restored.

@@ -67,7 +67,8 @@ impl State for Store {
         Self::from_saved(&snapshot.as_slice()[core::mem::replace(unread, unread.end..unread.end)])
     }
 
-    /// The outcome has only the error, because sessions store it. The node of the client gets the whole answer from its clerk.
+    /// The outcome has only the error, because sessions store it. The node of the client gets the whole answer from its
+    /// clerk.
     ///
     /// # Panics
     ///

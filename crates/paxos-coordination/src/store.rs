@@ -70,8 +70,8 @@ impl Default for Store {
 }
 
 impl Store {
-    /// Executes a command of the log. Only the node of its client needs the answer. Without `is_answered`, the answer lacks
-    /// the parts that take long to make.
+    /// Executes a command of the log. Only the node of its client needs the answer. Without `is_answered`, the answer
+    /// lacks the parts that take long to make.
     ///
     /// # Errors
     ///
@@ -95,9 +95,9 @@ impl Store {
             Call::Free(free) => self.history.free(free.revision.min(self.compacted), FREED_AT_ONCE),
             // ANCHOR: expire
             Call::Lead(leader) => self.leader = leader.max(self.leader.clone()),
-            // A vote for this command can be found and chosen after other leaders have renewed the lease (Lamport, Paxos
-            // Made Simple, §2.2: a proposer must propose the value of the highest vote). So it counts only if no other
-            // leader has begun to measure the time.
+            // A vote for this command can be found and chosen after other leaders have renewed the lease (Lamport,
+            // Paxos Made Simple, §2.2: a proposer must propose the value of the highest vote). So it counts only if no
+            // other leader has begun to measure the time.
             Call::Expire(Expire { leader, id, number }) => {
                 if leader.as_ref() == Some(&self.leader) && self.lease(id).is_some_and(|lease| lease.number == number) {
                     self.revoke(id)?;

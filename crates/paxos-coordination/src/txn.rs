@@ -97,7 +97,8 @@ impl Store {
         Ok(plan)
     }
 
-    /// A missing key has the version, the revisions and the lease 0. It has no value, so no condition about its value holds.
+    /// A missing key has the version, the revisions and the lease 0. It has no value, so no condition about its value
+    /// holds.
     fn holds(&self, condition: &Compare) -> bool {
         let mut keys = self.history.range(&condition.key, &condition.range_end).peekable();
         match keys.peek() {

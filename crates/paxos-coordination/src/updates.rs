@@ -1,8 +1,8 @@
 //! Which members can read the commands that the first release did not have.
 //!
 //! Each node publishes its URL at each start, and an updated node publishes it twice. This mark needs no new command or
-//! field, so old and new nodes store the same state. It lasts while the node is down. And a node that returns to the older
-//! program removes the mark by its own start.
+//! field, so old and new nodes store the same state. It lasts while the node is down. And a node that returns to the
+//! older program removes the mark by its own start.
 
 use alloc::{string::String, vec};
 

@@ -1,8 +1,8 @@
 //! The watches of one node. They send each change of their keys once, and in the order of the revisions.
 //!
-//! A watch has no queue of events. It is *idle* if it has sent all its events, and otherwise it has a *cursor*: the first
-//! change that it has not sent. When its client is ready for more, it reads the history from there. So a slow client costs
-//! no memory, and a client that continues at another node only names its cursor.
+//! A watch has no queue of events. It is *idle* if it has sent all its events, and otherwise it has a *cursor*: the
+//! first change that it has not sent. When its client is ready for more, it reads the history from there. So a slow
+//! client costs no memory, and a client that continues at another node only names its cursor.
 //!
 //! The streams take turns. The more of them wait, the shorter is each turn.
 
@@ -77,8 +77,8 @@ impl Watches {
         }
     }
 
-    /// Lets a request wait for the next responses of a stream. Returns the token of a request that gets none: an earlier
-    /// one, or this one if the stream is not open.
+    /// Lets a request wait for the next responses of a stream. Returns the token of a request that gets none: an
+    /// earlier one, or this one if the stream is not open.
     pub(crate) fn poll(&mut self, number: u64, token: u64, needs_leader: bool) -> Option<u64> {
         let Some(stream) = self.streams.get_mut(&number) else { return Some(token) };
         let earlier = stream.poll.replace((token, needs_leader));
@@ -114,7 +114,8 @@ impl Watches {
             return idle.take_all().for_each(|watch| wake(watch, first));
         }
         for change in store.changes(first) {
-            // After a snapshot or a long deletion, there are too many changes. Each watch then searches in its own turn.
+            // After a snapshot or a long deletion, there are too many changes. Each watch then searches in its own
+            // turn.
             if 8 * ROUND < work {
                 return idle.take_all().for_each(|watch| wake(watch, change.mod_revision));
             }
@@ -122,7 +123,8 @@ impl Watches {
         }
     }
 
-    /// Answers waiting requests for one [`ROUND`], and returns the work. The caller has [followed](Self::follow) the store.
+    /// Answers waiting requests for one [`ROUND`], and returns the work. The caller has [followed](Self::follow) the
+    /// store.
     pub(crate) fn round(&mut self, store: &Store, mut answer: impl FnMut(u64, Events)) -> usize {
         let (mut work, share) = (0, (ROUND / self.ready.len().max(1)).max(SHORTEST_TURN));
         while work < ROUND

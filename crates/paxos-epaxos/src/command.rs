@@ -34,8 +34,8 @@ pub trait Command: Value {
     /// About the size of a key and its state in bytes.
     fn bytes_of(key: &Self::Key, state: &Self::State) -> usize;
 
-    /// Two numbers of your choice, such as the number and the size of the values. [`Keys::totals`] has their sums. They must be 0
-    /// for the default state.
+    /// Two numbers of your choice, such as the number and the size of the values. [`Keys::totals`] has their sums. They
+    /// must be 0 for the default state.
     fn counts_of(_key: &Self::Key, _state: &Self::State) -> [u64; 2] {
         [0; 2]
     }

@@ -197,8 +197,9 @@ impl Timed for Timer {
 /// A request of the application.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Request<C> {
-    /// Execute this command on all nodes. It waits until the earlier commands of this node on its key are executed here,
-    /// unless the replica has a [pipeline](crate::Replica::pipelining). The replica does not limit the waiting commands.
+    /// Execute this command on all nodes. It waits until the earlier commands of this node on its key are executed
+    /// here, unless the replica has a [pipeline](crate::Replica::pipelining). The replica does not limit the waiting
+    /// commands.
     Propose(C),
     /// Recover this command now, and not only after a timeout. It is ignored if the node does not know of the command
     /// before it, because all skipped numbers would need a recovery too.
@@ -233,7 +234,8 @@ pub enum Output<C: Command> {
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Page<K, S> {
-    /// The number of executed commands in the snapshot. One node never sends two different snapshots with the same number.
+    /// The number of executed commands in the snapshot. One node never sends two different snapshots with the same
+    /// number.
     pub snapshot: u64,
     /// The position of this page, from 0.
     pub index: u32,

@@ -34,8 +34,8 @@ impl<C: Command> Replica<C> {
         }
     }
 
-    /// Like [`Observed::memory`], or like [`Observed::memory_of`] for one slot. A committed command needs no promise and no
-    /// vote.
+    /// Like [`Observed::memory`], or like [`Observed::memory_of`] for one slot. A committed command needs no promise
+    /// and no vote.
     pub fn memory_as<V>(&self, only: Option<Slot>, value: fn(Content<C>) -> V) -> Memory<V> {
         let mut memory = Memory { promised: None, promises: Vec::new(), from: Slot(0), votes: Vec::new() };
         let open = match only.map(|slot| (slot, CommandId::of(slot))) {

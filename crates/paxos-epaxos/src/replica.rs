@@ -36,7 +36,8 @@ pub struct Replica<C: Command> {
     pub(crate) keys: Keys<C>,
     pub(crate) blocked: Blocked,
     pub(crate) kept: Kept<C>,
-    // A restart loses these fields. So an owner never continues in its first ballots, and recovers its commands instead.
+    // A restart loses these fields. So an owner never continues in its first ballots, and recovers its commands
+    // instead.
     pub(crate) own: Own<C>,
     pub(crate) attempts: BTreeMap<CommandId, Attempt<C>>,
     /// The recoveries that may wait for other commands.
@@ -80,8 +81,8 @@ impl<C: Command> Replica<C> {
         self
     }
 
-    /// Sets how many commands of this node can be open on one key. The default is 1. With more, a command need not wait for
-    /// the last one, but it can be executed before it.
+    /// Sets how many commands of this node can be open on one key. The default is 1. With more, a command need not wait
+    /// for the last one, but it can be executed before it.
     ///
     /// # Panics
     ///

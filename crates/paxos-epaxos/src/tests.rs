@@ -1,4 +1,5 @@
-//! Tests with a network that the test controls. `paxos-models` searches and simulates the replica with all kinds of faults.
+//! Tests with a network that the test controls. `paxos-models` searches and simulates the replica with all kinds of
+//! faults.
 
 mod options;
 
@@ -67,8 +68,8 @@ impl Cluster {
     }
 }
 
-/// Nodes 1 and 2 append in turn, and each `PreAccept` arrives just after its receiver has got its next command. Returns how
-/// many of 100 commands node 1 has committed and executed.
+/// Nodes 1 and 2 append in turn, and each `PreAccept` arrives just after its receiver has got its next command. Returns
+/// how many of 100 commands node 1 has committed and executed.
 fn chain(propose: fn(&mut Replica<Note>, Note, &mut Effects<Note>)) -> (usize, u64) {
     let mut cluster = Cluster::new(3);
     for id in [1, 2].into_iter().cycle().take(100) {

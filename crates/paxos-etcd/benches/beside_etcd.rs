@@ -45,7 +45,8 @@ fn main() -> Result<()> {
         eprintln!("round {round} of {}", options.rounds);
         let programs: Vec<_> = [&options.etcd].into_iter().chain(&options.program).collect();
         let mut results = vec![Vec::new(); programs.len()];
-        // A turn can slow down the next one, so the order is reversed in each second round, and each program begins in turn.
+        // A turn can slow down the next one, so the order is reversed in each second round, and each program begins in
+        // turn.
         let mut order: Vec<_> = (0..programs.len()).collect();
         order.rotate_left(usize::from(round / 2) % programs.len());
         if round % 2 == 0 {

@@ -1,7 +1,8 @@
 //! Keeps a restart within the memory of a running node, if the program has the allocator mimalloc.
 //!
-//! A node that starts has its whole log in memory. It frees these records, but allocates blocks of other sizes for its store and
-//! its next snapshot. By default, the allocator keeps free memory for some seconds, and so the node would need both.
+//! A node that starts has its whole log in memory. It frees these records, but allocates blocks of other sizes for its
+//! store and its next snapshot. By default, the allocator keeps free memory for some seconds, and so the node would
+//! need both.
 
 use std::ffi::c_long;
 

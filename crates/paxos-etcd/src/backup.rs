@@ -79,8 +79,8 @@ async fn send(responses: &Responses, part: &SnapshotResponse) -> Result<(), Stat
     timeout(STALLED, responses.send(part)).await.map_err(late)?
 }
 
-/// Divides keys and leases into at least one message. The leases come last, because on an older node they begin when they
-/// are loaded.
+/// Divides keys and leases into at least one message. The leases come last, because on an older node they begin when
+/// they are loaded.
 pub(crate) fn parts(Load { revision, leases, kvs }: Load) -> Vec<Load> {
     let (mut parts, mut part, mut bytes) = (Vec::new(), Vec::new(), 0);
     for kv in kvs {

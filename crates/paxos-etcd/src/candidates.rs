@@ -1,7 +1,7 @@
 //! When the key of a failed `Lock` or `Campaign` may be removed.
 //!
-//! Calls with the same name and lease write the same key, as when a client repeats its call. The key must go when all of
-//! them have failed, and must stay while one of them may hold the lock. A node knows this only for its own calls.
+//! Calls with the same name and lease write the same key, as when a client repeats its call. The key must go when all
+//! of them have failed, and must stay while one of them may hold the lock. A node knows this only for its own calls.
 
 use std::collections::BTreeMap;
 
@@ -44,8 +44,8 @@ impl Candidates {
         calls.undecided += 1;
     }
 
-    /// A call has its outcome. If it has failed after a write, `failed` has this write. The last call that is decided gets the
-    /// transaction that removes the key for all of them.
+    /// A call has its outcome. If it has failed after a write, `failed` has this write. The last call that is decided
+    /// gets the transaction that removes the key for all of them.
     pub(crate) fn decide(&mut self, key: &Bytes, failed: Option<Writes>) -> Option<Call> {
         let calls = self.0.get_mut(key)?;
         calls.undecided -= 1;
@@ -75,8 +75,9 @@ impl Writes {
         Self { name, created, last: written, count: 1 }
     }
 
-    /// Removes the key if these were all its writes. If a call at another node has written it too, the key stays if that call
-    /// came later, because it then decides. It also stays if it is first, because an earlier call may hold the lock.
+    /// Removes the key if these were all its writes. If a call at another node has written it too, the key stays if
+    /// that call came later, because it then decides. It also stays if it is first, because an earlier call may hold
+    /// the lock.
     fn removal(&self, key: &Bytes) -> Call {
         let own = || Compare { key: key.clone(), ..Default::default() };
         let choice = |compare, success: Option<Operation>, failure: Option<Operation>| {
@@ -107,8 +108,8 @@ mod tests {
 
     #[test]
     fn the_key_goes_unless_a_call_may_need_it() {
-        // The writes in order. `a` is another key. The others are of the same key, by a call of this node that has `failed`
-        // or that `waits`, or by a call at `another` node.
+        // The writes in order. `a` is another key. The others are of the same key, by a call of this node that has
+        // `failed` or that `waits`, or by a call at `another` node.
         for (writes, stays) in [
             ("failed", false),
             ("a failed", false),

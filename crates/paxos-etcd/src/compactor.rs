@@ -1,10 +1,10 @@
 //! Compacts the history for `--auto-compaction-retention`. The leader sends the same request as a client could.
 //!
-//! The store has no times. So each node notes its revision from time to time, and a new leader can continue. A node that has
-//! restarted or was behind only keeps more than it must.
+//! The store has no times. So each node notes its revision from time to time, and a new leader can continue. A node
+//! that has restarted or was behind only keeps more than it must.
 //!
-//! A number of revisions is applied only every five minutes, as in etcd, because a busy store passes the common 1,000 revisions
-//! in less than a second. It is applied earlier if the store would fill.
+//! A number of revisions is applied only every five minutes, as in etcd, because a busy store passes the common 1,000
+//! revisions in less than a second. It is applied earlier if the store would fill.
 
 use std::{collections::VecDeque, time::Duration};
 

@@ -1,7 +1,7 @@
 //! Passes the responses of watches from the process to a client. Their events stay encoded.
 //!
-//! One revision can have 100,000 events, which are too many for one step of the process. So the server allows fragments in
-//! each watch, and joins them if the client has not allowed them.
+//! One revision can have 100,000 events, which are too many for one step of the process. So the server allows fragments
+//! in each watch, and joins them if the client has not allowed them.
 
 use std::collections::{BTreeSet, VecDeque};
 
@@ -29,8 +29,8 @@ messages! {
 }
 
 impl Encoded {
-    /// Thousands of streams can have events at once. Only one with many events continues in each round of the runtime, so
-    /// that other calls do not wait for all of them.
+    /// Thousands of streams can have events at once. Only one with many events continues in each round of the runtime,
+    /// so that other calls do not wait for all of them.
     pub(crate) async fn in_turn(self) -> impl Iterator<Item = Response> {
         static TURN: Mutex<()> = Mutex::const_new(());
         if FEW < self.encoded_len() {

@@ -1,7 +1,7 @@
 //! Passes the frames of a client to the crate h2 (RFC 9113, §4.1), without what h2 would refuse and etcd accepts.
 //!
-//! The headers of a request become one short frame: see `headers.rs`. Empty frames of data are dropped, because h2 closes a
-//! connection after 100 of them, and has no setting for this. All other bytes pass unchanged.
+//! The headers of a request become one short frame: see `headers.rs`. Empty frames of data are dropped, because h2
+//! closes a connection after 100 of them, and has no setting for this. All other bytes pass unchanged.
 //!
 //! `paxos-fuzz` compiles this file and `headers.rs` too, so they use no other module of this crate.
 
@@ -47,8 +47,8 @@ impl Frames {
         self.block.as_ref().map_or(0, |block| block.bytes.len())
     }
 
-    /// Takes bytes of the client, and appends those for h2 to `out`. It leaves the rest in `bytes` when `out` is long, because
-    /// one byte of a header can stand for thousands. After an error, the connection must be closed.
+    /// Takes bytes of the client, and appends those for h2 to `out`. It leaves the rest in `bytes` when `out` is long,
+    /// because one byte of a header can stand for thousands. After an error, the connection must be closed.
     pub(crate) fn translate(&mut self, bytes: &mut Bytes, out: &mut Vec<u8>) -> io::Result<()> {
         while !bytes.is_empty() && out.len() < TURN {
             let length = bytes.len().min(if self.left == 0 { HEAD - self.head.len() } else { self.left });
@@ -125,7 +125,8 @@ fn invalid(why: &str) -> io::Error {
 
 /// The bytes that are read from one connection before the others get their turn. They hold a few hundred calls.
 pub(crate) const TURN: usize = 16 << 10;
-/// The bytes in the headers of a request, as they are sent. This is enough for tokens and traces. Longer headers cost the connection.
+/// The bytes in the headers of a request, as they are sent. This is enough for tokens and traces. Longer headers cost
+/// the connection.
 pub(crate) const HEADER_BLOCK: usize = 256 << 10;
 /// The lengths of the text that begins a connection, and of the head of a frame.
 const PREFACE: usize = 24;

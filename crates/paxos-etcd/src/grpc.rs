@@ -1,5 +1,5 @@
-//! One call of gRPC, on a stream of HTTP/2. Messages pass as bytes, and `routes.rs` knows their types. So the project needs no
-//! generated code.
+//! One call of gRPC, on a stream of HTTP/2. Messages pass as bytes, and `routes.rs` knows their types. So the project
+//! needs no generated code.
 
 use std::{
     future::{pending, poll_fn},
@@ -106,8 +106,8 @@ impl Call {
         Ok(out.send(Unsent::message(&self.account, &response))?)
     }
 
-    /// A call keeps its places until the process has answered or has taken the withdrawal. Otherwise, a client that cancels
-    /// its calls could fill the process.
+    /// A call keeps its places until the process has answered or has taken the withdrawal. Otherwise, a client that
+    /// cancels its calls could fill the process.
     async fn answer(&self, request: &Bytes, out: &mut Out) -> Result<Bytes, Status> {
         let admitted = async {
             let places = (1 + request.len() / PLACE).min(PLACES) as u32;
@@ -203,7 +203,8 @@ impl Call {
         }
     }
 
-    /// Ends a read that needs a leader when the node is no longer ready. Any other call may be executed, so it must wait.
+    /// Ends a read that needs a leader when the node is no longer ready. Any other call may be executed, so it must
+    /// wait.
     async fn unready(&self, request: &Bytes) -> Status {
         let status = self.node.unready().await;
         if !routes::is_read(self.uri.path(), request.clone()) {

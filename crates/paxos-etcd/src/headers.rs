@@ -1,10 +1,11 @@
 //! Keeps only those headers of a request that this server reads.
 //!
-//! The crate h2 checks all headers, and refuses many that etcd ignores. Above all, clients put any text into `:authority`: a
-//! URL, or a list of addresses. So the server decodes the headers itself (HPACK, RFC 7541), and gives h2 the few in [`READ`].
+//! The crate h2 checks all headers, and refuses many that etcd ignores. Above all, clients put any text into
+//! `:authority`: a URL, or a list of addresses. So the server decodes the headers itself (HPACK, RFC 7541), and gives
+//! h2 the few in [`READ`].
 //!
-//! The tables and the Huffman code come from libraries. The decoder of `httlib-hpack` is not used, because it panics at a
-//! truncated field.
+//! The tables and the Huffman code come from libraries. The decoder of `httlib-hpack` is not used, because it panics at
+//! a truncated field.
 
 use std::borrow::Cow;
 
@@ -19,7 +20,8 @@ impl Headers {
         Self(Table::with_dynamic_size(HEADER_TABLE))
     }
 
-    /// Appends the fields of `block` that the server reads to `out`, without compression. Returns `None` if `block` is invalid.
+    /// Appends the fields of `block` that the server reads to `out`, without compression. Returns `None` if `block` is
+    /// invalid.
     pub(crate) fn select(&mut self, block: &[u8], out: &mut Vec<u8>) -> Option<()> {
         let mut values = [const { None }; READ.len()];
         self.decode(block, |name, value| {

@@ -1,7 +1,8 @@
-//! The limits of the port for clients, with their reasons. `frames.rs` and `headers.rs` have those for the headers of HTTP/2.
+//! The limits of the port for clients, with their reasons. `frames.rs` and `headers.rs` have those for the headers of
+//! HTTP/2.
 //!
-//! By default, h2 protects its memory by closing a connection. That would end all watches and renewals of a client after one
-//! burst. Here, a fast client must wait, and a client that needs too much memory loses single calls.
+//! By default, h2 protects its memory by closing a connection. That would end all watches and renewals of a client
+//! after one burst. Here, a fast client must wait, and a client that needs too much memory loses single calls.
 
 use std::{
     sync::{
@@ -51,8 +52,8 @@ pub(crate) fn http2() -> h2::server::Builder {
     limits
 }
 
-/// Raises the limit of open files, and returns how many connections clients may have. A quarter of the files, and at least 192,
-/// remain for the disk, the peers, the operators and the metrics.
+/// Raises the limit of open files, and returns how many connections clients may have. A quarter of the files, and at
+/// least 192, remain for the disk, the peers, the operators and the metrics.
 pub(crate) fn connections() -> usize {
     #[cfg(unix)]
     {
@@ -66,8 +67,8 @@ pub(crate) fn connections() -> usize {
     CONNECTIONS
 }
 
-/// When a client ends, thousands of streams or connections can end together. Each waits here before it frees what it has, so
-/// that the other clients are served in between.
+/// When a client ends, thousands of streams or connections can end together. Each waits here before it frees what it
+/// has, so that the other clients are served in between.
 pub(crate) async fn turn_to_end() {
     static ENDING: Semaphore = Semaphore::const_new(64);
     let _place = ENDING.acquire().await;
@@ -147,7 +148,8 @@ const CONNECTIONS: usize = 1 << 14;
 const MEMORY: usize = 512 << 20;
 /// The bytes that an open call needs for itself.
 pub(crate) const CALL: usize = 4 << 10;
-/// The calls of one connection that are in the process at once. They fill its batches, and leave room for other connections.
+/// The calls of one connection that are in the process at once. They fill its batches, and leave room for other
+/// connections.
 pub(crate) const PLACES: usize = 1 << 10;
 /// A request takes one more place for each of this many bytes.
 pub(crate) const PLACE: usize = 4 << 10;

@@ -1,7 +1,7 @@
 //! The members of the cluster. The ID of a member is the number of its node, and a change is that of `paxos members`.
 //!
-//! etcd counts a new member for the quorum before it has started. Here it is a learner first, and `roles.rs` gives it its
-//! vote when it has caught up. So a wrong address cannot stop the cluster.
+//! etcd counts a new member for the quorum before it has started. Here it is a learner first, and `roles.rs` gives it
+//! its vote when it has caught up. So a wrong address cannot stop the cluster.
 
 use std::{
     hash::{BuildHasher as _, RandomState},
@@ -85,8 +85,8 @@ pub(crate) async fn add(
     Ok(AddResponse { header, member: members.iter().find(|member| member.id == u64::from(id.0)).cloned(), members })
 }
 
-/// Adds a member in two steps, because a leader with an earlier version refuses a change with a role. So does a cluster with a
-/// node n0. The member is a learner until its role is stored.
+/// Adds a member in two steps, because a leader with an earlier version refuses a change with a role. So does a cluster
+/// with a node n0. The member is a learner until its role is stored.
 async fn add_and_claim(
     node: &Node,
     address: String,
@@ -151,7 +151,8 @@ pub(crate) async fn lead(node: &Node, member: Id, time: Time) -> Result<Done, St
         } else if time.left().is_zero() {
             return Err(status(Error::TimedOut));
         }
-        // A follower passes the request on inside its process, where the leader does not check whether the target can vote.
+        // A follower passes the request on inside its process, where the leader does not check whether the target can
+        // vote.
         if report.alive.contains(target)
             && asked.is_none_or(|asked| AGAIN <= asked.elapsed())
             && let Ok(leader) = client.status(report.node).await
@@ -201,8 +202,9 @@ async fn carry_out(
     }
 }
 
-/// The answer after a change that was made, so it cannot be an error. If there is time, this node first applies the change, so
-/// that it lists the new members from now on, and copies the roles, which it would otherwise do a moment later.
+/// The answer after a change that was made, so it cannot be an error. If there is time, this node first applies the
+/// change, so that it lists the new members from now on, and copies the roles, which it would otherwise do a moment
+/// later.
 async fn changed(node: &Node, now: &Configuration, time: Time) -> MemberListResponse {
     let _ = timeout(time.to_answer(), async { node.catch_up().await.and(roles::copy_roles(node).await) }).await;
     let published = published(node).await.unwrap_or_default();

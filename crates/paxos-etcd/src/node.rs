@@ -60,7 +60,8 @@ impl Node {
         async { asked?.await.map_err(|_| Status::from(Cause::Stopped)) }
     }
 
-    /// Sends a request at once, and returns a future with its response. The header lacks the IDs: see [`sign`](Self::sign).
+    /// Sends a request at once, and returns a future with its response. The header lacks the IDs: see
+    /// [`sign`](Self::sign).
     pub(crate) fn call<T: Message + Default>(&self, call: Call) -> impl Future<Output = Result<T, Status>> + use<T> {
         let request = Request { call: Some(call), ..self.request() };
         let reply = self.while_awaited(request.id, self.ask(request.ask()));
@@ -143,7 +144,8 @@ impl Node {
         self.call(Call::Status(Empty {})).await
     }
 
-    /// Like [`call`](Self::call), but waits while the node is busy. A client does not reopen its stream after such an error.
+    /// Like [`call`](Self::call), but waits while the node is busy. A client does not reopen its stream after such an
+    /// error.
     pub(crate) fn insist<T: Message + Default>(&self, call: Call) -> impl Future<Output = Result<T, Status>> + use<T> {
         self.repeat(Request { call: Some(call), ..self.request() }.ask())
     }
@@ -156,7 +158,8 @@ impl Node {
 
     /// Sends a request at once, and again while the node is busy.
     pub(crate) fn repeat<T: Message + Default>(&self, ask: Ask) -> impl Future<Output = Result<T, Status>> + use<T> {
-        // The pause counts from the attempt, so that requests that were refused together do not wait one after the other.
+        // The pause counts from the attempt, so that requests that were refused together do not wait one after the
+        // other.
         let (node, mut attempt, mut sent) = (self.clone(), self.ask(ask.clone()), Instant::now());
         async move {
             for _ in 0..LOOKS {
@@ -240,8 +243,8 @@ impl Node {
         self.pass_range(request.encode_to_vec().into()).await
     }
 
-    /// Like [`range`](Self::range), with the message of a client. The process answers with the first page. The further ones come
-    /// from a copy of the store, which no later compaction changes.
+    /// Like [`range`](Self::range), with the message of a client. The process answers with the first page. The further
+    /// ones come from a copy of the store, which no later compaction changes.
     pub(crate) async fn pass_range(&self, message: Bytes) -> Result<RangeResponse, Status> {
         let mut response: RangeResponse = self.pass(Kind::Range, &message).await?;
         if response.next.is_empty() {
@@ -250,8 +253,8 @@ impl Node {
         let request: RangeRequest = read(message)?;
         let _place = self.shared.long_ranges.acquire().await;
         let store = self.copy_of_store().await?;
-        // A compaction can have come between the first page and the copy. Unless the client has named a revision, the newer one
-        // of the copy will do.
+        // A compaction can have come between the first page and the copy. Unless the client has named a revision, the
+        // newer one of the copy will do.
         if request.after(&response).is_some_and(|next| next.revision < store.compacted()) {
             response = self.page_of(&store, request.clone()).await?;
         }

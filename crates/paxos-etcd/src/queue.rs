@@ -1,5 +1,5 @@
-//! Locks and elections. Both are a queue: each client writes a key below the name, with its lease, and the client with the
-//! oldest key is first. Most clients of etcd do this themselves, with the same keys, so both ways work together.
+//! Locks and elections. Both are a queue: each client writes a key below the name, with its lease, and the client with
+//! the oldest key is first. Most clients of etcd do this themselves, with the same keys, so both ways work together.
 //!
 //! `queue/candidacy.rs` enters a queue, and leaves it if the call fails and `candidates.rs` allows this.
 
@@ -106,8 +106,8 @@ pub(crate) async fn observe(node: &Node, request: Candidate, responses: &Respons
 // ANCHOR: wait
 /// Waits until there is no older key. Each client watches only the key before its own, so a deletion wakes one client.
 ///
-/// This call has `written` its key at this revision. Returns `None` if the key is gone after another call with the same lease
-/// has written it too. That call may have failed, and removed it.
+/// This call has `written` its key at this revision. Returns `None` if the key is gone after another call with the same
+/// lease has written it too. That call may have failed, and removed it.
 async fn wait(node: &Node, place: &Place, written: i64) -> Result<Option<Header>, Status> {
     let older =
         RangeRequest { sort_order: sort::DESCEND, max_create_revision: place.revision - 1, ..oldest(&place.name) };
@@ -168,7 +168,8 @@ async fn if_created(
     node.call(created(place, success, failure)).await
 }
 
-/// A transaction with the condition that the key of `place` was created at its revision. With 0, the key must not exist.
+/// A transaction with the condition that the key of `place` was created at its revision. With 0, the key must not
+/// exist.
 fn created(place: &Place, success: Vec<Operation>, failure: Vec<Operation>) -> Call {
     let (key, create_revision) = (place.key.clone(), place.revision);
     let compare = vec![Compare { key, create_revision, target: compare::CREATE, ..Default::default() }];

@@ -1,6 +1,7 @@
 //! Logs and counts the calls that a limit refuses, and says whether the store is full.
 //!
-//! A full store raises no alarm in the replicated state. Its signs follow from its size, so they vanish when it has room.
+//! A full store raises no alarm in the replicated state. Its signs follow from its size, so they vanish when it has
+//! room.
 
 use std::{
     sync::{Mutex, MutexGuard},
@@ -53,7 +54,8 @@ pub(crate) const fn is_full(size: usize) -> bool {
     MAX_STORE < size + LONGEST_WRITE
 }
 
-/// Each limit with its name in the log and in the metrics, and with its reason. `server.rs` reports the limit of connections.
+/// Each limit with its name in the log and in the metrics, and with its reason. `server.rs` reports the limit of
+/// connections.
 const LIMITS: [(Cause, &str, &str); 7] = [
     (Cause::Refused(Error::NoSpace), "space", "the store is full, or has the alarm NOSPACE"),
     (Cause::Refused(Error::TooLarge), "request_size", "the request is too long, or concerns too many keys"),

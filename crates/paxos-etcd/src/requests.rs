@@ -48,8 +48,8 @@ impl Requests {
         Self(Mutex::new(State { frames, encoding, inflated: 0, has_ended: false, bytes, held: 0, charge }))
     }
 
-    /// Takes the frames that have arrived. The task calls this whenever it wakes, also if it needs no request now, because h2
-    /// keeps hundreds of bytes for each frame.
+    /// Takes the frames that have arrived. The task calls this whenever it wakes, also if it needs no request now,
+    /// because h2 keeps hundreds of bytes for each frame.
     pub(crate) fn collect(&self, cx: &mut Context<'_>) -> Result<(), Status> {
         let state = &mut *self.lock();
         while !state.has_ended

@@ -14,8 +14,8 @@ use crate::{
 pub(crate) struct Responses(pub(crate) mpsc::Sender<Result<Unsent, Status>>, pub(crate) Arc<Account>);
 
 impl Responses {
-    /// Waits while the client does not read. A stream has only one long response at a time, because thousands of watches can
-    /// wait for one slow client.
+    /// Waits while the client does not read. A stream has only one long response at a time, because thousands of
+    /// watches can wait for one slow client.
     pub(crate) async fn send(&self, response: &impl Message) -> Result<(), Status> {
         let mut message = Unsent::message(&self.1, &response.encode_to_vec());
         let sent;

@@ -124,12 +124,13 @@ async fn auth_status(node: &Node) -> Result<AuthStatusResponse, Status> {
     Ok(AuthStatusResponse { header: node.status().await?.header, enabled: false, auth_revision: 1 })
 }
 
-/// The calls that a node answers before it has caught up for the first time. An alarm can stop a restore, during which no
-/// node catches up.
+/// The calls that a node answers before it has caught up for the first time. An alarm can stop a restore, during which
+/// no node catches up.
 pub(crate) const WITHOUT_LEADER: [&str; 6] =
     [HEALTH, HEALTH_WATCH, SNAPSHOT, ALARM, "/etcdserverpb.Maintenance/Status", "/etcdserverpb.Cluster/MemberList"];
 
-/// Whether a call is a stream without an end of its own. A backup has one, and decides itself whether it needs a leader.
+/// Whether a call is a stream without an end of its own. A backup has one, and decides itself whether it needs a
+/// leader.
 pub(crate) fn is_endless(path: &str) -> bool {
     [WATCH, KEEP_ALIVE, OBSERVE, HEALTH_WATCH].contains(&path)
 }

@@ -1,5 +1,5 @@
-//! The port for clients. One thread serves all connections, so that clients cannot take all processors. A second one answers
-//! the handshakes of TLS, so that new clients do not delay the connected ones.
+//! The port for clients. One thread serves all connections, so that clients cannot take all processors. A second one
+//! answers the handshakes of TLS, so that new clients do not delay the connected ones.
 
 use std::{
     any::Any,
@@ -66,8 +66,8 @@ pub(crate) fn start(running: Running, port: Port) -> anyhow::Result<Box<dyn Any>
         listener.with_context(|| format!("cannot serve clients at {address}: use another --listen-clients"))?;
     listener.set_nonblocking(true)?;
     SockRef::from(&listener).listen(BACKLOG)?;
-    // The thread of the process wakes the calls that have an answer. If they run before the tasks of the connections, one
-    // write to a connection contains many answers. By default, each answer would be a write of its own.
+    // The thread of the process wakes the calls that have an answer. If they run before the tasks of the connections,
+    // one write to a connection contains many answers. By default, each answer would be a write of its own.
     let runtime = Builder::new_current_thread().global_queue_interval(1).enable_all().build()?;
     let listener = runtime.block_on(async { TcpListener::from_std(listener) })?;
     let (stop, stopped) = watch::channel(false);
@@ -155,7 +155,8 @@ impl Server {
         match &first {
             HTTP2 => {
                 let (wire, shared) = (Wire::new(io, account.charge(0)), &self.monitor.shared);
-                // A probe sends its request without waiting for the settings of the server. To hold it back helps no client.
+                // A probe sends its request without waiting for the settings of the server. To hold it back helps no
+                // client.
                 select! {
                     biased;
                     () = shared.reaches(Stage::Serving) => {}
@@ -204,7 +205,8 @@ impl Server {
                     next_stage.set(shared.reaches(Stage::Closed));
                     connection.graceful_shutdown();
                 } else {
-                    // An idle client may read nothing before its next call. This GOAWAY tells it that the call was not taken.
+                    // An idle client may read nothing before its next call. This GOAWAY tells it that the call was not
+                    // taken.
                     stage = Stage::Closed;
                     connection.abrupt_shutdown(Reason::NO_ERROR);
                 },
@@ -212,8 +214,8 @@ impl Server {
         }
     }
 
-    /// Reports a connection that this node closes. A flood of connections must not fill the disk, so the log can leave some
-    /// out. `total` counts all.
+    /// Reports a connection that this node closes. A flood of connections must not fill the disk, so the log can leave
+    /// some out. `total` counts all.
     fn log(&self, client: impl Display, why: impl Display) {
         let (node, total) = (self.monitor.shared.running.id, self.monitor.closed.fetch_add(1, Relaxed) + 1);
         let (since, lines) = &mut *self.logged.lock().expect("a panic ends the node");

@@ -35,7 +35,8 @@ pub(crate) struct Shared {
     pub(crate) running: Running,
     pub(crate) port: Port,
     pub(crate) cluster_id: u64,
-    /// The lower half of the number of the next stream of watches. Requests would soon bring it back to that of an open stream.
+    /// The lower half of the number of the next stream of watches. Requests would soon bring it back to that of an open
+    /// stream.
     pub(crate) next_stream: AtomicU32,
     /// The ID of the next request. It begins at a random number, so no other node or start uses the same.
     pub(crate) next: AtomicU64,
@@ -81,7 +82,8 @@ impl Shared {
         }
     }
 
-    /// The node's own verdict, as in `/ready`, if the node has not been ready for a second, and for longer than an election takes.
+    /// The node's own verdict, as in `/ready`, if the node has not been ready for a second, and for longer than an
+    /// election takes.
     pub(crate) fn obstacle(&self) -> Option<Obstacle> {
         let lasting = Duration::from_secs(1).max(2 * self.port.election_timeout());
         if TICK * self.unready_ticks.load(Relaxed) < lasting { None } else { self.port.obstacle() }

@@ -1,8 +1,9 @@
-//! When a node takes calls. It does so only while it can answer them, so that a client that knows all nodes uses the others
-//! meanwhile.
+//! When a node takes calls. It does so only while it can answer them, so that a client that knows all nodes uses the
+//! others meanwhile.
 //!
-//! A client of gRPC sends no call on a connection before it has the settings of the server. So a node that starts holds back
-//! its settings. A node that stops sends GOAWAY, after which a client opens no new call on the connection (RFC 9113, §6.8).
+//! A client of gRPC sends no call on a connection before it has the settings of the server. So a node that starts holds
+//! back its settings. A node that stops sends GOAWAY, after which a client opens no new call on the connection (RFC
+//! 9113, §6.8).
 
 use std::{
     mem,
@@ -28,7 +29,8 @@ use crate::{
     status::Cause,
 };
 
-/// Opens the port when the node has caught up, or has reached no leader for too long. From then on, follows its readiness.
+/// Opens the port when the node has caught up, or has reached no leader for too long. From then on, follows its
+/// readiness.
 pub(crate) async fn open(shared: Arc<Shared>) {
     let node = shared.running.id;
     let gives_up = async {
@@ -103,8 +105,8 @@ pub(crate) async fn follow_space(shared: Arc<Shared>) {
     }
 }
 
-/// Sends the clients away, and waits for their calls. The node still runs, unless it has failed, was removed, or got a second
-/// request to stop: `has_ended` tells this.
+/// Sends the clients away, and waits for their calls. The node still runs, unless it has failed, was removed, or got a
+/// second request to stop: `has_ended` tells this.
 pub(crate) async fn leave(monitor: &Monitor, has_ended: impl Fn() -> bool) {
     let (shared, usage, begin) = (&monitor.shared, &monitor.usage, Instant::now());
     shared.enter(Stage::Leaving);

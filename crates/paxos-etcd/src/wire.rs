@@ -1,5 +1,5 @@
-//! The bytes of a connection with HTTP/2. By itself, h2 reads as long as bytes arrive, and needs a system call for each longer
-//! response. Here it works in turns: each turn reads a limited number of bytes, and ends with one write.
+//! The bytes of a connection with HTTP/2. By itself, h2 reads as long as bytes arrive, and needs a system call for each
+//! longer response. Here it works in turns: each turn reads a limited number of bytes, and ends with one write.
 
 use std::{
     future::poll_fn,
@@ -63,8 +63,8 @@ impl Wire {
         .await
     }
 
-    /// After h2 has ended: waits until the client closes the connection. Otherwise, a late frame of the client would cause a
-    /// reset, which can hide the last answers.
+    /// After h2 has ended: waits until the client closes the connection. Otherwise, a late frame of the client would
+    /// cause a reset, which can hide the last answers.
     pub(crate) async fn linger(&self) {
         poll_fn(|cx| {
             loop {
@@ -102,7 +102,8 @@ impl State {
         TURN <= self.read || UNANSWERED <= self.unanswered
     }
 
-    /// Translates more bytes, and returns their number. It is 0 at the end of the connection. `space` is left as it was.
+    /// Translates more bytes, and returns their number. It is 0 at the end of the connection. `space` is left as it
+    /// was.
     fn receive(&mut self, cx: &mut Context<'_>, space: &mut ReadBuf<'_>) -> Poll<io::Result<usize>> {
         if self.received.is_empty() {
             let before = space.filled().len();

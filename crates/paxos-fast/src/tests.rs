@@ -1,5 +1,5 @@
-//! Tests that scripts cannot express: the size of quorums, and nodes of two versions. The tests of `paxos-models` measure
-//! the cost of a decision.
+//! Tests that scripts cannot express: the size of quorums, and nodes of two versions. The tests of `paxos-models`
+//! measure the cost of a decision.
 
 use alloc::vec;
 
@@ -83,8 +83,8 @@ fn nodes_of_two_versions_decide_without_a_timer() {
     }
 }
 
-/// A node learns the value from a fast quorum of votes, or from another node. Then its proposer stops, and later requests
-/// get this value.
+/// A node learns the value from a fast quorum of votes, or from another node. Then its proposer stops, and later
+/// requests get this value.
 #[test]
 fn a_proposer_stops_when_its_node_learns_the_value() {
     for messages in

@@ -1,11 +1,13 @@
 //! Decides which cluster a client or a tool believes.
 //!
-//! Two clusters can have the same name and the same key, and the address of a dead member can get a new owner. So a caller
-//! compares the cluster IDs that the nodes send in their handshakes:
+//! Two clusters can have the same name and the same key, and the address of a dead member can get a new owner. So a
+//! caller compares the cluster IDs that the nodes send in their handshakes:
 //!
-//! 1. It first asks all addresses that its user has given, and believes the cluster that has more than half of the answers.
+//! 1. It first asks all addresses that its user has given, and believes the cluster that has more than half of the
+//!    answers.
 //! 2. From then on, it refuses each node that has no mark of this cluster.
-//! 3. A client changes to another cluster only if this one answers at more than half of the given addresses, as after a restore.
+//! 3. A client changes to another cluster only if this one answers at more than half of the given addresses, as after a
+//!    restore.
 //!
 //! Nodes up to version 0.3.0 send no cluster ID, so they are always believed.
 //!
@@ -36,7 +38,8 @@ pub struct Claim(pub Option<ClusterId>);
 pub struct Belief {
     /// `None` if no node has sent a cluster ID.
     id: Option<ClusterId>,
-    /// The first answers, if none had a majority. They may come from nodes that have not met yet, or from several clusters.
+    /// The first answers, if none had a majority. They may come from nodes that have not met yet, or from several
+    /// clusters.
     undecided: Vec<ClusterId>,
 }
 
@@ -47,8 +50,8 @@ impl Belief {
         Self { id: node.0.clone(), undecided: Vec::new() }
     }
 
-    /// The belief of a new caller that has got these `answers`. `None` without answers, and if they come from several clusters
-    /// of which none has more than half. A node without marks has no vote in this.
+    /// The belief of a new caller that has got these `answers`. `None` without answers, and if they come from several
+    /// clusters of which none has more than half. A node without marks has no vote in this.
     fn first(answers: &[Claim]) -> Option<Self> {
         let ids: Vec<_> = answers.iter().filter_map(Claim::marks).collect();
         if ids.is_empty() {
@@ -67,8 +70,8 @@ impl Belief {
         majority(&ids, addresses).is_some() || addresses < 2 * (answers.len() - ids.len())
     }
 
-    /// Whether a caller must give its `silent` addresses much more time: they could outvote the `answers`, or break a tie.
-    /// Otherwise, a near node of another cluster would win against far or busy nodes of the right one.
+    /// Whether a caller must give its `silent` addresses much more time: they could outvote the `answers`, or break a
+    /// tie. Otherwise, a near node of another cluster would win against far or busy nodes of the right one.
     fn is_open(answers: &[Claim], silent: usize) -> bool {
         answers.len() < silent || Self::first(answers).is_none()
     }
@@ -86,8 +89,9 @@ impl Belief {
         majority(&others.filter_map(Claim::marks).collect::<Vec<_>>(), addresses)
     }
 
-    /// Takes the marks of `node`, if this belief has none yet. Returns whether `node` may belong to another cluster than the
-    /// earlier nodes, so that sessions must end. This is not assumed if those nodes have only had an earlier version.
+    /// Takes the marks of `node`, if this belief has none yet. Returns whether `node` may belong to another cluster
+    /// than the earlier nodes, so that sessions must end. This is not assumed if those nodes have only had an earlier
+    /// version.
     fn learn(&mut self, node: &Claim) -> bool {
         let is_news = self.marks().is_none() && node.marks().is_some();
         is_news && core::mem::replace(self, Self::of(node)).id.is_some()
@@ -102,8 +106,8 @@ impl Belief {
         self.check_as(false, node)
     }
 
-    /// The same for the requests of an operator. These can also go to a node without marks, which has just joined or lost its
-    /// data. Such a node may still turn out to belong to another cluster, so it gets no requests of a client.
+    /// The same for the requests of an operator. These can also go to a node without marks, which has just joined or
+    /// lost its data. Such a node may still turn out to belong to another cluster, so it gets no requests of a client.
     ///
     /// # Errors
     ///

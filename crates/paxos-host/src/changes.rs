@@ -1,8 +1,8 @@
 //! Decides whether a leader may propose a change of members now.
 //!
-//! If the new voters have no running quorum, the log stops, and no further change can repair this. A node can have failed a
-//! moment ago. So the leader lets a change wait until enough nodes have shown that they have all slots from before its first
-//! request. The client repeats the request meanwhile.
+//! If the new voters have no running quorum, the log stops, and no further change can repair this. A node can have
+//! failed a moment ago. So the leader lets a change wait until enough nodes have shown that they have all slots from
+//! before its first request. The client repeats the request meanwhile.
 
 use alloc::collections::BTreeMap;
 use core::time::Duration;
@@ -42,7 +42,8 @@ impl Gate {
     ) -> Result<(), Refusal> {
         let readiness = meter.readiness(now, links);
         if !readiness.leads() {
-            // The process could become the leader before it gets the request, and would then propose without a measurement.
+            // The process could become the leader before it gets the request, and would then propose without a
+            // measurement.
             return Err(Refusal::NotLeader(readiness.leader));
         }
         let current = report.configuration.members.number;
@@ -73,7 +74,8 @@ mod tests {
 
     use super::*;
 
-    /// n1 leads three nodes. Each step has its time in milliseconds: `2@10` is an answer of n2, and `-3@20` asks to remove n3.
+    /// n1 leads three nodes. Each step has its time in milliseconds: `2@10` is an answer of n2, and `-3@20` asks to
+    /// remove n3.
     fn answers(steps: &str) -> Vec<Result<(), Refusal>> {
         let node = NodeId(1);
         let configuration = Configuration::first(Rule::Majority.of(NodeSet::first(3)).unwrap(), 1);

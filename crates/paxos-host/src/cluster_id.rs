@@ -1,8 +1,9 @@
 //! The ID of a cluster: a set of random numbers, its *marks*.
 //!
-//! One number would need an agreement, and two groups of nodes that start apart could each choose their own. So each first
-//! member adds a mark of its own, which is the beginning of its data ID, and nodes pass on the marks that they have. A
-//! node that joins or has lost its disk only inherits marks. No mark is ever removed, so old copies of the set stay valid.
+//! One number would need an agreement, and two groups of nodes that start apart could each choose their own. So each
+//! first member adds a mark of its own, which is the beginning of its data ID, and nodes pass on the marks that they
+//! have. A node that joins or has lost its disk only inherits marks. No mark is ever removed, so old copies of the set
+//! stay valid.
 //!
 //! | two sets have | the nodes belong to |
 //! |---|---|
@@ -12,8 +13,9 @@
 //!
 //! Any two majorities have a common node. So the last case ends when a majority of each cluster has met.
 //!
-//! After a restore, all first members also share a mark that comes from the backup. So clusters from the same backup have a
-//! common mark. Their nodes refuse each other by their data IDs, and clients tell them apart by their other marks.
+//! After a restore, all first members also share a mark that comes from the backup. So clusters from the same backup
+//! have a common mark. Their nodes refuse each other by their data IDs, and clients tell them apart by their other
+//! marks.
 //!
 //! The marks are in the file [`FILE`] beside the log. The file is valid on every node of the cluster:
 //!
@@ -99,7 +101,8 @@ impl ClusterId {
         self.may_match(other) || (self.0.len().min(other.0.len()) < 2 && !self.contradicts(other))
     }
 
-    /// Says from which backups two clusters come, if one of them was restored. `name` and `other_name` are the subjects.
+    /// Says from which backups two clusters come, if one of them was restored. `name` and `other_name` are the
+    /// subjects.
     pub fn origins(&self, name: &str, other: &Self, other_name: &str) -> Option<String> {
         Some(match (self.seed(), other.seed()) {
             (Some(own), Some(its)) if own == its => format!("both were restored from the backup {own}, but separately"),

@@ -1,6 +1,7 @@
 //! Leads one call that changes the members: when it asks, proposes and waits, and what its caller is told in the end.
 //!
-//! Create a [`Course`], and begin with [`Step::Ask`]. Each [`Step`] names the method that gets its result and returns the next step.
+//! Create a [`Course`], and begin with [`Step::Ask`]. Each [`Step`] names the method that gets its result and returns
+//! the next step.
 
 #[cfg(test)]
 mod tests;
@@ -39,8 +40,8 @@ pub struct Course {
 /// What the driver does next.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Step {
-    /// Find the leader with a read, and ask it for the members on the same connection. Then call [`Course::on_report`] or
-    /// [`Course::on_failure`].
+    /// Find the leader with a read, and ask it for the members on the same connection. Then call [`Course::on_report`]
+    /// or [`Course::on_failure`].
     Ask,
     /// Make a [`Plan`] for the members in this report, and call [`Course::on_plan`].
     Plan(Report),
@@ -94,7 +95,8 @@ pub enum Failure {
 }
 
 impl Course {
-    /// A call that asks for no change after `limit`. Then it waits at most `grace` for the end of a change that it has made.
+    /// A call that asks for no change after `limit`. Then it waits at most `grace` for the end of a change that it has
+    /// made.
     pub fn new(limit: Duration, grace: Duration) -> Self {
         Self { limit, grace, ..Self::default() }
     }
@@ -107,7 +109,8 @@ impl Course {
         self.begin_round(report)
     }
 
-    /// Ends the call after this failure of its last request. The caller is told "not done" or "refused" only if this is certain.
+    /// Ends the call after this failure of its last request. The caller is told "not done" or "refused" only if this is
+    /// certain.
     pub fn on_failure(&self, failure: Failure) -> Step {
         Step::End(Err(match failure {
             Failure::NotDone(why) if self.has_acted => Failure::Unknown(why),
@@ -137,7 +140,8 @@ impl Course {
         Step::Propose { leader: report.node, next, era }
     }
 
-    /// The request for a change has ended. Even a late call goes on to look at the result of a change that it may have made.
+    /// The request for a change has ended. Even a late call goes on to look at the result of a change that it may have
+    /// made.
     pub fn on_answer(&mut self, answer: Answer, now: Duration) -> Step {
         let number = self.proposal.take().expect("an answer follows a proposal");
         self.is_late = self.limit <= now;
@@ -218,7 +222,8 @@ impl Move {
         Self { addresses, planned: None }
     }
 
-    /// A report can have addresses that the log lacks. So the move is done only when the members are those that it has planned.
+    /// A report can have addresses that the log lacks. So the move is done only when the members are those that it has
+    /// planned.
     ///
     /// # Errors
     ///

@@ -2,7 +2,8 @@
 //!
 //! # How to drive it
 //!
-//! 1. Create a [`Membership`] at each start. After each batch of the process, call [`Membership::update`], and do its [`Tasks`].
+//! 1. Create a [`Membership`] at each start. After each batch of the process, call [`Membership::update`], and do its
+//!    [`Tasks`].
 //! 2. Pass each report for a client through [`Membership::adjust_report`].
 //! 3. Before the leader proposes a change, call [`Membership::check`]. If it returns a [`Check`], make its calls.
 
@@ -21,7 +22,8 @@ use crate::{
 #[derive(Clone, Debug)]
 pub struct Membership {
     first: Members,
-    /// The number of the change in the file at the start. A node that reads its log again must not return to older addresses.
+    /// The number of the change in the file at the start. A node that reads its log again must not return to older
+    /// addresses.
     stored: u64,
     /// The number of the change whose addresses the roster has.
     located: u64,
@@ -47,7 +49,8 @@ pub struct Tasks {
 }
 
 impl Membership {
-    /// `first` is the configuration of a node without records. `stored` is the number of the change in the file `members`, or 0.
+    /// `first` is the configuration of a node without records. `stored` is the number of the change in the file
+    /// `members`, or 0.
     pub fn new(first: &Configuration, stored: u64) -> Self {
         let used = version(first);
         Self {
@@ -70,7 +73,8 @@ impl Membership {
         version(used) == self.used && self.chosen == self.used
     }
 
-    /// Passes a change on to the roster. `used` is the configuration of the process, and `chosen` is the one in its report.
+    /// Passes a change on to the roster. `used` is the configuration of the process, and `chosen` is the one in its
+    /// report.
     pub fn update<A: Address>(
         &mut self,
         used: &Configuration,
@@ -97,15 +101,15 @@ impl Membership {
         Tasks { has_changed, store }
     }
 
-    /// [Locates](Self::locate) the members, and counts only the `linked` peers as alive. A closed connection shows the end of a
-    /// node before the leader misses its answers.
+    /// [Locates](Self::locate) the members, and counts only the `linked` peers as alive. A closed connection shows the
+    /// end of a node before the leader misses its answers.
     pub fn adjust_report<A: Address>(&self, report: &mut Report, linked: NodeSet, roster: &Roster<A>, strays: &Strays) {
         report.alive = report.alive.intersection(linked.with(roster.node()));
         self.locate(&mut report.configuration, roster, strays);
     }
 
-    /// Gives the members the addresses that a client may follow. Changes are planned with them, so the first change stores the
-    /// addresses of all nodes, and a change in a copy of a cluster replaces those of the original.
+    /// Gives the members the addresses that a client may follow. Changes are planned with them, so the first change
+    /// stores the addresses of all nodes, and a change in a copy of a cluster replaces those of the original.
     pub fn locate<A: Address>(&self, now: &mut Configuration, roster: &Roster<A>, strays: &Strays) {
         if self.located < now.members.number && !roster.is_elsewhere() {
             return; // the roster gets this change at the end of the batch
@@ -122,7 +126,8 @@ impl Membership {
         }
     }
 
-    /// Checks the addresses and the versions for a change to `next`. Returns the calls that must succeed too, if there are any.
+    /// Checks the addresses and the versions for a change to `next`. Returns the calls that must succeed too, if there
+    /// are any.
     pub fn check<A: Address>(
         &self,
         next: &Members,
@@ -140,8 +145,8 @@ impl Membership {
 
     /// Nodes of an older version must neither get the first change nor continue without it.
     ///
-    /// A node that is down may have any version. It must not prevent the change, because it may be dead. So it is enough
-    /// that the updated nodes are a quorum. They refuse an older node when it returns.
+    /// A node that is down may have any version. It must not prevent the change, because it may be dead. So it is
+    /// enough that the updated nodes are a quorum. They refuse an older node when it returns.
     fn older_nodes<A: Address>(&self, next: &Members, linked: NodeSet, roster: &Roster<A>) -> Option<Objection> {
         let quorums = (next.number == 1).then_some(self.first.quorums)?;
         let nodes = |understands| {

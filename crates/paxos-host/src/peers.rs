@@ -1,4 +1,5 @@
-//! Decides whether two nodes may exchange messages: they must belong to the same cluster, and each must have its own data.
+//! Decides whether two nodes may exchange messages: they must belong to the same cluster, and each must have its own
+//! data.
 //!
 //! A node has three values for this:
 //!
@@ -9,9 +10,11 @@
 //! # How to drive it
 //!
 //! 1. At a start, call [`Known::open`] and [`Pasts::new`], and after the replay [`Pasts::replayed`].
-//! 2. For a connection, each node lends its values to a [`Handshake`]. [`Handshake::call`] shows the steps, and does them all.
+//! 2. For a connection, each node lends its values to a [`Handshake`]. [`Handshake::call`] shows the steps, and does
+//!    them all.
 //! 3. Call [`Pasts::proves`] before messages leave, and [`Pasts::heard`] when messages or heartbeats arrive.
-//! 4. Stop the node if [`Known::lost`] or [`Pasts::old_copy`] has an explanation, or if its roster says that it is removed.
+//! 4. Stop the node if [`Known::lost`] or [`Pasts::old_copy`] has an explanation, or if its roster says that it is
+//!    removed.
 
 mod handshake;
 

@@ -1,15 +1,17 @@
 //! Decides from test calls whether the addresses of the members work.
 //!
-//! Before a learner votes, the leader asks each voter to call all others at the addresses in the change. A working leader
-//! shows only that its own links work, and these can use other addresses. Before a member moves, the voters call this member.
-//! A node to which no voter is connected counts as down and prevents nothing, so that a dead voter can be replaced.
+//! Before a learner votes, the leader asks each voter to call all others at the addresses in the change. A working
+//! leader shows only that its own links work, and these can use other addresses. Before a member moves, the voters call
+//! this member. A node to which no voter is connected counts as down and prevents nothing, so that a dead voter can be
+//! replaced.
 //!
 //! # How to drive it
 //!
-//! A test call connects to an address as an operator, and returns an [`Answer`]. `linked` always has the peers to which the
-//! node has an outgoing connection.
+//! A test call connects to an address as an operator, and returns an [`Answer`]. `linked` always has the peers to which
+//! the node has an outgoing connection.
 //!
-//! 1. The leader gets a [`Check`] from [`membership`](crate::membership). It sends [`Check::calls`] to [`Check::callers`].
+//! 1. The leader gets a [`Check`] from [`membership`](crate::membership). It sends [`Check::calls`] to
+//!    [`Check::callers`].
 //! 2. Each of them calls [`Calls::addresses`], and returns [`Calls::results`].
 //! 3. The leader takes [`Check::objection`]. Until then, the objection is `InProgress`.
 //!
@@ -105,8 +107,8 @@ impl Check {
         }
     }
 
-    /// Why the change must wait. `results` has an entry for each caller: an error if the leader could not ask it. With `call`,
-    /// the leader looks for a missing member at other addresses.
+    /// Why the change must wait. `results` has an entry for each caller: an error if the leader could not ask it. With
+    /// `call`, the leader looks for a missing member at other addresses.
     pub fn objection<A: Address>(
         &self,
         results: &BTreeMap<NodeId, Result<CallResults, String>>,
@@ -152,7 +154,8 @@ impl Check {
 }
 
 impl Calls {
-    /// Where a node calls whom. A dead machine can be silent. So a member without a connection is called only if it moves.
+    /// Where a node calls whom. A dead machine can be silent. So a member without a connection is called only if it
+    /// moves.
     pub fn addresses<A: Address>(&self, linked: NodeSet) -> BTreeMap<NodeId, A> {
         let due = linked.union(self.moved).intersection(self.called);
         parse_all(self.texts().filter(|(node, _)| due.contains(**node)))

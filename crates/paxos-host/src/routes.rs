@@ -1,16 +1,17 @@
 //! The addresses at which a node calls its peers, and those that it reports to clients.
 //!
-//! The log has the true address of each member. But a node must reach its peers before it has the newest log, and a copy of
-//! a cluster has the log of the original. So there are two more sources: the operator, and the hello of each peer.
+//! The log has the true address of each member. But a node must reach its peers before it has the newest log, and a
+//! copy of a cluster has the log of the original. So there are two more sources: the operator, and the hello of each
+//! peer.
 //!
-//! A node that was down during a change can learn about it only from a leader that it may not know. So it accepts every node of
-//! its cluster, and answers at the address in the hello.
+//! A node that was down during a change can learn about it only from a leader that it may not know. So it accepts every
+//! node of its cluster, and answers at the address in the hello.
 //!
 //! # How to drive it
 //!
-//! Create a [`Roster`] at each start. [`membership`](crate::membership) and the handshakes of [`peers`](crate::peers) change it.
-//! Call each of [`Roster::peers`] at its [`Roster::routes`]. Close the connections of a peer [`FAREWELL`] after it is
-//! [removed](Roster::removed), and at once if it [is too old](Roster::is_too_old). See also [`NEXT_CALL`].
+//! Create a [`Roster`] at each start. [`membership`](crate::membership) and the handshakes of [`peers`](crate::peers)
+//! change it. Call each of [`Roster::peers`] at its [`Roster::routes`]. Close the connections of a peer [`FAREWELL`]
+//! after it is [removed](Roster::removed), and at once if it [is too old](Roster::is_too_old). See also [`NEXT_CALL`].
 
 use alloc::{collections::BTreeMap, format, string::String, vec::Vec};
 use core::time::Duration;
@@ -84,7 +85,8 @@ impl<A: Address> Roster<A> {
         self.node
     }
 
-    /// The members have changed. From now on, the node refuses the `removed` nodes, and versions that cannot read changes.
+    /// The members have changed. From now on, the node refuses the `removed` nodes, and versions that cannot read
+    /// changes.
     pub fn change(&mut self, members: impl IntoIterator<Item = (NodeId, A)>, removed: NodeSet) {
         members.into_iter().for_each(|(node, address)| update(&mut self.route(node).logged, Some(address)));
         self.removed = self.removed.union(removed);
@@ -97,8 +99,9 @@ impl<A: Address> Roster<A> {
         self.routes.iter_mut().for_each(|(node, route)| update(&mut route.logged, members.get(node).cloned()));
     }
 
-    /// A node without data takes its cluster ID from the first peer that it reaches. But the address of a dead member may
-    /// now belong to another cluster. So for a few seconds, such a node calls only these `peers`, which are known to run.
+    /// A node without data takes its cluster ID from the first peer that it reaches. But the address of a dead member
+    /// may now belong to another cluster. So for a few seconds, such a node calls only these `peers`, which are known
+    /// to run.
     pub fn call_first(&mut self, peers: NodeSet) {
         self.first = peers.without(self.node);
     }
@@ -152,8 +155,8 @@ impl<A: Address> Roster<A> {
         self.address(node).filter(|own| !own.is_unspecified()).or_else(|| self.published(node))
     }
 
-    /// Whether the operator contradicts the log about some member, and agrees with it about none. This node may then belong
-    /// to a copy, which no handshake can tell from the original. So it does not use the addresses in the log.
+    /// Whether the operator contradicts the log about some member, and agrees with it about none. This node may then
+    /// belong to a copy, which no handshake can tell from the original. So it does not use the addresses in the log.
     pub fn is_elsewhere(&self) -> bool {
         let members = self.routes.iter().filter(|(node, _)| !self.removed.contains(**node));
         let both = members.filter_map(|(_, route)| route.given.as_ref().zip(route.logged.as_ref()));
@@ -274,7 +277,8 @@ fn removal(node: NodeId) -> String {
 }
 
 /// A peer that knows the address of this node calls within this time. So if the address was not
-/// [confirmed](Presence::is_confirmed) in a hello, and the peer has not called this long after the confirmation, connect again.
+/// [confirmed](Presence::is_confirmed) in a hello, and the peer has not called this long after the confirmation,
+/// connect again.
 pub const NEXT_CALL: Duration = Duration::from_millis(1500);
 /// How long a removed node and its connections remain.
 pub const FAREWELL: Duration = Duration::from_secs(1);

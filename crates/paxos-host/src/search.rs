@@ -1,7 +1,8 @@
 //! Decides which node a client asks next when it looks for the leader.
 //!
-//! A node that is cut off can keep naming a dead leader. If the client only followed hints and took the next node after a
-//! failure, it could go back and forth between these two. So it searches in rounds, and each round reaches every node.
+//! A node that is cut off can keep naming a dead leader. If the client only followed hints and took the next node after
+//! a failure, it could go back and forth between these two. So it searches in rounds, and each round reaches every
+//! node.
 
 use paxos_process::{NodeId, NodeSet};
 

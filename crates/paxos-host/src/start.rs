@@ -2,8 +2,9 @@
 //!
 //! The danger is a node that has lost its disk and takes itself for new. It could vote twice in the same ballot.
 //!
-//! To drive a start, read the [`Options`] and the [`Disk`] once, and begin with empty [`Answers`]. Then call [`start`] in a
-//! loop, and do what each [`Step`] says. While the node runs, drive its [`Watch`]. When the run has ended, call [`after_run`].
+//! To drive a start, read the [`Options`] and the [`Disk`] once, and begin with empty [`Answers`]. Then call [`start`]
+//! in a loop, and do what each [`Step`] says. While the node runs, drive its [`Watch`]. When the run has ended, call
+//! [`after_run`].
 
 mod facts;
 mod step;
@@ -62,7 +63,8 @@ pub fn start(options: &Options, disk: &Disk, answers: &Answers) -> Step {
     }
 }
 
-/// Why an earlier run forbids this start. A disagreement comes first, because a removed node is told to delete its data.
+/// Why an earlier run forbids this start. A disagreement comes first, because a removed node is told to delete its
+/// data.
 fn ban(options: &Options, disk: &Disk) -> Option<Refusal> {
     let removal = disk.members.filter(|stored| stored.excludes(options.node)).map(|_| Refusal::Removed);
     let disagreement = disk.disagreement.clone().map(Refusal::Disagreement);
@@ -98,7 +100,8 @@ fn with_other_log(options: &Options, disk: &Disk, answers: &Answers, stored: &st
     }
 }
 
-/// Starts without the leader. The checks come before the log is opened, so that a refused command leaves nothing behind.
+/// Starts without the leader. The checks come before the log is opened, so that a refused command leaves nothing
+/// behind.
 fn as_member(options: &Options, disk: &Disk, answers: &Answers, first: Quorums) -> Step {
     if options.intent != Intent::NewCluster && !options.recovers && disk.is_empty {
         return Step::Refuse(Refusal::NoData);

@@ -9,8 +9,8 @@ use paxos_process::{NodeId, NodeSet, Syncs};
 pub struct Follower {
     /// Its ID.
     pub node: NodeId,
-    /// See [`readiness`](crate::readiness). A follower of Multi-Paxos learns slots before its disk has them, so a slow disk
-    /// does not show here.
+    /// See [`readiness`](crate::readiness). A follower of Multi-Paxos learns slots before its disk has them, so a slow
+    /// disk does not show here.
     pub lag: Duration,
     /// The time of its last sync, or of the running one if this is longer.
     pub last_sync: Duration,
@@ -21,14 +21,15 @@ pub struct Follower {
 pub enum Reason<'a> {
     /// It will stop, so any successor is better than none. It has already asked these nodes in vain.
     Stop(NodeSet),
-    /// Its disk is [behind](Syncs::is_behind). The function says whether some nodes can elect a leader and choose values.
+    /// Its disk is [behind](Syncs::is_behind). The function says whether some nodes can elect a leader and choose
+    /// values.
     Disk(&'a dyn Fn(NodeSet) -> bool),
 }
 
 /// The follower that can serve first. `None` if the leader should stay.
 ///
-/// A leader flees from its disk only if the disks of a quorum work. Otherwise no successor could be elected before the stall
-/// ends, and the change would only cost an election, and restart the leases of all clients.
+/// A leader flees from its disk only if the disks of a quorum work. Otherwise no successor could be elected before the
+/// stall ends, and the change would only cost an election, and restart the leases of all clients.
 #[must_use]
 pub fn successor(reason: Reason<'_>, followers: &[Follower]) -> Option<Follower> {
     // A successor must catch up, and then sync its ballot and its first vote.

@@ -1,8 +1,8 @@
 //! Decides when the disk of a node works, and keeps each vote until all earlier records are stable.
 //!
-//! The disk works in *rounds*. A round appends the waiting records, and syncs them. If the log is long, it then writes a piece
-//! of a new log, and at last replaces the old one. Nothing is appended during a round, so a sync covers exactly the records from
-//! before it:
+//! The disk works in *rounds*. A round appends the waiting records, and syncs them. If the log is long, it then writes
+//! a piece of a new log, and at last replaces the old one. Nothing is appended during a round, so a sync covers exactly
+//! the records from before it:
 //!
 //! ```text
 //! records   r1  r2 │ r3        r4 │
@@ -11,8 +11,8 @@
 //! sent                            v1             v2
 //! ```
 //!
-//! [`Syncs`] decides whether the process goes on during a round. The records and the votes stay with the driver, which is
-//! `paxos-node` or `paxos-sim`. After each batch, it reports them, calls [`Writer::end_batch`], and carries out each
+//! [`Syncs`] decides whether the process goes on during a round. The records and the votes stay with the driver, which
+//! is `paxos-node` or `paxos-sim`. After each batch, it reports them, calls [`Writer::end_batch`], and carries out each
 //! [`Order`] of [`Writer::next`].
 
 use core::{mem, time::Duration};
@@ -92,8 +92,8 @@ pub enum Order {
     RaiseFormat,
     /// Append the waiting records, and call [`Writer::appended`].
     Append,
-    /// Take a checkpoint of the process, for the next [`Job::Copy`]. It must have the same state as the appended records, so
-    /// it cannot be taken after the sync.
+    /// Take a checkpoint of the process, for the next [`Job::Copy`]. It must have the same state as the appended
+    /// records, so it cannot be taken after the sync.
     TakeCheckpoint,
     /// Give the disk this job, and wait for it up to this time, or without a limit. Call [`Writer::ended`] at its end.
     Run(Job, Option<Duration>),
@@ -299,8 +299,8 @@ impl Writer {
         let bytes = self.unstable_bytes();
         let Some(time) = self.job_time(now).filter(|time| Syncs::is_behind(*time, bytes)) else { return advice };
         advice.warning = has_passed(&mut self.warned, now, BETWEEN_WARNINGS).then_some(time);
-        // The followers have got the proposal when the first vote was made. Only since then can their disks have shown that they
-        // do not hang too.
+        // The followers have got the proposal when the first vote was made. Only since then can their disks have shown
+        // that they do not hang too.
         let first_vote = self.current.first_vote.or(self.next.first_vote);
         let waited = first_vote.map_or(Duration::ZERO, |first| now.saturating_sub(first));
         advice.hand_over = Syncs::is_behind(waited, bytes) && has_passed(&mut self.advised, now, BETWEEN_ADVICE);

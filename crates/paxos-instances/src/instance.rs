@@ -55,8 +55,8 @@ impl<V: Value> Decision<V> for paxos_fast::Replica<V> {
         Self::new(id, quorums).coordinated_by(members.iter().nth(turn).unwrap_or(id))
     }
 
-    /// The fast ballot needs a fast quorum, and the coordinator after a collision. Without them, the slot would wait for a
-    /// timeout. So the node begins with a ballot of its own, as in Basic Paxos (*Fast Paxos*, §3.3).
+    /// The fast ballot needs a fast quorum, and the coordinator after a collision. Without them, the slot would wait
+    /// for a timeout. So the node begins with a ballot of its own, as in Basic Paxos (*Fast Paxos*, §3.3).
     fn without(&mut self, absent: NodeSet, quorums: &Quorums, lost: u64) {
         if absent.contains(self.proposer().coordinator()) || !quorums.is_fast(quorums.members().difference(absent)) {
             self.replay(Record::Round(Ballot { round: lost, node: self.id() }));

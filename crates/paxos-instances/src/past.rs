@@ -1,7 +1,7 @@
 //! What a replica and its messages prove about the disk of a node: see [`Past`].
 //!
-//! Each slot has its own ballots, and they are forgotten when the slot is learned. So only the last slot counts for which
-//! a node has stored anything.
+//! Each slot has its own ballots, and they are forgotten when the slot is learned. So only the last slot counts for
+//! which a node has stored anything.
 
 use paxos_messages::{Slot, multi::Entry};
 use paxos_process::{NodeId, Past, Value};

@@ -76,9 +76,9 @@ impl<V: Value, D: Decision<Entry<V>>> Replica<D, V> {
 
     /// The timer has fired. Returns the first slot that this node should help to decide.
     ///
-    /// If another node has learned more, this node only has to fetch these values. If it asked for a decision in each of
-    /// their slots, it would get every value again from every node. But all nodes that have learned them may have stopped.
-    /// So the node helps again after some time without progress.
+    /// If another node has learned more, this node only has to fetch these values. If it asked for a decision in each
+    /// of their slots, it would get every value again from every node. But all nodes that have learned them may have
+    /// stopped. So the node helps again after some time without progress.
     pub(crate) fn undecided(&mut self) -> Slot {
         let (learned, progress) = (self.learned(), self.learner.progress());
         let is_silent = core::mem::replace(&mut self.progress, progress) == progress;

@@ -75,8 +75,9 @@ impl<V: Value, D: Decision<Entry<V>>> Replica<D, V> {
         }
     }
 
-    /// Declares whether all nodes make the same bytes for the snapshot of a slot, also after a restart. Only then can a transfer go on
-    /// with another sender, or after a restart. With `true` and other bytes, a node can install a mixture of two snapshots.
+    /// Declares whether all nodes make the same bytes for the snapshot of a slot, also after a restart. Only then can a
+    /// transfer go on with another sender, or after a restart. With `true` and other bytes, a node can install a
+    /// mixture of two snapshots.
     #[must_use]
     pub fn with_equal_snapshots(self, are_equal: bool) -> Self {
         Self { learner: self.learner.with_equal_snapshots(are_equal), ..self }
@@ -154,8 +155,8 @@ impl<V: Value, D: Decision<Entry<V>>> Replica<D, V> {
         }
     }
 
-    /// The timer for retries has fired. The node repeats questions and proposals without an answer, and reports to all others
-    /// how much it has learned.
+    /// The timer for retries has fired. The node repeats questions and proposals without an answer, and reports to all
+    /// others how much it has learned.
     fn timeout(&mut self, out: &mut Effects<V>) {
         out.set_timer(Timer::Election);
         self.record(self.learned(), out);

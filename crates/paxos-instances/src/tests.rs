@@ -133,7 +133,8 @@ fn a_read_fills_the_slots_that_it_waits_for() {
     assert!(asked.into_iter().any(|sent| matches!(sent.message, Message::Instance(Slot(0), _))), "{alarms:?}");
 }
 
-/// With three nodes, the fast ballot needs all of them. With five, a node is only missed in the slots that it coordinates.
+/// With three nodes, the fast ballot needs all of them. With five, a node is only missed in the slots that it
+/// coordinates.
 #[test]
 fn a_proposer_skips_the_fast_ballot_while_it_needs_an_absent_node() {
     for (nodes, expected) in [(3, [false; 5]), (5, [false, true, true, true, true])] {

@@ -1,14 +1,15 @@
 //! Checks a store that has *revisions* and watches, as etcd has.
 //!
-//! Each answer names a revision, so the order of the writes is known, and the check needs no search. It compares all that
-//! the clients saw with one list of changes. On a real cluster, this list comes from one watch of all keys. The rules for
-//! watches are those of etcd's "API guarantees", with the names that they have in its robustness tests.
+//! Each answer names a revision, so the order of the writes is known, and the check needs no search. It compares all
+//! that the clients saw with one list of changes. On a real cluster, this list comes from one watch of all keys. The
+//! rules for watches are those of etcd's "API guarantees", with the names that they have in its robustness tests.
 
 use std::{collections::BTreeMap, ops::Range};
 
 use crate::End;
 
-/// All that the clients saw in a run on a new store. Each put must have its own value, and all times come from one clock.
+/// All that the clients saw in a run on a new store. Each put must have its own value, and all times come from one
+/// clock.
 #[derive(Clone, Debug, Default)]
 pub struct Seen {
     /// All changes in their order, from revision 2 up to the last revision in any answer.
@@ -54,7 +55,8 @@ pub struct Write {
 /// A read of a range of keys.
 #[derive(Clone, Debug)]
 pub struct Read {
-    /// When the client sent it, and when the answer came. `None` if any revision is allowed, as for a serializable read.
+    /// When the client sent it, and when the answer came. `None` if any revision is allowed, as for a serializable
+    /// read.
     pub time: Option<(u64, u64)>,
     /// The revision that was read.
     pub revision: i64,
@@ -126,7 +128,8 @@ impl Seen {
         Ok(())
     }
 
-    /// Returns the time of each beginning with the revision that the write found, and of each end with the one that it left.
+    /// Returns the time of each beginning with the revision that the write found, and of each end with the one that it
+    /// left.
     fn judge_writes(&self, last: i64) -> Result<Vec<(u64, bool, i64)>, String> {
         let (mut puts, mut timed) = (BTreeMap::new(), Vec::new());
         for change in self.changes.iter().filter(|change| change.version != 0) {

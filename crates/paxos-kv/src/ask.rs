@@ -35,11 +35,11 @@ pub enum Ask {
     /// Return how much of a snapshot this node has received. A node that runs an older version of this program does not
     /// know this request, and closes the connection.
     Progress,
-    /// Return what this node knows about the members of the log. A node that runs an older version of this program does not
-    /// know this request, and closes the connection.
+    /// Return what this node knows about the members of the log. A node that runs an older version of this program does
+    /// not know this request, and closes the connection.
     Members,
-    /// Propose these members. When the change is chosen, the answer is the same as to [`Members`](Self::Members). It shows
-    /// whether the change has had an effect. Repeating the request is harmless.
+    /// Propose these members. When the change is chosen, the answer is the same as to [`Members`](Self::Members). It
+    /// shows whether the change has had an effect. Repeating the request is harmless.
     Change(Box<Members>),
     /// Return how the log has begun. A node that joins must know this before it reads the log.
     Founding,

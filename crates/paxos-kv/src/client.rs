@@ -22,10 +22,10 @@
 //!
 //! # Other clusters
 //!
-//! Two clusters can have the same name and key. So a new client asks all its addresses, and believes the cluster that has more
-//! than half of the answers. It then refuses the nodes of other clusters, unless one of them answers at more than half of its
-//! addresses, as after a restore. The client then changes to this cluster, and opens a new session. A write that the old
-//! cluster may have got ends with [`Error::Unknown`]. [`Client::stay`] prevents the change.
+//! Two clusters can have the same name and key. So a new client asks all its addresses, and believes the cluster that
+//! has more than half of the answers. It then refuses the nodes of other clusters, unless one of them answers at more
+//! than half of its addresses, as after a restore. The client then changes to this cluster, and opens a new session. A
+//! write that the old cluster may have got ends with [`Error::Unknown`]. [`Client::stay`] prevents the change.
 //!
 //! # Repeated requests
 //!
@@ -39,9 +39,9 @@
 //!
 //! # Overload
 //!
-//! A session has room for 1,024 writes in progress, with 8 MiB of commands and 1 MiB of answers. Further callers wait, in the
-//! order of their arrival. One that has no room after three quarters of its time ends with [`Error::NotDone`], never with
-//! [`Error::Failed`].
+//! A session has room for 1,024 writes in progress, with 8 MiB of commands and 1 MiB of answers. Further callers wait,
+//! in the order of their arrival. One that has no room after three quarters of its time ends with [`Error::NotDone`],
+//! never with [`Error::Failed`].
 //!
 //! # Unknown outcomes
 //!
@@ -108,7 +108,8 @@ pub struct Config {
     pub key: Option<Key>,
     /// The time limit for an operation, including all repeated requests.
     pub deadline: Duration,
-    /// The time limit for one node, before the client asks another one. After it was too short, it grows up to five times.
+    /// The time limit for one node, before the client asks another one. After it was too short, it grows up to five
+    /// times.
     pub attempt: Duration,
 }
 
@@ -157,8 +158,8 @@ impl Client {
         Self::with(nodes, &config, None)
     }
 
-    /// For `paxos-server`: a client that reaches the node `own` without a connection. `find` returns `None` while this node
-    /// does not run. The connections are on `runtime`, so they work while the runtimes of the callers are idle.
+    /// For `paxos-server`: a client that reaches the node `own` without a connection. `find` returns `None` while this
+    /// node does not run. The connections are on `runtime`, so they work while the runtimes of the callers are idle.
     #[doc(hidden)]
     pub fn beside(
         nodes: BTreeMap<NodeId, Address>,
@@ -176,8 +177,8 @@ impl Client {
         Self(Arc::new(Shared { deadline, leader: Arc::new(Leader::new(config, nodes, own)), session }))
     }
 
-    /// From now on, this client and its clones never change to [another cluster](self#other-clusters). Use this if several
-    /// requests must reach the same store, such as those for the pages of a range.
+    /// From now on, this client and its clones never change to [another cluster](self#other-clusters). Use this if
+    /// several requests must reach the same store, such as those for the pages of a range.
     #[must_use]
     pub fn stay(self) -> Self {
         self.0.leader.stay();
@@ -313,14 +314,16 @@ impl Client {
                 continue;
             };
             match reply {
-                // This client has not acknowledged the operation. So the session has expired, or belongs to another client.
+                // This client has not acknowledged the operation. So the session has expired, or belongs to another
+                // client.
                 Reply::Done(Outcome::Failed(failure)) if failure.is_unknown() => {
                     caller.has_expired();
                     if may_be_done {
                         return Err(Error::Unknown(failure.to_string()));
                     }
                 }
-                // The store keeps this refusal as the answer to all copies. So none is executed, and a new number is safe.
+                // The store keeps this refusal as the answer to all copies. So none is executed, and a new number is
+                // safe.
                 Reply::Done(Outcome::Failed(Failure::TooManyUnderWay)) => caller.was_refused(),
                 // An earlier attempt may have reached a node that knows this command.
                 Reply::Failed(failure) if may_be_done => return Err(Error::Unknown(failure.to_string())),

@@ -11,8 +11,8 @@ use paxos_messages::Bytes;
 pub struct SessionId(pub u64);
 
 impl SessionId {
-    /// No session. Only the nodes of a state machine propose such commands: see `NodePart`. They are executed as often as
-    /// they are in the log.
+    /// No session. Only the nodes of a state machine propose such commands: see `NodePart`. They are executed as often
+    /// as they are in the log.
     pub const NONE: Self = Self(0);
 }
 

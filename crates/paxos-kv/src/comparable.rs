@@ -1,7 +1,7 @@
 //! What a program needs to compare the states of its nodes.
 //!
-//! States are comparable only after the same slots, but one step of a node can apply many slots. So the service shows its
-//! state to the program after each slot. The program has a clock, and decides when a digest is worth its cost.
+//! States are comparable only after the same slots, but one step of a node can apply many slots. So the service shows
+//! its state to the program after each slot. The program has a clock, and decides when a digest is worth its cost.
 
 use alloc::{boxed::Box, sync::Arc, vec::Vec};
 use core::{

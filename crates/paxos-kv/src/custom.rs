@@ -1,7 +1,7 @@
 //! A replicated state machine of your own.
 //!
-//! You write two methods: one changes the state, and one reads it. The service below them is that of the key-value store:
-//! it makes batches, executes repeated commands once, confirms reads, and makes snapshots.
+//! You write two methods: one changes the state, and one reads it. The service below them is that of the key-value
+//! store: it makes batches, executes repeated commands once, confirms reads, and makes snapshots.
 
 mod state_machine;
 
@@ -78,8 +78,8 @@ impl<M: StateMachine> Custom<M> {
 }
 
 impl<M: StateMachine, P> Custom<M, P> {
-    /// The state machine. While an earlier [`version`](Self::version) is in effect, this is only the default of its type:
-    /// use [`view`](Self::view).
+    /// The state machine. While an earlier [`version`](Self::version) is in effect, this is only the default of its
+    /// type: use [`view`](Self::view).
     pub const fn machine(&self) -> &M {
         &self.state.newest
     }
@@ -140,8 +140,9 @@ impl<M: StateMachine, P: NodePart<M>> Custom<M, P> {
     }
 }
 
-/// A snapshot contains the history in a `u64`, and then the parts of the state machine, or all of it as one part. Before
-/// each part is its length in a `u64`. From version 2 on, `u64::MAX` and the version in a `u32` follow the history.
+/// A snapshot contains the history in a `u64`, and then the parts of the state machine, or all of it as one part.
+/// Before each part is its length in a `u64`. From version 2 on, `u64::MAX` and the version in a `u32` follow the
+/// history.
 impl<M: StateMachine, P: NodePart<M>> State for Custom<M, P> {
     type Saving = Box<dyn AnySaving>;
     type Part = P;

@@ -1,8 +1,8 @@
 //! A sorted map that is cheap to clone.
 //!
-//! A node continues to work while it writes a snapshot. The snapshot needs the entries as they were at its beginning, and
-//! a copy of all entries would block the node. So the entries are in chunks, which clones share. A write copies only the
-//! chunk that contains its key, and only if a clone still shares this chunk.
+//! A node continues to work while it writes a snapshot. The snapshot needs the entries as they were at its beginning,
+//! and a copy of all entries would block the node. So the entries are in chunks, which clones share. A write copies
+//! only the chunk that contains its key, and only if a clone still shares this chunk.
 
 mod entry;
 mod iter;
@@ -25,9 +25,9 @@ pub use self::{
     iter::{IntoIter, Iter, IterMut},
 };
 
-/// Entries in the order of their keys, like a `BTreeMap`. To clone a map with a million entries takes microseconds, so a
-/// [`StateMachine`](crate::StateMachine) can use it for a large state that is [saved in
-/// parts](crate::StateMachine::part).
+/// Entries in the order of their keys, like a `BTreeMap`. To clone a map with a million entries takes microseconds, so
+/// a [`StateMachine`](crate::StateMachine) can use it for a large state that is
+/// [saved in parts](crate::StateMachine::part).
 ///
 /// ```
 /// let mut stock: paxos_kv::Map<_, _> = [("apples", 3), ("pears", 0)].into();
@@ -36,14 +36,15 @@ pub use self::{
 /// assert!(stock.keys().eq(&["apples", "plums"]));
 /// ```
 ///
-/// Clones share their entries until these change. So [`retain`](Self::retain) and the iterators that can change values copy
-/// all shared entries that they visit.
+/// Clones share their entries until these change. So [`retain`](Self::retain) and the iterators that can change values
+/// copy all shared entries that they visit.
 #[derive(Clone)]
 pub struct Map<K, V> {
     /// The chunks, by their first possible key. A chunk ends where the next one begins. No chunk is empty.
     chunks: BTreeMap<K, Arc<BTreeMap<K, V>>>,
     len: usize,
-    /// In an unchanged [part](Self::part), and in a map that ends with one: the chunk from which the last chunk was cut.
+    /// In an unchanged [part](Self::part), and in a map that ends with one: the chunk from which the last chunk was
+    /// cut.
     last_cut_from: Weak<BTreeMap<K, V>>,
     /// In an unchanged part: the same for the first chunk.
     first_cut_from: Weak<BTreeMap<K, V>>,

@@ -14,8 +14,9 @@ pub struct Options {
     /// The maximum size of all waiting commands in bytes. Further commands are refused as busy.
     pub queue_bytes: usize,
     /// The minimum number of applied bytes between two snapshots. After a snapshot of S bytes, the number is also at
-    /// least S / 3, and at least the smaller one of 4 S and 8 MiB. A snapshot replaces the log before it.
-    /// With [`Tuning::shrinking`](crate::Tuning::shrinking), the state must lose an eighth of this number to get an earlier one.
+    /// least S / 3, and at least the smaller one of 4 S and 8 MiB. A snapshot replaces the log before it. With
+    /// [`Tuning::shrinking`](crate::Tuning::shrinking), the state must lose an eighth of this number to get an earlier
+    /// one.
     pub compact_after: u64,
 }
 

@@ -1,7 +1,7 @@
 //! What a state does on one node, besides the log: it keeps requests waiting, measures time, and proposes commands.
 //!
-//! A replicated state cannot do this itself, because it must be the same on all nodes. So each node has a *part*. It is not
-//! in the log and not in snapshots, and a restarted node begins with an empty one.
+//! A replicated state cannot do this itself, because it must be the same on all nodes. So each node has a *part*. It is
+//! not in the log and not in snapshots, and a restarted node begins with an empty one.
 
 use alloc::vec::Vec;
 use core::{fmt, ops::RangeInclusive, time::Duration};

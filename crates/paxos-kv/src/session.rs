@@ -16,8 +16,8 @@
 //! - **A session expires only if there is no room** for a new one. The new session replaces the one that has been
 //!   unused for the largest number of commands. The store uses no clock, so a session does not expire because its
 //!   client is silent, or because other clients send many commands. It expires only if [`MAX_SESSIONS`] other sessions
-//!   were opened or used after its last command, or if a state machine of your own gives long answers that the clients do
-//!   not acknowledge.
+//!   were opened or used after its last command, or if a state machine of your own gives long answers that the clients
+//!   do not acknowledge.
 
 use alloc::collections::{BTreeMap, VecDeque};
 
@@ -226,8 +226,8 @@ pub(crate) fn encode(answer: Option<&Answer>) -> (u8, u64, &[u8]) {
     (kind, number, &[])
 }
 
-/// Decodes a result of [`encode`]. `bytes` returns as many bytes as it is asked for. Returns `None` if there are too few,
-/// or if the numbers are not such a result.
+/// Decodes a result of [`encode`]. `bytes` returns as many bytes as it is asked for. Returns `None` if there are too
+/// few, or if the numbers are not such a result.
 pub(crate) fn decode<'a>(
     kind: u8,
     number: u64,

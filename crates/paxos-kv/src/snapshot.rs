@@ -1,5 +1,5 @@
-//! Writes the state of a machine as bytes, and restores it. Such a snapshot replaces the slots that are removed from the
-//! log.
+//! Writes the state of a machine as bytes, and restores it. Such a snapshot replaces the slots that are removed from
+//! the log.
 //!
 //! Equal states give equal bytes. Numbers are little-endian:
 //!

@@ -32,8 +32,8 @@ pub trait State: Value + Default + Send + Sync + 'static {
     /// If this state has no such operation, or if a part of it is too long.
     fn check(operation: &Operation<&[u8]>) -> Result<(), Failure>;
 
-    /// The reply to an operation that a leader must not pass on, because of the programs of the members. `survey` has the
-    /// bytes of the last `Survey`, or none.
+    /// The reply to an operation that a leader must not pass on, because of the programs of the members. `survey` has
+    /// the bytes of the last `Survey`, or none.
     fn intercept(&self, _operation: &Operation<&[u8]>, _survey: &[u8]) -> Option<Reply> {
         None
     }
@@ -73,8 +73,8 @@ pub trait State: Value + Default + Send + Sync + 'static {
     /// Begins a snapshot. Also returns its length in bytes, or 0 if it is not known.
     fn save(&self) -> (Self::Saving, usize);
 
-    /// Appends the next part of the snapshot to `out`, until `out` has about `end` bytes. Returns whether the snapshot is
-    /// complete.
+    /// Appends the next part of the snapshot to `out`, until `out` has about `end` bytes. Returns whether the snapshot
+    /// is complete.
     fn write(saving: &mut Self::Saving, out: &mut Vec<u8>, end: usize) -> bool;
 
     /// Restores a state with this number of keys from the bytes of `snapshot` in `unread`, and removes them from this
@@ -106,8 +106,8 @@ pub trait State: Value + Default + Send + Sync + 'static {
         self.run(operation)
     }
 
-    /// Answers a query on a node. Returns `None` if the part has answered it, or will do so. `is_confirmed` means that the
-    /// node is the leader, and that this state contains everything that was answered before the query arrived.
+    /// Answers a query on a node. Returns `None` if the part has answered it, or will do so. `is_confirmed` means that
+    /// the node is the leader, and that this state contains everything that was answered before the query arrived.
     fn read_on_node(
         &self,
         query: &Query<&[u8]>,

@@ -8,8 +8,8 @@ use paxos_process::NodeId;
 
 /// The status of a node.
 ///
-/// A store without a log has no leader and no slots, and its `digest` is 0. On Egalitarian Paxos, `applied` is the number
-/// of executed commands, and the digest is 0 until all nodes have executed the same ones.
+/// A store without a log has no leader and no slots, and its `digest` is 0. On Egalitarian Paxos, `applied` is the
+/// number of executed commands, and the digest is 0 until all nodes have executed the same ones.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Status {

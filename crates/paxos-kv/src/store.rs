@@ -100,8 +100,8 @@ impl Store {
 }
 
 impl Page {
-    /// The first page of the keys below `end`, with at most `limit` entries. `entries` are sorted, and begin at the start of
-    /// the range.
+    /// The first page of the keys below `end`, with at most `limit` entries. `entries` are sorted, and begin at the
+    /// start of the range.
     pub fn of<'a>(entries: impl Iterator<Item = (&'a Bytes, &'a Bytes)>, end: Option<&[u8]>, limit: u32) -> Self {
         let (mut page, mut bytes) = (Self { entries: Vec::new(), next: None }, 0);
         let limit = usize::try_from(limit).map_or(MAX_PAGE, |limit| limit.min(MAX_PAGE));

@@ -1,7 +1,7 @@
 //! Shows a program each operation that its service executes.
 //!
-//! The entries of the log are not enough for this: they also contain repeated and refused commands, and only the sessions
-//! tell these from the others.
+//! The entries of the log are not enough for this: they also contain repeated and refused commands, and only the
+//! sessions tell these from the others.
 
 use core::panic::RefUnwindSafe;
 
@@ -37,7 +37,8 @@ pub struct Execution<'a> {
     pub outcome: &'a Outcome,
     /// The [version](State::version) that is in effect after the operation.
     pub version: u32,
-    /// Whether the operation has converted the state to this version. The first version of a new log needs no conversion.
+    /// Whether the operation has converted the state to this version. The first version of a new log needs no
+    /// conversion.
     pub is_upgrade: bool,
 }
 

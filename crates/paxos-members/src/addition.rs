@@ -23,8 +23,9 @@ impl Addition {
         Self { address, should_vote, call: Some(call), planned: None }
     }
 
-    /// An addition without a role, for a leader that refuses the note as an [invalid address](Objection::InvalidAddress).
-    /// It cannot tell its change from that of another such call with the same address.
+    /// An addition without a role, for a leader that refuses the note as an
+    /// [invalid address](Objection::InvalidAddress). It cannot tell its change from that of another such call with the
+    /// same address.
     #[must_use]
     pub const fn without_note(address: String) -> Self {
         Self { address, should_vote: false, call: None, planned: None }
@@ -36,8 +37,8 @@ impl Addition {
         self.planned
     }
 
-    /// The change that adds the learner, or `None` if this call has added it. If another change was chosen instead of the last
-    /// one, the result has the next unused ID.
+    /// The change that adds the learner, or `None` if this call has added it. If another change was chosen instead of
+    /// the last one, the result has the next unused ID.
     ///
     /// # Errors
     ///

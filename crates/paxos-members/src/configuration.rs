@@ -18,11 +18,12 @@ pub struct Members {
     pub quorums: Quorums,
     /// Nodes that get the log, but whose votes do not count.
     pub learners: NodeSet,
-    /// Lamport's α: a change in slot i names the voters from slot i + α on. The first change sets it permanently. It is 1
-    /// in Raft.
+    /// Lamport's α: a change in slot i names the voters from slot i + α on. The first change sets it permanently. It is
+    /// 1 in Raft.
     pub window: u64,
-    /// Where the nodes listen, for drivers and clients. The protocols do not read the addresses. Each has 1 to 255 visible
-    /// ASCII characters, and no comma or semicolon. If n0 is no member, its entry can be a note with [`Roles`](crate::Roles).
+    /// Where the nodes listen, for drivers and clients. The protocols do not read the addresses. Each has 1 to 255
+    /// visible ASCII characters, and no comma or semicolon. If n0 is no member, its entry can be a note with
+    /// [`Roles`](crate::Roles).
     pub addresses: BTreeMap<NodeId, String>,
 }
 
@@ -59,8 +60,8 @@ pub struct Configuration {
     pub since: Slot,
     /// The voters before this change, until it is settled. `None` if the change has kept the voters and their quorums.
     pub old: Option<Quorums>,
-    /// The nodes that were members, and are none now. Their IDs are never used again, because ballots contain them: a new
-    /// node with an old ID could open the same ballot a second time.
+    /// The nodes that were members, and are none now. Their IDs are never used again, because ballots contain them: a
+    /// new node with an old ID could open the same ballot a second time.
     pub removed: NodeSet,
 }
 

@@ -18,12 +18,12 @@ use crate::{Change, Configuration, Report};
 
 /// A replica whose members can change.
 pub trait Changeable {
-    /// What this node knows about the members, as far as their changes are chosen. `None` if the replica was created with
-    /// fixed members.
+    /// What this node knows about the members, as far as their changes are chosen. `None` if the replica was created
+    /// with fixed members.
     fn report(&self) -> Option<Report>;
 
-    /// The newest configuration that this node uses. A driver needs connections to its [nodes](Configuration::nodes). In
-    /// Raft, it may not be chosen yet. `None` if the replica was created with fixed members.
+    /// The newest configuration that this node uses. A driver needs connections to its [nodes](Configuration::nodes).
+    /// In Raft, it may not be chosen yet. `None` if the replica was created with fixed members.
     fn configuration(&self) -> Option<&Configuration>;
 }
 
@@ -35,8 +35,8 @@ pub struct Commands<V> {
 }
 
 impl<V> Commands<V> {
-    /// `read` returns the change that a command is, or `None` for all other commands. It is called for each command, so it
-    /// should be quick. `write` creates the command for a change. All nodes of a log need the same functions.
+    /// `read` returns the change that a command is, or `None` for all other commands. It is called for each command, so
+    /// it should be quick. `write` creates the command for a change. All nodes of a log need the same functions.
     #[must_use]
     pub const fn new(read: fn(&V) -> Option<Change>, write: fn(&Change) -> V) -> Self {
         Self { read: Function(read), write: Function(write) }
@@ -44,8 +44,8 @@ impl<V> Commands<V> {
 }
 
 impl<V: fmt::Display + FromStr> Commands<V> {
-    /// For commands that can be any text, as in scripts: a change is its text, such as `members 1: n1 n2 n4`. The replica
-    /// panics when it must create a command, if `V` cannot be such a text.
+    /// For commands that can be any text, as in scripts: a change is its text, such as `members 1: n1 n2 n4`. The
+    /// replica panics when it must create a command, if `V` cannot be such a text.
     #[must_use]
     pub fn text() -> Self {
         Self::new(
@@ -90,8 +90,8 @@ impl<F> fmt::Debug for Function<F> {
     }
 }
 
-/// The configurations of a log on one node. The node needs the earlier ones for its snapshots, and in Raft when a leader
-/// removes entries. They need no records, because the log contains the changes.
+/// The configurations of a log on one node. The node needs the earlier ones for its snapshots, and in Raft when a
+/// leader removes entries. They need no records, because the log contains the changes.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize), serde(bound = ""))]
 pub struct Membership<V> {

@@ -60,8 +60,8 @@ pub enum Objection {
     },
     /// Each ID belongs to a member, or to a removed node.
     NoIdLeft,
-    /// The options of this node would have no address of the log any more, so it would take itself for a copy. It must be
-    /// started with this address first. The driver finds this out.
+    /// The options of this node would have no address of the log any more, so it would take itself for a copy. It must
+    /// be started with this address first. The driver finds this out.
     NotStartedAt(NodeId, String),
     /// This node should stay a learner, but it votes, or another call has added it to vote.
     Votes(NodeId),

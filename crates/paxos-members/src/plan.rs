@@ -27,8 +27,9 @@ pub struct Report {
     pub learned: Slot,
     /// The first slot that each node lacks, as it has last reported to this leader.
     pub progress: BTreeMap<NodeId, Slot>,
-    /// This node, and the nodes that have answered it since its last check. Right after a check, running nodes are missing
-    /// until their next answer. A leader in `paxos-server` has a clock, and reports the nodes that can vote now.
+    /// This node, and the nodes that have answered it since its last check. Right after a check, running nodes are
+    /// missing until their next answer. A leader in `paxos-server` has a clock, and reports the nodes that can vote
+    /// now.
     pub alive: NodeSet,
 }
 
@@ -40,7 +41,8 @@ impl Report {
         self.learned.0.saturating_sub(progress.map_or(0, |slot| slot.0))
     }
 
-    /// The nodes that answer, and lack few slots. This is a guess for drivers without a clock, because slots can be large.
+    /// The nodes that answer, and lack few slots. This is a guess for drivers without a clock, because slots can be
+    /// large.
     #[must_use]
     pub fn ready(&self) -> NodeSet {
         self.alive.iter().filter(|node| self.lag(*node) <= NEAR).collect()
@@ -124,8 +126,8 @@ pub struct Goal {
 }
 
 impl Goal {
-    /// The next change towards this goal, or `None` if it is reached. The result depends only on the configuration. So it
-    /// is harmless to begin again after any step.
+    /// The next change towards this goal, or `None` if it is reached. The result depends only on the configuration. So
+    /// it is harmless to begin again after any step.
     ///
     /// # Errors
     ///
@@ -208,6 +210,6 @@ impl Goal {
     }
 }
 
-/// A node that lacks more slots than this is far behind. The last report of a node is up to one heartbeat old, so a node
-/// that keeps up with a busy log seems to lack a few hundred slots.
+/// A node that lacks more slots than this is far behind. The last report of a node is up to one heartbeat old, so a
+/// node that keeps up with a busy log seems to lack a few hundred slots.
 const NEAR: u64 = 1_024;

@@ -1,11 +1,12 @@
 //! Learners whose role is decided by the change that adds them.
 //!
-//! An operator with a [`Goal`](crate::Goal) waits until the learner has caught up, and then asks for its vote. A caller that does not wait
-//! must leave this wish in the cluster. A command of its own would not do: it could be executed without the change, and would
-//! then count for the member of another caller. So the change itself carries the role, and the number of its call.
+//! An operator with a [`Goal`](crate::Goal) waits until the learner has caught up, and then asks for its vote. A caller
+//! that does not wait must leave this wish in the cluster. A command of its own would not do: it could be executed
+//! without the change, and would then count for the member of another caller. So the change itself carries the role,
+//! and the number of its call.
 //!
-//! [`Members`] has no field for them, and all versions must read a change alike. So they are a note in the place of the address
-//! of n0, which nodes store but do not call:
+//! [`Members`] has no field for them, and all versions must read a change alike. So they are a note in the place of the
+//! address of n0, which nodes store but do not call:
 //!
 //! ```text
 //! members 2: n1 n2 n3, learners n4 n5, n0 at roles/vote=4/stay=5/calls=9c01e7d2+51aa03f8, n4 at host:7004, n5 at host:7005
@@ -40,8 +41,8 @@ impl Roles {
         node == NOTE && !members.nodes().contains(node) && Self::of(members) != Self::default()
     }
 
-    /// Copies the note of the members `now` into the `next` ones, unless they have their own. The leader calls this, because
-    /// only an [`Addition`](crate::Addition) plans a change with a note.
+    /// Copies the note of the members `now` into the `next` ones, unless they have their own. The leader calls this,
+    /// because only an [`Addition`](crate::Addition) plans a change with a note.
     pub fn carry(now: &Members, next: &mut Members) {
         if Self::is_note(now, NOTE) && !next.nodes().contains(NOTE) {
             next.addresses.entry(NOTE).or_insert_with(|| now.addresses[&NOTE].clone());
@@ -86,5 +87,6 @@ impl fmt::Display for Roles {
     }
 }
 
-/// The ID whose address is the note. Clients of etcd take it for a missing member, so their clusters rarely have this node.
+/// The ID whose address is the note. Clients of etcd take it for a missing member, so their clusters rarely have this
+/// node.
 pub(crate) const NOTE: NodeId = NodeId(0);

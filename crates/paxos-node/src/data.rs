@@ -76,8 +76,8 @@ impl<R: Serialize + DeserializeOwned> NodeData<R> {
     }
 
     /// The same as [`open`](Self::open), but a node that has only begun to recover can still become a member of a new
-    /// cluster. `recovers` returns whether a record belongs to the beginning of a recovery. If the operator has forgotten
-    /// [`Beginning::NewCluster`] at the first start, a second start with it repairs this.
+    /// cluster. `recovers` returns whether a record belongs to the beginning of a recovery. If the operator has
+    /// forgotten [`Beginning::NewCluster`] at the first start, a second start with it repairs this.
     ///
     /// # Errors
     ///
@@ -113,8 +113,8 @@ impl<R: Serialize + DeserializeOwned> NodeData<R> {
         Ok(Self { store, records, origin, directory, node })
     }
 
-    /// Removes these data if the node has at most begun to recover, and returns whether it has done so. Such a log has no
-    /// promise and no vote, so the node can start again with another identity, as one without data.
+    /// Removes these data if the node has at most begun to recover, and returns whether it has done so. Such a log has
+    /// no promise and no vote, so the node can start again with another identity, as one without data.
     ///
     /// # Errors
     ///
@@ -137,8 +137,8 @@ impl<R: Serialize + DeserializeOwned> NodeData<R> {
         self.origin == Origin::Lost
     }
 
-    /// Starts a node with these data, as [`Node::start_among`] does. Also returns the data IDs of the nodes. When the node
-    /// has ended, they show whether it has lost its data.
+    /// Starts a node with these data, as [`Node::start_among`] does. Also returns the data IDs of the nodes. When the
+    /// node has ended, they show whether it has lost its data.
     ///
     /// # Errors
     ///
@@ -164,8 +164,8 @@ impl<R: Serialize + DeserializeOwned> NodeData<R> {
     }
 }
 
-/// Checks that the node in `directory` has data. Call this before anything is written there, if the node must have data:
-/// the operating system shows an empty directory in the place of a disk that is not mounted.
+/// Checks that the node in `directory` has data. Call this before anything is written there, if the node must have
+/// data: the operating system shows an empty directory in the place of a disk that is not mounted.
 ///
 /// # Errors
 ///
@@ -196,8 +196,8 @@ pub fn found(directory: impl AsRef<Path>) -> io::Result<()> {
     sync_directory(directory)
 }
 
-/// Opens the file with the data IDs of the nodes. If the file cannot be read or written, for example because the disk is
-/// full, the node starts without data IDs, and cannot detect a wrong data directory.
+/// Opens the file with the data IDs of the nodes. If the file cannot be read or written, for example because the disk
+/// is full, the node starts without data IDs, and cannot detect a wrong data directory.
 ///
 /// # Errors
 ///

@@ -25,8 +25,8 @@ use crate::{Answers, Disk, Local, Observer, Outbox};
 /// when it is idle for a moment, or when it ends. Messages to the process itself follow the same rules as messages to
 /// other nodes, and arrive in the next batch. Outputs do not wait for the disk, because no other node relies on them.
 ///
-/// This function starts no thread, so the process waits for each sync. A [`Node`](crate::Node) runs the same loop with a second
-/// thread for its disk.
+/// This function starts no thread, so the process waits for each sync. A [`Node`](crate::Node) runs the same loop with
+/// a second thread for its disk.
 ///
 /// # Errors
 ///

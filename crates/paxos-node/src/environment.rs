@@ -23,8 +23,8 @@ pub trait Disk<R> {
         false
     }
 
-    /// The size of `record` in bytes, about. A node uses it to limit the records that wait for a sync. The default does not
-    /// count what the record has on the heap.
+    /// The size of `record` in bytes, about. A node uses it to limit the records that wait for a sync. The default does
+    /// not count what the record has on the heap.
     #[must_use]
     fn bytes_of(record: &R) -> u64
     where
@@ -50,8 +50,8 @@ pub trait Disk<R> {
         false
     }
 
-    /// The checkpoint of the process has become much shorter, so the log may be [long](Self::is_long) without having grown. The
-    /// default does nothing.
+    /// The checkpoint of the process has become much shorter, so the log may be [long](Self::is_long) without having
+    /// grown. The default does nothing.
     fn expect_shorter_checkpoint(&mut self) {}
 
     /// Makes sure that programs which cannot read changes of members refuse this log from now on. Further calls do
@@ -89,8 +89,8 @@ pub trait Disk<R> {
         Ok(Some(records))
     }
 
-    /// Whether the checkpoint that was begun last is still being written. It is not if the disk has given it up. The default
-    /// is true.
+    /// Whether the checkpoint that was begun last is still being written. It is not if the disk has given it up. The
+    /// default is true.
     fn has_checkpoint(&self) -> bool {
         true
     }
@@ -136,8 +136,8 @@ pub trait Outbox<M> {
         self.send(to, message);
     }
 
-    /// The next messages prove that the sender has stored `past`: see [`Process::past_in`]. This includes its messages to
-    /// itself. The default does nothing.
+    /// The next messages prove that the sender has stored `past`: see [`Process::past_in`]. This includes its messages
+    /// to itself. The default does nothing.
     fn proves(&mut self, past: Past) {
         let _ = past;
     }
@@ -158,9 +158,8 @@ pub trait Observer<P: Process> {
     fn stepping(&mut self, event: &EventOf<P>) {
         let _ = event;
     }
-    /// The process has handled a batch of events, and now has this state. Its records may not be stable yet. Returns whether
-    /// its members have ever changed.
-    /// The loop then calls [`Disk::raise_version`].
+    /// The process has handled a batch of events, and now has this state. Its records may not be stable yet. Returns
+    /// whether its members have ever changed. The loop then calls [`Disk::raise_version`].
     fn stepped(&mut self, process: &P) -> bool {
         let _ = process;
         false

@@ -125,8 +125,8 @@ pub struct Server {
 }
 
 impl Server {
-    /// Answers each request that arrives at `listener` with the result of `answer`. The content of a request can have up
-    /// to `longest` bytes. If this is 0, the server does not read it.
+    /// Answers each request that arrives at `listener` with the result of `answer`. The content of a request can have
+    /// up to `longest` bytes. If this is 0, the server does not read it.
     ///
     /// # Errors
     ///
@@ -202,8 +202,8 @@ fn serve(mut connection: &TcpStream, longest: usize, answer: &impl Fn(&Request<'
     connection.set_write_timeout(Some(CLIENT_TIMEOUT))?;
     connection.write_all((head + if has_content { &body } else { "" }).as_bytes())?;
     connection.shutdown(Shutdown::Write)?;
-    // If there were unread bytes when the connection is closed, the system would send a reset, and the client could lose
-    // the answer (RFC 9112, §9.6).
+    // If there were unread bytes when the connection is closed, the system would send a reset, and the client could
+    // lose the answer (RFC 9112, §9.6).
     input.deadline = Instant::now() + PAUSE;
     while read_more(&mut input, &mut Vec::new()).is_ok() {}
     Ok(())
@@ -251,8 +251,8 @@ const HEADERS: usize = 256;
 /// The number of bytes after which a request is refused if its headers are still not complete. Proxies, and browsers
 /// with many cookies, send long headers.
 const LONGEST: usize = 64 << 10;
-/// Time limit for a connection that sends nothing. It is short, because such connections are common, and take the places
-/// of others.
+/// Time limit for a connection that sends nothing. It is short, because such connections are common, and take the
+/// places of others.
 const SILENCE: Duration = Duration::from_secs(2);
 /// Time limit for the rest of a request, and for a client that does not read its answer.
 const CLIENT_TIMEOUT: Duration = Duration::from_secs(10);

@@ -5,11 +5,11 @@
 //! own settings, and they can change at each start. So there are two rules:
 //!
 //! 1. **A lease is as short as the shortest waiting time.** Each node reports its waiting time when it connects to a
-//!    peer. A leader limits its leases by the waiting times of all nodes that are connected to it. A node without leases
-//!    does not wait, so while it is connected, the leader asks a quorum for each read.
-//! 2. **A node keeps its earlier promise to wait.** It stores its waiting time before it reports it. If it starts with a
-//!    shorter one, its process receives no message until the earlier time is over: see [`Seclusion`]. So the node helps
-//!    to elect no leader, not even itself if it is a quorum alone.
+//!    peer. A leader limits its leases by the waiting times of all nodes that are connected to it. A node without
+//!    leases does not wait, so while it is connected, the leader asks a quorum for each read.
+//! 2. **A node keeps its earlier promise to wait.** It stores its waiting time before it reports it. If it starts with
+//!    a shorter one, its process receives no message until the earlier time is over: see [`Seclusion`]. So the node
+//!    helps to elect no leader, not even itself if it is a quorum alone.
 //!
 //! The waiting time is a part of the text that describes the members and quorums: `, with leases and --election from
 //! 200ms`. Nodes of this version ignore it when they compare the text. Earlier versions do not: they refuse a node with
@@ -107,8 +107,8 @@ impl Leases {
         Seclusion::until(self.0.earlier.as_ref().map(|(end, _)| *end))
     }
 
-    /// Waits for the end of the [`seclusion`](Self::seclusion). The node must not have any connection before. If it stops
-    /// in the meantime, the file keeps the earlier time, and the next start waits again.
+    /// Waits for the end of the [`seclusion`](Self::seclusion). The node must not have any connection before. If it
+    /// stops in the meantime, the file keeps the earlier time, and the next start waits again.
     pub(crate) async fn earlier_have_ended(&self, node: NodeId) {
         let Some((end, file)) = &self.0.earlier else { return };
         let wait_ms = end.saturating_duration_since(Instant::now()).as_millis() as u64;
@@ -145,7 +145,8 @@ fn seclusion_after(earlier: Duration, wait: Duration) -> Option<Duration> {
     (wait < earlier).then_some(earlier)
 }
 
-/// The stored waiting time, if there is a file. No guess can replace a file that is unreadable, because it may be too short.
+/// The stored waiting time, if there is a file. No guess can replace a file that is unreadable, because it may be too
+/// short.
 fn read(file: &Path) -> io::Result<Option<Duration>> {
     let problem = match fs::read_to_string(file).map(|text| duration(text.trim_end())) {
         Ok(Ok(stored)) => return Ok(Some(stored)),

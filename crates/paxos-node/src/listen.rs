@@ -4,9 +4,9 @@
 //! limits still apply. A frame has a maximum length, and the node stores at most one incoming frame and one buffer for
 //! each connection. A message that cannot be decoded closes its connection. A refused caller gets the reason.
 //!
-//! A connection that has not finished its handshake costs about 2 KiB, or more with TLS, and is closed after a few seconds.
-//! The number of such connections is limited: at the limit, each new connection closes the oldest one. So a caller that finishes its
-//! handshake at once can still connect. Refusals are logged only a few times a minute.
+//! A connection that has not finished its handshake costs about 2 KiB, or more with TLS, and is closed after a few
+//! seconds. The number of such connections is limited: at the limit, each new connection closes the oldest one. So a
+//! caller that finishes its handshake at once can still connect. Refusals are logged only a few times a minute.
 
 use std::{
     collections::{BTreeMap, VecDeque},

@@ -131,8 +131,8 @@ impl<P: Process, A: Answers<P>> Local<P, A> {
 
     /// Adds the waiting inputs to `batch`, up to its limit. Does not wait for more.
     ///
-    /// Timers that are due come first, and inputs can have to wait for them: see [`Overdue`]. This includes the events that
-    /// `batch` already has.
+    /// Timers that are due come first, and inputs can have to wait for them: see [`Overdue`]. This includes the events
+    /// that `batch` already has.
     pub(crate) fn take(&mut self, batch: &mut Vec<EventOf<P>>, process: &P) {
         self.take_after(Some(Duration::ZERO), batch, process);
     }

@@ -1,11 +1,11 @@
 //! Runs the tasks of a node's connections on the thread of its process.
 //!
-//! To wake another thread takes longer than to read a request and to send its proposal. So the thread of the process serves
-//! the connections itself: while it waits for an input, and after it has sent something. A write then wakes only one thread
-//! on each node.
+//! To wake another thread takes longer than to read a request and to send its proposal. So the thread of the process
+//! serves the connections itself: while it waits for an input, and after it has sent something. A write then wakes only
+//! one thread on each node.
 //!
-//! The process can be busy for a long time, for example if its disk hangs. Peers and clients must not take this for a broken
-//! connection. So a second thread, the *relief*, serves the connections until the first one is back.
+//! The process can be busy for a long time, for example if its disk hangs. Peers and clients must not take this for a
+//! broken connection. So a second thread, the *relief*, serves the connections until the first one is back.
 
 use std::{
     cell::RefCell,
@@ -104,8 +104,8 @@ impl Network {
         })
     }
 
-    /// Lets the tasks write what `pass` passes to them. Does not wait for a socket. `pass` runs in the runtime, where it can wake
-    /// a task without a system call.
+    /// Lets the tasks write what `pass` passes to them. Does not wait for a socket. `pass` runs in the runtime, where
+    /// it can wake a task without a system call.
     pub(crate) fn write(&self, pass: &mut dyn FnMut()) {
         self.serve_until(async {
             pass();
@@ -113,7 +113,8 @@ impl Network {
         });
     }
 
-    /// Lets the tasks read what has arrived. The first pause finds the sockets with data, and their tasks run in the second.
+    /// Lets the tasks read what has arrived. The first pause finds the sockets with data, and their tasks run in the
+    /// second.
     pub(crate) fn read(&self) {
         self.serve_until(async {
             yield_now().await;

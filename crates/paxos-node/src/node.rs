@@ -69,15 +69,16 @@ impl Peers {
         Self { addresses, known: None, leases: None, roster: None, keeps_file_limit: false }
     }
 
-    /// The peers of a cluster whose members can change. [`Config::peers`] is not used. The node accepts all nodes of its
-    /// cluster that were not removed. It stops when it [was removed](Roster::is_removed) itself.
+    /// The peers of a cluster whose members can change. [`Config::peers`] is not used. The node accepts all nodes of
+    /// its cluster that were not removed. It stops when it [was removed](Roster::is_removed) itself.
     #[must_use]
     pub fn changing(roster: Roster) -> Self {
         Self { roster: Some(roster), ..Self::default() }
     }
 
-    /// Refuses a peer that has the data of another cluster. `known` stores the cluster ID, and the data ID of each node. If a peer shows
-    /// that this node has lost its own data, the node stops, and [`KnownNodes::lost`] explains why.
+    /// Refuses a peer that has the data of another cluster. `known` stores the cluster ID, and the data ID of each
+    /// node. If a peer shows that this node has lost its own data, the node stops, and [`KnownNodes::lost`] explains
+    /// why.
     #[must_use]
     pub fn known(self, known: impl Into<Option<KnownNodes>>) -> Self {
         Self { known: known.into(), ..self }
@@ -90,8 +91,8 @@ impl Peers {
         Self { leases: Some(leases), ..self }
     }
 
-    /// A node raises the process's limit of open files if it is too low for 4,096 clients. With `keeps`, the node accepts
-    /// fewer clients instead.
+    /// A node raises the process's limit of open files if it is too low for 4,096 clients. With `keeps`, the node
+    /// accepts fewer clients instead.
     #[must_use]
     pub fn keep_file_limit(self, keeps: bool) -> Self {
         Self { keeps_file_limit: keeps, ..self }
@@ -229,8 +230,8 @@ impl<P: Process, A: Answers<P>> Handle<P, A> {
         self.postbox.ask(ask, bytes)
     }
 
-    /// Like [`ask`](Self::ask), for a request of `bytes` bytes, which can be longer than a frame. The process must divide or
-    /// refuse such a request, because a record that is too long ends the node.
+    /// Like [`ask`](Self::ask), for a request of `bytes` bytes, which can be longer than a frame. The process must
+    /// divide or refuse such a request, because a record that is too long ends the node.
     ///
     /// # Errors
     ///
@@ -283,8 +284,8 @@ impl<P: Process, A: Answers<P>> Clone for Handle<P, A> {
 /// Why a node has ended without being stopped.
 #[derive(Debug)]
 pub enum NodeError {
-    /// The disk has failed, and no vote that waited for it was sent. Or the error is an [`OldCopy`]: the disk lacks records
-    /// that it has synced.
+    /// The disk has failed, and no vote that waited for it was sent. Or the error is an [`OldCopy`]: the disk lacks
+    /// records that it has synced.
     Disk(Box<dyn Error + Send + Sync>),
     /// The process has panicked: an invariant is violated, or the recovered records belong to another process. The text
     /// is the message of the panic.

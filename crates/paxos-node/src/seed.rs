@@ -1,7 +1,7 @@
 //! The data directory of a founding member whose log is not empty, for example after a restore.
 //!
-//! The directory can be the root of a disk, so it cannot be renamed. Instead, the files are written in a subdirectory, and
-//! the log is the last one that moves up. So a node never finds a part of the records.
+//! The directory can be the root of a disk, so it cannot be renamed. Instead, the files are written in a subdirectory,
+//! and the log is the last one that moves up. So a node never finds a part of the records.
 
 use std::{
     fs::{self, File, TryLockError},

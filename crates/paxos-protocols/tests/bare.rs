@@ -205,8 +205,8 @@ impl<P: Log> Cluster<P> {
         self.run(100).into_iter().filter_map(slot).max().expect("a chosen slot").next()
     }
 
-    /// A client offers a command to all nodes in each `period`. `each_millisecond` gets the time since the beginning. Returns the
-    /// time in which the client had to wait for the next chosen slot, in all, and the new leaders.
+    /// A client offers a command to all nodes in each `period`. `each_millisecond` gets the time since the beginning.
+    /// Returns the time in which the client had to wait for the next chosen slot, in all, and the new leaders.
     fn load(&mut self, period: u32, length: u32, each_millisecond: impl Fn(&mut Self, u32)) -> (u32, Vec<NodeId>) {
         let (mut newest, mut last, mut pause, mut new_leaders) = (Slot(0), 0, 0, Vec::new());
         for time in 0..length {
@@ -236,8 +236,8 @@ fn panic_of(run: impl FnOnce()) -> String {
     panic.downcast_ref::<String>().cloned().unwrap_or_else(|| panic.downcast_ref::<&str>().unwrap().to_string())
 }
 
-/// n3 gets a snapshot whose bytes are the ID of their maker, and its leader fails after the first parts. Returns the first and the
-/// last byte of what n3 installs.
+/// n3 gets a snapshot whose bytes are the ID of their maker, and its leader fails after the first parts. Returns the
+/// first and the last byte of what n3 installs.
 fn interrupted_transfer<P: Log>(equal_snapshots: bool) -> (u8, u8) {
     let mut cluster = Cluster::<P>::new(With { equal_snapshots, ..With::default() });
     cluster.running.remove(&N3);

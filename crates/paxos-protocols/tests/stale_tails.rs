@@ -78,7 +78,8 @@ fn no_node_with_its_own_data_is_taken_for_an_old_copy() {
     }
 }
 
-/// Runs three nodes with many elections, snapshots, and lost and late messages. Each node must have what all messages prove.
+/// Runs three nodes with many elections, snapshots, and lost and late messages. Each node must have what all messages
+/// prove.
 fn with_random_faults<P>(new: impl Fn(NodeId) -> P, mut seed: u64)
 where
     P: Process<Timer = Timer, Request = Request<char>, Output = Output<char>>,

@@ -6,8 +6,8 @@ use serde_json::Value;
 
 /// The cargo that has started this program, or else the one that the system finds.
 ///
-/// It does not inherit the variables that describe the package of this program. Otherwise cargo would build ring again, and
-/// all crates that use it, whenever a user also starts cargo directly.
+/// It does not inherit the variables that describe the package of this program. Otherwise cargo would build ring again,
+/// and all crates that use it, whenever a user also starts cargo directly.
 #[must_use]
 pub fn cargo() -> Command {
     let mut cargo = Command::new(env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));

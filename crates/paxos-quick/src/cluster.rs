@@ -151,7 +151,8 @@ impl Cluster {
         Ok(ExitCode::SUCCESS)
     }
 
-    /// The certificates of the flags and of `cluster.toml`. The nodes of `etcd` can be another program, and check their own.
+    /// The certificates of the flags and of `cluster.toml`. The nodes of `etcd` can be another program, and check their
+    /// own.
     fn certificates(&self, existing: Option<&LocalCluster>) -> std::io::Result<Option<Tls>> {
         let key = existing.filter(|_| self.etcd.is_none()).and_then(|cluster| cluster.config().key);
         let written = key.as_ref().and_then(Key::tls).map(Tls::options);
@@ -166,8 +167,8 @@ impl Cluster {
         self.etcd.as_ref().map(|_| paxos_server::etcd::MACHINE)
     }
 
-    /// Checks that all options can be used. `existing` is the cluster in the directory, if there is one. The error is for
-    /// the user.
+    /// Checks that all options can be used. `existing` is the cluster in the directory, if there is one. The error is
+    /// for the user.
     fn check(&self, existing: Option<&LocalCluster>) -> Result<(), String> {
         existing.map_or(Ok(()), |cluster| self.check_unchanged(cluster))?;
         let protocol = existing.map_or(self.protocol.unwrap_or_default(), |cluster| cluster.protocol);

@@ -105,7 +105,8 @@ pub struct Laboratory {
     pub lens: fn(Lens) -> anyhow::Result<ExitCode>,
     /// Serves the page of the command `play`.
     pub play: fn(&flags::play::Play) -> anyhow::Result<ExitCode>,
-    /// Replays a script about a mutant, a store, or the disk of one node. The second argument is the text of the script.
+    /// Replays a script about a mutant, a store, or the disk of one node. The second argument is the text of the
+    /// script.
     pub replay: fn(&replay::Run, &str) -> anyhow::Result<ExitCode>,
 }
 

@@ -182,8 +182,8 @@ impl Shared {
     /// Runs a client as long as there are operations. After an unknown outcome, the next operation has a new client in
     /// the history.
     async fn run(self: Arc<Self>, client: Client) {
-        // Create this before the first check of `stop`. Otherwise, a cancellation between the check and the wait would have
-        // no effect.
+        // Create this before the first check of `stop`. Otherwise, a cancellation between the check and the wait would
+        // have no effect.
         let (mut cancelled, mut name) = (pin!(self.cancelled.notified()), self.next_name());
         while let Some(done) = self.execute(&client, name, cancelled.as_mut()).await {
             if matches!(done.result, Err(Error::Unknown(_))) {

@@ -1,5 +1,5 @@
-//! `paxos members`: shows the members of a store, and changes them. `show.rs` describes them, and `change.rs` reports the
-//! steps of a change. The client of `paxos-kv` carries it out.
+//! `paxos members`: shows the members of a store, and changes them. `show.rs` describes them, and `change.rs` reports
+//! the steps of a change. The client of `paxos-kv` carries it out.
 
 use std::{process::ExitCode, time::Duration};
 

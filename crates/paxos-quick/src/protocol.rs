@@ -1,15 +1,16 @@
 //! One way to name the protocol in all commands: `sim --protocol raft` is `sim raft`, and `sweep raft` is
 //! `sweep --protocol raft`.
 //!
-//! In `sim`, `check` and `demo`, each protocol has its own options, and clap can express this only with subcommands. So the
-//! words are rearranged before clap reads them.
+//! In `sim`, `check` and `demo`, each protocol has its own options, and clap can express this only with subcommands. So
+//! the words are rearranged before clap reads them.
 
 use std::{ffi::OsString, path::Path};
 
 use clap::{Arg, Command};
 use paxos_catalogue::ENTRIES;
 
-/// Adds --protocol to a command whose subcommands are protocols. clap then explains the option, and refuses unknown names.
+/// Adds --protocol to a command whose subcommands are protocols. clap then explains the option, and refuses unknown
+/// names.
 pub(crate) fn with_option(command: Command) -> Command {
     if !WITH_SUBCOMMANDS.contains(&command.get_name()) {
         return command;
@@ -20,7 +21,8 @@ pub(crate) fn with_option(command: Command) -> Command {
     command.arg(Arg::new("protocol").long("protocol").value_name("PROTOCOL").value_parser(names).help(help))
 }
 
-/// Whether this is `demo FILE`. Its words must stay as they are, because the file can have a name such as `multi` or `Raft`.
+/// Whether this is `demo FILE`. Its words must stay as they are, because the file can have a name such as `multi` or
+/// `Raft`.
 pub(crate) fn is_demo_of_file(words: &[OsString]) -> bool {
     let has_option = words.iter().any(|word| word.to_string_lossy().starts_with("--protocol"));
     !has_option && matches!(words, [_, name, first, ..] if name == "demo" && Path::new(first).is_file())

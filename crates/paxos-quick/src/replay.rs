@@ -169,8 +169,8 @@ impl InWorld for Replay<'_> {
     }
 }
 
-/// Leaves the scripts of stores to the laboratory, whose tools write them. So the first build of `cargo paxos` compiles no
-/// simulated cluster of stores.
+/// Leaves the scripts of stores to the laboratory, whose tools write them. So the first build of `cargo paxos` compiles
+/// no simulated cluster of stores.
 struct WithoutStores<'a>(Replay<'a>);
 
 impl InWorld for WithoutStores<'_> {

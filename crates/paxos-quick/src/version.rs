@@ -1,7 +1,7 @@
 //! The version and the commit of this program, for `--version` and for reports.
 //!
-//! A program that users install contains its commit. The programs of `cargo paxos` do not, because cargo would then build them
-//! again after each commit. They ask git when they need it.
+//! A program that users install contains its commit. The programs of `cargo paxos` do not, because cargo would then
+//! build them again after each commit. They ask git when they need it.
 
 use std::{env, sync::OnceLock};
 
@@ -12,7 +12,8 @@ pub fn set_commit(commit: &'static str) {
     BUILT_FROM.get_or_init(|| commit);
 }
 
-/// The commit from which this program was built, if it is known. It ends with `-dirty` if the sources had further changes.
+/// The commit from which this program was built, if it is known. It ends with `-dirty` if the sources had further
+/// changes.
 #[must_use]
 pub fn commit() -> Option<String> {
     if let Some(&commit) = BUILT_FROM.get() {

@@ -34,7 +34,8 @@ pub(crate) fn find(config: &mut Config) -> (Inspected, Option<Configuration>, BT
             now.members.addresses.extend(strays.clone());
             inspect_others(config, &mut inspected, &now, Instant::now() + config.deadline);
         }
-        // A node that is found at another address is missing in the overview. This repeats the round once for each node.
+        // A node that is found at another address is missing in the overview. This repeats the round once for each
+        // node.
         let found = silent.difference(moved).iter().filter(|node| inspected[node].is_ok()).collect();
         moved = moved.union(found);
         if found.is_empty() && inspected.iter().all(|(node, found)| found.is_err() || asked.contains(*node)) {
@@ -67,8 +68,8 @@ pub(crate) fn after_change(mut config: Config, now: &Configuration) -> Overview 
     }
 }
 
-/// The members whose votes the nodes ask for. Without a leader, the log of a Raft node can have newer ones than `chosen`.
-/// Their change can still be undone, so it allows no further node to stop.
+/// The members whose votes the nodes ask for. Without a leader, the log of a Raft node can have newer ones than
+/// `chosen`. Their change can still be undone, so it allows no further node to stop.
 pub(crate) fn in_use(chosen: Configuration, overview: &Overview) -> Configuration {
     let version = |it: &Configuration| (it.members.number, it.old.is_none());
     let in_logs = overview.nodes.values().filter_map(|node| node.members.as_ref()).max_by_key(|it| version(it));

@@ -1,4 +1,5 @@
-//! Builds the program for a command that this program lacks, if it is missing or out of date, and runs it instead of this one.
+//! Builds the program for a command that this program lacks, if it is missing or out of date, and runs it instead of
+//! this one.
 
 use std::{
     env,
@@ -41,8 +42,8 @@ pub(crate) fn replace_with(program: &Path, arguments: impl Iterator<Item = OsStr
     wait_for(command)
 }
 
-/// Runs the small program like [`run`], for a script that this program has already read. If the script came from a pipe,
-/// the small program cannot read it again. Then it gets a temporary file with `text`, the text of the script.
+/// Runs the small program like [`run`], for a script that this program has already read. If the script came from a
+/// pipe, the small program cannot read it again. Then it gets a temporary file with `text`, the text of the script.
 ///
 /// # Errors
 ///

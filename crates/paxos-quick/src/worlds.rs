@@ -94,7 +94,8 @@ pub struct Inside<W> {
 }
 
 impl<W> Inside<W> {
-    /// Will run `what` in the cluster of `header`. Its processes use `quorums`. `kind` describes them, except for their tuning.
+    /// Will run `what` in the cluster of `header`. Its processes use `quorums`. `kind` describes them, except for their
+    /// tuning.
     pub fn new(header: &Header, what: W, quorums: Quorums, mut kind: Kind) -> Self {
         let tuning = tuning(header);
         if tuning != Tuning::NONE {

@@ -1,4 +1,5 @@
-//! Runs `cargo paxos demo` with real processes. `laboratory/paxos-cluster-tests` has all other tests with a real cluster.
+//! Runs `cargo paxos demo` with real processes. `laboratory/paxos-cluster-tests` has all other tests with a real
+//! cluster.
 
 use std::process::Command;
 

@@ -94,7 +94,8 @@ impl<V: Value> Replica<V> {
         members.is_none_or(|text| self.members.of_snapshot(text).is_some())
     }
 
-    /// Adds a part, and installs the snapshot if it is the last one. Returns whether the part continues those before it.
+    /// Adds a part, and installs the snapshot if it is the last one. Returns whether the part continues those before
+    /// it.
     fn take(&mut self, last: Term, part: &SnapshotPart, text: Option<&Bytes>) -> bool {
         let keeps_entries = self.log.position(part.upto) == Some(Position { term: last, end: part.upto });
         let is_next = self.log.take(part);

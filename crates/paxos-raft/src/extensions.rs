@@ -13,14 +13,15 @@ use paxos_process::{NodeId, Value};
 use crate::{Effects, Replica};
 
 impl<V: Value> Replica<V> {
-    /// Whether this node may start a term now. The detector comes last, because it schedules a later election if it says no.
+    /// Whether this node may start a term now. The detector comes last, because it schedules a later election if it
+    /// says no.
     pub(crate) fn may_campaign(&mut self) -> bool {
         self.may_lead() && self.detector.may_campaign()
     }
 
     /// Whether this leader may append commands of its application. It may not while it hands over. A removed leader
-    /// appends nothing after the final entry either. So all its commands are chosen before it hands over, and none of its
-    /// clients waits for a timeout.
+    /// appends nothing after the final entry either. So all its commands are chosen before it hands over, and none of
+    /// its clients waits for a timeout.
     #[inline]
     pub(crate) fn may_append(&self) -> bool {
         !self.transfers() && (self.members.are_fixed() || self.is_voter(self.id))

@@ -40,8 +40,8 @@ impl<V: Value> Replica<V> {
         self.learn_from_leader(matched, chosen, everywhere, out);
     }
 
-    /// Writes entries into the slots from `slot` on. Returns the slot after the last one. If the log ends there, one record
-    /// is enough.
+    /// Writes entries into the slots from `slot` on. Returns the slot after the last one. If the log ends there, one
+    /// record is enough.
     fn write_all(&mut self, slot: Slot, entries: &Arc<Vec<(Term, Entry<V>)>>, out: &mut Effects<V>) -> Slot {
         // No leader has entries of a higher term than its own.
         let valid = entries.iter().take_while(|(of, _)| *of <= self.term).count();

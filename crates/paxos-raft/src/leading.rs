@@ -93,8 +93,8 @@ impl<V: Value> Replica<V> {
 
 /// Stepping down.
 impl<V: Value> Replica<V> {
-    /// The election timer of the leader has fired. The leader makes room for another one if no quorum answers it. It also
-    /// stops waiting for removed nodes, and for a transfer that takes too long.
+    /// The election timer of the leader has fired. The leader makes room for another one if no quorum answers it. It
+    /// also stops waiting for removed nodes, and for a transfer that takes too long.
     pub(crate) fn step_down_if_stuck(&mut self, out: &mut Effects<V>) {
         self.dismiss_followers();
         self.handover.on_election_timeout(self.log.end());

@@ -166,8 +166,8 @@ impl<V: Value> Log<V> {
         self.learned_by_all(slot);
     }
 
-    /// Sends the next parts of a snapshot to a node. `partial` is the snapshot of which the node has received a part, and
-    /// the number of its bytes. Returns the slot of the snapshot, and where the transfer continues.
+    /// Sends the next parts of a snapshot to a node. `partial` is the snapshot of which the node has received a part,
+    /// and the number of its bytes. Returns the slot of the snapshot, and where the transfer continues.
     pub fn send_parts(
         &self,
         to: NodeSet,

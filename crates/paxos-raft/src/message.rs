@@ -168,7 +168,8 @@ pub enum Message<V> {
         /// The term of the leader.
         term: Term,
     },
-    /// Several `AppendEntries` for neighbouring slots. A leader sends them as one message if they are proposed together.
+    /// Several `AppendEntries` for neighbouring slots. A leader sends them as one message if they are proposed
+    /// together.
     AppendAll {
         /// The term of the leader.
         term: Term,
@@ -216,8 +217,8 @@ impl<V> Message<V> {
         }
     }
 
-    /// The ID of the data in this message, if it contains a part of the log. All entries count, also new ones, so that no
-    /// entry overtakes another one. See [`Process::bulk`](paxos_process::Process::bulk).
+    /// The ID of the data in this message, if it contains a part of the log. All entries count, also new ones, so that
+    /// no entry overtakes another one. See [`Process::bulk`](paxos_process::Process::bulk).
     pub const fn bulk(&self) -> Option<BulkId> {
         match self {
             Self::AppendEntries { term, before, entry: Some(_), .. } | Self::AppendAll { term, before, .. } => {

@@ -1,8 +1,9 @@
 //! What a replica and its messages prove about the disk of a node: see [`Past`].
 //!
-//! The term of a node only grows. Its log can become shorter, but within one term it keeps all entries that the node has
-//! confirmed to the leader. Before that, its log can end with entries of earlier terms that the leader then replaces. So
-//! the past also has the term of the last entry, and the messages of a leader show where its entries begin.
+//! The term of a node only grows. Its log can become shorter, but within one term it keeps all entries that the node
+//! has confirmed to the leader. Before that, its log can end with entries of earlier terms that the leader then
+//! replaces. So the past also has the term of the last entry, and the messages of a leader show where its entries
+//! begin.
 
 use paxos_messages::{Slot, multi::Entry};
 use paxos_process::{NodeId, Past, Value};
@@ -22,8 +23,9 @@ impl<V: Value> Replica<V> {
     }
 
     /// Checks that the sender of `message` has the chosen entries, as each leader must (§5.4.3, Leader Completeness). A
-    /// leader with an old copy of its data may not. This node would then confirm entries that it does not have, and would
-    /// later look like the old copy itself. Terms never fall along a log, so this also works for entries in a snapshot.
+    /// leader with an old copy of its data may not. This node would then confirm entries that it does not have, and
+    /// would later look like the old copy itself. Terms never fall along a log, so this also works for entries in a
+    /// snapshot.
     ///
     /// # Panics
     ///

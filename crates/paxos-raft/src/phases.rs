@@ -204,8 +204,9 @@ impl<V: Value> Replica<V> {
         self.learn_from_leader(matched, chosen, everywhere, out);
     }
 
-    /// Adds the leader's next entries, if this log is equal to the leader's log before them (§5.3, the consistency check).
-    /// `add` adds them, and returns the slot after the last one. Returns the first slot in which the two logs may differ.
+    /// Adds the leader's next entries, if this log is equal to the leader's log before them (§5.3, the consistency
+    /// check). `add` adds them, and returns the slot after the last one. Returns the first slot in which the two logs
+    /// may differ.
     pub(crate) fn append(
         &mut self,
         from: NodeId,
@@ -224,8 +225,8 @@ impl<V: Value> Replica<V> {
             return self.chosen;
         }
         let matched = add(self, out).max(self.chosen);
-        // In terms of Paxos, this answer is a vote for all slots below `matched`, if the last entry there belongs to this
-        // term. So it is sent only after these entries are on disk.
+        // In terms of Paxos, this answer is a vote for all slots below `matched`, if the last entry there belongs to
+        // this term. So it is sent only after these entries are on disk.
         out.send_after_sync(self.receivers_of_answer(from), Message::Appended { term, matched, round });
         matched
     }
@@ -237,8 +238,8 @@ impl<V: Value> Replica<V> {
     }
 
     /// Writes an entry into `slot`, and removes everything after it. If the slot already contains this entry, nothing
-    /// changes. Otherwise a delayed message could remove entries that the leader has sent later. Returns the slot after the
-    /// entry.
+    /// changes. Otherwise a delayed message could remove entries that the leader has sent later. Returns the slot after
+    /// the entry.
     ///
     /// # Panics
     ///

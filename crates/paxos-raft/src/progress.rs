@@ -115,8 +115,8 @@ impl Leading {
         self.own = self.own.max(matched);
     }
 
-    /// A follower has all slots below `matched`. Returns whether it can get the next entries. `stored` are the slots whose
-    /// entries the leader has.
+    /// A follower has all slots below `matched`. Returns whether it can get the next entries. `stored` are the slots
+    /// whose entries the leader has.
     #[inline]
     pub(crate) fn advance(&mut self, node: NodeId, matched: Slot, stored: Range<Slot>) -> bool {
         let Some(it) = self.followers.get_mut(&node).filter(|_| matched <= stored.end) else { return false };
@@ -163,8 +163,8 @@ impl Leading {
         self.followers.iter().filter(|(_, it)| waits(it)).map(|(node, _)| *node).collect()
     }
 
-    /// Call this at each heartbeat. Returns the followers that have made no progress for too long (see [`Patience`]), and
-    /// treats their messages as lost. No time passes for the followers in `queued`.
+    /// Call this at each heartbeat. Returns the followers that have made no progress for too long (see [`Patience`]),
+    /// and treats their messages as lost. No time passes for the followers in `queued`.
     pub(crate) fn rewind_overdue(&mut self, queued: NodeSet) -> NodeSet {
         let (awaited, mut overdue) = (self.awaited(), NodeSet::EMPTY);
         for (node, it) in &mut self.followers {
@@ -182,8 +182,8 @@ impl Leading {
         overdue
     }
 
-    /// A follower has received this many bytes of the snapshot up to `upto`. Returns whether it can get more. The leader
-    /// sends more before all parts have arrived, so that the link is never idle.
+    /// A follower has received this many bytes of the snapshot up to `upto`. Returns whether it can get more. The
+    /// leader sends more before all parts have arrived, so that the link is never idle.
     pub(crate) fn advance_snapshot(&mut self, node: NodeId, upto: Slot, bytes: u64) -> bool {
         let Some(it) = self.followers.get_mut(&node) else { return false };
         if let ProgressState::Snapshot { upto: of, bytes: had, sent } = &mut it.state
@@ -214,13 +214,14 @@ impl<V: Value> Replica<V> {
         if let Role::Leader(leading) = &self.role { leading.everywhere() } else { Slot(0) }
     }
 
-    /// The maximum number of entries in flight to one follower. With fewer than the window, a large window has no effect.
+    /// The maximum number of entries in flight to one follower. With fewer than the window, a large window has no
+    /// effect.
     pub(crate) fn most_in_flight(&self) -> u64 {
         PAGE.max(self.options.window)
     }
 
-    /// The followers to which all entries before `slot` were sent, and that have to answer fewer than `most` of them. They
-    /// now get the rest of the log with one message.
+    /// The followers to which all entries before `slot` were sent, and that have to answer fewer than `most` of them.
+    /// They now get the rest of the log with one message.
     pub(crate) fn ready(&mut self, slot: Slot, most: u64) -> NodeSet {
         let end = self.log.end();
         let Some(leading) = self.leading() else { return NodeSet::EMPTY };

@@ -24,8 +24,8 @@ use crate::{Effects, Event, Leading, Log, Message, Options, Record, Term};
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize))]
 pub struct Replica<V> {
-    // A field whose type begins with a module belongs to the extension in that file, and only that file can look inside.
-    // Keep the order of the fields, because saved searches contain hashes of replicas.
+    // A field whose type begins with a module belongs to the extension in that file, and only that file can look
+    // inside. Keep the order of the fields, because saved searches contain hashes of replicas.
     pub(crate) id: NodeId,
     /// The quorums with which the log begins.
     pub(crate) quorums: Quorums,
@@ -71,8 +71,9 @@ impl<V: Value> Replica<V> {
     /// Creates a node of the cluster that `quorums` describes. After a restart, replay the records of the node before
     /// you use it.
     ///
-    /// On a real network, use [`shipped`](Self::shipped). This replica repeats large commands, and its reads wait longer. But it gets no
-    /// improvement of its timing in later versions, so choose it for scripts, recorded runs and small searches.
+    /// On a real network, use [`shipped`](Self::shipped). This replica repeats large commands, and its reads wait
+    /// longer. But it gets no improvement of its timing in later versions, so choose it for scripts, recorded runs and
+    /// small searches.
     ///
     /// An entry is chosen when a phase-2 quorum has stored it. To be elected, a candidate needs the votes of a phase-1
     /// quorum, and the remaining nodes must not be a phase-1 quorum. Otherwise one term could have two leaders, and two
@@ -156,7 +157,8 @@ impl<V: Value> Replica<V> {
         {
             return self.vote_later(from, term, last);
         }
-        // Figure 2, *Rules for Servers*: the terms are compared first. So a handler gets only messages of the current term.
+        // Figure 2, *Rules for Servers*: the terms are compared first. So a handler gets only messages of the current
+        // term.
         match message.term() {
             Some(term) if self.term < term => self.enter_term(term, out),
             Some(term) if term < self.term => return self.refuse(from, &message, out),

@@ -7,8 +7,9 @@ use paxos_process::{OUT_OF_ORDER, Value};
 use crate::{Effects, Record, Replica, Term};
 
 impl<V: Value> Replica<V> {
-    /// With `true`, this node asks at its start whether the others have a leader. If a quorum has none, it campaigns, and so saves an
-    /// election timeout. Unlike `Request::Campaign`, this leaves a working leader alone. With leases, it has no effect.
+    /// With `true`, this node asks at its start whether the others have a leader. If a quorum has none, it campaigns,
+    /// and so saves an election timeout. Unlike `Request::Campaign`, this leaves a working leader alone. With leases,
+    /// it has no effect.
     ///
     /// Nodes that start together and all probe can interrupt each other once. So set this on one node.
     #[must_use]

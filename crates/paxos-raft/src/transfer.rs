@@ -91,8 +91,8 @@ impl<V: Value> Replica<V> {
         }
     }
 
-    /// The election timer has fired during a transfer. If the other node has had a whole timeout to become the leader, this
-    /// node gives up the transfer and accepts commands again.
+    /// The election timer has fired during a transfer. If the other node has had a whole timeout to become the leader,
+    /// this node gives up the transfer and accepts commands again.
     pub(crate) fn give_up_transfer(&mut self) {
         let Role::Leader(leading) = &mut self.role else { return };
         match leading.transferee.0.take() {

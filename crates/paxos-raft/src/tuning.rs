@@ -17,8 +17,9 @@ impl<V: Value> Tunable for Replica<V> {
 }
 
 impl<V: Value> Replica<V> {
-    /// Creates the node that real clusters run: it has the default [`Options`], and [`Tuning::SHIPPED`]. For other options, call
-    /// [`tuned`](Tunable::tuned) after [`new`](Self::new). After a restart, replay the records of the node before you use it.
+    /// Creates the node that real clusters run: it has the default [`Options`], and [`Tuning::SHIPPED`]. For other
+    /// options, call [`tuned`](Tunable::tuned) after [`new`](Self::new). After a restart, replay the records of the
+    /// node before you use it.
     #[must_use]
     pub fn shipped(id: NodeId, quorums: Quorums) -> Self {
         Self::new(id, quorums, Options::default()).tuned(Tuning::SHIPPED)

@@ -106,8 +106,8 @@ fn random_changes_keep_all_invariants_and_complete_after_healing() {
     );
 }
 
-/// A bookmark is not synced with the log, so it can be older or newer than the log of `restarted`. Checks that the node learns
-/// only what the `source` of the bookmark knows to be chosen. Returns the number of delivered entries.
+/// A bookmark is not synced with the log, so it can be older or newer than the log of `restarted`. Checks that the node
+/// learns only what the `source` of the bookmark knows to be chosen. Returns the number of delivered entries.
 fn start_with_bookmark(restarted: Replica<String>, source: &Replica<String>, seed: u64) -> u64 {
     let (before, mut out) = (restarted.chosen(), Effects::new());
     let mut restarted = restarted.with_bookmark(source.bookmark().unwrap());
@@ -213,7 +213,8 @@ fn a_change_ends_the_lease() {
     assert_eq!(outputs, [(N1, Output::Readable(1))]);
 }
 
-/// A follower that is behind confirms a lease too. If it forgot the term in a crash, a late `TimeoutNow` would end its wait.
+/// A follower that is behind confirms a lease too. If it forgot the term in a crash, a late `TimeoutNow` would end its
+/// wait.
 #[test]
 fn with_leases_a_follower_answers_only_when_the_term_is_on_disk() {
     use paxos_raft::{Effects, Event, Message, Position, Term, messages::Slot};

@@ -1,4 +1,5 @@
-//! The store on Egalitarian Paxos. Each key has the same state as a register, and a command is a group of operations on it.
+//! The store on Egalitarian Paxos. Each key has the same state as a register, and a command is a group of operations on
+//! it.
 
 mod pipeline;
 
@@ -97,8 +98,8 @@ fn find(keys: &Keys<Operations>, query: &Query<&[u8]>) -> Found {
 }
 
 impl Egalitarian {
-    /// The size in bytes from which `paxos node` sends a command only once. A second copy of a shorter command costs little,
-    /// and saves a round trip for a node that has missed the first one.
+    /// The size in bytes from which `paxos node` sends a command only once. A second copy of a shorter command costs
+    /// little, and saves a round trip for a node that has missed the first one.
     pub const LONG: usize = 256;
 
     /// Creates node `id` of a cluster, without data. After a restart, replay its records before you use it.
@@ -108,9 +109,9 @@ impl Egalitarian {
         Self { replica: Replica::new(id, quorums), waiting: Waiting::new(), pipeline, room: ROOM as u32 }
     }
 
-    /// Gives the node the limits of a leader: a command has at most `batch` operations, a key has at most `pipeline` open
-    /// commands, and all keys together have at most `pipeline * batch` open operations. By default, a key has one open
-    /// command, so an operation can wait for two. Call this before the first request.
+    /// Gives the node the limits of a leader: a command has at most `batch` operations, a key has at most `pipeline`
+    /// open commands, and all keys together have at most `pipeline * batch` open operations. By default, a key has one
+    /// open command, so an operation can wait for two. Call this before the first request.
     ///
     /// # Panics
     ///
@@ -192,8 +193,8 @@ impl Egalitarian {
     /// Proposes waiting operations as long as the pipeline has room.
     fn propose(&mut self, out: &mut EffectsOf<Self>) {
         while let Some((key, place, most)) = self.pipeline.next_turn() {
-            // Commands can end in any order, and only their content shows whose clients get the results. So a command waits
-            // for an equal one: the result of an earlier read could be too old.
+            // Commands can end in any order, and only their content shows whose clients get the results. So a command
+            // waits for an equal one: the result of an earlier read could be too old.
             if let Some((command, count)) = self.next_command(&key, place, most)
                 && self.pipeline.place(&key, &command).is_none()
             {

@@ -4,8 +4,8 @@
 //! replica. The store takes the place of its application: it turns client requests into changes, and sends each client
 //! its outcome.
 //!
-//! All requests for a register that arrive during a change are combined into the next change. Registers are independent, so
-//! no register waits for another.
+//! All requests for a register that arrive during a change are combined into the next change. Registers are
+//! independent, so no register waits for another.
 
 use alloc::vec::Vec;
 

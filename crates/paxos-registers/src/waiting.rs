@@ -1,5 +1,5 @@
-//! The clients that wait at a node. A register has at most one group of operations in progress. All operations that arrive
-//! meanwhile form the next group. As with a batch in a log, the cost of a group hardly depends on its size.
+//! The clients that wait at a node. A register has at most one group of operations in progress. All operations that
+//! arrive meanwhile form the next group. As with a batch in a log, the cost of a group hardly depends on its size.
 
 use alloc::{
     collections::{BTreeMap, VecDeque},
@@ -84,8 +84,8 @@ impl Waiting {
         self.bytes -= group.iter().map(|(_, wish)| wish.bytes()).sum::<usize>();
     }
 
-    /// The status of a node with these totals and this register of sessions. There is no leader and no log, so the fields for
-    /// them are empty.
+    /// The status of a node with these totals and this register of sessions. There is no leader and no log, so the
+    /// fields for them are empty.
     pub(crate) fn status(&self, [keys, bytes]: [u64; 2], sessions: Option<&crate::State>) -> Status {
         let sessions = sessions.map_or(0, |state| state.opened);
         Status {
@@ -106,8 +106,8 @@ impl Waiting {
     }
 }
 
-/// The operation that a client asks for, with its key. Other requests, and operations that are too long, get their answer
-/// at once, if they have one.
+/// The operation that a client asks for, with its key. Other requests, and operations that are too long, get their
+/// answer at once, if they have one.
 pub(crate) fn wish(ask: Ask, status: impl FnOnce() -> Status) -> Result<(Option<Key>, Wish), Option<Reply>> {
     let key_of = |operation: Operation<&[u8]>| match operation.check().map(|()| &operation) {
         Err(failure) => Err(Reply::Failed(failure)),

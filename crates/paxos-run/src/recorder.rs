@@ -50,8 +50,8 @@ use serde_json::{Value as Json, json};
 
 use crate::{Disk, Header, JsonLines, Loopback};
 
-/// Writes a run as `paxos-run/1`. Use it as a `Watch` of a simulated world, or call its methods from the driver of a real
-/// node.
+/// Writes a run as `paxos-run/1`. Use it as a `Watch` of a simulated world, or call its methods from the driver of a
+/// real node.
 #[derive(Debug)]
 pub struct Recorder<W> {
     lines: JsonLines<W>,

@@ -170,15 +170,16 @@ impl Node {
     ///
     /// # Errors
     ///
-    /// If the data of the node cannot be read or written, if its address is in use, if a peer shows that its data are an
-    /// old copy, or if the node has lost its data and its protocol has no recovery rule.
+    /// If the data of the node cannot be read or written, if its address is in use, if a peer shows that its data are
+    /// an old copy, or if the node has lost its data and its protocol has no recovery rule.
     pub fn run(self) -> anyhow::Result<ExitCode> {
         self.run_as(None, Host::run_store)
     }
 
     /// Runs the node like [`run`](Self::run), with a state machine of your own instead of the key-value store.
     ///
-    /// Both take over the signals and the panic hook of the process. If your program does anything else, use [`Replicated`].
+    /// Both take over the signals and the panic hook of the process. If your program does anything else, use
+    /// [`Replicated`].
     ///
     /// # Errors
     ///

@@ -10,8 +10,8 @@ use crate::{
 /// Replays every script in a folder, and returns their number. `fresh` creates the world for the header of each script.
 /// A script must give the same lines as when it was written, and must violate no invariant except the one that it
 /// expects. Use this in the tests of a protocol. If `UPDATE_GOLDEN` is set in the environment, the scripts are written
-/// again instead: then check the difference. A script that has `chosen s3` for `chosen below s3` in all its messages also
-/// passes, as does one that has `has 0 bytes of the snapshot to s2` for `has the value of s2` in every `Fetch`.
+/// again instead: then check the difference. A script that has `chosen s3` for `chosen below s3` in all its messages
+/// also passes, as does one that has `has 0 bytes of the snapshot to s2` for `has the value of s2` in every `Fetch`.
 ///
 /// # Panics
 ///

@@ -231,8 +231,8 @@ mod tests {
         Memory { promised, promises: Vec::new(), from: Slot(from), votes: votes.iter().map(vote).collect() }
     }
 
-    /// Checks which invariants fail when these nodes make these facts true, in this order. Every disk contains a promise
-    /// and votes in a higher ballot than all facts, so `DurableBeforeVote` always holds.
+    /// Checks which invariants fail when these nodes make these facts true, in this order. Every disk contains a
+    /// promise and votes in a higher ballot than all facts, so `DurableBeforeVote` always holds.
     #[track_caller]
     fn check(facts: &[(u8, Fact<char>)], expected: &[Invariant]) {
         let mut history = History::new(vec!['a', 'b', 'c']);

@@ -212,8 +212,8 @@ impl<'a, P: Observed + Clone + Hash> Search<'a, P> {
     }
 }
 
-/// A choice that can be found again after other choices were removed. In a path, a message is a position in the network,
-/// and another message can be there when an earlier choice is removed. So this contains the message.
+/// A choice that can be found again after other choices were removed. In a path, a message is a position in the
+/// network, and another message can be there when an earlier choice is removed. So this contains the message.
 struct Named<P: Observed> {
     step: StepOf<P>,
     packet: Option<Packet<P::Message>>,

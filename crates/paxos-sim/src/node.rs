@@ -24,7 +24,8 @@ pub(crate) struct Node<P: Observed> {
     pub(crate) unsynced: Vec<P::Record>,
     /// Messages that wait for these records.
     pub(crate) held: Vec<HeldOf<P>>,
-    /// During a sync: how many of these records and messages it covers. See [`Step::BeginSync`](crate::Step::BeginSync).
+    /// During a sync: how many of these records and messages it covers. See
+    /// [`Step::BeginSync`](crate::Step::BeginSync).
     pub(crate) syncing: Option<(usize, usize)>,
     /// The timers that are set, sorted.
     pub(crate) timers: Vec<P::Timer>,

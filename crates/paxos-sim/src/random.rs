@@ -187,8 +187,9 @@ impl Random {
         }
     }
 
-    /// The links that one partition of `members` cuts. If links were cut one by one, a node would hardly ever be isolated.
-    /// Some shapes are asymmetric, because many replicated logs stop in such partitions (*OmniPaxos*, EuroSys 2023, §2).
+    /// The links that one partition of `members` cuts. If links were cut one by one, a node would hardly ever be
+    /// isolated. Some shapes are asymmetric, because many replicated logs stop in such partitions (*OmniPaxos*, EuroSys
+    /// 2023, §2).
     fn partition(&mut self, members: NodeSet) -> Vec<(NodeId, NodeId)> {
         let node = members.iter().nth(self.link_rng.random_range(0..members.len())).expect("one of the members");
         let side = self.link_rng.next_u64();

@@ -49,8 +49,8 @@
 //! - `heal` with the same nodes as `cut`, or `heal` alone for all links
 //! - `stabilize`: sync and deliver until nothing more happens
 //!
-//! In a message of a log, `chosen below s3` means that s0, s1 and s2 are chosen. The short spelling `chosen s3` selects the
-//! same message. Likewise, `has 0 bytes of the snapshot to s2` selects a `Fetch` that `has the value of s2`.
+//! In a message of a log, `chosen below s3` means that s0, s1 and s2 are chosen. The short spelling `chosen s3` selects
+//! the same message. Likewise, `has 0 bytes of the snapshot to s2` selects a `Fetch` that `has the value of s2`.
 
 mod parse;
 mod replay;
@@ -176,8 +176,8 @@ impl Links {
     }
 }
 
-/// A line with the short spelling of its message: `chosen s3` for `chosen below s3`. Scripts that users have saved contain it.
-/// This field follows the value, which can contain the same words.
+/// A line with the short spelling of its message: `chosen s3` for `chosen below s3`. Scripts that users have saved
+/// contain it. This field follows the value, which can contain the same words.
 pub(crate) fn short_spelling(line: &str) -> String {
     line.rsplit_once(", chosen below s")
         .map_or_else(|| line.to_owned(), |(start, end)| format!("{start}, chosen s{end}"))

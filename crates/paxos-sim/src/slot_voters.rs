@@ -41,7 +41,8 @@ impl SlotVoters {
     }
 
     /// `nodes` are all that have voted so far for the value with this text. Returns the slots in which
-    /// [`is_quorum`](Self::is_quorum) may have another result now. After a change of members, these are all later slots.
+    /// [`is_quorum`](Self::is_quorum) may have another result now. After a change of members, these are all later
+    /// slots.
     pub fn voted(&mut self, slot: Slot, ballot: Ballot, value: &str, nodes: NodeSet) -> RangeInclusive<Slot> {
         let Some(now) = &mut self.configuration else { return slot..=slot };
         let Ok(change) = value.parse() else { return slot..=slot };

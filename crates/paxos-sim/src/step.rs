@@ -4,8 +4,8 @@ use paxos_process::{NodeId, Process};
 
 use crate::Choice;
 
-/// One thing that happens in a [`World`](crate::World): see [`World::take_step`](crate::World::take_step). The model checker
-/// tries only choices.
+/// One thing that happens in a [`World`](crate::World): see [`World::take_step`](crate::World::take_step). The model
+/// checker tries only choices.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Step<T, Q> {
@@ -18,14 +18,14 @@ pub enum Step<T, Q> {
     Hold(NodeId, Q),
     /// An operator copies the disk of a node.
     Copy(NodeId),
-    /// An operator replaces the disk of a crashed node by its last copy. No protocol survives this, so a real node refuses to
-    /// run when a peer shows that its past is missing.
+    /// An operator replaces the disk of a crashed node by its last copy. No protocol survives this, so a real node
+    /// refuses to run when a peer shows that its past is missing.
     Restore(NodeId),
-    /// A node without unsynced records replaces its log by a checkpoint of its running process, as a real node does. This
-    /// also stores what has no record of its own, such as a snapshot of the application.
+    /// A node without unsynced records replaces its log by a checkpoint of its running process, as a real node does.
+    /// This also stores what has no record of its own, such as a snapshot of the application.
     Checkpoint(NodeId),
-    /// A node begins a sync, and goes on meanwhile. Its next [`Choice::Sync`] ends the sync. This covers only the records from before
-    /// this step, and only the messages leave that wait for no later record.
+    /// A node begins a sync, and goes on meanwhile. Its next [`Choice::Sync`] ends the sync. This covers only the
+    /// records from before this step, and only the messages leave that wait for no later record.
     BeginSync(NodeId),
 }
 

@@ -15,9 +15,9 @@
 //! 2. All faults end. The cluster must then make progress within [`Limits::healing`] of virtual time. Earlier faults
 //!    may delay it, but must not stop it.
 //!
-//! A node works in batches, like a real node, and its inputs wait for [overdue timers](paxos_process::Overdue). It handles no
-//! event during a sync, unless its system [says so](System::works_during_syncs). [`Random`](crate::Random) and the model checker
-//! always try such events.
+//! A node works in batches, like a real node, and its inputs wait for [overdue timers](paxos_process::Overdue). It
+//! handles no event during a sync, unless its system [says so](System::works_during_syncs). [`Random`](crate::Random)
+//! and the model checker always try such events.
 //!
 //! The simulation does not cause faults that no protocol can survive. It never damages more disks than the other nodes
 //! can replace. If a store refuses to open, its node stays down, or it restarts and knows that it has lost its data.
@@ -118,22 +118,23 @@ pub trait System {
         false
     }
 
-    /// Whether the messages of a batch leave together and arrive together, as in the frames of a real node. A batch then has
-    /// all events that have arrived until its node gets a processor. Without this, batches are smaller, and a run has more
-    /// orders of events.
+    /// Whether the messages of a batch leave together and arrive together, as in the frames of a real node. A batch
+    /// then has all events that have arrived until its node gets a processor. Without this, batches are smaller, and a
+    /// run has more orders of events.
     fn sends_together(&self) -> bool {
         false
     }
 
-    /// Whether a node goes on while a slow disk syncs, as a real node does: see [`Syncs`](paxos_process::Syncs). A leader then also
-    /// [hands over](Load::hand_over) when its disk is behind. By default, this happens in all runs with [aims](Self::aims), because the
-    /// other runs must be lists of choices.
+    /// Whether a node goes on while a slow disk syncs, as a real node does: see [`Syncs`](paxos_process::Syncs). A
+    /// leader then also [hands over](Load::hand_over) when its disk is behind. By default, this happens in all runs
+    /// with [aims](Self::aims), because the other runs must be lists of choices.
     fn works_during_syncs(&self) -> bool {
         !self.aims().is_empty()
     }
 
-    /// The longest setting of the election timeout, if the run should judge its outages. This needs a log with a leader, and a load
-    /// with steady requests. While no fault lasts, a new slot must then be learned within an ordinary election.
+    /// The longest setting of the election timeout, if the run should judge its outages. This needs a log with a
+    /// leader, and a load with steady requests. While no fault lasts, a new slot must then be learned within an
+    /// ordinary election.
     fn election_timeout(&self) -> Option<Duration> {
         None
     }
@@ -182,8 +183,8 @@ pub trait Load<P: Observed> {
     /// Appends the requests of this moment to `requests`. Returns the time of the next call.
     fn ask(&mut self, now: Duration, world: &World<P>, requests: &mut Vec<(NodeId, P::Request)>) -> Option<Duration>;
 
-    /// Appends requests that cannot wait for the next call of [`ask`](Self::ask), because they aim at the moment after an
-    /// event.
+    /// Appends requests that cannot wait for the next call of [`ask`](Self::ask), because they aim at the moment after
+    /// an event.
     fn react(&mut self, _requests: &mut Vec<(NodeId, P::Request)>) {}
 
     /// The request with which a leader hands over to `successor`. By default, there is none.
@@ -266,7 +267,8 @@ impl fmt::Display for Violation {
 #[derive(Debug)]
 pub struct Run<S: System + ?Sized> {
     /// The choices. If the system [joins](System::joins) messages, has [aims](System::aims) or
-    /// [works during syncs](System::works_during_syncs), they may not be enough to repeat the run: see [`simulate_steps`].
+    /// [works during syncs](System::works_during_syncs), they may not be enough to repeat the run: see
+    /// [`simulate_steps`].
     pub path: Vec<ChoiceOf<S::Process>>,
     /// The number of choices before the faults ended.
     pub broken: usize,
@@ -336,8 +338,8 @@ pub fn simulate_steps<S: System>(
     (Run { path: choices_of(steps.clone()), ..run }, steps)
 }
 
-/// Most systems contain a closure, so each has a type of its own. The engine is large, and does not see this type. So it is
-/// compiled only once for each process and load.
+/// Most systems contain a closure, so each has a type of its own. The engine is large, and does not see this type. So
+/// it is compiled only once for each process and load.
 fn run_engine<S: System>(
     system: &S,
     conditions: Conditions,

@@ -36,7 +36,8 @@ pub enum Happening<'a, P: Observed> {
     Fired(NodeId, P::Timer),
     /// A node has written a record. It is stable when the node syncs.
     Wrote(NodeId, &'a P::Record),
-    /// A sync of a node has ended. All its records are stable, except those after a [`Step::BeginSync`](crate::Step::BeginSync).
+    /// A sync of a node has ended. All its records are stable, except those after a
+    /// [`Step::BeginSync`](crate::Step::BeginSync).
     Synced(NodeId),
     /// A node has delivered an output to its application.
     Told(NodeId, &'a P::Output),

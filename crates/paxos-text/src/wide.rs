@@ -23,8 +23,8 @@ pub fn as_utf8<'a>(mut source: impl BufRead + 'a) -> io::Result<Box<dyn BufRead 
 /// Makes a code unit from its two bytes.
 type Unit = fn([u8; 2]) -> u16;
 
-/// The order of the bytes, if a text with this beginning is in UTF-16. Such a text begins with a byte order mark, or with
-/// two ASCII characters. In these, every second byte is 0, which no text in UTF-8 contains.
+/// The order of the bytes, if a text with this beginning is in UTF-16. Such a text begins with a byte order mark, or
+/// with two ASCII characters. In these, every second byte is 0, which no text in UTF-8 contains.
 fn unit(head: &[u8]) -> Option<Unit> {
     match head {
         [0xff, 0xfe, ..] | [1..=255, 0, 1..=255, 0] => Some(u16::from_le_bytes),

@@ -51,8 +51,8 @@ pub fn private_file() -> OpenOptions {
     options
 }
 
-/// Writes a file that only its owner can read. It replaces an earlier one: after a crash, the file has the old content or
-/// the new one.
+/// Writes a file that only its owner can read. It replaces an earlier one: after a crash, the file has the old content
+/// or the new one.
 ///
 /// # Errors
 ///

@@ -189,8 +189,9 @@ impl LogFile {
         self.file.sync_data()
     }
 
-    /// Frees the blocks of a log that was replaced, a few at a time. On many disks, all syncs wait while blocks are freed, about
-    /// a millisecond for each megabyte. A file that still has a name, such as a hard link in a backup, is only closed.
+    /// Frees the blocks of a log that was replaced, a few at a time. On many disks, all syncs wait while blocks are
+    /// freed, about a millisecond for each megabyte. A file that still has a name, such as a hard link in a backup, is
+    /// only closed.
     pub(crate) fn free_slowly(self) {
         #[cfg(unix)]
         if self.file.metadata().is_ok_and(|file| std::os::unix::fs::MetadataExt::nlink(&file) == 0) {

@@ -116,8 +116,8 @@ impl ReadBack {
         self.pieces.iter().flat_map(Piece::records)
     }
 
-    /// Passes the records to `each`, and frees each piece after its last one. So a caller that keeps them needs the memory
-    /// for the log only once.
+    /// Passes the records to `each`, and frees each piece after its last one. So a caller that keeps them needs the
+    /// memory for the log only once.
     pub(crate) fn pass_to(self, mut each: impl FnMut(&[u8])) {
         for piece in self.pieces {
             piece.records().for_each(&mut each);
@@ -171,7 +171,8 @@ fn read_in_pieces(mut file: impl Read, path: &Path, size: usize) -> Result<ReadB
         if 0 < length {
             read.pieces.push(Piece { start, bytes, records });
         }
-        // Only the whole rest of the file shows what follows the last valid record. So the next piece begins there again.
+        // Only the whole rest of the file shows what follows the last valid record. So the next piece begins there
+        // again.
         if is_last {
             let is_torn = matches!(stop?, Found::TornTail);
             read.torn = is_torn.then_some(TornTail { offset: read.end, bytes: rest.len() as u64 });

@@ -203,7 +203,8 @@ impl Wal {
         assert!(self.log.next_sequence <= new.log.next_sequence, "sequence numbers only grow");
         self.directory.put_new_log_in_place()?;
         let old = mem::replace(&mut self.log, new.log);
-        // To free a large file takes longer than a write may wait. If no thread can be started, the file is closed here.
+        // To free a large file takes longer than a write may wait. If no thread can be started, the file is closed
+        // here.
         let has_time = self.free_space().is_some_and(|free| 8 * old.bytes < free);
         let _ = thread::Builder::new()
             .name("old log".into())

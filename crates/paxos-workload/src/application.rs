@@ -1,7 +1,8 @@
-//! What [`Simulation`](crate::Simulation) adds to the clients: it updates the program, and checks each answer and each state.
+//! What [`Simulation`](crate::Simulation) adds to the clients: it updates the program, and checks each answer and each
+//! state.
 //!
-//! A node applies many commands in one step, and answers only its own clients. So the checks use one more copy of the state
-//! machine, which gets the chosen commands one by one.
+//! A node applies many commands in one step, and answers only its own clients. So the checks use one more copy of the
+//! state machine, which gets the chosen commands one by one.
 
 use std::{any::type_name, panic::RefUnwindSafe, sync::Arc, time::Duration};
 

@@ -65,7 +65,8 @@ impl<F, L> Cluster<F, L> {
         Self { quorums, spare: 0, make, load: Arc::new(load), adapt: |_, _| {}, mix, limits, storage, invariants }
     }
 
-    /// Adds `mix` to all runs. With aimed faults, a run can have more choices, because these faults wait for their moments.
+    /// Adds `mix` to all runs. With aimed faults, a run can have more choices, because these faults wait for their
+    /// moments.
     #[must_use]
     pub fn mixed(self, mix: Mix) -> Self {
         let choices = self.limits.choices * if mix.aims.is_empty() { 1 } else { 2 };
@@ -84,8 +85,8 @@ impl<F, L> Cluster<F, L> {
         Self { quorums, ..self }
     }
 
-    /// Adds spare nodes to a cluster that keeps a log or a store. An operator then changes the members during the faults.
-    /// The replicas must be changeable.
+    /// Adds spare nodes to a cluster that keeps a log or a store. An operator then changes the members during the
+    /// faults. The replicas must be changeable.
     #[must_use]
     pub fn spare(self, spare: u8) -> Self {
         Self { spare, ..self }

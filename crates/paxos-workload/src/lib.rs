@@ -43,11 +43,11 @@ use application::{Application, Invariant, readable};
 use custom::Draw;
 use parts::{Cluster, OPTIONS, STORE, own_cluster, random_node};
 
-/// A simulated cluster of three nodes with Multi-Paxos and the state machine `M`. Its clients send random commands, some of
-/// them twice. Its nodes crash, lose messages, and install snapshots.
+/// A simulated cluster of three nodes with Multi-Paxos and the state machine `M`. Its clients send random commands,
+/// some of them twice. Its nodes crash, lose messages, and install snapshots.
 ///
-/// If `M` has an [`upgrade`](StateMachine::upgrade), each seed also runs a cluster that begins with the oldest version, and
-/// changes to each later one during the faults. The old states come from those commands that their versions know.
+/// If `M` has an [`upgrade`](StateMachine::upgrade), each seed also runs a cluster that begins with the oldest version,
+/// and changes to each later one during the faults. The old states come from those commands that their versions know.
 #[must_use]
 pub struct Simulation<M: StateMachine> {
     command: Draw<M::Command>,

@@ -1,5 +1,5 @@
-//! The answer to lab 13, beside Multi-Paxos and Raft. `cargo paxos lab compare` builds this file without the path of the
-//! solution, beside the answer of a student.
+//! The answer to lab 13, beside Multi-Paxos and Raft. `cargo paxos lab compare` builds this file without the path of
+//! the solution, beside the answer of a student.
 
 #![forbid(unsafe_code)]
 #![allow(unreachable_pub, reason = "students write `pub`")]

@@ -117,7 +117,8 @@ impl Contender {
     ///
     /// # Errors
     ///
-    /// When threads do not support this setting, when this number of nodes has no quorums, or without the feature `threads`.
+    /// When threads do not support this setting, when this number of nodes has no quorums, or without the feature
+    /// `threads`.
     pub fn on_threads(&self, setting: &Setting, seed: u64) -> Result<Outcome, String> {
         self.run(setting, seed, true)
     }

@@ -13,8 +13,8 @@ use crate::{
 impl Setting {
     /// Returns the setting with one change, written as `KEY=VALUE`. A key is the path of a field in the JSON form of
     /// the setting, with dots between the names, or a [short name](crate::SHORT_NAMES) such as `network`. A value is
-    /// JSON, a time such as `50ms`, a range such as `200ms..400ms`, or a name with a number such as `poisson:500`. With a slow
-    /// `network`, the timeouts and the run become longer too.
+    /// JSON, a time such as `50ms`, a range such as `200ms..400ms`, or a name with a number such as `poisson:500`. With
+    /// a slow `network`, the timeouts and the run become longer too.
     ///
     /// # Errors
     ///
@@ -77,8 +77,8 @@ impl Setting {
         changes.split_whitespace().try_fold(self.clone(), |setting, change| setting.with(change))
     }
 
-    /// If a change sets a time without a unit, or a percentage that looks like a fraction, returns what it means. The text is
-    /// for the user.
+    /// If a change sets a time without a unit, or a percentage that looks like a fraction, returns what it means. The
+    /// text is for the user.
     ///
     /// ```
     /// use paxos_bench::Setting;
@@ -220,7 +220,8 @@ fn plain(error: &serde_json::Error) -> String {
     words.iter().fold(error.to_string(), |text, (from, to)| text.replace(from, to))
 }
 
-/// Converts the value of a setting to JSON. The unit decides what a letter means, so `batch=16ms` is no batch of 16 million.
+/// Converts the value of a setting to JSON. The unit decides what a letter means, so `batch=16ms` is no batch of 16
+/// million.
 fn typed(unit: Unit, text: &str) -> Result<Value, String> {
     Ok(match unit {
         _ if text.eq_ignore_ascii_case("null") => Value::Null,

@@ -1,7 +1,7 @@
 //! The choices that a user has left to a default: the leader, the way to read, and clients without a rate.
 //!
-//! Any of them can decide which row wins. So [`Results::try_without_limits`] also makes one short run with each other choice,
-//! and this module compares these runs with the table.
+//! Any of them can decide which row wins. So [`Results::try_without_limits`] also makes one short run with each other
+//! choice, and this module compares these runs with the table.
 
 use paxos_kv::MAX_SESSIONS;
 
@@ -21,7 +21,8 @@ pub(crate) struct Trial {
 }
 
 impl Results {
-    /// The point with each choice that neither the user nor the scenario has made. The label of each cell is its change.
+    /// The point with each choice that neither the user nor the scenario has made. The label of each cell is its
+    /// change.
     pub(crate) fn other_choices(&self, point: &Measured) -> Vec<Cell> {
         let (cell @ Cell { contender, setting, .. }, typed) = (&point.cell, self.changed_keys());
         let is_free = |keys: [&str; 2], is_same: &dyn Fn(&Setting) -> bool| {
@@ -68,8 +69,8 @@ impl Results {
         Some(other)
     }
 
-    /// If a row is faster with a rate, its clients may also have hidden how much the cluster can answer. This is the point
-    /// with a higher rate.
+    /// If a row is faster with a rate, its clients may also have hidden how much the cluster can answer. This is the
+    /// point with a higher rate.
     pub(crate) fn with_higher_rate(&self, trial: &Trial) -> Option<Cell> {
         let point = &self.points[trial.row];
         let is_faster =
@@ -131,7 +132,8 @@ impl Results {
 }
 
 impl Trial {
-    /// The remark on `point`, if this choice changes one of its figures by more than a tenth, and by more than its runs differ.
+    /// The remark on `point`, if this choice changes one of its figures by more than a tenth, and by more than its runs
+    /// differ.
     pub(crate) fn remark(&self, point: &Measured) -> Option<Remark> {
         let sentence = match self.key() {
             "leader" => "The result depends on which node is the leader",

@@ -6,8 +6,8 @@
 //!
 //! - A client has one operation at a time. It uses a session, so an operation that it sends again is executed only
 //!   once.
-//! - A client asks the nearest node, or the leader that this node names. If it gets no answer, it asks another node. If there
-//!   is no leader, it later returns to the nearest one.
+//! - A client asks the nearest node, or the leader that this node names. If it gets no answer, it asks another node. If
+//!   there is no leader, it later returns to the nearest one.
 //! - In an open loop, the times at which operations are due do not depend on the answers. If no client is free, an
 //!   operation waits, and this time is a part of its latency.
 
@@ -141,8 +141,8 @@ impl Clients {
         self.clients.iter().all(|client| client.session.is_some())
     }
 
-    /// Call this when all sessions are open. Each client now asks `leader`, or without one its nearest node. So it does not
-    /// matter which node has opened its session.
+    /// Call this when all sessions are open. Each client now asks `leader`, or without one its nearest node. So it does
+    /// not matter which node has opened its session.
     pub(crate) fn settle(&mut self, leader: NodeId) {
         for client in &mut self.clients {
             if self.has_leader { client.node = leader } else { client.come_back(Time::MAX) }

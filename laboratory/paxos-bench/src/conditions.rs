@@ -72,7 +72,8 @@ pub fn facts() -> Vec<(String, String)> {
     facts_of(output_of("git", &["describe", "--always", "--dirty"]))
 }
 
-/// Names and values that describe this machine, and the program that was built from `commit`. Unknown values are `unknown`.
+/// Names and values that describe this machine, and the program that was built from `commit`. Unknown values are
+/// `unknown`.
 pub fn facts_of(commit: Option<String>) -> Vec<(String, String)> {
     let processor = fs::read_to_string("/proc/cpuinfo").ok().and_then(|text| {
         text.lines().find_map(|line| Some(line.strip_prefix("model name")?.split_once(": ")?.1.to_owned()))

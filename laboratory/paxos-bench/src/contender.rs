@@ -67,8 +67,8 @@ pub const fn contenders() -> &'static [Contender] {
     ALL
 }
 
-/// Protocols that lists do not show: a user must give their names. They are variants for single scenarios, or incorrect on
-/// purpose. The runs of `forgetful` and `hasty` must be void.
+/// Protocols that lists do not show: a user must give their names. They are variants for single scenarios, or incorrect
+/// on purpose. The runs of `forgetful` and `hasty` must be void.
 const UNLISTED: &[Contender] = &[
     flexible("flexible-1", "Flexible Paxos, one node chooses", 8, 1),
     flexible("flexible-3", "Flexible Paxos, three nodes choose", 4, 3),
@@ -115,7 +115,8 @@ const fn wrong(mistake: Mistake, hue: u8, about: &'static str) -> Contender {
     Contender { cluster: None, kind: Kind::Wrong(mistake), ..of(Protocol::Multi, hue, about) }
 }
 
-/// The protocols that [`contenders`] leaves out: variants for single scenarios, and those that are incorrect on purpose.
+/// The protocols that [`contenders`] leaves out: variants for single scenarios, and those that are incorrect on
+/// purpose.
 pub const fn unlisted() -> &'static [Contender] {
     UNLISTED
 }
@@ -126,8 +127,8 @@ pub fn contender(name: &str) -> Option<&'static Contender> {
 }
 
 impl Contender {
-    /// A log of your own, with a leader and with majorities as its quorums. `name` and `title` must differ from those of the
-    /// other protocols.
+    /// A log of your own, with a leader and with majorities as its quorums. `name` and `title` must differ from those
+    /// of the other protocols.
     pub const fn own<L: OwnLog>(name: &'static str, title: &'static str) -> Self {
         let kind = Kind::Own { start: start::<L>, length: L::length, confirms_reads: L::CONFIRMS_READS };
         Self { name, title, cluster: None, kind, ..of(Protocol::Multi, 9, "a protocol from outside the catalogue") }

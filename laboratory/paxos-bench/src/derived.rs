@@ -1,7 +1,8 @@
 //! Finds the rows that show a time which the user has not chosen: a timeout, or the length of the run.
 //!
-//! `window` derives these times, with room to spare. After a fault, a column can then be the timeout itself, whatever the
-//! protocol does. So [`Results::try_without_limits`] repeats the first run with half of each timeout that may have ended.
+//! `window` derives these times, with room to spare. After a fault, a column can then be the timeout itself, whatever
+//! the protocol does. So [`Results::try_without_limits`] repeats the first run with half of each timeout that may have
+//! ended.
 
 use crate::{
     Cell, MILLISECOND, Measured, Results, Time, Timing, limits::MUCH, remarks::Remark, statistic, window::shown,

@@ -6,8 +6,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::{SECOND, Time, units};
 
-/// The loss or the delay of one link in both directions, or of all links. Its text is that of `--set`, such as `loss=5` or
-/// `delay=1-2:20ms`.
+/// The loss or the delay of one link in both directions, or of all links. Its text is that of `--set`, such as `loss=5`
+/// or `delay=1-2:20ms`.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 pub struct Flaw {

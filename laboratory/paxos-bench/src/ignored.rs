@@ -10,8 +10,8 @@ impl Cell {
         self.ignored().any(|(names, _)| names.contains(&name))
     }
 
-    /// A sentence for each ignored setting that a reader would believe to count. `changed` are the keys that the user has set.
-    /// The settings for which `is_minor` holds are left out.
+    /// A sentence for each ignored setting that a reader would believe to count. `changed` are the keys that the user
+    /// has set. The settings for which `is_minor` holds are left out.
     pub(crate) fn ignoring(&self, changed: &[&str], is_minor: &dyn Fn(&str) -> bool) -> Vec<String> {
         let (setting, usual) = (&self.setting, Setting::default());
         let is_expected = |name: &&str| match *name {

@@ -6,8 +6,8 @@ use paxos_text::{MAX_TEXT, read_file};
 
 use crate::{Cell, Network, Question, Scenario, Setting};
 
-/// Applies the `changes` and the file with a `schedule` to points of a scenario. `warn` gets a sentence for each input that
-/// has no effect, or that may mean something else than its author wanted.
+/// Applies the `changes` and the file with a `schedule` to points of a scenario. `warn` gets a sentence for each input
+/// that has no effect, or that may mean something else than its author wanted.
 ///
 /// # Errors
 ///

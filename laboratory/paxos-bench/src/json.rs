@@ -5,8 +5,8 @@ use serde_json::{Map, Value, json};
 use crate::{Experiment, Metric};
 
 impl Experiment {
-    /// All points with their numbers, the expected results and the warnings. With `from_sending`, latencies count from the
-    /// moment when a request was sent.
+    /// All points with their numbers, the expected results and the warnings. With `from_sending`, latencies count from
+    /// the moment when a request was sent.
     pub fn to_json(&self, from_sending: bool) -> Value {
         let points = self.results.points.iter().map(|measured| {
             let names = Metric::ALL.into_iter().map(Metric::name).chain(["p50", "p90", "p99", "mean", "gap-p99"]);

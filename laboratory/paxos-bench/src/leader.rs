@@ -31,8 +31,8 @@ impl Setting {
         self.leaders(contender, &at_once).first().map_or(self.leader, |(_, node)| *node)
     }
 
-    /// The members, the best leader first. A node comes last if it has a link with loss, or if one of `faults` names it.
-    /// Otherwise the distances decide. Each node has its rank, which is equal for equally good nodes.
+    /// The members, the best leader first. A node comes last if it has a link with loss, or if one of `faults` names
+    /// it. Otherwise the distances decide. Each node has its rank, which is equal for equally good nodes.
     pub(crate) fn leaders(&self, contender: &Contender, faults: &[(Time, Fault)]) -> Vec<((bool, Time), u8)> {
         // `leader=best` is read before the setting is checked.
         if self.clone().checked().is_err() {

@@ -1,7 +1,7 @@
 //! Finds the rows that a limit of ours has decided, and not the protocol.
 //!
-//! A full pipeline alone proves nothing, because it also makes batches large. So the simulator repeats the first run of a row
-//! without each limit that the row may have reached, and compares the two runs.
+//! A full pipeline alone proves nothing, because it also makes batches large. So the simulator repeats the first run of
+//! a row without each limit that the row may have reached, and compares the two runs.
 
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
@@ -16,9 +16,9 @@ use crate::{
 };
 
 impl Results {
-    /// Simulates the valid points again without our limits, until `stop` is set. If the user has changed the scenario, it
-    /// also tries the choices that the user has not made. The [warnings](crate::Experiment::warnings) then name the points
-    /// that change much. Real runs differ too much for such a comparison.
+    /// Simulates the valid points again without our limits, until `stop` is set. If the user has changed the scenario,
+    /// it also tries the choices that the user has not made. The [warnings](crate::Experiment::warnings) then name the
+    /// points that change much. Real runs differ too much for such a comparison.
     pub fn try_without_limits(&mut self, stop: &AtomicBool) {
         let Some(seed) = self.runs().map(|run| run.seed).min().filter(|_| !self.backend.is_real()) else { return };
         let is_question = !self.changed().is_empty();

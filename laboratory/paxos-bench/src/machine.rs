@@ -72,8 +72,8 @@ impl Machine {
         self
     }
 
-    /// This machine with the costs of one run, which can be of any protocol. The processor times of the nodes keep their
-    /// proportions.
+    /// This machine with the costs of one run, which can be of any protocol. The processor times of the nodes keep
+    /// their proportions.
     pub(crate) fn with_costs_of(&self, setting: &Setting, run: &Run) -> Self {
         let Costs { step, kilobyte, flush, .. } = self.costs;
         let (busy, amounts @ [.., syncs]) = processor_bill(setting, run);
@@ -136,9 +136,9 @@ fn pace(run: &Run) -> f64 {
     SECOND as f64 / run.number(Metric::Answered)
 }
 
-/// Finds the cost of each kind of work. `bill` returns the time of a run, and the amount of each kind. With these costs,
-/// the computed time of each run is as near as possible to the measured time. This is a least-squares fit of relative
-/// errors without negative costs. It adjusts one cost after the other, and repeats this `SWEEPS` times.
+/// Finds the cost of each kind of work. `bill` returns the time of a run, and the amount of each kind. With these
+/// costs, the computed time of each run is as near as possible to the measured time. This is a least-squares fit of
+/// relative errors without negative costs. It adjusts one cost after the other, and repeats this `SWEEPS` times.
 fn fit<const N: usize>(runs: &[(&Setting, &Run)], bill: impl Fn(&Setting, &Run) -> (f64, [f64; N])) -> [Time; N] {
     let bills = runs.iter().map(|(setting, run)| bill(setting, run)).filter(|(paid, _)| 0.0 < *paid);
     let rows: Vec<[f64; N]> = bills.map(|(paid, had)| had.map(|had| had / paid)).collect();

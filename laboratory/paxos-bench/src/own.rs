@@ -1,7 +1,8 @@
 //! A protocol from outside this workspace.
 //!
-//! The tools of the laboratory copy, compare and print whole processes, and they read their votes. A protocol of another
-//! author may allow none of this. So a [`Guest`] hides its type, and passes its messages and records on as bytes.
+//! The tools of the laboratory copy, compare and print whole processes, and they read their votes. A protocol of
+//! another author may allow none of this. So a [`Guest`] hides its type, and passes its messages and records on as
+//! bytes.
 
 mod early_raft;
 
@@ -33,8 +34,8 @@ pub(crate) use early_raft::EarlyRaft;
 
 /// A replicated log of your own. [`Contender::own`](crate::Contender::own) puts the key-value store on it.
 ///
-/// - A node reports [`Leads`](Output::Leads) when it accepts commands, and [`Follows`](Output::Follows) when it no longer
-///   does, or knows another leader. At [`Campaign`](Request::Campaign), it should become the leader.
+/// - A node reports [`Leads`](Output::Leads) when it accepts commands, and [`Follows`](Output::Follows) when it no
+///   longer does, or knows another leader. At [`Campaign`](Request::Campaign), it should become the leader.
 /// - It reports each [chosen](Output::Chosen) command in the order of the slots, and after a restart from slot 0 again.
 /// - It may ignore all other requests, except [`Propose`](Request::Propose). [`Process::checkpoint`] is never called.
 pub trait OwnLog:
@@ -184,8 +185,8 @@ impl Observed for Guest {
 #[derive(Clone)]
 pub(crate) struct Host {
     store: Service<Guest>,
-    /// Whether this node or a copy of it has had the event `Start`. The simulator starts each node before the run, where
-    /// nothing is observed and nothing may be written. So a host ignores this start, and the run restarts it.
+    /// Whether this node or a copy of it has had the event `Start`. The simulator starts each node before the run,
+    /// where nothing is observed and nothing may be written. So a host ignores this start, and the run restarts it.
     was_started: Arc<AtomicBool>,
 }
 

@@ -29,8 +29,8 @@ pub struct Placement {
     pub latencies: Vec<f64>,
 }
 
-/// Simulates writes with the leader in each of the places `nodes`. Only the network takes time. Returns the placements, the
-/// one with the lowest mean first.
+/// Simulates writes with the leader in each of the places `nodes`. Only the network takes time. Returns the placements,
+/// the one with the lowest mean first.
 ///
 /// # Errors
 ///

@@ -47,8 +47,9 @@ struct Flags {
     out: Option<PathBuf>,
 }
 
-/// The whole `main` of a program with [protocols of its own](Contender::own). It reads a scenario and its changes from the
-/// command line, and prints the table of `paxos bench compare`. `command` starts the program, and stands below its figures.
+/// The whole `main` of a program with [protocols of its own](Contender::own). It reads a scenario and its changes from
+/// the command line, and prints the table of `paxos bench compare`. `command` starts the program, and stands below its
+/// figures.
 pub fn compare_with(own: &[&'static Contender], command: &str) -> ExitCode {
     compare_as_asked(own, command, std::env::args_os().collect(), &mut std::io::stdout())
 }

@@ -120,9 +120,9 @@ impl Question {
         })
     }
 
-    /// Applies one value of each change. The order is important, because a change must not undo another one. A network places
-    /// the nodes and the clients in its regions, the timeouts follow from the network and the disks, and a file with faults
-    /// replaces all earlier faults. `differ` has the fields that differ between the points of the scenario.
+    /// Applies one value of each change. The order is important, because a change must not undo another one. A network
+    /// places the nodes and the clients in its regions, the timeouts follow from the network and the disks, and a file
+    /// with faults replaces all earlier faults. `differ` has the fields that differ between the points of the scenario.
     fn change(&self, usual: &Setting, combination: &[String], differ: &[String]) -> Result<Setting, String> {
         let apply = |setting: Setting, is_next: &dyn Fn(&str) -> bool| {
             let mut changes = combination.iter().filter(|change| is_next(key_of(change)));

@@ -279,8 +279,8 @@ impl Runner for Live<'_> {
                 return false;
             }
             self.turn(end.min(now + TURN));
-            // If the machine stalls, the nodes cannot answer, so this time does not count. But each turn uses up a part of the
-            // time, so the loop ends on a slow machine too.
+            // If the machine stalls, the nodes cannot answer, so this time does not count. But each turn uses up a part
+            // of the time, so the loop ends on a slow machine too.
             end += (self.now() - now).saturating_sub(2 * TURN);
         }
         true

@@ -1,4 +1,5 @@
-//! What a reader must know to compare a row with the others: what it has ignored, what it really had, and what has decided it.
+//! What a reader must know to compare a row with the others: what it has ignored, what it really had, and what has
+//! decided it.
 
 use paxos_catalogue::Protocol;
 
@@ -13,7 +14,8 @@ pub(crate) type Remark = (String, String);
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Scope {
     All,
-    /// Those that can change which row is better. A row without a rival has all, because its numbers are the conclusion.
+    /// Those that can change which row is better. A row without a rival has all, because its numbers are the
+    /// conclusion.
     Decisive,
 }
 
@@ -70,7 +72,8 @@ impl Results {
         let (workload, has_leader) = (&setting.workload, contender.protocol.has_leader());
         let changed = self.changed_keys();
         let rivals = if scope == Scope::All { Vec::new() } else { self.rivals(point) };
-        // A comparison of protocols with and without a leader must choose the leader and the keys, although some rows ignore them.
+        // A comparison of protocols with and without a leader must choose the leader and the keys, although some rows
+        // ignore them.
         let is_for_a_rival = |name: &str| {
             let is_used = rivals.iter().any(|rival| !rival.cell.ignores(name));
             (name == "leader" || KEYS.contains(&name)) && is_used && !self.varies(name)
@@ -210,7 +213,8 @@ fn surprises(Cell { contender, setting, .. }: &Cell, changed: &[&str]) -> [(bool
     ]
 }
 
-/// What slows down this point, although the paper of Egalitarian Paxos does not need it. `docs/src/epaxos.md` has the reasons.
+/// What slows down this point, although the paper of Egalitarian Paxos does not need it. `docs/src/epaxos.md` has the
+/// reasons.
 fn handicaps(point: &Measured, backend: &Backend) -> impl Iterator<Item = String> {
     let Cell { contender, setting: Setting { nodes, workload, costs, batch, .. }, .. } = &point.cell;
     let has_disk = 0 < costs.sync.1 && *backend != Backend::Threads;

@@ -63,7 +63,8 @@ impl Experiment {
         self.results.changed()
     }
 
-    /// What all figures say below their warnings. Their command has the changed settings, but not the lines of a schedule.
+    /// What all figures say below their warnings. Their command has the changed settings, but not the lines of a
+    /// schedule.
     fn notes(&self) -> Vec<String> {
         // If the user stopped the command, there are fewer runs than requested.
         let Results { points, seeds, backend, .. } = &self.results;
@@ -96,8 +97,8 @@ impl Experiment {
         faults.chain(source).chain([backend.to_string(), settings]).collect()
     }
 
-    /// A note about the settings that the user has changed, and about the times that follow from them. `None` if there are
-    /// no changes.
+    /// A note about the settings that the user has changed, and about the times that follow from them. `None` if there
+    /// are no changes.
     pub fn change(&self) -> Option<String> {
         let changed = self.changed();
         let range = |of: fn(&Setting) -> Time| {

@@ -28,8 +28,8 @@ pub struct Run {
     /// The time from when an operation was sent until its client received the answer. Many benchmarks measure only this
     /// time. It does not show how long an operation waited before it was sent.
     pub from_sending: Times,
-    /// The time from when an operation was due until a quorum had voted for it, or in Egalitarian Paxos until a node had
-    /// committed it. Empty where this is unknown.
+    /// The time from when an operation was due until a quorum had voted for it, or in Egalitarian Paxos until a node
+    /// had committed it. Empty where this is unknown.
     pub until_chosen: Times,
     /// The same in each region.
     #[serde(default)]
@@ -42,8 +42,8 @@ pub struct Run {
     /// The same in each region.
     #[serde(default)]
     pub(crate) places_halves: Vec<Option<Halves>>,
-    /// The percentage of the operations that were the first on their keys, in the region that had most. Earlier versions did
-    /// not store it.
+    /// The percentage of the operations that were the first on their keys, in the region that had most. Earlier
+    /// versions did not store it.
     #[serde(default)]
     pub(crate) new_keys: f64,
     /// The work of the nodes and the clients.

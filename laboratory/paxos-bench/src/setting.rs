@@ -14,7 +14,8 @@ pub struct Setting {
     pub clients: Vec<Region>,
     /// The delays between the regions.
     pub network: Network,
-    /// The loss and the delay of links between nodes, from the beginning of the workload on. For a link, its last entry counts.
+    /// The loss and the delay of links between nodes, from the beginning of the workload on. For a link, its last entry
+    /// counts.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub links: Vec<Flaw>,
     /// The times that nodes and clients need for single steps.
@@ -125,11 +126,13 @@ impl Timing {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Fault {
-    /// The process of a node crashes, and its connections close. In the simulator, it also loses all records that were not synced.
+    /// The process of a node crashes, and its connections close. In the simulator, it also loses all records that were
+    /// not synced.
     Crash(u8),
     /// The leader crashes. If there is no leader, n1 crashes.
     CrashLeader,
-    /// The whole machine of a node fails. No connection is closed, so a client notices this only when its patience ends.
+    /// The whole machine of a node fails. No connection is closed, so a client notices this only when its patience
+    /// ends.
     PowerOff(u8),
     /// The machine of the leader fails. If there is no leader, that of n1 fails.
     PowerOffLeader,
@@ -218,7 +221,8 @@ impl Setting {
         self.flaws().map(delay).max().unwrap_or(0)
     }
 
-    /// The statistic that ranks by latency. With several places, the median would prefer those that send more operations.
+    /// The statistic that ranks by latency. With several places, the median would prefer those that send more
+    /// operations.
     pub(crate) fn latency_column(&self) -> &'static str {
         if 1 < self.clients.len() { "mean" } else { "p50" }
     }

@@ -1,4 +1,5 @@
-//! What a table has run: where the nodes, the leader and the clients are, how reads are answered, and what a name means.
+//! What a table has run: where the nodes, the leader and the clients are, how reads are answered, and what a name
+//! means.
 
 use paxos_catalogue::Protocol;
 

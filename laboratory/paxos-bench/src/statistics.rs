@@ -32,7 +32,8 @@ impl Estimate {
         Self { value, low: value, high: value }
     }
 
-    /// The product of two numbers that are not negative. Its interval assumes the worst for both, so it is a little too wide.
+    /// The product of two numbers that are not negative. Its interval assumes the worst for both, so it is a little too
+    /// wide.
     pub(crate) fn times(self, other: Self) -> Self {
         Self { value: self.value * other.value, low: self.low * other.low, high: self.high * other.high }
     }

@@ -16,8 +16,8 @@ impl Measured {
         names.into_iter().filter(|name| !name.is_empty()).collect::<Vec<_>>().join(" ")
     }
 
-    /// The [`statistic`] with this name, and its interval. With `from_sending`, a percentile of the latency counts from the
-    /// moment when a request was sent.
+    /// The [`statistic`] with this name, and its interval. With `from_sending`, a percentile of the latency counts from
+    /// the moment when a request was sent.
     pub fn named(&self, name: &str, from_sending: bool) -> Option<Estimate> {
         match name.strip_prefix('p').and_then(|percent| percent.parse().ok()) {
             Some(percent) if from_sending => self.estimate(&percentile_of(percent, |run| &run.from_sending)),
@@ -150,8 +150,8 @@ impl Experiment {
         self.results.warnings_in(Scope::All)
     }
 
-    /// The warnings about fairness: ignored settings, facts that contradict a name, and limits that have decided a row. If one
-    /// of them concerns a whole curve, it names only the curve.
+    /// The warnings about fairness: ignored settings, facts that contradict a name, and limits that have decided a row.
+    /// If one of them concerns a whole curve, it names only the curve.
     pub fn remarks(&self) -> Vec<String> {
         self.results.remarks_in(Scope::All)
     }

@@ -18,14 +18,14 @@
 //!
 //! Some metrics of `runs.csv` need an explanation:
 //!
-//! - `p99` counts from the moment when an operation should have begun, and `from_sending_p99` from the moment when it was
-//!   sent.
+//! - `p99` counts from the moment when an operation should have begun, and `from_sending_p99` from the moment when it
+//!   was sent.
 //! - `in-time` is the percentage of operations that were answered before the end of the measurement.
 //! - `busiest` is the share of the busiest node in all bytes between nodes, in percent.
 //! - `leaderless` is the longest time in which no node believed that it led.
 //! - `fast` is the percentage of slots that were chosen in a fast ballot.
-//! - `conflicts` is the percentage of operations that were in progress together with another one on their key. Two reads are no
-//!   conflict.
+//! - `conflicts` is the percentage of operations that were in progress together with another one on their key. Two
+//!   reads are no conflict.
 //! - `most-asked` is the largest share of one node in the answers to clients, in percent.
 //!
 //! In `points.csv`, `regions_ms` is the mean of the mean latencies of the regions.

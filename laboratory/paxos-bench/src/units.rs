@@ -1,8 +1,10 @@
-//! Numbers with their units, as people write them: `500 ms`, `10k`, `4kB`, `5 %`, `n2`. Each error says what was expected.
+//! Numbers with their units, as people write them: `500 ms`, `10k`, `4kB`, `5 %`, `n2`. Each error says what was
+//! expected.
 
 use crate::{MICROSECOND, MILLISECOND, SECOND, Time};
 
-/// Parses a time with its unit, such as `10ms`. `None` if the text is not such a time, or if the time is a day or longer.
+/// Parses a time with its unit, such as `10ms`. `None` if the text is not such a time, or if the time is a day or
+/// longer.
 pub(crate) fn time(text: &str) -> Option<Time> {
     // In a schedule, `+1s` could mean a second after the line before.
     let (number, unit) = split(text).ok().filter(|_| !text.starts_with('+'))?;

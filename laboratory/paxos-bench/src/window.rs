@@ -1,8 +1,8 @@
 //! The times of a run that follow from its other settings: the timeouts, the warm-up, the faults and the length.
 //!
-//! A scenario has times that fit its own network, disks and load. If a user makes one of them slower, these times must grow
-//! too. Otherwise a crash would fall into the warm-up, or the measurement would end before the first answers. The times are
-//! derived from an estimate, so each result is also checked afterwards.
+//! A scenario has times that fit its own network, disks and load. If a user makes one of them slower, these times must
+//! grow too. Otherwise a crash would fall into the warm-up, or the measurement would end before the first answers. The
+//! times are derived from an estimate, so each result is also checked afterwards.
 
 use std::time::Duration;
 
@@ -17,13 +17,15 @@ pub(crate) struct Given {
     pub(crate) warm_up: bool,
     pub(crate) length: bool,
     pub(crate) faults: bool,
-    /// The protocol of the point, if these are the changes of a user. The times of a scenario are the same for all protocols.
+    /// The protocol of the point, if these are the changes of a user. The times of a scenario are the same for all
+    /// protocols.
     pub(crate) protocol: Option<Protocol>,
 }
 
 impl Setting {
-    /// The timeouts for this network and these disks. If the election timeout were shorter than the messages and syncs of an
-    /// election, each election would be interrupted by the next one. The present timeouts were made for the setting `usual`.
+    /// The timeouts for this network and these disks. If the election timeout were shorter than the messages and syncs
+    /// of an election, each election would be interrupted by the next one. The present timeouts were made for the
+    /// setting `usual`.
     pub(crate) fn fitting_timing(&self, usual: &Self) -> Timing {
         // A delay that is a fault does not count, because the run must show what it does with the usual timeouts.
         let way =
@@ -40,8 +42,8 @@ impl Setting {
         Timing { heartbeat: times(heartbeat), election: both(election), retry: both(retry), patience: times(patience) }
     }
 
-    /// Eight times the time in which one link carries a write of each client to all nodes. A client that gave up while its
-    /// write waits for the link would send it again, and the copies would fill the link.
+    /// Eight times the time in which one link carries a write of each client to all nodes. A client that gave up while
+    /// its write waits for the link would send it again, and the copies would fill the link.
     pub(crate) fn patience_for_link(&self) -> Time {
         let waiting = if self.is_open() { 1.0 } else { self.workload.clients as f64 };
         let kilobytes = waiting * self.workload.payload as f64 / 1_000.0 * self.nodes.len() as f64;
@@ -70,7 +72,8 @@ impl Setting {
             }
             _ => (usual.warm_up * stretch).max(rounded(WARM_UP.min(paces / 2) * with_attempts)),
         };
-        // A fault keeps its place in the warm-up or in the measurement. A node that is slow from the beginning stays so.
+        // A fault keeps its place in the warm-up or in the measurement. A node that is slow from the beginning stays
+        // so.
         let moved = |(at, fault): &(Time, Fault)| match at.checked_sub(usual.warm_up) {
             _ if given.faults && given.warm_up || *at == 0 && !is_failure(fault) => (*at, fault.clone()),
             Some(after) => (warm_up + after * stretch, fault.clone()),
@@ -96,7 +99,8 @@ impl Setting {
         let colliding = 2 * self.nodes.len() as Time;
         match protocol {
             _ if protocol.has_leader() => 1,
-            // It never needs more than two round trips, but it waits for more syncs, and for the commands of its conflicts.
+            // It never needs more than two round trips, but it waits for more syncs, and for the commands of its
+            // conflicts.
             Protocol::Epaxos if self.way() < costs.sync.1 => 3,
             Protocol::Epaxos => 1 + Time::from(!workload.has_few_conflicts()),
             // A rare collision costs one pause, and a measurement needs room for several of them.
@@ -107,8 +111,8 @@ impl Setting {
         }
     }
 
-    /// How many times as long as an operation the measurement of a closed loop is. Many operations make it shorter, because
-    /// each of them costs processor time.
+    /// How many times as long as an operation the measurement of a closed loop is. Many operations make it shorter,
+    /// because each of them costs processor time.
     fn paces(&self, protocol: Protocol) -> Time {
         if self.workload.arrivals != Arrivals::Closed || self.faults.iter().any(|(at, _)| 0 < *at) {
             LENGTH
@@ -134,8 +138,8 @@ impl Setting {
         0.0 < self.workload.reads && self.workload.reads < 100.0
     }
 
-    /// Even a rare loss can stop all clients for a timeout, so a run needs room for several of them. But a single link may stop
-    /// no client, and all operations must fit into the memory.
+    /// Even a rare loss can stop all clients for a timeout, so a run needs room for several of them. But a single link
+    /// may stop no client, and all operations must fit into the memory.
     fn length_for_loss(&self) -> Time {
         if self.flaws().all(|flaw| flaw.loss() == 0.0) {
             return 0;
@@ -158,8 +162,8 @@ impl Setting {
         Err(format!("the run ends too soon after the fault at {}: use --set length={}", shown(at), shown(needed)))
     }
 
-    /// Refuses runs whose operations took a large part of the measurement. Their number would then depend on the moments at
-    /// which the measurement began and ended.
+    /// Refuses runs whose operations took a large part of the measurement. Their number would then depend on the
+    /// moments at which the measurement began and ended.
     pub(crate) fn check_runs(&self, runs: &[&Run]) -> Result<(), String> {
         if runs.iter().any(|run| run.latency.is_empty()) && self.last_failure().is_none() {
             let advice = if self.is_counted() { "more operations, or a shorter warm_up" } else { "a longer length" };
@@ -197,8 +201,8 @@ impl Setting {
         ((2.0 * rate * self.pace() as f64 / SECOND as f64) as usize).min(MAX_SESSIONS)
     }
 
-    /// About the longest time that a client waits if no node fails: two round trips and two syncs. In a closed loop, it also
-    /// waits for the other clients.
+    /// About the longest time that a client waits if no node fails: two round trips and two syncs. In a closed loop, it
+    /// also waits for the other clients.
     pub(crate) fn pace(&self) -> Time {
         let (costs, nodes) = (self.costs, self.nodes.len() as f64);
         let waiting = if self.is_open() { 1.0 } else { self.workload.clients as f64 };
@@ -213,7 +217,8 @@ impl Setting {
             Fault::Slow(_, times) | Fault::SlowDisk(_, times) => f64::from(*times),
             _ => 1.0,
         };
-        // A slow node may delay no operation. So it makes a run only as much longer as the memory for the operations allows.
+        // A slow node may delay no operation. So it makes a run only as much longer as the memory for the operations
+        // allows.
         let slowest = self.faults.iter().map(slowness).fold(1.0, f64::max);
         let most = (MOST / (LENGTH as f64 * self.workload.clients as f64)).max(1.0);
         let usual = (network * rounds).max(work);
@@ -282,7 +287,8 @@ pub(crate) fn shown(time: Time) -> String {
 /// The warm-up and the measurement take this many times as long as an operation.
 const WARM_UP: u64 = 5;
 const LENGTH: u64 = 50;
-/// Clients that get their answers together send together again. If they mix reads and writes, these groups form only slowly.
+/// Clients that get their answers together send together again. If they mix reads and writes, these groups form only
+/// slowly.
 const MIXED_WARM_UP: u64 = 150;
 /// With loss, a measurement takes at least this many election timeouts.
 const TIMEOUTS: u64 = 5;

@@ -17,8 +17,8 @@ pub struct Workload {
     /// Whether each region has its own keys, which no other region uses. Then `keys` is the number of keys of each
     /// region.
     pub local: bool,
-    /// Whether the keys are divided among the clients, with at least one for each. Then only `conflict` causes conflicts,
-    /// whatever the number of clients is.
+    /// Whether the keys are divided among the clients, with at least one for each. Then only `conflict` causes
+    /// conflicts, whatever the number of clients is.
     #[serde(default)]
     pub private: bool,
     /// The exponent of Zipf's law, which says how unevenly keys are used (Gray and others, 1994). With 0, all keys are

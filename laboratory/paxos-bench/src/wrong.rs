@@ -31,11 +31,11 @@ pub(crate) enum Mistake {
     Forgets,
     /// It votes before its votes are on the disk.
     Hurries,
-    /// It asks for missing values at each heartbeat, although the answer is still on its way. So it gets the same values
-    /// many times, and on a slow link there is no room for new ones.
+    /// It asks for missing values at each heartbeat, although the answer is still on its way. So it gets the same
+    /// values many times, and on a slow link there is no room for new ones.
     Insists,
-    /// As the leader, it does not check whether a quorum still answers. Its heartbeats then keep a follower that reaches a
-    /// quorum from replacing it.
+    /// As the leader, it does not check whether a quorum still answers. Its heartbeats then keep a follower that
+    /// reaches a quorum from replacing it.
     Stays,
 }
 

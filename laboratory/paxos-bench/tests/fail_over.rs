@@ -19,11 +19,13 @@ fn gaps(name: &str, changes: &str, runs: u64) -> Vec<f64> {
 
 /// A fail-over takes as long as the shortest election timer of the remaining nodes.
 ///
-/// The connections of the leader are closed, so each follower waits for a random time of up to 100 ms. The smallest of `k` such
-/// times is 100 / (k + 1) ms on average. The election and the next attempt of a client take a few milliseconds more.
+/// The connections of the leader are closed, so each follower waits for a random time of up to 100 ms. The smallest of
+/// `k` such times is 100 / (k + 1) ms on average. The election and the next attempt of a client take a few milliseconds
+/// more.
 ///
-/// With leases, a follower waits for 200 to 400 ms after the last proposal, and the first of two timers fires after 267 ms. If an
-/// election waited for the second timer, it would be 333 ms. If only heartbeats restarted the timers, it would be 20 ms less.
+/// With leases, a follower waits for 200 to 400 ms after the last proposal, and the first of two timers fires after 267
+/// ms. If an election waited for the second timer, it would be 333 ms. If only heartbeats restarted the timers, it
+/// would be 20 ms less.
 #[test]
 fn a_fail_over_waits_for_the_first_election_timer() {
     let (shortest, longest) = Timing::LAN.election;
@@ -53,7 +55,8 @@ fn a_closed_connection_also_helps_on_slow_links() {
     }
 }
 
-/// No node fails in an hour, but some messages take longer than the shortest election timeout. With leases, the timers are fixed.
+/// No node fails in an hour, but some messages take longer than the shortest election timeout. With leases, the timers
+/// are fixed.
 #[test]
 fn measured_delays_prevent_false_elections() {
     for name in ["multi", "raft"] {

@@ -54,8 +54,8 @@ fn run(log: &str, setting: &Setting) -> (Outcome, Time) {
 /// The rules that this return has broken. `waited` is the longest time of a write, with and without the return.
 fn broken(log: &str, scale: u64, speed: u64, elections: u64, seen: &Return, waited: [Time; 2]) -> Vec<&'static str> {
     let has_leader = ["multi", "raft"].contains(&log);
-    // Without a leader, every node gets each new value several times: as a proposal and as a decision, and in Fast Paxos
-    // also with the votes of both others.
+    // Without a leader, every node gets each new value several times: as a proposal and as a decision, and in Fast
+    // Paxos also with the votes of both others.
     let copies = match log {
         "basic" => 2,
         "fast" => 4,

@@ -1,5 +1,5 @@
-//! A user who changes settings gets right numbers. Each setting is changed alone, and then together with others, so that each
-//! two values meet at least once. The results are compared with a longer run, and with the theory.
+//! A user who changes settings gets right numbers. Each setting is changed alone, and then together with others, so
+//! that each two values meet at least once. The results are compared with a longer run, and with the theory.
 //!
 //! `cargo test --workspace --test settings -- --ignored --nocapture` prints all cases.
 
@@ -41,7 +41,8 @@ fn cases() -> Vec<Vec<&'static str>> {
     let mut all: Vec<Vec<usize>> = values().filter(|(key, value)| *key == 0 || 0 < *value).map(alone).collect();
     let mut open: BTreeSet<_> =
         values().flat_map(|one| values().filter(move |other| one.0 < other.0).map(move |other| [one, other])).collect();
-    // Each new case begins with a pair that has not met, and takes the value of each other setting that adds the most pairs.
+    // Each new case begins with a pair that has not met, and takes the value of each other setting that adds the most
+    // pairs.
     loop {
         open.retain(|pair| !all.iter().any(|case| pair.iter().all(|(key, value)| case[*key] == *value)));
         let Some(mut chosen) = open.last().map(|pair| pair.to_vec()) else { break };
@@ -84,8 +85,8 @@ fn in_ms(time: Time) -> f64 {
     time as f64 / MILLISECOND as f64
 }
 
-/// The shortest possible write, as the mean of the regions: to the leader and back, and to its nearest majority and back with
-/// a sync.
+/// The shortest possible write, as the mean of the regions: to the leader and back, and to its nearest majority and
+/// back with a sync.
 fn shortest(Setting { network, nodes, clients, leader, costs, .. }: &Setting) -> f64 {
     let leader = nodes[usize::from(*leader) - 1];
     let mut ways: Vec<Time> = nodes.iter().map(|node| network.way(leader, *node)).collect();
@@ -135,8 +136,8 @@ fn throughput_latency_and_messages_are_those_of_a_longer_run() {
     assert!(wrong.is_empty(), "{wrong:#?}");
 }
 
-/// With leases, no node is elected before the shortest timeout. Without them, the closed connections start an election, which
-/// needs two round trips. Split votes can cost two or three timeouts.
+/// With leases, no node is elected before the shortest timeout. Without them, the closed connections start an election,
+/// which needs two round trips. Split votes can cost two or three timeouts.
 #[test]
 #[ignore = "long"]
 fn the_outage_after_a_crash_follows_from_the_election_timeout() {
@@ -217,8 +218,8 @@ fn the_leader_is_the_one_that_was_asked_for_also_with_leases() {
     }
 }
 
-/// All sessions are in one register, so they take long to open. Afterwards, a write to a new register takes two round trips
-/// to the nearest majority. From Singapore, this is 352 ms.
+/// All sessions are in one register, so they take long to open. Afterwards, a write to a new register takes two round
+/// trips to the nearest majority. From Singapore, this is 352 ms.
 #[test]
 #[ignore = "long"]
 fn clients_of_registers_use_their_nearest_node() {

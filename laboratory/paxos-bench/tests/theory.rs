@@ -78,8 +78,8 @@ fn a_command_costs_what_the_papers_say() {
     // A thrifty leader uses only a quorum.
     check("thrifty", |nodes| (2 * (nodes / 2) + 2, [4, 4], 1, nodes / 2 + 1));
     check("flexible", |_| (4, [4, 4], 1, 2));
-    // Without a leader, each command needs both phases, a sync for its ballot, and a message to all nodes with the chosen
-    // value.
+    // Without a leader, each command needs both phases, a sync for its ballot, and a message to all nodes with the
+    // chosen value.
     check("basic", |nodes| (5 * (nodes - 1) + 2, [6, 6], 3, 2 * nodes + 1));
     // So does the first change of a register.
     check("cas", |nodes| (4 * (nodes - 1) + 2, [6, 6], 2, 2 * nodes));
@@ -119,8 +119,8 @@ fn nodes_that_were_not_asked_get_the_value_later() {
     }
 }
 
-/// The latencies of a single client in the region `place`. Each of five regions has a node. The node `down` has crashed,
-/// if there is one.
+/// The latencies of a single client in the region `place`. Each of five regions has a node. The node `down` has
+/// crashed, if there is one.
 fn from_region(name: &str, leader: u8, place: Region, down: Option<u8>) -> Vec<Time> {
     let changes = format!("nodes=5 network=regions leader={leader} workload.arrivals=counted:20 warm_up=0");
     let faults = down.into_iter().map(|node| (0, Fault::Crash(node))).collect();
@@ -147,8 +147,8 @@ fn mean(name: &str, latencies: &[Time]) -> f64 {
 }
 
 /// The latency of a region depends on its distance to the leader, and on the distance of the leader to its quorum. With
-/// a leader in Singapore, the mean latency is twice as long as with a leader in Montreal. If two nodes can choose a value,
-/// the leader needs only one near neighbour.
+/// a leader in Singapore, the mean latency is twice as long as with a leader in Montreal. If two nodes can choose a
+/// value, the leader needs only one near neighbour.
 #[test]
 fn five_regions_wait_for_the_leader_and_its_quorum() {
     let stable = |name| [(name, 2, 2, 174.9), (name, 1, 2, 248.8), (name, 4, 2, 350.9)];
@@ -166,8 +166,8 @@ fn five_regions_wait_for_the_leader_and_its_quorum() {
 }
 
 /// A client of Fast Paxos waits until its node has four of five votes, and not for a coordinator far away. If one node
-/// is down, the other four are enough. So no command waits for a timer. When a proposer has noticed the missing node, it uses
-/// both phases in the slots which this node coordinates: every fifth.
+/// is down, the other four are enough. So no command waits for a timer. When a proposer has noticed the missing node,
+/// it uses both phases in the slots which this node coordinates: every fifth.
 #[test]
 fn five_regions_wait_for_their_nearest_fast_quorum() {
     for down in [None, Some(1), Some(2), Some(3), Some(4), Some(5)] {

@@ -1,7 +1,7 @@
 //! The application on a log with a leader, and the calls of its clients.
 //!
-//! Each command appends to a text, and its answer is the text after it. `A1:x` is command 1 of client A, and appends `x`.
-//! For the log, this is a value like any other, so the board executes what each node delivers.
+//! Each command appends to a text, and its answer is the text after it. `A1:x` is command 1 of client A, and appends
+//! `x`. For the log, this is a value like any other, so the board executes what each node delivers.
 
 mod senders;
 
@@ -76,8 +76,8 @@ impl Application {
         self.copies.get(&node).map(|state| state.text.clone()).unwrap_or_default()
     }
 
-    /// What the page shows of the client, with its last `most` calls. `node` is the best node to ask, and `read` the number of
-    /// the next read.
+    /// What the page shows of the client, with its last `most` calls. `node` is the best node to ask, and `read` the
+    /// number of the next read.
     pub(crate) fn client(&self, node: NodeId, read: u64, most: usize, callers: Vec<Caller>) -> Client {
         let (next, letter) = self.next(FIRST_CLIENT);
         let calls = last(&self.calls, most).iter().zip(last(&self.lengths_before, most));

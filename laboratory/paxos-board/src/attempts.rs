@@ -54,8 +54,8 @@ pub(crate) struct Proposed {
     pub(crate) node: NodeId,
     pub(crate) ballot: Ballot,
     pub(crate) value: String,
-    /// The highest ballot with a vote that the promises have reported, and its voters. In Basic Paxos, the proposer must
-    /// propose the value of this vote. `None` if they have reported no vote.
+    /// The highest ballot with a vote that the promises have reported, and its voters. In Basic Paxos, the proposer
+    /// must propose the value of this vote. `None` if they have reported no vote.
     pub(crate) vote: Option<(NodeSet, Ballot)>,
     /// What the promises show about this value.
     pub(crate) shows: Shows,

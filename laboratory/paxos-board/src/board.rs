@@ -2,8 +2,8 @@
 
 use crate::{Guide, Timing, View};
 
-/// A cluster that runs one of the protocols that the page can show, or a node and its disk. Each command changes it, as in
-/// `cargo paxos run`.
+/// A cluster that runs one of the protocols that the page can show, or a node and its disk. Each command changes it, as
+/// in `cargo paxos run`.
 pub trait Board: Send {
     /// Applies one command of the script language, such as `deliver n1 n2 Prepare`.
     ///
@@ -33,8 +33,8 @@ pub trait Board: Send {
     /// arrive. `None` if nothing more happens on its own.
     fn pending(&self, held: &[String]) -> Option<String>;
 
-    /// The next step, and a hint. `upcoming` is the next command of this run. `None` at its end: then the board suggests
-    /// a step.
+    /// The next step, and a hint. `upcoming` is the next command of this run. `None` at its end: then the board
+    /// suggests a step.
     fn guide(&self, upcoming: Option<&str>, held: &[String]) -> Guide;
 
     /// A copy in the same state.

@@ -122,8 +122,8 @@ impl Clock {
         }
     }
 
-    /// Links differ from the delay by up to a tenth, so that few messages arrive at the same time. Each link has a fixed
-    /// delay, so it keeps the order of its messages, as TCP does.
+    /// Links differ from the delay by up to a tenth, so that few messages arrive at the same time. Each link has a
+    /// fixed delay, so it keeps the order of its messages, as TCP does.
     fn trips(&self, Timing { delay, .. }: Timing) -> impl Iterator<Item = Trip> {
         self.flights.iter().map(move |(Packet { from, to, .. }, since)| {
             let link = u32::from(from.0) * u32::from(to.0);
@@ -139,8 +139,8 @@ impl Alarm {
     }
 }
 
-/// The shortest and the longest time of the timer with this name, by the rules of real nodes. `None` for the timers of an
-/// application, which only the student fires.
+/// The shortest and the longest time of the timer with this name, by the rules of real nodes. `None` for the timers of
+/// an application, which only the student fires.
 fn length(name: &str, Timing { timeout, .. }: Timing) -> Option<RangeInclusive<u32>> {
     let [heartbeat, timeout] = [HEARTBEAT, timeout].map(|time| Duration::from_millis(time.into()));
     let timeouts = Timeouts { heartbeat, election: timeout..=2 * timeout, retry: timeout..=2 * timeout };

@@ -1,5 +1,5 @@
-//! The simulated cluster of a board. [`Cluster`] hides the type of its processes, so that the rest of the board is not compiled
-//! again for each protocol and each mutant.
+//! The simulated cluster of a board. [`Cluster`] hides the type of its processes, so that the rest of the board is not
+//! compiled again for each protocol and each mutant.
 
 use paxos_check::Checkable;
 use paxos_judge::Explanation;
@@ -36,7 +36,8 @@ impl<P: Shown> Clone for Box<dyn Clients<P>> {
 
 /// A [`World`] that chooses values of the type `V`. Its messages and timers are texts.
 pub(crate) trait Cluster<V>: Send {
-    /// Replays a script, and reports its events to `seen`. Returns the script with its effects, and the violated invariants.
+    /// Replays a script, and reports its events to `seen`. Returns the script with its effects, and the violated
+    /// invariants.
     fn replay(
         &mut self,
         script: &Script,
@@ -106,7 +107,8 @@ impl<P: Shown> Cluster<P::Decree> for Nodes<P> {
         let (messages, clients, before) = (&mut self.messages, &mut self.clients, &self.world);
         let mut watch = |happening: Happening<'_, P>| {
             if let Happening::Crashed(node, 0) = happening {
-                // All records are on the disk. So the votes in them count, although the node crashes before it sends them.
+                // All records are on the disk. So the votes in them count, although the node crashes before it sends
+                // them.
                 let process = before.process(node);
                 let facts = before.waiting(node).filter_map(|outgoing| process.said(&outgoing.message));
                 let facts = facts.flat_map(|fact| if let Fact::All(facts) = fact { facts } else { vec![fact] });

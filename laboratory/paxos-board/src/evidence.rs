@@ -12,8 +12,8 @@ use crate::{
     words::{list, names},
 };
 
-/// What must always be true, in one sentence. A log makes a decision in each slot. With `promises_each_slot`, a promise is
-/// valid in one slot only.
+/// What must always be true, in one sentence. A log makes a decision in each slot. With `promises_each_slot`, a promise
+/// is valid in one slot only.
 pub(crate) fn says(invariant: Invariant, is_log: bool, promises_each_slot: bool) -> String {
     let slot = if is_log { " in one slot" } else { "" };
     match invariant {

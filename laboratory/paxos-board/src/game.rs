@@ -78,8 +78,8 @@ impl<V: Decree> Game<V> {
             story.has_leases = header.options.get("leases").is_some_and(|leases| *leases != 0);
         }
         let offers_changes = header.options.contains_key("members");
-        // `apply` replays each command as a script of its own. Most commands do not violate the invariant that the whole
-        // script expects to be violated.
+        // `apply` replays each command as a script of its own. Most commands do not violate the invariant that the
+        // whole script expects to be violated.
         let head = write_path(&Header { expect: None, ..header }, "", world.clone(), &[]);
         let script = Script::parse(&head).expect("the written head can be read");
         let judged: Vec<Invariant> = script.checkable(&kind.judged()).collect();

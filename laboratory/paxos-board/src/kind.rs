@@ -82,8 +82,8 @@ impl Kind {
         if self.name == "raft" { format!("t{}", ballot.round) } else { ballot.to_string() }
     }
 
-    /// The invariants that can fail. Two of them apply only to logs, and two only to dependencies. A store can choose a batch of several commands,
-    /// which no client has proposed.
+    /// The invariants that can fail. Two of them apply only to logs, and two only to dependencies. A store can choose a
+    /// batch of several commands, which no client has proposed.
     pub(crate) fn judged(&self) -> Vec<Invariant> {
         let has_batches = self.is_store && self.broken_rule.is_none() && self.decides != Decides::Registers;
         let concerns = |invariant: &Invariant| match invariant {

@@ -20,6 +20,6 @@ pub struct Offer {
 /// The lines of the head of a script, and its commands.
 pub type Texts<'a> = (Vec<&'a str>, Vec<&'a str>);
 
-/// Searches all runs of a protocol, or of one of its mutants, with at most this many steps. The result is JSON. The search
-/// ends early if the last argument returns false.
+/// Searches all runs of a protocol, or of one of its mutants, with at most this many steps. The result is JSON. The
+/// search ends early if the last argument returns false.
 pub type Search = fn(&str, Option<&str>, usize, &dyn Fn() -> bool) -> Result<String, String>;

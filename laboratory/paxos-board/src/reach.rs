@@ -18,7 +18,8 @@ pub(crate) struct Reach {
     /// The nodes that have lost their disk. They are no part of a quorum until they have recovered.
     pub(crate) lost_disks: NodeSet,
     pub(crate) cut: BTreeSet<Link>,
-    /// `None` if the board does not know the acceptors, or while they change. Then it never claims that a quorum is missing.
+    /// `None` if the board does not know the acceptors, or while they change. Then it never claims that a quorum is
+    /// missing.
     pub(crate) quorums: Option<Quorums>,
 }
 
@@ -79,7 +80,8 @@ impl Reach {
         format!("{} of {} {what}", nodes.intersection(voters).difference(self.lost_disks).len(), voters.len())
     }
 
-    /// What the page shows of a side. With flexible quorums, a side with a leader may go on although it could not elect one.
+    /// What the page shows of a side. With flexible quorums, a side with a leader may go on although it could not elect
+    /// one.
     pub(crate) fn side(&self, nodes: NodeSet, leader: Option<NodeId>) -> Side {
         let able = nodes.intersection(self.running).difference(self.lost_disks);
         let goes_on = leader.is_some_and(|leader| self.can_choose(leader));

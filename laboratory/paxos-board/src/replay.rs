@@ -134,8 +134,8 @@ impl Replay {
         Ok(Answer::new(parts, at, problem, &*board, held))
     }
 
-    /// Applies all commands of `script`. Then the [routine](Envelope::is_routine) messages arrive, except those in `held`,
-    /// each as a command of the answer. The answer keeps the reasons for the last command of `script`.
+    /// Applies all commands of `script`. Then the [routine](Envelope::is_routine) messages arrive, except those in
+    /// `held`, each as a command of the answer. The answer keeps the reasons for the last command of `script`.
     ///
     /// # Errors
     ///
@@ -162,8 +162,9 @@ impl Replay {
         Ok(Answer { view: View { reasons, moved, ..answer.view }, ..answer })
     }
 
-    /// Goes on from the last position. It ends early at a command that breaks an invariant, so that the student sees this
-    /// moment. `None` if the last position is not that of `tick`: then the page must [`show`](Self::show) its script first.
+    /// Goes on from the last position. It ends early at a command that breaks an invariant, so that the student sees
+    /// this moment. `None` if the last position is not that of `tick`: then the page must [`show`](Self::show) its
+    /// script first.
     pub fn tick(&mut self, Tick { at, recorded, until, timing, held }: Tick) -> Option<Ticked> {
         if self.boards.is_empty() || at != self.commands.len() {
             return None;
@@ -246,7 +247,8 @@ impl Replay {
         Ok((board, position, problem))
     }
 
-    /// Keeps a copy of some boards. Their distances double towards the beginning, so a long run needs only a few of them.
+    /// Keeps a copy of some boards. Their distances double towards the beginning, so a long run needs only a few of
+    /// them.
     fn keep(&mut self, position: usize, board: &dyn Board) {
         if position.is_multiple_of(STEP) {
             self.boards.retain(|(old, _)| *old == 0 || position - old <= (4 * STEP) << (old / STEP).trailing_zeros());

@@ -190,8 +190,8 @@ impl<V: Decree> Seen<V> {
         self.votes.iter().filter_map(|(what, votes)| Some((what, votes.voters, votes.chosen?)))
     }
 
-    /// The newest vote, with all votes for the same value in its ballot. In a log, it is a vote for the value that a client
-    /// has asked for last, if there is one.
+    /// The newest vote, with all votes for the same value in its ballot. In a log, it is a vote for the value that a
+    /// client has asked for last, if there is one.
     pub(crate) fn newest_vote(&self) -> Option<Decision<'_, V>> {
         let asked = self.attempts.asked.as_ref().filter(|_| self.kind.is_log()).map(|asked| &asked.value);
         let is_asked = |value: &V| asked.is_some_and(|asked| *asked == value.to_string());

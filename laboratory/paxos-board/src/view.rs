@@ -33,7 +33,8 @@ pub struct View {
     pub invariants: Vec<Light>,
     /// The question that the student answers. `None` if the votes do not show the answer.
     pub question: Option<Question>,
-    /// The values that are chosen, as all votes show. `None` if the votes do not show it, because the acceptors can change.
+    /// The values that are chosen, as all votes show. `None` if the votes do not show it, because the acceptors can
+    /// change.
     pub chosen: Option<Vec<Chosen>>,
     /// What the run has cost until now. `None` if there is only one node and its disk.
     pub cost: Option<Cost>,
@@ -72,8 +73,8 @@ pub struct Member {
     pub text: Option<String>,
     /// Whether no correct execution of the log gives this text.
     pub is_text_wrong: bool,
-    /// What the chosen changes of members have made of this node, such as `voter`, `learner` or `spare`. The node itself may
-    /// not know it yet. `None` if the members stay the same.
+    /// What the chosen changes of members have made of this node, such as `voter`, `learner` or `spare`. The node
+    /// itself may not know it yet. `None` if the members stay the same.
     pub role: Option<&'static str>,
     /// The highest ballot that the node has promised, or that of each slot, such as `s0: b1.1`.
     pub promised: Vec<String>,

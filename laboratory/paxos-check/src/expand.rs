@@ -95,7 +95,8 @@ impl<'a, P: Checkable> Team<'a, P> {
     }
 }
 
-/// Expands a state, and adds the results to a part. It hides the protocol, so that the code for threads is compiled once.
+/// Expands a state, and adds the results to a part. It hides the protocol, so that the code for threads is compiled
+/// once.
 type Worker<'a> = Box<dyn FnMut(usize, &mut Part) + Send + 'a>;
 
 fn in_parallel(batch: Range<usize>, mut workers: Vec<Worker<'_>>, stop: &AtomicBool) -> Vec<Part> {

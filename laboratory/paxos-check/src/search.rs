@@ -40,8 +40,8 @@ pub fn check<P: Checkable>(
 ///
 /// # Errors
 ///
-/// If the file cannot be used for this search: another search uses it, it belongs to another search or to other code, it
-/// is damaged, or the operating system reports an error. All complete batches stay in the file.
+/// If the file cannot be used for this search: another search uses it, it belongs to another search or to other code,
+/// it is damaged, or the operating system reports an error. All complete batches stay in the file.
 pub fn check_with_file<P: Checkable>(
     initial: &World<P>,
     bounds: &Bounds<P::Request>,

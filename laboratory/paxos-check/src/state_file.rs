@@ -161,8 +161,8 @@ impl StateFile {
 /// The result of reading the next batch.
 enum Read {
     /// The new states that were found from the state `first` and those after it. `length` is the length of the batch in
-    /// the file. No invariant fails in these states, because the search ends at the first failure and does not write this
-    /// batch.
+    /// the file. No invariant fails in these states, because the search ends at the first failure and does not write
+    /// this batch.
     Whole { first: u64, part: Part, elapsed: Duration, length: u64 },
     /// The end of the file, or an incomplete batch at the end: a process was killed while it wrote this batch, or some
     /// of its bytes never reached the disk.

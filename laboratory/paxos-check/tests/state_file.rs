@@ -157,8 +157,8 @@ fn a_file_that_other_code_wrote_is_refused() {
     let found = u32::from_le_bytes(bytes[batch..batch + 4].try_into().expect("four bytes")) as usize;
     assert!(found > 1, "the first choice can be the request of either proposer");
     let states = batch + 32..batch + 32 + found * 14;
-    // Each case changes one byte of the first new state. The first case changes its fingerprint. The other two change the
-    // number of the choice that led to it.
+    // Each case changes one byte of the first new state. The first case changes its fingerprint. The other two change
+    // the number of the choice that led to it.
     for (at, byte) in [(states.start, 1), (states.start + 12, 1), (states.start + 12, 90)] {
         let mut other = bytes.clone();
         other[at] ^= byte;

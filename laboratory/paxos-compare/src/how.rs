@@ -86,8 +86,8 @@ pub(super) fn plan(
     Ok((scenario, Results::new(cells, backend, seeds, whole, &options(how, protocols))))
 }
 
-/// Runs a scenario, with a progress bar on the terminal. With an `archive`, it measures only what is missing, and stores
-/// the results.
+/// Runs a scenario, with a progress bar on the terminal. With an `archive`, it measures only what is missing, and
+/// stores the results.
 pub(super) fn run(
     (scenario, mut results): Planned,
     how: &How,

@@ -1,5 +1,5 @@
-//! The program behind `cargo paxos bench`. It contains no other command of the laboratory, so that its first build is short.
-//! It is also the program of the real nodes that it compares.
+//! The program behind `cargo paxos bench`. It contains no other command of the laboratory, so that its first build is
+//! short. It is also the program of the real nodes that it compares.
 
 use std::process::ExitCode;
 

@@ -1,7 +1,7 @@
 //! `paxos lab cluster`: the answers to the labs 7 to 12, or the node of lab 13, run as three real processes.
 //!
-//! This file builds the node, which is `paxos-lab-node` with the rules of the student, and prints the result. Only the nodes
-//! call these rules, so no answer can stop this program.
+//! This file builds the node, which is `paxos-lab-node` with the rules of the student, and prints the result. Only the
+//! nodes call these rules, so no answer can stop this program.
 //!
 //! - `story.rs` is the run: what the clients do, and when nodes are killed.
 //! - `nodes.rs` starts and kills the processes, and sends requests to them.

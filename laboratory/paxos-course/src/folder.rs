@@ -85,8 +85,8 @@ impl Folder {
         own.starts_with(&other) || other.starts_with(&own)
     }
 
-    /// Marks the folder as one of `paxos lab`, and locks it until the returned file is dropped. Two commands at the same
-    /// time would replace each other's programs.
+    /// Marks the folder as one of `paxos lab`, and locks it until the returned file is dropped. Two commands at the
+    /// same time would replace each other's programs.
     pub(super) fn lock(&self) -> anyhow::Result<File> {
         let mark = self.path.join(MARK);
         if !mark.exists() {
@@ -148,8 +148,8 @@ impl Folder {
         self.update()
     }
 
-    /// Replaces the answer with the starter. Returns the copy of the answer. If another answer has passed, keeps a copy of
-    /// that one too.
+    /// Replaces the answer with the starter. Returns the copy of the answer. If another answer has passed, keeps a copy
+    /// of that one too.
     pub(super) fn reset(&self, course: &Course) -> anyhow::Result<PathBuf> {
         // A check that still runs could store the old answer as one that has passed.
         let _lock = self.lock()?;
@@ -224,8 +224,8 @@ impl Folder {
         Ok(file)
     }
 
-    /// Writes the program that judges an answer. It is the same for a student and a teacher, and has a copy of the answer
-    /// without other files. So nothing else in the folder of a student can change the verdict.
+    /// Writes the program that judges an answer. It is the same for a student and a teacher, and has a copy of the
+    /// answer without other files. So nothing else in the folder of a student can change the verdict.
     pub(super) fn program(&self, course: &Course, answer: &[u8], stop: &Arc<AtomicBool>) -> anyhow::Result<Program> {
         let program = course.program.replace("ANSWER", &format!("{JUDGED}/answer.rs"));
         let program = program.replacen("#[path", concat!(include_str!("prints.txt"), "#[path"), 1);

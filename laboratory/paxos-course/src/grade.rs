@@ -1,7 +1,7 @@
 //! `paxos lab grade`: judges the answers of many students, one after the other.
 //!
-//! - `submissions.rs` finds the answer of each student, with `entry.rs` and `student.rs`. `name.rs` and `platform.rs` read the
-//!   name of a file.
+//! - `submissions.rs` finds the answer of each student, with `entry.rs` and `student.rs`. `name.rs` and `platform.rs`
+//!   read the name of a file.
 //! - `report.rs` prints the grades of a class, and `gradescope.rs` those of one student for this platform.
 
 mod entry;
@@ -218,8 +218,8 @@ fn save_run(
     folder.save_graded(&name, broken).inspect_err(warn).ok().map(|run| run.display().to_string())
 }
 
-/// Whether an answer is a copy of the solution. Short right answers have the same code, so only a long one counts without
-/// the explanation of the solution.
+/// Whether an answer is a copy of the solution. Short right answers have the same code, so only a long one counts
+/// without the explanation of the solution.
 fn is_copied(course: &Course, answer: &str) -> bool {
     let code = |text: &str| -> Vec<String> {
         let lines = text.lines().map(|line| line.split_whitespace().collect::<String>());

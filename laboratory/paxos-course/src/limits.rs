@@ -127,8 +127,8 @@ pub(super) struct Reader {
 }
 
 impl Reader {
-    /// What the program has printed. The program has ended, but another one that it has started can keep the output open.
-    /// So this waits for the end of the output only for some pauses. On a busy machine, they take longer.
+    /// What the program has printed. The program has ended, but another one that it has started can keep the output
+    /// open. So this waits for the end of the output only for some pauses. On a busy machine, they take longer.
     pub(super) fn finish(&self) -> String {
         for _ in (0..PAUSES).take_while(|_| !self.thread.is_finished()) {
             thread::sleep(Duration::from_millis(5));

@@ -33,7 +33,8 @@ use super::{
     verdict::{PAGE, Part, Program, Verdict, build, judge_once, secret},
 };
 
-/// Opens the page with the run that breaks the answer, until Ctrl-C. Returns the verdict if the answer does not compile.
+/// Opens the page with the run that breaks the answer, until Ctrl-C. Returns the verdict if the answer does not
+/// compile.
 pub(super) fn play(folder: &Folder, course: &Course, page: &Page) -> anyhow::Result<Option<Verdict>> {
     if course.name == "catch" {
         let problem = format!("the tests of the lab catch are no rule: `{} play` shows their runs", called());

@@ -60,8 +60,8 @@ pub(super) fn congratulate() {
     say(format_args!("`{} compare` compares it with Multi-Paxos and Raft.", lab()));
 }
 
-/// Adds the points to a grade. `mistakes` are the verdicts of the first stages, and `rest` is that of all others. An empty
-/// verdict gives a point.
+/// Adds the points to a grade. `mistakes` are the verdicts of the first stages, and `rest` is that of all others. An
+/// empty verdict gives a point.
 pub(super) fn add_points(grade: &mut Value, mistakes: &[String], rest: &str) {
     let stage = |(position, name): (usize, &&str)| {
         let mistake = Some(mistakes.get(position).map_or(rest, String::as_str)).filter(|text| !text.is_empty());

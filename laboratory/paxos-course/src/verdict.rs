@@ -1,6 +1,7 @@
 //! Builds and runs the judge with limits, and reads its verdict.
 //!
-//! A verdict depends only on the answer. What a busy or small machine can cause is an error instead, and costs no points.
+//! A verdict depends only on the answer. What a busy or small machine can cause is an error instead, and costs no
+//! points.
 
 mod build;
 
@@ -128,13 +129,13 @@ impl Verdict {
     }
 }
 
-/// Builds a program, and runs it. The conformance suite takes longer to build, so it judges only an answer that has passed
-/// the other checks.
+/// Builds a program, and runs it. The conformance suite takes longer to build, so it judges only an answer that has
+/// passed the other checks.
 ///
 /// # Errors
 ///
-/// If cargo cannot be started, if the crates that the judge needs cannot be downloaded or built, if a limit of the machine
-/// ends the compiler or the judge, or if `stop` was set.
+/// If cargo cannot be started, if the crates that the judge needs cannot be downloaded or built, if a limit of the
+/// machine ends the compiler or the judge, or if `stop` was set.
 pub(super) fn judge(program: &Program) -> anyhow::Result<Verdict> {
     if program.part != Part::Suite {
         return judge_once(program);
@@ -156,14 +157,15 @@ pub(super) fn judge_once(program: &Program) -> anyhow::Result<Verdict> {
         Err(verdict) => return Ok(verdict),
     };
     let Part::Stages { seed } = program.part else { return run(program, &built, &[]) };
-    // Each stage has its own process. So what a node prints or breaks in one stage cannot change the verdict of another.
+    // Each stage has its own process. So what a node prints or breaks in one stage cannot change the verdict of
+    // another.
     judge_stages(|stage, shortens| {
         run(program, &built, &[&seed.to_string(), &stage.to_string(), if shortens { "short" } else { "whole" }])
     })
 }
 
-/// Judges the five stages of lab 13. `judge` gets the number of a stage, and whether to shorten its run. The verdict is that of the first
-/// stage that fails.
+/// Judges the five stages of lab 13. `judge` gets the number of a stage, and whether to shorten its run. The verdict is
+/// that of the first stage that fails.
 fn judge_stages(mut judge: impl FnMut(usize, bool) -> anyhow::Result<Verdict>) -> anyhow::Result<Verdict> {
     let (mut first, mut stages) = (None, Vec::<String>::new());
     for stage in 1..=5 {
@@ -282,8 +284,8 @@ pub(super) const NEEDS_FAIL_OVER: &str = "this stage counts only if stage 2 pass
 /// The verdict about stage 4 of a node that fails on a bad network.
 pub(super) const NEEDS_BAD_NETWORK: &str = "this stage counts only if stage 3 passes";
 const NO_CARGO: &str = "the labs need Rust (see https://rustup.rs), but cargo cannot be started";
-/// The times on the clock after which an answer is not judged: for a run of the judge, and to compile the answer of another
-/// person.
+/// The times on the clock after which an answer is not judged: for a run of the judge, and to compile the answer of
+/// another person.
 const RUN: Duration = Duration::from_secs(600);
 const BUILD: Duration = Duration::from_secs(300);
 const FIRST_BUILD: Duration = Duration::from_secs(1800);

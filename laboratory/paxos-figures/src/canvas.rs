@@ -18,7 +18,8 @@ pub(crate) const GAP: i32 = 6;
 /// The sign of harm. The second character asks for a glyph in the colour of the text.
 pub(crate) const HARM: &str = "⚠\u{fe0e}";
 /// The stages of a value: the class that a box has besides `box` and its colour, and the word of the legend. A vote is
-/// tinted, a chosen value also has a thick border, and a learned value is filled. The page of `paxos play` does the same.
+/// tinted, a chosen value also has a thick border, and a learned value is filled. The page of `paxos play` does the
+/// same.
 pub(crate) const STAGES: [(&str, &str); 3] = [("", "voted"), ("chosen", "chosen"), ("learned", "learned")];
 const HIGHEST: i32 = 500;
 const FONT: f64 = 12.0;

@@ -1,7 +1,7 @@
 //! The essay "Invent Paxos", as a page on which the reader makes the moves, and as the still pictures of its chapter.
 //!
-//! An edition has a chapter with the prose, and a table in `essay/` with all sentences that the moves need. All orders of the
-//! moves are played in advance. So the page contains no protocol: it only shows stored sentences and pictures.
+//! An edition has a chapter with the prose, and a table in `essay/` with all sentences that the moves need. All orders
+//! of the moves are played in advance. So the page contains no protocol: it only shows stored sentences and pictures.
 //!
 //! 1. `design.rs` has the rules and the wrong repairs, and `cluster.rs` three nodes that follow them.
 //! 2. `decision.rs` makes a task of such nodes. `one_node.rs`, `pairs.rs` and `log.rs` have the other tasks.
@@ -58,8 +58,8 @@ impl Edition {
     }
 }
 
-/// Returns the files that are made from the text of a chapter: the path of each below `docs`, and its content. Only the English
-/// edition has still pictures.
+/// Returns the files that are made from the text of a chapter: the path of each below `docs`, and its content. Only the
+/// English edition has still pictures.
 ///
 /// # Errors
 ///

@@ -1,5 +1,5 @@
-//! One decision, in the manner of Ongaro's slides on Paxos: a row of promises and votes for each node. The answers to one
-//! broadcast are one column.
+//! One decision, in the manner of Ongaro's slides on Paxos: a row of promises and votes for each node. The answers to
+//! one broadcast are one column.
 
 use crate::{
     canvas::{Area, Canvas, GAP, HARM, LINE, MARGIN, WIDTH, colour, height, look, width},

@@ -25,8 +25,8 @@ pub(crate) struct Scene<'a> {
 }
 
 impl Run {
-    /// A corrected run leaves out the commands that are not possible, and delivers all messages at its end. So it is the
-    /// run of `paxos trace --correct`.
+    /// A corrected run leaves out the commands that are not possible, and delivers all messages at its end. So it is
+    /// the run of `paxos trace --correct`.
     pub(crate) fn new(script: &str, is_corrected: bool) -> Result<Self, String> {
         let script = Script::parse(script).map_err(|error| error.to_string())?;
         let (mut head, mut commands) = script.texts();
@@ -112,8 +112,8 @@ impl Run {
 }
 
 impl<'a> Scene<'a> {
-    /// Puts events of one kind into one group, such as the votes for one proposal. An event moves up only past events of
-    /// other nodes, so the order at each node stays that of the run.
+    /// Puts events of one kind into one group, such as the votes for one proposal. An event moves up only past events
+    /// of other nodes, so the order at each node stays that of the run.
     pub(crate) fn groups(&self) -> Vec<Vec<&'a Event>> {
         let mut groups: Vec<Vec<&Event>> = Vec::new();
         for &event in &self.events {

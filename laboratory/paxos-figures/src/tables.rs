@@ -1,5 +1,6 @@
-//! A log at a few moments, in the manner of Figure 8 of the Raft paper. Each table has a row for each node, and a column
-//! for each slot. Small tables stand side by side and share the names of the nodes. Others stand below each other.
+//! A log at a few moments, in the manner of Figure 8 of the Raft paper. Each table has a row for each node, and a
+//! column for each slot. Small tables stand side by side and share the names of the nodes. Others stand below each
+//! other.
 
 use paxos_board::{Cell, Chosen, Column, Member, View};
 

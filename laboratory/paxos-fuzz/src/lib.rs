@@ -31,8 +31,8 @@
 //! - Paxos trusts the nodes in its cluster, so the targets don't send a process forged messages from those nodes. The
 //!   only exception is `parts`, which sends forged snapshot parts.
 
-// The header filter of `paxos-etcd`. With a dependency on that crate, the first build of the laboratory would include the whole
-// gRPC server.
+// The header filter of `paxos-etcd`. With a dependency on that crate, the first build of the laboratory would include
+// the whole gRPC server.
 #[path = "../../../crates/paxos-etcd/src/frames.rs"]
 mod frames;
 #[path = "../../../crates/paxos-etcd/src/headers.rs"]

@@ -29,7 +29,8 @@ pub(crate) struct Client {
     bound: Option<Belief>,
     connections: BTreeMap<NodeId, (Rc<Server>, Era)>,
     search: Search,
-    /// Only for the judge: the clusters that have had enough of the answers in a survey. `None` while no node had a cluster ID.
+    /// Only for the judge: the clusters that have had enough of the answers in a survey. `None` while no node had a
+    /// cluster ID.
     entitled: Option<BTreeSet<Cluster>>,
 }
 
@@ -180,7 +181,8 @@ impl Client {
         )
     }
 
-    /// The manual lets the client believe a cluster with more than half of `total` answers, or else of those that it gets.
+    /// The manual lets the client believe a cluster with more than half of `total` answers, or else of those that it
+    /// gets.
     async fn survey(&mut self, mut survey: Survey<NodeId>, total: Option<usize>) -> Survey<NodeId> {
         let world = &self.world;
         world.clock.sleep(4 * world.delay()).await;

@@ -1,7 +1,7 @@
 //! Virtual time, and the tasks that wait in it.
 //!
-//! Each thread of a real node, client or operator is a task here, so that its code reads from top to bottom. Only one task runs
-//! at a time, in the order of the agenda. So a seed always gives the same run.
+//! Each thread of a real node, client or operator is a task here, so that its code reads from top to bottom. Only one
+//! task runs at a time, in the order of the agenda. So a seed always gives the same run.
 
 use std::{
     cell::{Cell, RefCell},

@@ -11,8 +11,8 @@
 //! | the reported tolerance is not true | `operator/tolerance.rs` |
 //! | after the faults, a member cannot vote, or a change does not end | `operator/repairs.rs` |
 //!
-//! The manual promises nothing after a slip beyond one of its [limits](Limit). Such a run ends at once and is counted, whether or
-//! not harm would follow. So a limit can never excuse a violation afterwards.
+//! The manual promises nothing after a slip beyond one of its [limits](Limit). Such a run ends at once and is counted,
+//! whether or not harm would follow. So a limit can never excuse a violation afterwards.
 
 use std::{
     cell::{Cell, RefCell},
@@ -48,7 +48,8 @@ pub struct Outcome {
 /// The name for the number of runs that have ended at a limit of the manual.
 pub const BEYOND_A_LIMIT: &str = "runs beyond a limit of the manual";
 
-/// The cluster for which the operator has set up a node. Only the judge knows this: all clusters have the same name and key.
+/// The cluster for which the operator has set up a node. Only the judge knows this: all clusters have the same name and
+/// key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Cluster(pub(crate) usize);
 
@@ -59,7 +60,8 @@ pub(crate) enum Limit {
     NodeMeetsStranger,
     /// Another cluster gives most of the answers to a new tool.
     ToolMeetsStrangers,
-    /// A node that is not new has --new-cluster. It has no peer, or its first one has this option too and does not know it.
+    /// A node that is not new has --new-cluster. It has no peer, or its first one has this option too and does not know
+    /// it.
     FalseFounders,
     /// An old copy reaches a peer that does not know its missing part.
     UnseenOldCopy,

@@ -1,5 +1,5 @@
-//! The story of a run. The operator creates a cluster, and takes random steps: faults, slips and changes of members. Then the
-//! faults end, and the operator repairs the cluster as the manual says.
+//! The story of a run. The operator creates a cluster, and takes random steps: faults, slips and changes of members.
+//! Then the faults end, and the operator repairs the cluster as the manual says.
 
 mod changes;
 mod clusters;

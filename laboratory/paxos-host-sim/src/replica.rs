@@ -1,4 +1,5 @@
-//! The process of a node, with its timers and its log. This file hides the protocol, so that all others are compiled once.
+//! The process of a node, with its timers and its log. This file hides the protocol, so that all others are compiled
+//! once.
 
 use std::{any::Any, collections::BTreeMap, convert::Infallible, mem, rc::Rc, time::Duration};
 
@@ -124,7 +125,8 @@ struct Typed<R: StoreNode> {
     /// A node that is idle for a moment syncs the records for which no vote waits.
     last_turn: Duration,
     has_slow_disk: bool,
-    /// During a slow sync: its end, and the votes that wait for it. It also covers the records that are written meanwhile.
+    /// During a slow sync: its end, and the votes that wait for it. It also covers the records that are written
+    /// meanwhile.
     held: Option<(Duration, Vec<Outgoing<R::Message>>)>,
 }
 

@@ -25,7 +25,8 @@ pub struct Setup {
     pub faults: Vec<Kind>,
     /// Whether nodes start with old copies of their directories.
     pub has_old_copies: bool,
-    /// Whether the disks of leaders are slow, so that a crash can destroy the records of commands that they have delivered.
+    /// Whether the disks of leaders are slow, so that a crash can destroy the records of commands that they have
+    /// delivered.
     pub has_slow_disks: bool,
     /// Whether nodes start with wrong options, and with old files of members.
     pub has_slips: bool,

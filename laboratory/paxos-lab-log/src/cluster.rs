@@ -11,12 +11,13 @@ pub const PROTOCOL: &str = "lab";
 
 /// The nodes of a cluster. All of them get each message, but only the answers of a slot's voters count.
 ///
-/// With `nodes 5`, `option members 3` and `option window 2`, the first three nodes vote, and α is 2. The checkers follow
-/// one [change](Self::change), which makes the last three nodes the voters. They would count a second one only after the command
-/// `Settle` of `paxos-members`, and never a change back.
+/// With `nodes 5`, `option members 3` and `option window 2`, the first three nodes vote, and α is 2. The checkers
+/// follow one [change](Self::change), which makes the last three nodes the voters. They would count a second one only
+/// after the command `Settle` of `paxos-members`, and never a change back.
 ///
-/// The command `voters n1 n2` names any voters, any number of times. The checkers get no votes for the slots after it, so its
-/// script needs `option acceptors` in place of `option members`. A replay then does not check that a learned value is chosen.
+/// The command `voters n1 n2` names any voters, any number of times. The checkers get no votes for the slots after it,
+/// so its script needs `option acceptors` in place of `option members`. A replay then does not check that a learned
+/// value is chosen.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Cluster {
     /// All nodes.

@@ -1,8 +1,8 @@
 //! The rules that the line `mutant` of a script names: a known wrong version, or what a student has picked in a lesson.
 //!
-//! A pick changes one slot. With `pick-s2-x`, `pick-s2-no-op` or `pick-s2-nothing`, n3 proposes this in s2 when it takes
-//! over. With `pick-s1-new-voters`, a node that has voted for a change takes its voters for s1. With `pick-s1-own-side`,
-//! a leader counts a majority of its own side in s1: of n1 and n2, or of n3, n4 and n5.
+//! A pick changes one slot. With `pick-s2-x`, `pick-s2-no-op` or `pick-s2-nothing`, n3 proposes this in s2 when it
+//! takes over. With `pick-s1-new-voters`, a node that has voted for a change takes its voters for s1. With
+//! `pick-s1-own-side`, a leader counts a majority of its own side in s1: of n1 and n2, or of n3, n4 and n5.
 
 use std::sync::Arc;
 

@@ -15,8 +15,8 @@ pub enum Request {
     Log(multi::Request<Command>),
     /// `campaign in round 256`: the node skips all lower rounds, as if it had campaigned in them without an answer.
     CampaignIn(u64),
-    /// `begin at s70000`: a new node skips all lower slots, as if it had installed a snapshot of no-ops. Each node needs this
-    /// request before its first message, and no record keeps it.
+    /// `begin at s70000`: a new node skips all lower slots, as if it had installed a snapshot of no-ops. Each node
+    /// needs this request before its first message, and no record keeps it.
     BeginAt(Slot),
 }
 

@@ -162,8 +162,8 @@ impl Rules {
 
 /// A value of a type that the student has defined.
 ///
-/// Two states are equal if the same calls have led to them. So the type needs neither `Eq` nor `Hash`, and the size of a
-/// search does not depend on how an answer is written.
+/// Two states are equal if the same calls have led to them. So the type needs neither `Eq` nor `Hash`, and the size of
+/// a search does not depend on how an answer is written.
 #[derive(Clone)]
 pub struct State {
     value: Arc<dyn Any + Send + Sync>,

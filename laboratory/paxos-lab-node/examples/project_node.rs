@@ -1,5 +1,5 @@
-//! A node with the answer to lab 13. `cargo paxos lab cluster --project` builds this file without the path of the solution,
-//! beside the answer of a student.
+//! A node with the answer to lab 13. `cargo paxos lab cluster --project` builds this file without the path of the
+//! solution, beside the answer of a student.
 
 #![forbid(unsafe_code)]
 #![allow(unreachable_pub, reason = "students write `pub`")]

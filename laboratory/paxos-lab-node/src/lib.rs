@@ -30,12 +30,13 @@ use self::service::Service;
 
 /// Runs a node until the standard input ends. Its data are in a folder in the current directory, such as `n2`.
 ///
-/// The first line of the input has the name of the cluster, the number of this node, and the addresses of all nodes. The
-/// exit code is 1 if a rule has panicked, and 74 if the node cannot use its settings, its disk or its port.
+/// The first line of the input has the name of the cluster, the number of this node, and the addresses of all nodes.
+/// The exit code is 1 if a rule has panicked, and 74 if the node cannot use its settings, its disk or its port.
 pub fn run(rules: impl FnOnce() -> Rules + Send + 'static) -> ! {
     // The machine of a student can be busy, and its disk can be slow.
     let timeouts = Timeouts { election: Duration::from_millis(500)..=Duration::from_secs(1), ..Timeouts::default() };
-    // With an α, the node asks the rules of lab 12 for the voters of each slot. With 3, no client waits for another one.
+    // With an α, the node asks the rules of lab 12 for the voters of each slot. With 3, no client waits for another
+    // one.
     let log = |id, nodes| paxos_lab_log::Node::new(id, Cluster { nodes, first: nodes, alpha: Some(3) }, rules());
     run_service(|id, nodes| Service::new(log(id, nodes)), Box::new(move |timer| Timed::length(timer, &timeouts)))
 }

@@ -1,5 +1,5 @@
-//! The requests of `service.rs`, for the node of lab 13. This node only orders commands. So a read is a command too, and this
-//! file recognises repeated writes.
+//! The requests of `service.rs`, for the node of lab 13. This node only orders commands. So a read is a command too,
+//! and this file recognises repeated writes.
 
 use std::{collections::BTreeMap, process};
 

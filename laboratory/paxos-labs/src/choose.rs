@@ -16,8 +16,8 @@ use crate::{
 /// The rule of this lab.
 pub type Choose = fn(&[Vote], char) -> char;
 
-/// The correct rule. Two reported votes can have the same ballot only if an acceptor is wrong. Then the first one counts,
-/// as in `paxos-mutants`.
+/// The correct rule. Two reported votes can have the same ballot only if an acceptor is wrong. Then the first one
+/// counts, as in `paxos-mutants`.
 pub(crate) fn highest(reports: &[Vote], own: char) -> char {
     reports.iter().rev().max_by_key(|vote| vote.ballot).map_or(own, |vote| vote.value)
 }

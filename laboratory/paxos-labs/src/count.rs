@@ -60,8 +60,8 @@ pub(crate) fn cases(count: Count, cases: &mut Cases) {
             (1..=nodes).flat_map(|from| votes.iter().map(move |vote| (NodeId(from), vote.clone()))).collect();
         let mut lists = vec![Vec::new()];
         for first in 0..messages.len() {
-            // Up to four messages. The same message can arrive twice. With four messages in a cluster of three nodes, two
-            // values could be chosen. No run reaches such a state, and two correct rules can differ there.
+            // Up to four messages. The same message can arrive twice. With four messages in a cluster of three nodes,
+            // two values could be chosen. No run reaches such a state, and two correct rules can differ there.
             for second in first..messages.len() {
                 lists.push(vec![first, second]);
                 for third in second..messages.len().min(second + 9) {

@@ -20,7 +20,8 @@ pub struct Parts {
     pub learner: Learner,
 }
 
-/// What a node has done with an event or a record from its disk: its new state, its effects, and the calls of its parts.
+/// What a node has done with an event or a record from its disk: its new state, its effects, and the calls of its
+/// parts.
 #[derive(Clone)]
 pub(crate) struct Done {
     pub(crate) parts: Parts,

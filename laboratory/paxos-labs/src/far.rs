@@ -1,5 +1,5 @@
-//! The lengths, ballots and random numbers of long cases. An answer can be right in all small states, and still have room for only five reads, or
-//! cut off a large number.
+//! The lengths, ballots and random numbers of long cases. An answer can be right in all small states, and still have
+//! room for only five reads, or cut off a large number.
 
 use paxos_messages::Ballot;
 use paxos_process::NodeId;
@@ -7,8 +7,8 @@ use paxos_process::NodeId;
 /// The lengths of long cases. The first one that fails is not much longer than the mistake needs.
 pub(crate) const LENGTHS: [usize; 6] = [6, 12, 24, 48, 100, 300];
 
-/// Ballots in order, above those of the small cases. A rule that adds round and node, compares their texts or keeps too few
-/// bits puts them in another order.
+/// Ballots in order, above those of the small cases. A rule that adds round and node, compares their texts or keeps too
+/// few bits puts them in another order.
 pub(crate) const BALLOTS: [Ballot; 8] = [
     ballot(2, 9),
     ballot(3, 1),

@@ -20,7 +20,8 @@ pub struct Lab {
     pub(crate) places: &'static [Place],
     /// The invariant that the mistakes of this lab violate in the end. Others can fail earlier in a run.
     pub(crate) breaks: Invariant,
-    /// Runs that show mistakes which only a long search finds, each with its cluster and the invariant that it violates.
+    /// Runs that show mistakes which only a long search finds, each with its cluster and the invariant that it
+    /// violates.
     pub(crate) known: &'static [(Place, Invariant, &'static str)],
 }
 

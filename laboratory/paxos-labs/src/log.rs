@@ -1,7 +1,8 @@
 //! The judge of the labs 7 to 12, whose rules run in the node of `paxos-lab-log`.
 //!
-//! Each lab has a file that says which results of a call are wrong, and lists small and long cases. It does not compare an answer
-//! with the solution, because several results can be right. The judge then looks for a run in which the mistake does harm:
+//! Each lab has a file that says which results of a call are wrong, and lists small and long cases. It does not compare
+//! an answer with the solution, because several results can be right. The judge then looks for a run in which the
+//! mistake does harm:
 //!
 //! 1. `remarks.rs` collects the mistakes in the cases or in a run.
 //! 2. `play.rs` plays one run, and finds its harm: a wrong value, or a client that never gets an answer.

@@ -65,8 +65,8 @@ pub(crate) struct Fault {
     pub(crate) chapter: Option<&'static str>,
 }
 
-/// The mistakes in `A`, which is what a rule has done in one call. Each has a function that replaces only this mistake by
-/// a part of the right `A`.
+/// The mistakes in `A`, which is what a rule has done in one call. Each has a function that replaces only this mistake
+/// by a part of the right `A`.
 pub(crate) type Faults<A> = Vec<(Fault, fn(&mut A, A))>;
 
 /// A mistake that concerns all that a rule has done.
@@ -134,8 +134,9 @@ pub(crate) fn record<T>(allowed: Option<Vec<Fault>>, run: impl FnOnce() -> T) ->
     (result, RUN.take().unwrap_or_default().faults)
 }
 
-/// The mistake that explains a run. `fails` replays the run, and returns whether it fails. A run can also contain mistakes
-/// that make no difference. These are left out, one after the other, and the first mistake that remains is returned.
+/// The mistake that explains a run. `fails` replays the run, and returns whether it fails. A run can also contain
+/// mistakes that make no difference. These are left out, one after the other, and the first mistake that remains is
+/// returned.
 pub(crate) fn cause(fails: impl Fn() -> bool) -> Option<Fault> {
     let (_, faults) = record(None, &fails);
     let (mut needed, last_first) = (distinct(faults.iter()), distinct(faults.iter().rev()));
@@ -148,7 +149,8 @@ pub(crate) fn cause(fails: impl Fn() -> bool) -> Option<Fault> {
     needed.into_iter().next()
 }
 
-/// How often [`cause`] tries to leave out mistakes. A long run can have thousands, and it then leaves them out in groups.
+/// How often [`cause`] tries to leave out mistakes. A long run can have thousands, and it then leaves them out in
+/// groups.
 const REPLAYS: usize = 64;
 
 /// The first occurrence of each mistake.

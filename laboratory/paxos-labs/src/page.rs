@@ -1,7 +1,7 @@
 //! The page of `paxos lab play`: the program of a student answers its questions, so the nodes have the student's rule.
 //!
-//! `paxos lab` serves the page. It sends a secret, the first script and then each question as a line to this program. Each
-//! answer is a line with the secret, because the rule can print text too.
+//! `paxos lab` serves the page. It sends a secret, the first script and then each question as a line to this program.
+//! Each answer is a line with the secret, because the rule can print text too.
 
 use std::{
     io::stdin,

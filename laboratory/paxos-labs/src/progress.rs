@@ -18,7 +18,8 @@ pub(crate) struct Stuck {
     pub(crate) commands: String,
     /// What is wrong at the end, in a sentence.
     pub(crate) consequence: String,
-    /// The commands that the judge replays: with retries that were not possible, and with a `stabilize` that has no end.
+    /// The commands that the judge replays: with retries that were not possible, and with a `stabilize` that has no
+    /// end.
     whole: String,
     /// Whether a run ends like this one.
     ends: Ends,
@@ -35,7 +36,8 @@ impl Stuck {
         ends(&world, waiting).then_some(Self { commands, consequence, whole, ends })
     }
 
-    /// The same as [`find`](Self::find) for a run with several attempts, of which the later ones can repeat the failure.
+    /// The same as [`find`](Self::find) for a run with several attempts, of which the later ones can repeat the
+    /// failure.
     fn repeated(place: Place, rules: &'static Rules, run: &str, ends: Ends, consequence: &str) -> Option<Self> {
         let first = Self::find(place, rules, first_attempts(place, run), ends, consequence);
         first.or_else(|| Self::find(place, rules, run, ends, consequence))
@@ -126,8 +128,8 @@ fn is_endless(world: &World<Node>, _: NodeSet) -> bool {
     world.network().iter().any(|packet| world.is_up(packet.to))
 }
 
-/// Replays a whole run. If node 1 has nothing to try again, leaves out its retries. Returns the commands, the end, and the
-/// nodes whose clients still wait. Returns `None` if another command is not possible.
+/// Replays a whole run. If node 1 has nothing to try again, leaves out its retries. Returns the commands, the end, and
+/// the nodes whose clients still wait. Returns `None` if another command is not possible.
 fn end(place: Place, rules: &'static Rules, run: &str) -> Option<(String, World<Node>, NodeSet)> {
     [run.to_owned(), run.replace("fire n1 Retry\n", "")].into_iter().find_map(|run| {
         let (mut commands, mut world, mut waiting) = (String::new(), place.world(rules), NodeSet::EMPTY);

@@ -66,7 +66,8 @@ impl Shown {
             let (_, faults) = notes::record(None, || script.replay(place.world(&version.rules), &mut ()));
             faults.contains(&fault)
         };
-        // Several versions can make this mistake. The one whose answers differ in the fewest cases is most like the rule.
+        // Several versions can make this mistake. The one whose answers differ in the fewest cases is most like the
+        // rule.
         let differ = |version: &&'static Version| {
             lab.ask(&version.rules).answers.iter().zip(&own).filter(|(theirs, own)| theirs != own).count()
         };

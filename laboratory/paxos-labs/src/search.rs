@@ -20,7 +20,8 @@ pub(crate) struct Place {
     crashes: u16,
     /// The node that proposes `b`. Node 1 proposes `a`.
     other: u8,
-    /// The maximum number of choices in a run. Some known mistakes need longer runs, which are stored: see `Lab::known`.
+    /// The maximum number of choices in a run. Some known mistakes need longer runs, which are stored: see
+    /// `Lab::known`.
     depth: usize,
     /// Whether a message from a node to itself arrives at once.
     is_local: bool,

@@ -96,8 +96,8 @@ impl Story {
         Some(story)
     }
 
-    /// n1 is elected in `first`. If `chooses`, its value is chosen and learned. Then all nodes restart, and n1 gets another
-    /// value.
+    /// n1 is elected in `first`. If `chooses`, its value is chosen and learned. Then all nodes restart, and n1 gets
+    /// another value.
     pub(crate) fn of_node(first: Ballot, value: char, chooses: bool, consequence: &'static str) -> Self {
         let (second, others) = (ballot(first.round + 1, 1), [NodeId(2), NodeId(3)]);
         let mut story = Self::new(3, [first, second], End::Call(consequence));

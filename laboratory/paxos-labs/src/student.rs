@@ -77,8 +77,8 @@ fn print_verdict(judge: impl FnOnce() -> Verdict + Send + 'static) -> ExitCode {
     ExitCode::from(u8::from(verdict.mistake.is_some()))
 }
 
-/// Waits for the verdict, but not for a function that never returns. `case` is the one that is judged. `paxos lab` needs no
-/// `limit` here, because it limits the processor time.
+/// Waits for the verdict, but not for a function that never returns. `case` is the one that is judged. `paxos lab`
+/// needs no `limit` here, because it limits the processor time.
 fn wait(verdict: &mpsc::Receiver<Verdict>, case: &Case, limit: Option<Duration>) -> Verdict {
     let start = Instant::now();
     loop {
@@ -109,8 +109,8 @@ fn wait(verdict: &mpsc::Receiver<Verdict>, case: &Case, limit: Option<Duration>)
     }
 }
 
-/// The verdict as fields for `paxos lab`: the secret, the mistake, its details, the chapter of the mistake, the
-/// number of states, the known mistake, the script for the rule of the student, the playable script, what it shows, and the
+/// The verdict as fields for `paxos lab`: the secret, the mistake, its details, the chapter of the mistake, the number
+/// of states, the known mistake, the script for the rule of the student, the playable script, what it shows, and the
 /// drawing. Each field ends with a record separator (U+001E), because an endless function can print more text after the
 /// last one.
 fn report(secret: &str, verdict: &Verdict) -> String {
@@ -135,8 +135,8 @@ fn report(secret: &str, verdict: &Verdict) -> String {
 const SEARCH: usize = if cfg!(feature = "suite") { 0 } else { crate::Lab::STATES };
 /// The time for the whole judge, which needs a few seconds on a usual machine.
 const LIMIT: Duration = Duration::from_secs(100);
-/// A call counts as endless after this time and this many rounds of a computation, which take about two seconds on an idle
-/// machine. A call takes much less than a second.
+/// A call counts as endless after this time and this many rounds of a computation, which take about two seconds on an
+/// idle machine. A call takes much less than a second.
 const CALL_TIMEOUT: Duration = Duration::from_secs(2);
 const ROUNDS: u32 = 1_500;
 

@@ -1,5 +1,5 @@
-//! The conformance suite for lab 5: the tests that every protocol must pass. They simulate long runs with clocks and many
-//! kinds of faults.
+//! The conformance suite for lab 5: the tests that every protocol must pass. They simulate long runs with clocks and
+//! many kinds of faults.
 //!
 //! The suite needs more crates than the rest of the judge. So it is a feature, and only the program of lab 5 has it.
 

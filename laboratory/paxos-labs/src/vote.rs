@@ -53,7 +53,8 @@ pub(crate) fn faults(node: NodeId, before: &Acceptor, vote: &Vote, done: &Done) 
     let (answer, _, after) = done;
     let Vote { ballot, value } = vote;
     let forbids = before.promised.filter(|promised| ballot < promised);
-    // If an `Accept` arrives again after the vote, the acceptor can repeat its vote or refuse it, also after a later promise.
+    // If an `Accept` arrives again after the vote, the acceptor can repeat its vote or refuse it, also after a later
+    // promise.
     let is_repeated = before.accepted.as_ref() == Some(vote);
     let mut faults = Faults::<Done>::new();
     match (answer, forbids) {
@@ -97,7 +98,8 @@ pub(crate) fn faults(node: NodeId, before: &Acceptor, vote: &Vote, done: &Done) 
     faults
 }
 
-/// The mistakes in what the acceptor wrote before its answer. Only a crash shows them. A repeated vote was written before.
+/// The mistakes in what the acceptor wrote before its answer. Only a crash shows them. A repeated vote was written
+/// before.
 fn disk_faults(node: NodeId, vote: &Vote, is_repeated: bool, (answer, disk, _): &Done) -> Faults<Done> {
     let Vote { ballot, value } = vote;
     let mut faults = Faults::<Done>::new();
@@ -123,7 +125,8 @@ fn disk_faults(node: NodeId, vote: &Vote, is_repeated: bool, (answer, disk, _): 
 pub(crate) fn cases(accept: Accept, cases: &mut Cases) {
     for before in states() {
         for ballot in ballots() {
-            // A ballot has only one value. So if the acceptor has voted in this ballot, the same `Accept` arrives again.
+            // A ballot has only one value. So if the acceptor has voted in this ballot, the same `Accept` arrives
+            // again.
             let repeated = before.accepted.clone().filter(|vote| vote.ballot == ballot);
             // A later ballot often has the value of the last vote.
             let votes =

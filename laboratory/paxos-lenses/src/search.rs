@@ -111,8 +111,8 @@ pub(crate) fn script<P: Scriptable>(
     Ok(script.replay(world.clone(), &mut ()).context("cannot replay the run that was just found")?.text)
 }
 
-/// Saves a run that violates an invariant in `file`, or else in `default`, and says how to play it. JSON output contains
-/// the script, so with `json` it is saved only if the user has named a file.
+/// Saves a run that violates an invariant in `file`, or else in `default`, and says how to play it. JSON output
+/// contains the script, so with `json` it is saved only if the user has named a file.
 pub(crate) fn save(script: &str, file: Option<&Path>, default: &str, json: bool) -> anyhow::Result<()> {
     let saved = match file {
         Some(file) => fs::write(file, script).map(|()| file.to_owned()).map_err(cannot_write(file))?,

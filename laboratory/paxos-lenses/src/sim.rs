@@ -129,8 +129,8 @@ impl Visitor<String> for Simulation<'_, multi::Request<String>> {
     }
 }
 
-/// The totals of all runs of a simulation: the number of runs, of runs in which a node learned a value, and of slots with
-/// a learned value, and then the counts of [`Tally`] in their order.
+/// The totals of all runs of a simulation: the number of runs, of runs in which a node learned a value, and of slots
+/// with a learned value, and then the counts of [`Tally`] in their order.
 type Totals = [usize; 10];
 
 impl<Q: Value + Display + FromStr<Err: Display>> Simulation<'_, Q> {

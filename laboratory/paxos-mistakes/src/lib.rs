@@ -24,9 +24,9 @@ pub struct Mistake {
 }
 
 impl Mistake {
-    /// The name with the wrong rule, the explanation, and further facts, which only the catalogue in the book shows. Each
-    /// is a paragraph of the comment in the script. If the checker has found the script, it has added a last paragraph,
-    /// which is left out.
+    /// The name with the wrong rule, the explanation, and further facts, which only the catalogue in the book shows.
+    /// Each is a paragraph of the comment in the script. If the checker has found the script, it has added a last
+    /// paragraph, which is left out.
     #[must_use]
     pub fn about(&self) -> String {
         let comment = self.script.lines().map_while(|line| line.strip_prefix('#')).map(str::trim);

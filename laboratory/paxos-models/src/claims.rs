@@ -124,8 +124,8 @@ impl Claim {
     }
 
     /// Searches the runs of this claim within `limits`. The maximum number of choices comes from the claim. If an
-    /// invariant fails, the path to this failure is left out: `paxos check` shows such paths when it searches a protocol
-    /// instead of the claims.
+    /// invariant fails, the path to this failure is left out: `paxos check` shows such paths when it searches a
+    /// protocol instead of the claims.
     ///
     /// With a `file`, the search is stored there, and continues from it if the file exists.
     ///
@@ -208,8 +208,8 @@ impl Claim {
 /// A CASPaxos node whose registers store their changes, so that the invariants can check them.
 type Register = paxos::cas::Replica<char, Edit, Vec<Edit>>;
 
-/// All heartbeats are lost before they are in flight. Otherwise, most states would differ only in the heartbeats that are
-/// still in flight.
+/// All heartbeats are lost before they are in flight. Otherwise, most states would differ only in the heartbeats that
+/// are still in flight.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct Quiet;
 
@@ -272,8 +272,8 @@ pub fn rivals(proposers: u8) -> Bounds<Request<char>> {
     Bounds::requests((1..=proposers.min(26)).map(request).collect())
 }
 
-/// All claims: those of Basic Paxos, Fast Paxos, Multi-Paxos and its changes, logs without a leader, Raft, the tuning of
-/// a real node, CASPaxos, Egalitarian Paxos and the coordination service.
+/// All claims: those of Basic Paxos, Fast Paxos, Multi-Paxos and its changes, logs without a leader, Raft, the tuning
+/// of a real node, CASPaxos, Egalitarian Paxos and the coordination service.
 #[must_use]
 pub fn all() -> Vec<Claim> {
     let all = [basic(), fast(), small(), multi(), members(), instances(), raft(), shipped(), cas(), epaxos()].concat();

@@ -1,5 +1,5 @@
-//! Simulates the coordination service with all faults, always with the same seeds. Its mutants are in `paxos-mutants`, and
-//! `paxos-sweep` runs it with all features.
+//! Simulates the coordination service with all faults, always with the same seeds. Its mutants are in `paxos-mutants`,
+//! and `paxos-sweep` runs it with all features.
 
 use std::{collections::BTreeMap, ops::Range};
 

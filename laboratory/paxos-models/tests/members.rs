@@ -1,6 +1,6 @@
-//! Changes the members of Multi-Paxos with several windows during all faults, always with the same seeds. Removed nodes stop as
-//! soon as the log allows it, and the others must then make progress alone. `paxos-sweep` does the same with one window, for Raft
-//! and all services too.
+//! Changes the members of Multi-Paxos with several windows during all faults, always with the same seeds. Removed nodes
+//! stop as soon as the log allows it, and the others must then make progress alone. `paxos-sweep` does the same with
+//! one window, for Raft and all services too.
 
 use paxos::members::Commands;
 use paxos_models::simulated;

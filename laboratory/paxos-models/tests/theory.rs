@@ -96,7 +96,8 @@ fn basic_paxos() {
 
 /// The node that gets the request counts the votes itself. If another node is the coordinator, the acceptors send their
 /// votes to both nodes, and both send the chosen value to all others. In the paper, the client sends its value to all
-/// acceptors itself. Here this is a node that is no member. It needs no answer, which saves two delays and two messages.
+/// acceptors itself. Here this is a node that is no member. It needs no answer, which saves two delays and two
+/// messages.
 #[test]
 fn fast_paxos() {
     for (node, name, for_each) in [(1, "Fast Paxos, by its coordinator", 3), (2, "Fast Paxos, by another node", 5)] {
@@ -182,9 +183,10 @@ fn a_read_with_a_leader_needs_no_sync() {
     row("Multi-Paxos, a read", cost(majority, multi_paxos, &requests, is_readable), read);
 }
 
-/// The client waits for three syncs on both paths, where the papers count none: the command at its owner, the answers, and
-/// the last votes. All nodes also record the commit. No message waits for this record, so a node syncs it together with its
-/// next vote, or when it is idle, as here. `paxos-bench` shows that a stream of commands needs only N+1 syncs for each.
+/// The client waits for three syncs on both paths, where the papers count none: the command at its owner, the answers,
+/// and the last votes. All nodes also record the commit. No message waits for this record, so a node syncs it together
+/// with its next vote, or when it is idle, as here. `paxos-bench` shows that a stream of commands needs only N+1 syncs
+/// for each.
 #[test]
 fn egalitarian_paxos_takes_one_round_trip_or_two() {
     use paxos::epaxos::{CommandId, Content, Deps, Note, Output, Record, Replica, Request};

@@ -280,8 +280,8 @@ impl Mutant {
     }
 }
 
-/// Runs that show these mistakes are too rare for the number of seeds in the tests. (A few of the seeds kill L9, L12, L13,
-/// E3, E7 and E9. These are too few to rely on. A test of `sweep` finds L12 and L13.)
+/// Runs that show these mistakes are too rare for the number of seeds in the tests. (A few of the seeds kill L9, L12,
+/// L13, E3, E7 and E9. These are too few to rely on. A test of `sweep` finds L12 and L13.)
 const SURVIVE_SIMULATION: &[Mutant] = {
     use Mutant::{E1, E3, E4, E7, E9, E12, G9, L7, L8, L9, L12, L13, M19, R1};
     &[M19, L7, L8, L9, L12, L13, G9, R1, E1, E3, E4, E7, E9, E12]

@@ -107,8 +107,8 @@ impl Scenario {
         self.requests.iter().map(|(_, request)| *request).filter(|request| request.starts_with("propose members "))
     }
 
-    /// If a request changes the members of Multi-Paxos, the window that it names. The log then begins with the members n1,
-    /// n2 and n3.
+    /// If a request changes the members of Multi-Paxos, the window that it names. The log then begins with the members
+    /// n1, n2 and n3.
     ///
     /// # Panics
     ///

@@ -18,9 +18,9 @@ use crate::{
     worlds::{OfMutants, visit_changeable},
 };
 
-/// The first of `seeds` in which the mutant `wrong` violates an invariant or stops at an assertion, with the name of the
-/// invariant or the panic message. The cluster has the size of `scenario`. If `wrong` is `None`, the nodes are the real
-/// replicas, without any code for mutants.
+/// The first of `seeds` in which the mutant `wrong` violates an invariant or stops at an assertion, with the name of
+/// the invariant or the panic message. The cluster has the size of `scenario`. If `wrong` is `None`, the nodes are the
+/// real replicas, without any code for mutants.
 pub(crate) fn simulate(scenario: Scenario, wrong: Option<Mutant>, seeds: Range<u64>) -> Option<(u64, String)> {
     if scenario.changes().next().is_some() {
         let window = scenario.window().unwrap_or(Options::default().log.window);

@@ -113,8 +113,8 @@ impl Situation {
                 let requests = first.into_iter().chain(reads).chain(proposals).collect();
                 (requests, vec![(CUT, 1, NodeSet::only(NodeId(2))), (alone, 1, all)], alone, 1_000)
             }
-            // The same with nodes that crash at random times, and with leases that last longer than most restarts. Node 3
-            // can restart after it has confirmed the lease of node 1, and while node 2 asks for votes.
+            // The same with nodes that crash at random times, and with leases that last longer than most restarts. Node
+            // 3 can restart after it has confirmed the lease of node 1, and while node 2 asks for votes.
             Mutant::L11 => {
                 let alone = 2_150 + seed % 40;
                 let every = |pause: u64, node, text: &str| {

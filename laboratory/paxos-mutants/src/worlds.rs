@@ -47,8 +47,8 @@ impl<V: Word, W: Visitor<V>> Visitor<V> for OfMutants<W> {
     }
 }
 
-/// Runs `what` with the mutant `wrong`, or with the correct replicas if there is none. `options` are those of the correct
-/// replicas. They must survive every test that kills a mutant.
+/// Runs `what` with the mutant `wrong`, or with the correct replicas if there is none. `options` are those of the
+/// correct replicas. They must survive every test that kills a mutant.
 ///
 /// # Panics
 ///

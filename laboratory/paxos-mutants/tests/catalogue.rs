@@ -1,7 +1,7 @@
 //! The tables and the catalogue in the documentation must agree with the code.
 //!
-//! `UPDATE_GOLDEN=1 cargo test -p paxos-mutants --test catalogue` writes the catalogue, `docs/src/mistakes.md`, from the
-//! comments of the scripts. Only the text before its first group is not generated.
+//! `UPDATE_GOLDEN=1 cargo test -p paxos-mutants --test catalogue` writes the catalogue, `docs/src/mistakes.md`, from
+//! the comments of the scripts. Only the text before its first group is not generated.
 
 use std::{collections::BTreeSet, env, fs, path::PathBuf};
 

@@ -1,7 +1,7 @@
 //! The mutants of the coordination service. Each one is a wrapper around the real `Store` or the real `Member`.
 //!
-//! The search of `claims::late_expiry` kills the first, a written run the second, and the simulation the others. The real
-//! service passes the same search, run and seeds. With `--nocapture`, the tests print how each mutant fails.
+//! The search of `claims::late_expiry` kills the first, a written run the second, and the simulation the others. The
+//! real service passes the same search, run and seeds. With `--nocapture`, the tests print how each mutant fails.
 
 use std::ops::Range;
 

@@ -36,8 +36,8 @@ fn clock<const LIMITED: bool>(node: NodeId, timer: Timer) -> RangeInclusive<Dura
     timer.length(&Timeouts { heartbeat: ms(40), election: shortest..=shortest, retry: ms(40)..=ms(40) })
 }
 
-/// The number of seeds in which n1 answers a read with old data. First, n1 is elected. Then n2 loses its link to n1, and
-/// later n1 loses its last link, while n2 asks for votes.
+/// The number of seeds in which n1 answers a read with old data. First, n1 is elected. Then n2 loses its link to n1,
+/// and later n1 loses its last link, while n2 asks for votes.
 fn stale<P>(make: fn(NodeId, Quorums) -> P, is_limited: bool) -> usize
 where
     P: Observed<Record: Serialize + DeserializeOwned, Timer = Timer, Request = Request<char>> + Clone + Eq + Hash,
@@ -74,7 +74,8 @@ fn a_lease_is_limited_by_the_timeouts_of_the_followers() {
     assert_eq!([stale(multi, false), stale(raft, false)], [40, 40], "the schedule must show the mistake");
 }
 
-/// A node that has lost its disk needs the promise of n3, which waits for 800 ms. The others must not elect a new leader meanwhile.
+/// A node that has lost its disk needs the promise of n3, which waits for 800 ms. The others must not elect a new
+/// leader meanwhile.
 #[test]
 fn a_lost_disk_is_recovered_although_one_node_waits_longer() {
     let replica = |id, quorums, options| paxos_multi::Replica::<String>::new(id, quorums, options).leased(true);

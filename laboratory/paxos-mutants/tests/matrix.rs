@@ -53,8 +53,8 @@ fn the_checker_finds_each_shortest_run() {
 const LONG: [Mutant; 9] =
     [Mutant::G7, Mutant::G5, Mutant::G4, Mutant::B2, Mutant::L7, Mutant::B1, Mutant::R4, Mutant::M1, Mutant::M19];
 
-/// The correct replicas must survive random runs, with `PAXOS_FULL=1` hundreds of them. `the_kill_matrix` uses only one seed
-/// for each mutant.
+/// The correct replicas must survive random runs, with `PAXOS_FULL=1` hundreds of them. `the_kill_matrix` uses only one
+/// seed for each mutant.
 #[test]
 fn the_references_survive_random_runs() {
     let seeds = if is_full() { SEEDS } else { Effort { decisions: 50, logs: 25, stores: 20, others: 25 } };
@@ -226,8 +226,8 @@ fn reads_and_writes_reveal_a_lost_change() {
     }
 }
 
-/// Five nodes have too many runs. So the checker begins where the script of each mutant makes its last requests, when the
-/// owners are cut off. It must find the mistake there, and no violation in any run of the correct replica.
+/// Five nodes have too many runs. So the checker begins where the script of each mutant makes its last requests, when
+/// the owners are cut off. It must find the mistake there, and no violation in any run of the correct replica.
 #[test]
 fn the_checker_continues_the_scripts_with_five_nodes() {
     for mutant in [Mutant::E3, Mutant::E4, Mutant::E6, Mutant::E7, Mutant::E12] {

@@ -14,8 +14,8 @@ use proc_macro::TokenStream;
 
 /// Ignores a test if one of these tools is missing: `#[needs("openssl", "etcdctl")]`. It must stand above `#[test]`.
 ///
-/// A tool is the name of a program, `grpcio` for this package of Python, or `namespaces` for those of Linux. If `PAXOS_TOOLS` is
-/// `required`, as in CI, a missing tool is an error.
+/// A tool is the name of a program, `grpcio` for this package of Python, or `namespaces` for those of Linux. If
+/// `PAXOS_TOOLS` is `required`, as in CI, a missing tool is an error.
 #[proc_macro_attribute]
 pub fn needs(tools: TokenStream, test: TokenStream) -> TokenStream {
     let is_required = env::var_os("PAXOS_TOOLS").is_some_and(|value| value == "required");
@@ -35,7 +35,8 @@ fn before_test(tools: &str, is_required: bool) -> String {
     if is_required {
         return format!("compile_error!(\"this test needs {missing}: `.ci/run` names the packages\");");
     }
-    // Because of `option_env!`, cargo compiles the test again when the variable gets any new value. The test can already have an `ignore`.
+    // Because of `option_env!`, cargo compiles the test again when the variable gets any new value. The test can
+    // already have an `ignore`.
     format!(
         "const _: Option<&str> = option_env!(\"PAXOS_TOOLS\");
         #[allow(unused_attributes)]

@@ -1,5 +1,5 @@
-//! `paxos run` for scripts that only the laboratory can run: those of a mutant, of a store, of the log of the labs, and of a
-//! node and its disk.
+//! `paxos run` for scripts that only the laboratory can run: those of a mutant, of a store, of the log of the labs, and
+//! of a node and its disk.
 
 use std::process::ExitCode;
 
@@ -18,7 +18,8 @@ use serde_json::json;
 
 use crate::worlds::enter;
 
-/// Replays a script about a mutant, a store, or the disk of one node, and prints the run. `text` is the text of the script.
+/// Replays a script about a mutant, a store, or the disk of one node, and prints the run. `text` is the text of the
+/// script.
 ///
 /// # Errors
 ///

@@ -195,7 +195,8 @@ fn a_card_does_not_say_that_an_empty_slot_is_chosen() {
     assert_eq!(texts(&format!("{script}stabilize\nrequest n1 propose b")), ["Accept b1.1 s1 b, chosen below s1"; 2]);
 }
 
-/// A violation in the middle of `stabilize` is found, although the value that was learned too early is chosen at the end.
+/// A violation in the middle of `stabilize` is found, although the value that was learned too early is chosen at the
+/// end.
 #[test]
 fn a_violation_within_a_command_is_explained() {
     let script = "protocol basic\nnodes 3\ndisk at-once\nloopback at-once\nmutant M7\nrequest n1 propose a\nstabilize";
@@ -204,8 +205,8 @@ fn a_violation_within_a_command_is_explained() {
     assert_eq!(facts, [("n1 has learned a.".into(), 2), ("Only n1 voted for a in b1.1.".into(), 2)]);
 }
 
-/// The page names the node that has done something wrong, also if the ballot does not name it, and not a node whose name
-/// is a value. It shows the step in which each fact became true.
+/// The page names the node that has done something wrong, also if the ballot does not name it, and not a node whose
+/// name is a value. It shows the step in which each fact became true.
 #[test]
 fn the_facts_name_their_nodes_and_steps() {
     let facts = |script: &str, invariant: &str| {

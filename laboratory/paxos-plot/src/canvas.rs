@@ -74,8 +74,8 @@ impl Canvas {
         self.lines(class, size, text, (0.0, Anchor::Start), self.width);
     }
 
-    /// Writes text below the existing content, at this horizontal position and in lines that are not longer than `room`.
-    /// Breaks lines as if all text were bold, because some of it is.
+    /// Writes text below the existing content, at this horizontal position and in lines that are not longer than
+    /// `room`. Breaks lines as if all text were bold, because some of it is.
     pub(crate) fn lines(&mut self, class: &str, size: f64, text: &str, (x, anchor): (f64, Anchor), room: f64) {
         for line in wrap(text, size, room / BOLD) {
             self.height += size * LEADING;

@@ -1,4 +1,5 @@
-//! "Can these votes arise?" The search tries every majority in every ballot. `run.rs` explains why this covers all runs.
+//! "Can these votes arise?" The search tries every majority in every ballot. `run.rs` explains why this covers all
+//! runs.
 
 use std::collections::BTreeSet;
 

@@ -82,7 +82,8 @@ impl Cluster {
     }
 
     /// What the proposer of `ballot` proposes in each slot after these promises. If it is free in a slot, a client asks
-    /// for the value that `wanted` has there. Also returns the number of slots that a leader fills before any client asks.
+    /// for the value that `wanted` has there. Also returns the number of slots that a leader fills before any client
+    /// asks.
     pub(crate) fn proposals(&self, ballot: Ballot, promises: &[Promise], wanted: &[Value]) -> (Vec<Value>, usize) {
         if self.protocol == Protocol::Basic {
             let mut proposer = Proposer::new(ballot.node, self.quorums());

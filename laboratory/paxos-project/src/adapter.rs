@@ -92,8 +92,9 @@ impl Adapter {
         self.running.as_ref().and_then(|running| running.name(timer)).unwrap_or_default()
     }
 
-    /// The comparison selects the first leader, but a student's node campaigns only at a timeout. It is always safe to fire
-    /// a timer early. A node can count many short timeouts, so its longest timer fires until the node sends a message.
+    /// The comparison selects the first leader, but a student's node campaigns only at a timeout. It is always safe to
+    /// fire a timer early. A node can count many short timeouts, so its longest timer fires until the node sends a
+    /// message.
     fn campaign(&mut self, out: &mut EffectsOf<Self>) {
         let sent = |out: &EffectsOf<Self>| out.sends.len() + out.sends_after_sync.len();
         let before = sent(out);

@@ -1,7 +1,7 @@
 //! Draws the steps of a plan from a seed.
 //!
-//! Random faults rarely show a mistake of safety, because it needs several events in one order. So most plans consist of
-//! *episodes*, each of which aims at one rule. They also judge progress. `search.rs` finds what no episode expects.
+//! Random faults rarely show a mistake of safety, because it needs several events in one order. So most plans consist
+//! of *episodes*, each of which aims at one rule. They also judge progress. `search.rs` finds what no episode expects.
 
 use paxos_process::{NodeId, NodeSet};
 

@@ -64,13 +64,13 @@ impl Judge {
         runs.position(|failing| failing.is_some()).map(|runs| runs as u64)
     }
 
-    /// Judges a stage. A step counts as endless if it outlasts a computation that takes about `patience` on an idle machine.
-    /// Its thread then stays until the program ends.
+    /// Judges a stage. A step counts as endless if it outlasts a computation that takes about `patience` on an idle
+    /// machine. Its thread then stays until the program ends.
     ///
     /// # Errors
     ///
-    /// If a run fails, or if there were too few runs. With `shortens`, the verdict tells a shorter run with the same kind of
-    /// mistake.
+    /// If a run fails, or if there were too few runs. With `shortens`, the verdict tells a shorter run with the same
+    /// kind of mistake.
     pub fn stage(&self, stage: Stage, shortens: bool, patience: Duration) -> Result<(), Failed> {
         let (judge, (send, verdict)) = (Self::new(self.design, self.seed), channel());
         let pulse = Arc::clone(&judge.pulse);
@@ -95,8 +95,8 @@ impl Judge {
         Err(Failed { saved, ..Failed::without_run("a step of your node does not end".to_owned(), story) })
     }
 
-    /// Repeats a [saved](Failed::saved) run. `print` gets each event before the node handles it. Returns the mistake, if the
-    /// run still has one.
+    /// Repeats a [saved](Failed::saved) run. `print` gets each event before the node handles it. Returns the mistake,
+    /// if the run still has one.
     ///
     /// # Errors
     ///
@@ -145,8 +145,9 @@ impl Judge {
         })
     }
 
-    /// The runs of all students always count, so another seed finds each mistake that they find. It adds runs only to the
-    /// stages with a search. The few runs of the other stages would find a rare mistake with one seed, and not with the next.
+    /// The runs of all students always count, so another seed finds each mistake that they find. It adds runs only to
+    /// the stages with a search. The few runs of the other stages would find a rare mistake with one seed, and not with
+    /// the next.
     fn verdict(&self, stage: Stage, shortens: bool) -> Result<(), Failed> {
         if self.seed != COMMON && stage.is_searched() {
             self.all_pass(self.episodes(stage, self.seed), shortens)?;
@@ -185,8 +186,8 @@ impl Judge {
         plans.into_iter().map(|plan| self.shortened(plan, end)).min_by_key(size)
     }
 
-    /// Removes steps, and then the faults of single messages, while the run has the same kind of failure. Gives up when the
-    /// work reaches `end`.
+    /// Removes steps, and then the faults of single messages, while the run has the same kind of failure. Gives up when
+    /// the work reaches `end`.
     fn shortened(&self, mut plan: Plan, end: u64) -> Plan {
         let kind = |plan: &Plan| -> Option<Kind> {
             let outcome = (self.pulse.work.load(Relaxed) < end).then(|| self.run(plan, Story::silent()))?;
@@ -235,8 +236,8 @@ impl Judge {
     }
 }
 
-/// Removes large parts of a list, and then small ones, as long as the rest `fails` (delta debugging; Zeller and Hildebrandt,
-/// TSE 2002).
+/// Removes large parts of a list, and then small ones, as long as the rest `fails` (delta debugging; Zeller and
+/// Hildebrandt, TSE 2002).
 fn fewer(all: &[u64], fails: impl Fn(Vec<u64>) -> bool) -> Vec<u64> {
     let (mut kept, mut size) = (all.to_vec(), all.len());
     while 0 < size {

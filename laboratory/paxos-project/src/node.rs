@@ -6,9 +6,9 @@ use paxos_messages::Bytes;
 use paxos_process::{Effects, Event, NodeId, NodeSet};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
-/// One node of a replicated log. The same events must always have the same effects, or a run cannot be repeated. So use no
-/// clock, no random numbers, and `BTreeMap` instead of `HashMap`. Keep all code in one file and all state in the node, and
-/// reach the disk and other nodes only through [`Out`].
+/// One node of a replicated log. The same events must always have the same effects, or a run cannot be repeated. So use
+/// no clock, no random numbers, and `BTreeMap` instead of `HashMap`. Keep all code in one file and all state in the
+/// node, and reach the disk and other nodes only through [`Out`].
 pub trait Node: Sized + Send + 'static {
     /// What the nodes send to each other.
     type Message: Data;
@@ -26,7 +26,8 @@ pub trait Node: Sized + Send + 'static {
     /// Handles one event.
     fn step(&mut self, event: Event<Self::Message, Self::Timer, Command>, out: &mut Out<Self>);
 
-    /// The answer to a client that looks for the leader: whether this node now proposes commands itself, without forwarding.
+    /// The answer to a client that looks for the leader: whether this node now proposes commands itself, without
+    /// forwarding.
     fn leads(&self) -> bool;
 }
 
@@ -74,7 +75,8 @@ impl<N: Node> Out<N> {
         self.counted().effects.send_after_sync(to, message);
     }
 
-    /// Sets or restarts `timer`. It fires once, after a random number of `milliseconds`, such as `200..=400` or `40..=40`.
+    /// Sets or restarts `timer`. It fires once, after a random number of `milliseconds`, such as `200..=400` or
+    /// `40..=40`.
     ///
     /// # Panics
     ///
@@ -92,8 +94,8 @@ impl<N: Node> Out<N> {
         self.counted().timers.push((timer, None));
     }
 
-    /// Delivers the next command of the log. If its client waits at this node, the client gets its answer. After a restart,
-    /// deliver the log from its first command again.
+    /// Delivers the next command of the log. If its client waits at this node, the client gets its answer. After a
+    /// restart, deliver the log from its first command again.
     #[track_caller]
     pub fn deliver(&mut self, command: Command) {
         self.counted().effects.emit(command);

@@ -6,10 +6,11 @@ use crate::{Design, Failed, Judge, Stage, pulse::Pulse};
 
 /// The whole `main` of this program. It has two uses:
 ///
-/// - With the file of a saved run as its argument, it repeats this run in its main thread, and prints each event. The exit code
-///   is 1 if the run still fails, and 2 if the file is invalid.
-/// - With `--report SEED STAGE short`, it judges one stage for `paxos lab`. With `whole` instead of `short`, it does not shorten
-///   the run. The first line of its input is a secret, which marks the verdict. So the node cannot print a verdict of its own.
+/// - With the file of a saved run as its argument, it repeats this run in its main thread, and prints each event. The
+///   exit code is 1 if the run still fails, and 2 if the file is invalid.
+/// - With `--report SEED STAGE short`, it judges one stage for `paxos lab`. With `whole` instead of `short`, it does
+///   not shorten the run. The first line of its input is a secret, which marks the verdict. So the node cannot print a
+///   verdict of its own.
 #[must_use]
 pub fn main(design: Design) -> ExitCode {
     let arguments: Vec<String> = env::args().skip(1).collect();

@@ -39,9 +39,9 @@ impl Pulse {
         result
     }
 
-    /// Whether the judge is still at `beats` after a fixed computation of this thread. A clock would go on while a busy machine
-    /// runs other programs, but the computation is delayed as much as the judge. Between two steps, the judge also calls `Drop`
-    /// and `Debug` of the student, but it has work of its own, so it gets more time.
+    /// Whether the judge is still at `beats` after a fixed computation of this thread. A clock would go on while a busy
+    /// machine runs other programs, but the computation is delayed as much as the judge. Between two steps, the judge
+    /// also calls `Drop` and `Debug` of the student, but it has work of its own, so it gets more time.
     pub(crate) fn stands_still(&self, beats: u64, patience: Duration, has_ended: impl Fn() -> bool) -> bool {
         let milliseconds = patience.as_millis() * if beats % 2 == 1 { 1 } else { 10 };
         (0..milliseconds).all(|_| {

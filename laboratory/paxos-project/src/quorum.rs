@@ -1,7 +1,7 @@
 //! The messages on which a delivery or an election rests.
 //!
-//! The last message of a quorum causes the decision, but the mistake can be in any of them. The judge cannot read a message.
-//! So it takes those that equal the last one, or that answer an equal request.
+//! The last message of a quorum causes the decision, but the mistake can be in any of them. The judge cannot read a
+//! message. So it takes those that equal the last one, or that answer an equal request.
 
 use paxos_messages::Bytes;
 use paxos_process::{NodeId, NodeSet};
@@ -84,7 +84,8 @@ impl Story {
         change.is_some_and(|change| self.lines[change].what == What::Leads(true))
     }
 
-    /// The last answer to a message with the delivered command. The vote that causes a delivery can be for an earlier slot.
+    /// The last answer to a message with the delivered command. The vote that causes a delivery can be for an earlier
+    /// slot.
     fn last_vote(&self, delivery: usize) -> Option<usize> {
         let node = self.lines[delivery].node;
         let last =
@@ -100,7 +101,8 @@ impl Story {
         clients_in(&command.0).any(|delivered| clients_in(message).any(|client| client == delivered))
     }
 
-    /// The first messages of the leader that has this delivery. They show what it proposes in the slots that it takes over.
+    /// The first messages of the leader that has this delivery. They show what it proposes in the slots that it takes
+    /// over.
     pub(crate) fn first_proposals(&self, delivery: usize) -> Vec<usize> {
         let election = self.last_at(self.lines[delivery].node, delivery, |what| *what == What::Leads(true));
         let Some(step) = election.and_then(|election| self.lines[election].cause) else { return Vec::new() };

@@ -1,7 +1,9 @@
-//! One run. A `World` of `paxos-sim` has the nodes, their disks and the messages. This file gives each of its choices a time.
+//! One run. A `World` of `paxos-sim` has the nodes, their disks and the messages. This file gives each of its choices a
+//! time.
 //!
-//! The module `timed` of `paxos-sim` draws all faults from one generator, and can leave out only whole kinds of them. A student
-//! needs a run with two or three faults, so here each fault is a step of a [`Plan`], which the judge can remove.
+//! The module `timed` of `paxos-sim` draws all faults from one generator, and can leave out only whole kinds of them. A
+//! student needs a run with two or three faults, so here each fault is a step of a [`Plan`], which the judge can
+//! remove.
 //!
 //! - `steps.rs` carries out the steps of the plan, and checks the progress at the end.
 //! - `network.rs` decides when a message arrives, and whether it is lost or repeated.

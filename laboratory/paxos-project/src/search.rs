@@ -1,9 +1,9 @@
 //! A search for runs that break safety. It has no clock, and aims at no mistake.
 //!
-//! A run consists of *turns*. In each turn, a few nodes elect a leader, which gets commands and talks with a few nodes. All
-//! other messages stay in flight, and can arrive in any later turn. The first turns make the logs differ. Then a leader
-//! delivers, and another majority elects a leader that must deliver the same. Such a run has only a few hundred steps, so a
-//! stage has thousands of them.
+//! A run consists of *turns*. In each turn, a few nodes elect a leader, which gets commands and talks with a few nodes.
+//! All other messages stay in flight, and can arrive in any later turn. The first turns make the logs differ. Then a
+//! leader delivers, and another majority elects a leader that must deliver the same. Such a run has only a few hundred
+//! steps, so a stage has thousands of them.
 //!
 //! - `turn.rs` has the kinds of turns, and their moves.
 //! - `style.rs` draws the nodes of a run, its first turns, and how frequent each fault is.

@@ -35,7 +35,8 @@ pub mod bounds {
     pub const MESSAGES: u64 = 60;
     /// Stage 5: the bytes that all nodes send and store for each command.
     pub const BYTES: u64 = 4_000;
-    /// Stage 5: the factor by which these bytes may grow. The number of heartbeats and repetitions varies, so it is not 1.
+    /// Stage 5: the factor by which these bytes may grow. The number of heartbeats and repetitions varies, so it is
+    /// not 1.
     pub const GROWTH: u64 = 3;
 }
 

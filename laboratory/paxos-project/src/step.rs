@@ -1,7 +1,7 @@
 //! The steps of a plan.
 //!
-//! A step names *roles* instead of nodes, and waits for events instead of times. So it hits the leader of any design at the
-//! right moment, and keeps its meaning when the judge removes the steps before it.
+//! A step names *roles* instead of nodes, and waits for events instead of times. So it hits the leader of any design at
+//! the right moment, and keeps its meaning when the judge removes the steps before it.
 
 use paxos_process::{NodeId, NodeSet};
 
@@ -62,8 +62,8 @@ pub(crate) enum Lost {
     Earlier,
 }
 
-/// A random number that depends only on these parts (SplitMix64; Steele, Lea and Flood, OOPSLA 2014). With one generator for
-/// a whole run, removing a fault would change all later delays, and the mistake would disappear.
+/// A random number that depends only on these parts (SplitMix64; Steele, Lea and Flood, OOPSLA 2014). With one
+/// generator for a whole run, removing a fault would change all later delays, and the mistake would disappear.
 pub(crate) fn random(parts: &[u64]) -> u64 {
     parts.iter().fold(0, |sum: u64, part| {
         let mixed = (sum ^ part).wrapping_add(0x9e37_79b9_7f4a_7c15);

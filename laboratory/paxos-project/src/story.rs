@@ -1,8 +1,8 @@
 //! The events of a run as lines of text, and the few of them that explain its failure.
 //!
-//! The judge does not know what a message means. But it knows which event has caused it. So it follows the causes back from
-//! the wrong delivery, from the delivery that this one contradicts, and from the last elections. `quorum.rs` adds the other
-//! messages of the quorums.
+//! The judge does not know what a message means. But it knows which event has caused it. So it follows the causes back
+//! from the wrong delivery, from the delivery that this one contradicts, and from the last elections. `quorum.rs` adds
+//! the other messages of the quorums.
 
 use std::{cmp::Reverse, collections::BTreeSet};
 

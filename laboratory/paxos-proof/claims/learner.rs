@@ -10,7 +10,8 @@ fn delivered(v: Entry<V>) -> bool {
     })
 }
 
-/// The value has a quorum of votes, or a mark, in a ballot in which it was proposed. By the claims of `roles.rs`, it is chosen.
+/// The value has a quorum of votes, or a mark, in a ballot in which it was proposed. By the claims of `roles.rs`, it is
+/// chosen.
 fn is_confirmed(v: Entry<V>) -> bool {
     exists(|b: Ballot| proposed(b, v) && marked(b)) || is_chosen(v)
 }

@@ -1,8 +1,9 @@
-//! Any node that has an acceptor of a log, a proposer, or both. Only the prover reads this file, and `any` gives any values.
+//! Any node that has an acceptor of a log, a proposer, or both. Only the prover reads this file, and `any` gives any
+//! values.
 //!
-//! The node passes its roles only messages that were sent, and sends none of theirs itself. It passes `accept` and `accept_all`
-//! only proposals that were sent. It may call the other methods with any arguments, at any time after `replay`. The proof prints
-//! those that it never calls.
+//! The node passes its roles only messages that were sent, and sends none of theirs itself. It passes `accept` and
+//! `accept_all` only proposals that were sent. It may call the other methods with any arguments, at any time after
+//! `replay`. The proof prints those that it never calls.
 
 #[derive(Clone)]
 struct Replica<V> {

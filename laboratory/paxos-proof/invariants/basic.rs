@@ -5,12 +5,13 @@
 //!
 //! - `all(|b: Ballot| …)` and `exists(…)` range over all values of the types. `implies(x, y)` is `!x || y`.
 //! - A `#[history]` is true if some fact so far has passed its test. `claims/basic.rs` has more of them.
-//! - An `#[invariant]` with a `Node` must hold for each node. Its `memory` is the replica, and its `disk` is the replica that
-//!   a restart would give. `lost` is true if a record since the last restart will not survive the next crash.
+//! - An `#[invariant]` with a `Node` must hold for each node. Its `memory` is the replica, and its `disk` is the
+//!   replica that a restart would give. `lost` is true if a record since the last restart will not survive the next
+//!   crash.
 //! - `#[uses]` names the invariants that the proof of this one needs. `#[shown]` is the text for a counterexample.
 //!
-//! `a` is an acceptor, `b`, `c` and `d` are ballots, `v` and `w` are values, and `q` is a quorum. The notion "has left" and
-//! the form of `ProposalsAreSafe` are from Padon, Losa, Sagiv and Shoham, *Paxos Made EPR* (OOPSLA 2017).
+//! `a` is an acceptor, `b`, `c` and `d` are ballots, `v` and `w` are values, and `q` is a quorum. The notion "has left"
+//! and the form of `ProposalsAreSafe` are from Padon, Losa, Sagiv and Shoham, *Paxos Made EPR* (OOPSLA 2017).
 
 // ---- The history ----
 

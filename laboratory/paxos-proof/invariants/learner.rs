@@ -19,7 +19,8 @@ fn has_value_record(v: Entry<V>) -> bool {
 
 // ---- What the learner is told ----
 //
-// A method with `#[before]` is proved once, for all arguments that this function allows. Its callers must prove that theirs are.
+// A method with `#[before]` is proved once, for all arguments that this function allows. Its callers must prove that
+// theirs are.
 
 #[before(Learner::proposal)]
 fn ProposalIsTrue(slot: Slot, ballot: Ballot, value: Entry<V>, _: bool) -> bool {

@@ -1,7 +1,7 @@
 //! The invariants of the small log. Read `basic.rs` first: it explains the notation, and most names are the same.
 //!
-//! They all speak of one slot, `SLOT`, about which nothing is known. So they hold for each slot. They also hold before each
-//! round of a loop, unless `#[not_during]` names the function of this loop.
+//! They all speak of one slot, `SLOT`, about which nothing is known. So they hold for each slot. They also hold before
+//! each round of a loop, unless `#[not_during]` names the function of this loop.
 
 // ---- The history ----
 
@@ -84,7 +84,8 @@ fn is_chosen(v: Entry<V>) -> bool {
     exists(|b: Ballot, q: Quorum2| proposed(b, v) && all(|a: NodeId| implies(q.contains(a), voted(a, b))))
 }
 
-/// The quorum has decided the slot in ballot `c`. If `c` is above `b`, none of its acceptors has promised `b`, or ever will.
+/// The quorum has decided the slot in ballot `c`. If `c` is above `b`, none of its acceptors has promised `b`, or ever
+/// will.
 fn settles(q: Quorum2, c: Ballot, b: Ballot) -> bool {
     all(|a: NodeId| implies(q.contains(a), voted(a, c) && implies(b < c, !promised(a, b))))
 }
@@ -291,7 +292,8 @@ fn LogIsChosen(node: Node) -> bool {
         && node.disk.chosen.get(&SLOT).is_none_or(|v| is_chosen(v))
 }
 
-/// A proposer knows only slots that are settled for its ballot, so its heartbeats are true. This is why it ignores `Learn`.
+/// A proposer knows only slots that are settled for its ballot, so its heartbeats are true. This is why it ignores
+/// `Learn`.
 #[invariant]
 #[uses(BallotsAreUsedOnce, MemoryIsOnDisk, Bookkeeping, LogIsChosen, PromisesHaveAnOrigin)]
 #[uses(CountedVotesWereCast, MarksAreTrue, VotesAreRemembered)]

@@ -1,7 +1,8 @@
 //! Tests the interpreter and its library: each step of a compiled replica must be one that they allow.
 //!
-//! The interpreter gets the same symbolic state as in the proof. The real state gives the symbols their values. Then some
-//! path must have true facts, the real effects and the real next state. `rules.rs` does the same for each rule on its own.
+//! The interpreter gets the same symbolic state as in the proof. The real state gives the symbols their values. Then
+//! some path must have true facts, the real effects and the real next state. `rules.rs` does the same for each rule on
+//! its own.
 
 mod probes;
 mod rules;
@@ -152,7 +153,8 @@ struct Real<'a> {
 }
 
 impl Real<'_> {
-    /// The facts of the path, that its effects so far are real, and how many are still missing. `None` if it has too many.
+    /// The facts of the path, that its effects so far are real, and how many are still missing. `None` if it has too
+    /// many.
     fn conditions(&self, machine: &Machine<'_>) -> Option<(Vec<Term>, usize)> {
         let mut conditions = machine.path.facts().to_vec();
         let mut rest: Vec<&(_, Tree)> = self.sample.effects.iter().collect();
@@ -193,7 +195,8 @@ impl Driver for Real<'_> {
         if self.follows(&condition) { Ok(()) } else { Err(Stop::End) }
     }
 
-    /// Each round must add a real effect, except in a probe. So the loop ends. To leave out rounds can only make the test fail.
+    /// Each round must add a real effect, except in a probe. So the loop ends. To leave out rounds can only make the
+    /// test fail.
     fn repeat(&self, machine: &mut Machine<'_>, _: &Line, round: Round<'_>) -> Outcome<()> {
         let is_probe = matches!(self.sample.method, Method::Probe(_));
         for _ in 0..=if is_probe { 3 } else { self.sample.effects.len() } {

@@ -1,4 +1,5 @@
-//! Tells the reader why a goal is not proved: a state of three nodes in which the invariants hold, and a step that breaks one.
+//! Tells the reader why a goal is not proved: a state of three nodes in which the invariants hold, and a step that
+//! breaks one.
 
 mod notation;
 mod search;
@@ -143,7 +144,8 @@ impl Explainer<'_> {
         }
     }
 
-    /// The lines that have run, without those that only route an event or check a state. A long list also leaves out `replay`.
+    /// The lines that have run, without those that only route an event or check a state. A long list also leaves out
+    /// `replay`.
     fn lines(&self, lines: &[Line]) -> String {
         let is_rule = |line: &&Line| !["step", "receive", "check_invariants"].contains(&&*line.function);
         let mut shown: Vec<(&Line, &str)> = lines

@@ -1,8 +1,8 @@
 //! A cluster of three nodes, with few ballots, slots and values. Counterexamples and the comparison with the
 //! compiled code use it. No proof does.
 //!
-//! Everything is a number here. The ballots 1, 2, 3, 4 are `b1.1`, `b1.2`, `b1.3`, `b2.1`, and a majority has the number of the
-//! node that it lacks. The fast ballot and the no-op are 0.
+//! Everything is a number here. The ballots 1, 2, 3, 4 are `b1.1`, `b1.2`, `b1.3`, `b2.1`, and a majority has the
+//! number of the node that it lacks. The fast ballot and the no-op are 0.
 
 use std::collections::BTreeMap;
 use std::rc::Rc;

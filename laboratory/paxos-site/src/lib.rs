@@ -22,8 +22,8 @@ use paxos_quick::{
 };
 use serde_json::json;
 
-/// Serves the page, and opens it in a browser, until `stop` is set. `ask` answers a question of the page. It can stop early
-/// if its second argument returns false.
+/// Serves the page, and opens it in a browser, until `stop` is set. `ask` answers a question of the page. It can stop
+/// early if its second argument returns false.
 ///
 /// # Errors
 ///
@@ -81,7 +81,8 @@ fn answer(ask: &impl Ask, request: &Request<'_>) -> Response {
     }
 }
 
-/// Any port counts, because a tunnel can forward another one. A page on another port of this machine has another origin.
+/// Any port counts, because a tunnel can forward another one. A page on another port of this machine has another
+/// origin.
 fn is_from_the_page(request: &Request<'_>) -> bool {
     let value = |name| request.headers.get(name).map(String::as_str);
     let Some(host) = value("host") else { return false };
@@ -104,7 +105,8 @@ fn response(status: &'static str, kind: &'static str, content: &str) -> Response
 const HEADERS: &str = "Content-Security-Policy: default-src 'none'; script-src 'self'; style-src 'self' 'unsafe-inline'; \
                        connect-src 'self'; img-src 'self' data:; base-uri 'none'; form-action 'none'; \
                        frame-ancestors 'none'\r\nX-Content-Type-Options: nosniff\r\nCache-Control: no-store\r\n";
-/// The essay "Invent Paxos", to which the page leads a beginner. Its script is inside, and its own policy allows no connection.
+/// The essay "Invent Paxos", to which the page leads a beginner. Its script is inside, and its own policy allows no
+/// connection.
 const ESSAY: &str = include_str!("../../../docs/invent.html");
 const ESSAY_HEADERS: &str =
     "Content-Security-Policy: frame-ancestors 'none'\r\nX-Content-Type-Options: nosniff\r\nCache-Control: no-store\r\n";

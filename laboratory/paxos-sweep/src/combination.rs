@@ -12,8 +12,8 @@ use rand_chacha::ChaCha8Rng;
 
 use crate::Feature;
 
-/// One run: what a seed has drawn, and what the user has fixed. It is shown as `kv with 3 nodes and 2 spare nodes; features: leases,
-/// members; faults: lost, away`.
+/// One run: what a seed has drawn, and what the user has fixed. It is shown as
+/// `kv with 3 nodes and 2 spare nodes; features: leases, members; faults: lost, away`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Combination {
     /// The seed.
@@ -82,8 +82,8 @@ fn other_quorums(seed: u64, nodes: u8) -> Quorums {
     rule.of(NodeSet::first(nodes)).expect("the rule fits these nodes")
 }
 
-/// The election timeouts of a run with [`Feature::Uneven`]. Some nodes follow a silent leader for long, and some also wait for long
-/// before they help to elect another one.
+/// The election timeouts of a run with [`Feature::Uneven`]. Some nodes follow a silent leader for long, and some also
+/// wait for long before they help to elect another one.
 pub(crate) fn uneven_elections(seed: u64, nodes: u8) -> BTreeMap<NodeId, RangeInclusive<Duration>> {
     let (mut rng, ms) = (stream(seed, 4), Duration::from_millis);
     let election = |id| match rng.random_range(0..6) {

@@ -18,8 +18,8 @@ use crate::{
 pub struct Plan {
     /// One of [`SERVICES`], or the name of a store in scripts.
     pub protocol: Option<String>,
-    /// The name of an [`Undone`] repair, or of a mutant of `paxos-mutants`. The latter is written for one small cluster, so it runs
-    /// without features. It has aimed faults only if it has the tuning of a real node.
+    /// The name of an [`Undone`] repair, or of a mutant of `paxos-mutants`. The latter is written for one small
+    /// cluster, so it runs without features. It has aimed faults only if it has the tuning of a real node.
     pub mutant: Option<String>,
     /// The number of first members.
     pub nodes: Option<u8>,
@@ -31,7 +31,8 @@ pub struct Plan {
     pub faults: Option<Faults>,
     /// How long faults happen at most.
     pub failing: Option<Duration>,
-    /// Whether the runs are written as one trace, which has one set of voters with majorities, and one step for each event.
+    /// Whether the runs are written as one trace, which has one set of voters with majorities, and one step for each
+    /// event.
     pub is_traced: bool,
 }
 
@@ -81,8 +82,8 @@ impl Plan {
         Ok(())
     }
 
-    /// The combination of `seed`. Each part has its own random numbers. So fixing one part does not change the others, and the
-    /// [flags](Combination::flags) of a combination lead to the same run.
+    /// The combination of `seed`. Each part has its own random numbers. So fixing one part does not change the others,
+    /// and the [flags](Combination::flags) of a combination lead to the same run.
     #[must_use]
     pub fn draw(&self, seed: u64) -> Combination {
         let protocol = self.protocol.clone().unwrap_or_else(|| {
@@ -125,7 +126,8 @@ impl Plan {
         Combination { seed, protocol, mutant, nodes, spare, features, faults, failing }
     }
 
-    /// The aimed faults, and the random faults among which [`Conditions::swarm`](paxos_sim::timed::Conditions::swarm) selects.
+    /// The aimed faults, and the random faults among which [`Conditions::swarm`](paxos_sim::timed::Conditions::swarm)
+    /// selects.
     fn draw_faults(&self, seed: u64, focus: Option<Aim>) -> Faults {
         let mut rng = stream(seed, 2);
         let mut aims = Aim::ALL.to_vec();
@@ -157,8 +159,8 @@ impl Plan {
         Feature::ALL.iter().all(|feature| self.has(*feature) != Some(true) || Feature::of(protocol).contains(feature))
     }
 
-    /// The wrapper of a mutant does not report the past of its replica, so it cannot notice an old copy. With stalls of the disks, X2
-    /// would lengthen all timers, which is another mistake.
+    /// The wrapper of a mutant does not report the past of its replica, so it cannot notice an old copy. With stalls of
+    /// the disks, X2 would lengthen all timers, which is another mistake.
     fn may_aim(&self, aim: Aim) -> bool {
         if self.mutant.as_deref() == Some("X2") {
             return aim != Aim::DiskStall;
@@ -176,8 +178,8 @@ fn is_host(protocol: &str) -> bool {
     protocol.starts_with("host")
 }
 
-/// The probability that a seed with this focus draws `feature`. An aimed fault is wasted without the features whose moments it
-/// aims at.
+/// The probability that a seed with this focus draws `feature`. An aimed fault is wasted without the features whose
+/// moments it aims at.
 const fn share(feature: Feature, focus: Option<Aim>) -> f64 {
     match (feature, focus) {
         (Feature::Snapshots, _)
@@ -189,8 +191,8 @@ const fn share(feature: Feature, focus: Option<Aim>) -> f64 {
     }
 }
 
-/// The aimed fault on which a seed concentrates. These need a cluster that works until their moment, so such a seed has only
-/// a few other faults.
+/// The aimed fault on which a seed concentrates. These need a cluster that works until their moment, so such a seed has
+/// only a few other faults.
 const FOCUS: [Option<Aim>; 7] =
     [None, None, None, Some(Aim::Away), Some(Aim::Stall), Some(Aim::HeldAnswers), Some(Aim::DiskStall)];
 /// The aimed faults of the host.

@@ -44,8 +44,8 @@ impl Combination {
         if let Some(failing) = self.failing {
             conditions.lasting = conditions.lasting.min(u64::try_from(failing.as_nanos()).unwrap_or(u64::MAX));
         }
-        // Leases need clocks that differ by less than a quarter. And a real node never sees a deadline late: it can only be late
-        // to look at its clock, which is a pause.
+        // Leases need clocks that differ by less than a quarter. And a real node never sees a deadline late: it can
+        // only be late to look at its clock, which is a pause.
         if self.has(Feature::Leases) {
             (conditions.drift, conditions.timers_late) = (conditions.drift.div_ceil(2), 0);
         }

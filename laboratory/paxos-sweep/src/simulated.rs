@@ -1,7 +1,7 @@
 //! A simulated cluster of any type, and the results of its runs.
 //!
-//! Each service has its own types of processes and clients. [`Simulated`] hides them, so that one sweep can run all services, and
-//! so that the code around it is compiled only once.
+//! Each service has its own types of processes and clients. [`Simulated`] hides them, so that one sweep can run all
+//! services, and so that the code around it is compiled only once.
 
 use paxos_judge::Call;
 use paxos_models::simulated::{
@@ -84,8 +84,8 @@ pub(crate) trait Simulated {
         go_on: &mut dyn FnMut() -> bool,
     ) -> Conditions;
 
-    /// The run as a script, if a script can express its requests. If an invariant is violated and there is `go_on`, the script has
-    /// only the steps that this needs. `go_on` gets the number of remaining steps, and can stop the search.
+    /// The run as a script, if a script can express its requests. If an invariant is violated and there is `go_on`, the
+    /// script has only the steps that this needs. `go_on` gets the number of remaining steps, and can stop the search.
     fn script(
         &self,
         conditions: Conditions,

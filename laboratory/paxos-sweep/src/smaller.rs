@@ -1,8 +1,8 @@
 //! Makes a run that fails smaller.
 //!
-//! The first step changes the run as a whole: fewer features, a smaller cluster, fewer kinds of faults, and a shorter time with
-//! faults. This works for every violation, and the result is a combination. The second step works only if an invariant is violated.
-//! It removes choices from the run. The result is a script, which needs no clock.
+//! The first step changes the run as a whole: fewer features, a smaller cluster, fewer kinds of faults, and a shorter
+//! time with faults. This works for every violation, and the result is a combination. The second step works only if an
+//! invariant is violated. It removes choices from the run. The result is a script, which needs no clock.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -16,8 +16,8 @@ use crate::{
 };
 
 impl Combination {
-    /// The same seed with as little as possible, as long as it fails with the same kind of `violation`. `go_on` is called before
-    /// each run, and can stop the search.
+    /// The same seed with as little as possible, as long as it fails with the same kind of `violation`. `go_on` is
+    /// called before each run, and can stop the search.
     #[must_use]
     pub fn shrunk(&self, violation: &Violation, go_on: &mut dyn FnMut() -> bool) -> Self {
         let mut least = self.clone();
@@ -51,10 +51,12 @@ impl Combination {
         nodes.chain(features).chain(aims).collect()
     }
 
-    /// The `violation` of this run as a script. `None` if a script cannot express the run. `again` is the command that repeats it.
+    /// The `violation` of this run as a script. `None` if a script cannot express the run. `again` is the command that
+    /// repeats it.
     ///
-    /// `whole` is the combination before it was shrunk. It has more kinds of faults, but can need fewer choices. So the result is
-    /// the run with fewer faults, or the shorter one. `go_on` gets the number of remaining choices, and can stop the search.
+    /// `whole` is the combination before it was shrunk. It has more kinds of faults, but can need fewer choices. So the
+    /// result is the run with fewer faults, or the shorter one. `go_on` gets the number of remaining choices, and can
+    /// stop the search.
     #[must_use]
     pub fn script(
         &self,

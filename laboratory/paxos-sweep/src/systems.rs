@@ -40,8 +40,8 @@ pub(crate) fn options(combination: &Combination) -> Options {
         thrifty: combination.has(Feature::Thrifty),
         leases: combination.has(Feature::Leases),
         store: paxos_kv::Options { compact_after, ..simulated::STORE },
-        // Each register keeps only three answers to clients, so that sessions also expire in these short runs. Scripts do not have
-        // this option, so the store with the name `epaxos` keeps the default.
+        // Each register keeps only three answers to clients, so that sessions also expire in these short runs. Scripts
+        // do not have this option, so the store with the name `epaxos` keeps the default.
         answers: (combination.protocol != "epaxos").then_some(3),
     }
 }
@@ -171,7 +171,8 @@ fn mixed<F, L>(combination: &Combination, cluster: Cluster<F, L>) -> Cluster<F, 
     } else {
         BTreeMap::new()
     };
-    // The clients of the key-value store can search for the leader for long, so a time without a decision says nothing there.
+    // The clients of the key-value store can search for the leader for long, so a time without a decision says nothing
+    // there.
     let has_steady_requests = ["multi", "raft", "etcd", "own"].contains(&combination.protocol.as_str());
     let judges_outages = has_steady_requests && combination.mutant.as_deref().is_none_or(|name| name == "X7");
     let mix = Mix {

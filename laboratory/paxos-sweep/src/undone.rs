@@ -18,7 +18,8 @@ use paxos_registers::Egalitarian;
 /// A mutant that only a sweep finds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Undone {
-    /// Leases and members: a follower waits only for the lease of its last leader. Outdated voters may have elected this one.
+    /// Leases and members: a follower waits only for the lease of its last leader. Outdated voters may have elected
+    /// this one.
     X1,
     /// Leases and the coordination service: messages pass an overdue lease, and the read of a follower is a message.
     X2,
@@ -30,7 +31,8 @@ pub enum Undone {
     X5,
     /// The host: a tool compares no cluster IDs, and uses another cluster.
     X6,
-    /// Stalls: a follower that has lost its leader lets five timeouts pass, as if one slow sync were the speed of its disk.
+    /// Stalls: a follower that has lost its leader lets five timeouts pass, as if one slow sync were the speed of its
+    /// disk.
     X7,
     /// Unlike snapshots: a follower of Multi-Paxos continues a transfer with the parts of another sender.
     X8,

@@ -1,5 +1,5 @@
-//! The ordinary sweep, with the seeds of the long checks. The correct code holds in all of them, and each mutant fails in one. Without
-//! `PAXOS_FULL`, the correct code runs only a tenth of the seeds.
+//! The ordinary sweep, with the seeds of the long checks. The correct code holds in all of them, and each mutant fails
+//! in one. Without `PAXOS_FULL`, the correct code runs only a tenth of the seeds.
 
 use std::{collections::BTreeMap, ops::Range};
 
@@ -187,9 +187,9 @@ fn the_mistakes_of_the_host_are_found_and_told_as_steps() {
     }
 }
 
-/// Each feature and each aimed fault of a service meets each other one within a thousand seeds. Only with members are the first
-/// quorums always majorities, because the operator changes them. The small log does not detect old copies, and the
-/// host has no other aimed fault than these and power cuts.
+/// Each feature and each aimed fault of a service meets each other one within a thousand seeds. Only with members are
+/// the first quorums always majorities, because the operator changes them. The small log does not detect old copies,
+/// and the host has no other aimed fault than these and power cuts.
 #[test]
 fn all_pairs_meet() {
     for (protocol, _) in SERVICES {

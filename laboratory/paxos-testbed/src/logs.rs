@@ -2,8 +2,8 @@
 
 use std::{fs, path::PathBuf, thread};
 
-/// A directory with files `*.log`. If a failing test drops this value, it prints their last lines. So it must be dropped
-/// before the directory is removed.
+/// A directory with files `*.log`. If a failing test drops this value, it prints their last lines. So it must be
+/// dropped before the directory is removed.
 pub struct Logs(pub PathBuf);
 
 impl Drop for Logs {

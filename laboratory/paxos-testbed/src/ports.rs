@@ -1,7 +1,7 @@
 //! Ports that no other test takes, also while their node is down.
 //!
-//! It is not enough that a port is free now. Each `paxos cluster`, `demo` and `members add` of another test selects free
-//! ports too, and cannot know that one of them belongs to a stopped node. So the tests have a range of their own.
+//! It is not enough that a port is free now. Each `paxos cluster`, `demo` and `members add` of another test selects
+//! free ports too, and cannot know that one of them belongs to a stopped node. So the tests have a range of their own.
 
 use std::{
     net::{Ipv4Addr, SocketAddr, TcpListener, UdpSocket},
@@ -32,8 +32,8 @@ pub fn reserve_addresses(count: u16) -> Vec<SocketAddr> {
     }
 }
 
-/// Closes the listener that has probed a port. If another thread has just started a process, this process has a copy of the
-/// listener until it has loaded its program. On Linux, a shutdown also ends this copy, which would occupy the port.
+/// Closes the listener that has probed a port. If another thread has just started a process, this process has a copy of
+/// the listener until it has loaded its program. On Linux, a shutdown also ends this copy, which would occupy the port.
 fn release(probe: TcpListener) {
     #[cfg(target_os = "linux")]
     std::net::TcpStream::from(std::os::fd::OwnedFd::from(probe)).shutdown(std::net::Shutdown::Both).unwrap();

@@ -71,8 +71,8 @@ impl Relay {
         self.state().time_per_byte = Duration::from_secs(1) / bytes_per_second;
     }
 
-    /// When one read from the node contains `mark`, these bytes wait, and the relay reads no further on this connection. The
-    /// empty mark holds all answers.
+    /// When one read from the node contains `mark`, these bytes wait, and the relay reads no further on this
+    /// connection. The empty mark holds all answers.
     pub fn hold_answers_with(&self, mark: &'static str) {
         self.state().mark = Some(mark);
     }

@@ -1,4 +1,5 @@
-//! The features of a run. Wrong answers are most likely where two features meet, so each seed selects its own combination.
+//! The features of a run. Wrong answers are most likely where two features meet, so each seed selects its own
+//! combination.
 //!
 //! The seed selects every feature, also one that the user has set. So an option changes only its own feature.
 

@@ -1,7 +1,8 @@
 //! An old copy of the data directory of a node.
 //!
-//! If a node votes with an old copy before it meets a peer that knows the missing part, no protocol can be safe. So a test
-//! copies the directory of the leader, while all nodes are connected: it votes for each write, and reports this to all peers.
+//! If a node votes with an old copy before it meets a peer that knows the missing part, no protocol can be safe. So a
+//! test copies the directory of the leader, while all nodes are connected: it votes for each write, and reports this to
+//! all peers.
 
 use std::{
     fs, io,

@@ -62,8 +62,8 @@ where
         > + Send
         + 'static,
 {
-    /// Runs a node until stdin is closed. `fresh` creates a replica that has stored nothing. The node stores its data in
-    /// a subdirectory of `directory` that has its name.
+    /// Runs a node until stdin is closed. `fresh` creates a replica that has stored nothing. The node stores its data
+    /// in a subdirectory of `directory` that has its name.
     ///
     /// # Errors
     ///
@@ -223,8 +223,8 @@ where
         told(answer)
     }
 
-    /// The session of a client, which is opened for its first write. Returns `None` after the deadline. A message that is
-    /// not `numbered` gets a session of its own, because the store could not distinguish it from the others.
+    /// The session of a client, which is opened for its first write. Returns `None` after the deadline. A message that
+    /// is not `numbered` gets a session of its own, because the store could not distinguish it from the others.
     async fn session(&self, client: &str, numbered: bool, deadline: &mut Instant) -> Option<SessionId> {
         let open = lock(&self.sessions).get(client).copied().filter(|_| numbered);
         if open.is_some() {

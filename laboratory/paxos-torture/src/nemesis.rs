@@ -1,7 +1,7 @@
 //! Injects the planned faults, and checks how each process ends.
 //!
-//! A node may end only if this program kills it, if its disk fails and the node reports this, if its log is damaged or an
-//! old copy, if another program uses its port, or if it is removed. Every other end is recorded as a violation.
+//! A node may end only if this program kills it, if its disk fails and the node reports this, if its log is damaged or
+//! an old copy, if another program uses its port, or if it is removed. Every other end is recorded as a violation.
 
 use std::{
     collections::{BTreeMap, BTreeSet},

@@ -1,8 +1,8 @@
 //! The network between the nodes: one proxy for each node. The proxies inject network faults.
 //!
-//! The address of a node is that of its proxy, which reads the caller from the hello. Clients have no faults. A connection from n1 to n2 carries messages to n2,
-//! and only heartbeats back to n1. So a fault in the *direction* from n1 to n2 affects these messages, and also the
-//! heartbeats on the connection that n2 has opened to n1.
+//! The address of a node is that of its proxy, which reads the caller from the hello. Clients have no faults. A
+//! connection from n1 to n2 carries messages to n2, and only heartbeats back to n1. So a fault in the *direction* from
+//! n1 to n2 affects these messages, and also the heartbeats on the connection that n2 has opened to n1.
 //!
 //! Faults are planned for the first members. A node that joins later has the faults of one of them: its *place*.
 //!

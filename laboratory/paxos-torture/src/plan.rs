@@ -36,8 +36,8 @@ pub(super) enum What {
     PauseAll,
     /// The leader starts with an old copy of its data. No other fault happens meanwhile.
     OldCopy,
-    /// A fault of this node. `None` stands for the node that is the leader when the fault begins. If no leader is known,
-    /// it is the first node that is ready.
+    /// A fault of this node. `None` stands for the node that is the leader when the fault begins. If no leader is
+    /// known, it is the first node that is ready.
     Node(Option<NodeId>, NodeFault),
 }
 
@@ -138,8 +138,8 @@ impl Random {
         Duration::from_millis(self.rng.random_range(milliseconds))
     }
 
-    /// Selects a node, or the leader with `None`. The leader is more likely than the others, because its faults have the
-    /// largest effect.
+    /// Selects a node, or the leader with `None`. The leader is more likely than the others, because its faults have
+    /// the largest effect.
     fn victim(&mut self) -> Option<NodeId> {
         if self.rng.random_ratio(1, 3) { None } else { Some(self.one(&self.nodes.clone())) }
     }

@@ -63,7 +63,8 @@ impl Run {
     /// If the file cannot be read, or is not a valid run.
     pub fn read(from: impl BufRead) -> Result<Self, ReadError> {
         let (mut run, mut inputs, mut torn) = (None, Vec::new(), None);
-        // A sync covers only the inputs before its beginning, so the replay makes it there. One that never ends is left out.
+        // A sync covers only the inputs before its beginning, so the replay makes it there. One that never ends is left
+        // out.
         let mut syncing = None;
         for line in json_lines(from) {
             let (number, bytes) = line?;

@@ -8,11 +8,11 @@
 //! - The colour of a message shows its phase.
 //! - A lost message ends in a cross. The last rows name the messages that have not arrived.
 //! - A message from a node to itself is a ↺ on its line.
-//! - A heartbeat or its answer is drawn only if it has an effect, for example if a follower learns a value, or if it confirms a
-//!   read or a lease. A note says that the others are left out.
+//! - A heartbeat or its answer is drawn only if it has an effect, for example if a follower learns a value, or if it
+//!   confirms a read or a lease. A note says that the others are left out.
 //! - The line of a node is dashed while the node is down.
-//! - [`SpaceTime::with_votes`] also marks the moment at which a value is chosen. The arrows do not show this moment: a value
-//!   is chosen as soon as a quorum has voted, even if no message with these votes arrives.
+//! - [`SpaceTime::with_votes`] also marks the moment at which a value is chosen. The arrows do not show this moment: a
+//!   value is chosen as soon as a quorum has voted, even if no message with these votes arrives.
 //!
 //! The same run always gives the same bytes.
 

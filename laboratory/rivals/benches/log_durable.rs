@@ -73,8 +73,8 @@ fn main() -> ExitCode {
 /// The measured loads. All have three nodes.
 const CELLS: [Cell; 6] = [(3, 16, 1), (3, 16, 64), (3, 16, 1024), (3, 256, 1), (3, 256, 64), (3, 256, 1024)];
 
-/// The rows for a library, with and without joined commands. If there are several clients, some shorter runs come first.
-/// They show with how many groups in progress each row is fastest.
+/// The rows for a library, with and without joined commands. If there are several clients, some shorter runs come
+/// first. They show with how many groups in progress each row is fastest.
 fn fastest(library: &str, cell: Cell, part: usize, trials: usize, dir: &Path) -> Vec<Row> {
     let groups = match cell.2 {
         1 => 1200,

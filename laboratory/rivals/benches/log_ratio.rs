@@ -7,8 +7,8 @@
 //! Each command has an entry of its own. Both libraries take turns, and the result is the median of the ratios in each
 //! round. The commands are short, because with long ones the ratio depends on the caches of the machine.
 //!
-//! The ratio still depends on the machine, so no ratio is a failure. `crates/paxos-multi/tests/costs.rs` guards the costs
-//! of the same loads by counting.
+//! The ratio still depends on the machine, so no ratio is a failure. `crates/paxos-multi/tests/costs.rs` guards the
+//! costs of the same loads by counting.
 
 use std::process::ExitCode;
 

@@ -25,7 +25,8 @@ const fn filling(number: u64) -> u8 {
 const NUMBER: usize = 8;
 
 /// The entries of the log with these commands: one for all of them if `together` is true, and otherwise one for each.
-/// Commands that were copied into one entry stay in the list, because to free them takes longer than the work of a library.
+/// Commands that were copied into one entry stay in the list, because to free them takes longer than the work of a
+/// library.
 pub(crate) fn entries(commands: &mut [Bytes], together: bool) -> Vec<Bytes> {
     if together { vec![commands.concat().into()] } else { commands.iter_mut().map(mem::take).collect() }
 }

@@ -2,8 +2,8 @@
 //! node is a thread with a log on the disk, and TCP over loopback connects the nodes.
 //!
 //! All libraries have the same threads, the same sockets (`wire.rs`), the same `paxos-wal` (`disk.rs`) and the same
-//! clients (`clients.rs`), and the same loop drives them (`drive.rs`). So they differ only in their own work, and in the
-//! bytes that they write and send.
+//! clients (`clients.rs`), and the same loop drives them (`drive.rs`). So they differ only in their own work, and in
+//! the bytes that they write and send.
 //!
 //! - `in_flight` clients wait at the leader, each with one command at a time. When the leader has decided *and applied*
 //!   a command, its client sends the next one. The clients run in the thread of the leader, so that no row includes the

@@ -1,4 +1,5 @@
-//! The licences of other projects' code in the program. Most of them demand that a copy of the program carries their text.
+//! The licences of other projects' code in the program. Most of them demand that a copy of the program carries their
+//! text.
 
 use std::fmt::Write as _;
 use std::fs;

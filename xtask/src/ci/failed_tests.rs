@@ -1,7 +1,7 @@
 //! Finds the failed tests in the output of `cargo test`. This output never decides whether a step has passed.
 
-/// For each test program that has failed, the options of `cargo test` that select it and its failed tests. `filter` has the
-/// options with which the programs have run, such as `--ignored`.
+/// For each test program that has failed, the options of `cargo test` that select it and its failed tests. `filter` has
+/// the options with which the programs have run, such as `--ignored`.
 pub(super) fn failed_tests(output: &str, filter: &str) -> Vec<String> {
     let (mut selections, mut names, mut list) = (Vec::new(), Vec::new(), Vec::new());
     for line in output.lines() {

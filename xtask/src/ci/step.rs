@@ -14,7 +14,8 @@ use super::{Length, cargo, failed_tests::failed_tests, without_package};
 pub(super) struct Step {
     /// The program and its arguments. No argument contains a space.
     command: &'static str,
-    /// The options of `cargo test` that select test programs and their tests. They do not change how a crate is compiled.
+    /// The options of `cargo test` that select test programs and their tests. They do not change how a crate is
+    /// compiled.
     tests: &'static str,
     /// A variable of the environment, and its value.
     variable: Option<(&'static str, &'static str)>,
@@ -38,7 +39,8 @@ pub(super) enum Lane {
 pub(super) struct Ended {
     pub(super) step: Step,
     pub(super) time: Duration,
-    /// The processor time of the command and of its children. Unlike `time`, it hardly depends on other steps. Only Unix reports it.
+    /// The processor time of the command and of its children. Unlike `time`, it hardly depends on other steps. Only
+    /// Unix reports it.
     pub(super) processor: Option<Duration>,
     /// For each failure, the command that repeats it.
     pub(super) failures: Vec<String>,
@@ -122,7 +124,8 @@ impl Step {
 
     /// A command for each test program that has failed in `output`, or else the command of this step.
     ///
-    /// They select the same packages as this step, and have the same variables. Otherwise, cargo would compile the crates again.
+    /// They select the same packages as this step, and have the same variables. Otherwise, cargo would compile the
+    /// crates again.
     fn repetitions(&self, output: &str) -> Vec<String> {
         let shared: String = shared_variables().map(|(name, value)| format!("{name}={value} ")).collect();
         let filter = self.tests.split_once("-- ").map_or("", |(_, filter)| filter);

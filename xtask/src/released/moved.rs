@@ -1,8 +1,9 @@
 //! Lets cargo-semver-checks compare the items that a library exports from an internal crate.
 //!
 //! The tool reads rustdoc's JSON description of one crate, so it would report such an item as missing. This file copies
-//! the items of the internal crate into the description of the library. The tool then follows each `pub use`, and compares
-//! variants, fields, methods and traits as if the item had not moved. It ignores the items that the library does not export.
+//! the items of the internal crate into the description of the library. The tool then follows each `pub use`, and
+//! compares variants, fields, methods and traits as if the item had not moved. It ignores the items that the library
+//! does not export.
 
 use std::collections::BTreeMap;
 

@@ -1,7 +1,7 @@
 //! Readers use tables to find the crate that they need. So each crate must be in them.
 //!
-//! `crates/README.md` and `laboratory/README.md` have a row for each folder beside them. `ARCHITECTURE.md` names all crates outside
-//! the laboratory.
+//! `crates/README.md` and `laboratory/README.md` have a row for each folder beside them. `ARCHITECTURE.md` names all
+//! crates outside the laboratory.
 
 use std::collections::BTreeSet;
 
@@ -20,8 +20,8 @@ pub(crate) fn check(crates: &[Crate], files: &[TextFile]) -> Vec<Failure> {
         .collect()
 }
 
-/// Checks that the tables of the README in `folder` have all its crates, and no row for another crate. The crates need not be
-/// members of the workspace.
+/// Checks that the tables of the README in `folder` have all its crates, and no row for another crate. The crates need
+/// not be members of the workspace.
 pub(crate) fn readme(folder: &str, files: &[TextFile]) -> Vec<Failure> {
     let readme = format!("{folder}/README.md");
     let rows = find(files, &readme).map_or("", |file| &file.text).lines().filter(|line| line.starts_with("| `"));

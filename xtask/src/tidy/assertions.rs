@@ -1,4 +1,5 @@
-//! The tests must run each `debug_assert!`. The profile of the tests leaves them out, except in the crates that it names.
+//! The tests must run each `debug_assert!`. The profile of the tests leaves them out, except in the crates that it
+//! names.
 
 use super::Failure;
 use super::workspace::{Crate, TextFile, find};

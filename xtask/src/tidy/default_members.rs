@@ -5,8 +5,8 @@ use super::Failure;
 use super::words::names;
 use super::workspace::Crate;
 
-/// No crate for users may depend on the laboratory, not even for a test. Otherwise its tests would build the laboratory.
-/// Tests may use `paxos-testbed`, which is small.
+/// No crate for users may depend on the laboratory, not even for a test. Otherwise its tests would build the
+/// laboratory. Tests may use `paxos-testbed`, which is small.
 pub(crate) fn arrows(crates: &[Crate]) -> Vec<Failure> {
     let mut failures = Vec::new();
     for krate in crates.iter().filter(|krate| is_for_users(krate)) {
@@ -40,6 +40,6 @@ fn is_for_users(krate: &Crate) -> bool {
 const DEFAULT: &str =
     "messages proposer acceptor learner basic multi process quorums leader members small quick examples plain";
 
-/// These programs are in `crates/`, because users install them from there. The whole program contains the laboratory, and the
-/// gRPC server would slow down the first build.
+/// These programs are in `crates/`, because users install them from there. The whole program contains the laboratory,
+/// and the gRPC server would slow down the first build.
 const LARGE_PROGRAMS: [&str; 2] = ["paxos-cli", "paxos-etcd"];

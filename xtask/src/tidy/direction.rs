@@ -51,8 +51,8 @@ const ALLOWED: &[(Layer, &str, &str)] = &[
     (Driver, "paxos-node", "process codec host tag wal text"),
     // The earlier name of paxos-protocols.
     (Both, "paxos", "protocols"),
-    // paxos-kv is pure by default. Its feature `client` connects to nodes, whose addresses it reads from a file, `custom`
-    // encodes the state machines of other programs, and `history` translates client histories.
+    // paxos-kv is pure by default. Its feature `client` connects to nodes, whose addresses it reads from a file,
+    // `custom` encodes the state machines of other programs, and `history` translates client histories.
     (Both, "paxos-kv", "process messages members codec host node text judge"),
     // paxos-registers keeps the same store in registers. It is pure, and so is the part of paxos-kv that it uses.
     (Both, "paxos-registers", "process messages quorums cas epaxos kv"),

@@ -22,7 +22,8 @@ pub(crate) fn check(files: &[TextFile]) -> Vec<Failure> {
     failures
 }
 
-/// A golden script also passes with the short spelling `chosen s0`, which misleads readers. So no script here may have it.
+/// A golden script also passes with the short spelling `chosen s0`, which misleads readers. So no script here may have
+/// it.
 pub(crate) fn short_spelling(files: &[TextFile]) -> Vec<Failure> {
     let short = files.iter().filter(|file| file.path.ends_with(".script") && file.text.contains(", chosen s"));
     short.map(|file| Failure::new(&file.path, "write `chosen below s0` for `chosen s0`")).collect()

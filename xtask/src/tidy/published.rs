@@ -1,4 +1,5 @@
-//! A published crate needs categories, so that users find it. docs.rs must build all its features, or pages would be missing.
+//! A published crate needs categories, so that users find it. docs.rs must build all its features, or pages would be
+//! missing.
 
 use super::Failure;
 use super::workspace::{Crate, TextFile, find};

@@ -4,7 +4,8 @@ use super::Failure;
 use super::words::{code_and_comment, names};
 use super::workspace::{TextFile, find};
 
-/// No test returns early. A closure inside of it may, so the check reads only the outermost `if`, `let … else` and `match`.
+/// No test returns early. A closure inside of it may, so the check reads only the outermost `if`, `let … else` and
+/// `match`.
 pub(crate) fn early_returns(files: &[TextFile]) -> Vec<Failure> {
     let mut failures = Vec::new();
     for file in files.iter().filter(|file| file.is_rust()) {

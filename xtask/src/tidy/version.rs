@@ -1,4 +1,5 @@
-//! The version of the programs must tell them apart from each release. Otherwise an operator cannot see which nodes are updated.
+//! The version of the programs must tell them apart from each release. Otherwise an operator cannot see which nodes are
+//! updated.
 
 use super::Failure;
 use super::workspace::{Crate, TextFile, find};

@@ -24,7 +24,8 @@ fn run(place: &Path, name: &str, setting: &Setting) -> Outcome {
 #[test]
 fn the_work_of_processes_is_counted() {
     let workload = Workload { arrivals: Arrivals::Counted(200), clients: 20, reads: 50.0, ..Workload::default() };
-    // This run waits for its last answer. Its warm-up never ends, so all its work counts. Neither depends on the speed of the machine.
+    // This run waits for its last answer. Its warm-up never ends, so all its work counts. Neither depends on the speed
+    // of the machine.
     let setting = Setting { workload, warm_up: 3_600_000 * MILLISECOND, ..Setting::default() };
     let check = |name: &str| {
         let place = tempfile::tempdir().expect("a directory");

@@ -1,5 +1,5 @@
-//! The output of `paxos trace --format test`, compiled and run. Each module is such a test, made from the script of another
-//! protocol or mutant. `UPDATE_GOLDEN=1 cargo test -p paxos-cli --test paxos` writes the files again.
+//! The output of `paxos trace --format test`, compiled and run. Each module is such a test, made from the script of
+//! another protocol or mutant. `UPDATE_GOLDEN=1 cargo test -p paxos-cli --test paxos` writes the files again.
 
 mod basic;
 mod kv;

@@ -1,5 +1,5 @@
-//! Tests of `paxos maelstrom`: the answers of a cluster of one node, and the option `--drive`, which tests a cluster and
-//! must detect a broken rule.
+//! Tests of `paxos maelstrom`: the answers of a cluster of one node, and the option `--drive`, which tests a cluster
+//! and must detect a broken rule.
 
 use std::{
     fs,

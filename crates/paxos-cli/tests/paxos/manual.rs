@@ -2,13 +2,14 @@
 //!
 //! Each page runs from top to bottom in one shell, with its own directory and its own network. A page writes:
 //!
-//! - **A command** after `$ ` in a `console` block, or inline if it begins with `cargo`. Its exit code must be 0, unless
-//!   its comment says `exit code N`. An `sh` block runs as one command.
+//! - **A command** after `$ ` in a `console` block, or inline if it begins with `cargo`. Its exit code must be 0,
+//!   unless its comment says `exit code N`. An `sh` block runs as one command.
 //! - **Output** below its command: any passage of it. A line `…` skips lines, and `…` within a line skips text.
-//! - **A mention**: any other inline command, or one with a `PLACEHOLDER` or `…`. Its subcommands and options must exist.
+//! - **A mention**: any other inline command, or one with a `PLACEHOLDER` or `…`. Its subcommands and options must
+//!   exist.
 //!
-//! `tests/manual/exceptions.txt` lists the commands that do not simply run to their end. `PAXOS_PAGES="tls backups"` selects
-//! pages.
+//! `tests/manual/exceptions.txt` lists the commands that do not simply run to their end. `PAXOS_PAGES="tls backups"`
+//! selects pages.
 
 mod page;
 mod shell;

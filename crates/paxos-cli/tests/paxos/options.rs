@@ -1,4 +1,5 @@
-//! Rules for the whole command line. The tests take the commands and options from their definitions, so they cover new ones too.
+//! Rules for the whole command line. The tests take the commands and options from their definitions, so they cover new
+//! ones too.
 
 use std::{collections::BTreeMap, ffi::OsString};
 

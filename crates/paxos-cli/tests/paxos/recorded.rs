@@ -1,4 +1,5 @@
-//! Tests of the recorded runs of real nodes: the checkers must accept them, and `paxos trace` must write them as scripts.
+//! Tests of the recorded runs of real nodes: the checkers must accept them, and `paxos trace` must write them as
+//! scripts.
 
 use std::fs;
 

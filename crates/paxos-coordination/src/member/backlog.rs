@@ -1,7 +1,8 @@
 //! Long work for clients waits for its turn, because a node does not vote while it works.
 //!
-//! After each batch of events, the watches get one [`ROUND`] of work, and so do the long reads and the long writes. If they
-//! have used it, they rest for about as long as they have worked. Meanwhile the node handles only messages and short calls.
+//! After each batch of events, the watches get one [`ROUND`] of work, and so do the long reads and the long writes. If
+//! they have used it, they rest for about as long as they have worked. Meanwhile the node handles only messages and
+//! short calls.
 
 use alloc::collections::{BTreeSet, VecDeque};
 use core::time::Duration;

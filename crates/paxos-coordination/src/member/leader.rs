@@ -1,4 +1,5 @@
-//! What the leader does for the clients of all nodes: it orders their writes, confirms their reads, and renews their leases.
+//! What the leader does for the clients of all nodes: it orders their writes, confirms their reads, and renews their
+//! leases.
 //!
 //! A refusal needs no message, because the asking node repeats its request.
 
@@ -145,7 +146,8 @@ impl<S: Hosted> Member<S> {
         reply.into_iter().for_each(|reply| out.send(NodeSet::only(node), Message::Reply(id, reply, applied)));
     }
 
-    /// Tells these nodes which slots are chosen, unless they know. Their clients would otherwise wait for the next heartbeat.
+    /// Tells these nodes which slots are chosen, unless they know. Their clients would otherwise wait for the next
+    /// heartbeat.
     pub(super) fn tell(&mut self, nodes: NodeSet, out: &mut EffectsOf<Self>) {
         let Some(heartbeat) = self.service.replica().early_heartbeat() else { return };
         let applied = self.service.machine().applied();

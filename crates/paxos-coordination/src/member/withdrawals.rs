@@ -1,10 +1,11 @@
 //! Requests whose callers have gone, or have got no answer in time.
 //!
-//! A withdrawn request is sent to no node any more. If it was never sent, it is never executed. A write that was sent may
-//! still be chosen, but it is never executed after a write that this node takes after its answer: see `relay.rs`. A vote
-//! for it could otherwise be found hours later, so the node makes such a write itself, as a *fence*.
+//! A withdrawn request is sent to no node any more. If it was never sent, it is never executed. A write that was sent
+//! may still be chosen, but it is never executed after a write that this node takes after its answer: see `relay.rs`. A
+//! vote for it could otherwise be found hours later, so the node makes such a write itself, as a *fence*.
 //!
-//! A caller that must take back the effect of such a write needs its outcome. So it can ask the node to follow the write.
+//! A caller that must take back the effect of such a write needs its outcome. So it can ask the node to follow the
+//! write.
 
 use alloc::vec::Vec;
 

@@ -69,8 +69,8 @@ impl Stream {
     }
 
     // ANCHOR: responses
-    /// Takes the next responses, and returns the work for them, which is about `share`. The watch that is furthest behind
-    /// comes first. `idle` gets each watch that has sent all its events.
+    /// Takes the next responses, and returns the work for them, which is about `share`. The watch that is furthest
+    /// behind comes first. `idle` gets each watch that has sent all its events.
     pub(super) fn responses(
         &mut self,
         store: &Store,
@@ -104,8 +104,8 @@ impl Stream {
     }
     // ANCHOR_END: responses
 
-    /// Tells the client how far the store is, so that it can continue after a compaction. It continues after the reported
-    /// revision, so only idle watches get a report. Returns the work.
+    /// Tells the client how far the store is, so that it can continue after a compaction. It continues after the
+    /// reported revision, so only idle watches get a report. Returns the work.
     fn report(&mut self, store: &Store, responses: &mut Vec<WatchResponse>) -> usize {
         let mut work = 0;
         if take(&mut self.owes_reports) {
@@ -130,8 +130,8 @@ impl Watcher {
         self.cursor.is_none() && self.request.start_revision <= store.revision() + 1
     }
 
-    /// Takes the events from `cursor` on, and adds the work for them. After `share`, it only completes the revision. If the
-    /// client allows fragments, it can also stop inside a long revision.
+    /// Takes the events from `cursor` on, and adds the work for them. After `share`, it only completes the revision. If
+    /// the client allows fragments, it can also stop inside a long revision.
     fn advance(&mut self, cursor: Stamp, store: &Store, share: usize, work: &mut usize) -> WatchResponse {
         let WatchCreateRequest { key, range_end, filters, prev_kv, fragment, watch_id, .. } = &self.request;
         let (mut response, keys, mut place) = (response(*watch_id, store), &store.history.keys, Place::default());
@@ -161,8 +161,8 @@ impl Watcher {
         });
         (self.cursor, *work) = (rest.break_value(), *work + spent + merging);
         self.was_active |= !response.events.is_empty();
-        // A client continues after the revision in the header, when it has all fragments. So this revision must not pass an
-        // event that it lacks.
+        // A client continues after the revision in the header, when it has all fragments. So this revision must not
+        // pass an event that it lacks.
         let revision = self.cursor.map_or(store.revision(), |(rest, _)| rest - i64::from(!response.fragment));
         WatchResponse { header: store.header().map(|header| ResponseHeader { revision, ..header }), ..response }
     }

@@ -11,7 +11,8 @@ impl<C: Command> Replica<C> {
     // ANCHOR: pre_accept
     /// Adds the conflicts that this node knows to those that the owner knew (lines 11–18).
     ///
-    /// Any two quorums share a node. Of two conflicting commands, this node sees one first, and adds it to the other one.
+    /// Any two quorums share a node. Of two conflicting commands, this node sees one first, and adds it to the other
+    /// one.
     pub(crate) fn pre_accept(&mut self, from: NodeId, id: CommandId, command: C, first: Deps, out: &mut Effects<C>) {
         if let Some(promised) = self.instances.promised(id) {
             return out.send(NodeSet::only(from), Message::Refused { id, promised });
@@ -99,8 +100,8 @@ impl<C: Command> Replica<C> {
     }
 
     // ANCHOR: contradictions
-    /// Looks for conflicting commands that neither depend on `id`, nor are among its first dependencies. Returns whether
-    /// such a command is committed, and those that are not committed yet.
+    /// Looks for conflicting commands that neither depend on `id`, nor are among its first dependencies. Returns
+    /// whether such a command is committed, and those that are not committed yet.
     pub(crate) fn contradictions(&self, id: CommandId, (command, first): &(C, Deps)) -> (bool, Vec<CommandId>) {
         let access = command.access();
         // An executed command does not depend on `id`, because it would have waited for it.

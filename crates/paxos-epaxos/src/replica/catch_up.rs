@@ -1,4 +1,5 @@
-//! A node that has missed a `Commit` fetches it from another node. The paper needs no such rule: its links lose nothing.
+//! A node that has missed a `Commit` fetches it from another node. The paper needs no such rule: its links lose
+//! nothing.
 
 use alloc::{
     collections::{BTreeMap, VecDeque},
@@ -87,17 +88,18 @@ impl<C: Command> Tunable for Replica<C> {
 }
 
 impl<C: Command> Replica<C> {
-    /// With `true`, a node waits long for the answer to a `Fetch` only while this answer may be large. Use this on a real
-    /// network. Otherwise, the node doubles its wait after each lost request or answer, up to 64 heartbeats, and never shortens
-    /// it. All commands that depend on the missed one wait as long. The default is `false`, so that earlier runs still replay.
+    /// With `true`, a node waits long for the answer to a `Fetch` only while this answer may be large. Use this on a
+    /// real network. Otherwise, the node doubles its wait after each lost request or answer, up to 64 heartbeats, and
+    /// never shortens it. All commands that depend on the missed one wait as long. The default is `false`, so that
+    /// earlier runs still replay.
     #[must_use]
     pub const fn with_quick_fetches(mut self, is_on: bool) -> Self {
         self.fetching.is_quick = is_on;
         self
     }
 
-    /// Whether this node has executed all commands that it knows, and all other nodes have reported exactly these commands.
-    /// Two nodes at rest with the same number of [executed](Self::executed) commands have the same state.
+    /// Whether this node has executed all commands that it knows, and all other nodes have reported exactly these
+    /// commands. Two nodes at rest with the same number of [executed](Self::executed) commands have the same state.
     #[must_use]
     pub fn is_at_rest(&self) -> bool {
         let (known, offers) = (&self.instances.known, &self.fetching.offers);
@@ -116,7 +118,8 @@ impl<C: Command> Replica<C> {
         self.short.on_heartbeat(out);
     }
 
-    /// Asks for the commands that the sender of a heartbeat had already at its last one. Newer ones may be on their way.
+    /// Asks for the commands that the sender of a heartbeat had already at its last one. Newer ones may be on their
+    /// way.
     pub(crate) fn compare(&mut self, from: NodeId, known: &Deps, committed: Deps, out: &mut Effects<C>) {
         self.instances.known.merge(known);
         let offered = self.fetching.offers.insert(from, committed).unwrap_or_default();

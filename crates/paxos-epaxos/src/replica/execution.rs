@@ -1,19 +1,19 @@
 //! The order of execution (Figure 1).
 //!
-//! Each committed command points to the conflicting commands that its dependencies cover. Of two conflicting commands, at
-//! least one points to the other, but both can. So the graph has cycles. A node executes its strongly connected
-//! components, each after those to which it points, and the commands of one component in the order of their IDs. All nodes
-//! have the same graph, so they execute conflicting commands in the same order.
+//! Each committed command points to the conflicting commands that its dependencies cover. Of two conflicting commands,
+//! at least one points to the other, but both can. So the graph has cycles. A node executes its strongly connected
+//! components, each after those to which it points, and the commands of one component in the order of their IDs. All
+//! nodes have the same graph, so they execute conflicting commands in the same order.
 //!
 //! # Why execution continues
 //!
-//! A command waits until all commands that it can reach are committed. If owners proposed conflicting commands without a
-//! pause, each could depend on a newer one, and the first would wait for ever. So an owner begins its next command on a key
-//! only when it has executed the last one. Then the graph from the last one is complete, and does not contain the next
-//! one. So no path leads from a command to a later one of the same owner and key, and every path ends.
+//! A command waits until all commands that it can reach are committed. If owners proposed conflicting commands without
+//! a pause, each could depend on a newer one, and the first would wait for ever. So an owner begins its next command on
+//! a key only when it has executed the last one. Then the graph from the last one is complete, and does not contain the
+//! next one. So no path leads from a command to a later one of the same owner and key, and every path ends.
 //!
-//! With a pipeline, an owner has a few open commands on a key. Those that reach a waiting command wait too, and keep their
-//! places. So the pipelines fill, no new command extends the paths, and they end as well.
+//! With a pipeline, an owner has a few open commands on a key. Those that reach a waiting command wait too, and keep
+//! their places. So the pipelines fill, no new command extends the paths, and they end as well.
 
 use alloc::{
     collections::{BTreeMap, BTreeSet},

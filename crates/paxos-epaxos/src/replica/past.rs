@@ -1,11 +1,11 @@
 //! What a replica and its messages prove about the disk of a node: see [`Past`].
 //!
-//! An owner records each command before another node receives it. If an owner with an old copy of its data used a number
-//! again, it could take the result of the earlier command for that of its new one. So a node stops when it meets a command
-//! of its own that it has not recorded.
+//! An owner records each command before another node receives it. If an owner with an old copy of its data used a
+//! number again, it could take the result of the earlier command for that of its new one. So a node stops when it meets
+//! a command of its own that it has not recorded.
 //!
-//! A number alone, as in a heartbeat, proves nothing: a recovery can name the next number of an owner before the owner has
-//! used it. The owner skips such a number, and later learns whether it belongs to a command or to a no-op.
+//! A number alone, as in a heartbeat, proves nothing: a recovery can name the next number of an owner before the owner
+//! has used it. The owner skips such a number, and later learns whether it belongs to a command or to a no-op.
 
 use paxos_messages::CommandId;
 use paxos_process::{MissingPast, NodeId, Past};

@@ -148,8 +148,8 @@ impl<C: Command> Replica<C> {
         self.vote(self.id, id, ballot, content, out);
     }
 
-    /// Counts a vote (lines 34–36). The vote of this node arrives when it is on the disk. In the fast ballot it is the last
-    /// one, so the owner cannot forget that it has committed (mutant E5).
+    /// Counts a vote (lines 34–36). The vote of this node arrives when it is on the disk. In the fast ballot it is the
+    /// last one, so the owner cannot forget that it has committed (mutant E5).
     pub(crate) fn voted(&mut self, from: NodeId, id: CommandId, ballot: Ballot, out: &mut Effects<C>) {
         let Some(attempt) = self.attempts.get_mut(&id) else { return };
         if attempt.ballot != ballot || attempt.stage != Stage::Accepting {

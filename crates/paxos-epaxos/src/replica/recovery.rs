@@ -1,9 +1,9 @@
 //! Recovery: a node finishes a command whose owner may have stopped (Figure 5).
 //!
 //! If a report contains a vote, the rule of Basic Paxos applies. Without one, the owner may still have committed on the
-//! fast path, with the first dependencies. The fast quorum is small, so a single node among those that report may be the
-//! only witness. The recovering node cannot count whether the owner has committed. So it asks another question: *would
-//! it be safe* to commit the command with its first dependencies?
+//! fast path, with the first dependencies. The fast quorum is small, so a single node among those that report may be
+//! the only witness. The recovering node cannot count whether the owner has committed. So it asks another question:
+//! *would it be safe* to commit the command with its first dependencies?
 //!
 //! - If so, it commits them, which is right in both cases.
 //! - If not, the owner cannot have committed them, because a commit on the fast path is safe. So a no-op is right.
@@ -103,8 +103,8 @@ impl<C: Command> Replica<C> {
             return;
         }
         let Validation { reporters, matching, is_refuted, doubts } = validation.clone();
-        // With so few witnesses, all other nodes were in the fast quorum. If one of them owns a doubtful command, it would
-        // have made one of the two commands depend on the other.
+        // With so few witnesses, all other nodes were in the fast quorum. If one of them owns a doubtful command, it
+        // would have made one of the two commands depend on the other.
         let is_impossible =
             matching == self.fewest_witnesses(reporters) && doubts.iter().any(|other| !reporters.contains(other.owner));
         if is_refuted || is_impossible {
@@ -147,8 +147,8 @@ impl<C: Command> Replica<C> {
         }
     }
 
-    /// Two recoveries must not wait for each other for ever (lines 74–75). If the owner of `other` and its `matching` nodes
-    /// are more than a fast quorum can leave out, every command that doubts `other` has missed the fast path.
+    /// Two recoveries must not wait for each other for ever (lines 74–75). If the owner of `other` and its `matching`
+    /// nodes are more than a fast quorum can leave out, every command that doubts `other` has missed the fast path.
     pub(crate) fn is_waited_for(&mut self, other: CommandId, matching: u8, out: &mut Effects<C>) {
         if matching <= self.quorums.majority().saturating_sub(self.quorums.outside_fast()) {
             return;

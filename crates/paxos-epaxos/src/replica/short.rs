@@ -10,9 +10,9 @@
 //! | `Waiting` | the owner | a repeated `PreAccept`. The first one may still wait for a full link |
 //! | `Fetch` without IDs | a receiver of a long command | a *permit*: it understands the short forms |
 //!
-//! The receiver restores the whole message before any rule sees it. This is exact, because an ID has one command and one
-//! set of first dependencies, and a ballot has one content. Otherwise it fetches the whole message. So the rules and the
-//! records stay the same, and safety does not depend on permits. The messages of a recovery are never short.
+//! The receiver restores the whole message before any rule sees it. This is exact, because an ID has one command and
+//! one set of first dependencies, and a ballot has one content. Otherwise it fetches the whole message. So the rules
+//! and the records stay the same, and safety does not depend on permits. The messages of a recovery are never short.
 
 use alloc::{collections::BTreeMap, vec::Vec};
 
@@ -29,8 +29,8 @@ pub(crate) struct Short {
     long: Option<usize>,
     /// For how many more of its heartbeats the permit of each node holds. A node can return with an earlier version.
     received: BTreeMap<NodeId, u8>,
-    /// For how many more heartbeats this node renews its permit for each owner. On a full link, long commands come in bursts,
-    /// and a permit that ended between two of them would fill the link even more.
+    /// For how many more heartbeats this node renews its permit for each owner. On a full link, long commands come in
+    /// bursts, and a permit that ended between two of them would fill the link even more.
     given: BTreeMap<NodeId, u8>,
     /// The heartbeats since the last renewal.
     age: u8,
@@ -74,9 +74,9 @@ impl Short {
 }
 
 impl<C: Command> Replica<C> {
-    /// Leaves a command of at least this many [`bytes`](Command::bytes) out of the `Accept` and the `Commit` of its owner,
-    /// because the `PreAccept` has contained it. Nodes without this option, or with an earlier version, get whole messages.
-    /// But they ignore the first four repetitions of a lost request, which are short for all nodes.
+    /// Leaves a command of at least this many [`bytes`](Command::bytes) out of the `Accept` and the `Commit` of its
+    /// owner, because the `PreAccept` has contained it. Nodes without this option, or with an earlier version, get
+    /// whole messages. But they ignore the first four repetitions of a lost request, which are short for all nodes.
     #[must_use]
     pub const fn sending_once(mut self, bytes: usize) -> Self {
         self.short.long = Some(bytes);
@@ -91,7 +91,8 @@ impl<C: Command> Replica<C> {
         out.send(self.short.permitting(), short);
     }
 
-    /// Repeats a request to the `silent` nodes in its short form, if it has one. Returns those that need the whole request.
+    /// Repeats a request to the `silent` nodes in its short form, if it has one. Returns those that need the whole
+    /// request.
     pub(crate) fn repeat_short(&mut self, silent: NodeSet, whole: &Message<C>, out: &mut Effects<C>) -> NodeSet {
         let Some(attempt) = whole.id().and_then(|id| self.attempts.get_mut(&id)) else { return silent };
         let Some(short) = self.short.form(attempt.ballot, whole) else { return silent };
@@ -101,8 +102,8 @@ impl<C: Command> Replica<C> {
         silent.difference(able)
     }
 
-    /// How many more timeouts a recovery gets, because the open commands may fill the links. Its messages are whole, so each
-    /// needless repetition or ballot delays all others, until no recovery ends any more.
+    /// How many more timeouts a recovery gets, because the open commands may fill the links. Its messages are whole, so
+    /// each needless repetition or ballot delays all others, until no recovery ends any more.
     pub(crate) fn grace(&self) -> u8 {
         if self.short.long.is_none() {
             return 0;

@@ -1,9 +1,9 @@
 //! Snapshots: the state of all keys, for a checkpoint, and for a node that lacks forgotten commands.
 //!
 //! In a log, a newer snapshot contains everything that an older state contains. Here, two nodes can each have executed
-//! commands that the other one lacks. If a node replaced its state, it would lose commands (mutant E9). If it refused the
-//! snapshot, both could wait for each other for ever. So a node takes the later state of each key. The result is the state
-//! after the commands of both nodes, because each has executed a command only together with those before it.
+//! commands that the other one lacks. If a node replaced its state, it would lose commands (mutant E9). If it refused
+//! the snapshot, both could wait for each other for ever. So a node takes the later state of each key. The result is
+//! the state after the commands of both nodes, because each has executed a command only together with those before it.
 
 use alloc::{boxed::Box, vec::Vec};
 
@@ -139,7 +139,8 @@ impl<C: Command> Replica<C> {
     }
 
     // ANCHOR: merge
-    /// Merges a snapshot into the state when its last page is there. A crash can leave the first pages alone in the log.
+    /// Merges a snapshot into the state when its last page is there. A crash can leave the first pages alone in the
+    /// log.
     pub(crate) fn apply_page(&mut self, mut page: PageOf<C>, out: &mut Effects<C>) {
         let end = page.end.take();
         self.transfers.written.truncate(page.index as usize);

@@ -1,7 +1,8 @@
 //! When a node recovers a command. The paper assumes a failure detector.
 //!
-//! A wrong suspicion is safe, but it can turn a command into a no-op, which its owner must propose again. And two nodes that
-//! recover the same command interrupt each other. So the nodes take turns, and are patient with an owner that runs.
+//! A wrong suspicion is safe, but it can turn a command into a no-op, which its owner must propose again. And two nodes
+//! that recover the same command interrupt each other. So the nodes take turns, and are patient with an owner that
+//! runs.
 
 use alloc::{collections::BTreeMap, vec::Vec};
 use core::mem;
@@ -68,7 +69,8 @@ impl<C: Command> Replica<C> {
                 let promised = self.instances.promised(id);
                 let age = ages.get(&id).filter(|(ballot, _)| *ballot == promised).map_or(1, |(_, age)| age + 1);
                 self.suspicion.ages.insert(id, (promised, age));
-                // The owner repeats the requests of round 0 without end. A node without a majority would only interrupt.
+                // The owner repeats the requests of round 0 without end. A node without a majority would only
+                // interrupt.
                 if self.turn(id, promised, running, grace) <= age
                     && self.attempts.get(&id).is_none_or(|attempt| 0 < attempt.ballot.round)
                     && self.quorums.is_majority(running)
@@ -80,8 +82,8 @@ impl<C: Command> Replica<C> {
         self.transfers.end_unused(running);
     }
 
-    /// After how many periods in the ballot `promised` this node recovers the command. The turns go round, from the node
-    /// that has tried last, so that a node with bad links cannot take all of them. Each ballot gets more time.
+    /// After how many periods in the ballot `promised` this node recovers the command. The turns go round, from the
+    /// node that has tried last, so that a node with bad links cannot take all of them. Each ballot gets more time.
     fn turn(&self, id: CommandId, promised: Option<Ballot>, running: NodeSet, grace: u8) -> u64 {
         let recovery = promised.filter(|ballot| 0 < ballot.round);
         let (round, last) = recovery.map_or((0, id.owner), |ballot| (ballot.round, ballot.node));

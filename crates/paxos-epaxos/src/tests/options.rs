@@ -118,7 +118,8 @@ fn with_a_pipeline_execution_continues() {
     assert!(60 <= executed && committed <= executed as usize + 8, "{committed} committed, {executed} executed");
 }
 
-/// Messages are lost, repeated and reordered. Nodes recover and forget commands, and restart with and without the options.
+/// Messages are lost, repeated and reordered. Nodes recover and forget commands, and restart with and without the
+/// options.
 #[test]
 fn nodes_agree_while_their_versions_change() {
     for seed in 0..60_u64 {

@@ -1,9 +1,9 @@
 //! Gives each learner the role that it was added with.
 //!
-//! The change that adds a member carries its role: see [`Roles`]. Earlier versions store a flag by the ID, before their change.
-//! This flag counts only for a member without a role of its own. It gets a copy of each role, because these versions read
-//! nothing else, and because their leaders do not carry the roles into the next change. If a change cannot carry
-//! a role, its call stores a [`claim`] afterwards.
+//! The change that adds a member carries its role: see [`Roles`]. Earlier versions store a flag by the ID, before their
+//! change. This flag counts only for a member without a role of its own. It gets a copy of each role, because these
+//! versions read nothing else, and because their leaders do not carry the roles into the next change. If a change
+//! cannot carry a role, its call stores a [`claim`] afterwards.
 
 use std::time::Duration;
 
@@ -22,8 +22,8 @@ use crate::{
     status::{Cause, Status},
 };
 
-/// Publishes where this node serves clients, which can take until there is a quorum. Then looks after the learners, until the
-/// node stops.
+/// Publishes where this node serves clients, which can take until there is a quorum. Then looks after the learners,
+/// until the node stops.
 pub(crate) async fn introduce(node: Node) {
     let (id, url) = (node.shared.running.id, node.shared.running.advertised.clone());
     let introduce = async || {
@@ -90,8 +90,8 @@ pub(super) async fn clear_unused_flags(node: &Node) -> Result<(), Status> {
     Ok(())
 }
 
-/// Stores the role of a member whose change could not carry it. Returns false if another call has done this before: the store
-/// keeps the first name that is published for an ID, in all versions.
+/// Stores the role of a member whose change could not carry it. Returns false if another call has done this before: the
+/// store keeps the first name that is published for an ID, in all versions.
 pub(super) async fn claim(node: &Node, member: NodeId, should_vote: bool, call: u32) -> Result<bool, Status> {
     let (id, name) = (CLAIMS + u64::from(member.0), format!("{} {call:x}", if should_vote { VOTE } else { "stay" }));
     node.call::<Done>(Call::Publish(Member { id, name: name.clone(), ..Member::default() })).await?;

@@ -1,7 +1,7 @@
 //! The time of a call about the members.
 //!
-//! A repeated request fails if the first one has had its effect, so the node tries almost as long as its client waits. The
-//! end of this time is for the answer. No change begins in it, because the client would not learn that it was made.
+//! A repeated request fails if the first one has had its effect, so the node tries almost as long as its client waits.
+//! The end of this time is for the answer. No change begins in it, because the client would not learn that it was made.
 
 use std::time::Duration;
 

@@ -1,8 +1,8 @@
-//! One call of `Lock` or `Campaign`. If it fails, it takes its key back. Otherwise, the lock would pass to a client that does
-//! not know it.
+//! One call of `Lock` or `Campaign`. If it fails, it takes its key back. Otherwise, the lock would pass to a client
+//! that does not know it.
 //!
-//! A task of its own does the work, because the future of the call is dropped when the client has gone. A node that stops
-//! waits for these tasks.
+//! A task of its own does the work, because the future of the call is dropped when the client has gone. A node that
+//! stops waits for these tasks.
 
 use std::{pin::pin, sync::Arc, time::Duration};
 
@@ -81,8 +81,8 @@ impl Candidacy {
         Err(None)
     }
 
-    /// Writes the key of the client. If the key is in the queue already, it keeps its place. Returns the place and the revision
-    /// of the write, also if the call has failed meanwhile.
+    /// Writes the key of the client. If the key is in the queue already, it keeps its place. Returns the place and the
+    /// revision of the write, also if the call has failed meanwhile.
     async fn enter(&mut self, Candidate { name, lease, value }: Candidate, key: Bytes) -> Option<(Place, i64)> {
         self.while_wanted(async { Ok(()) }).await.map_err(|failure| self.fail(failure)).ok()?;
         let mut place = Place { name, key: key.clone(), revision: 0, lease };
@@ -157,8 +157,8 @@ impl Candidacy {
         warn!(target: "paxos::node", node = %self.node.shared.running.id, why = failure.message(), "{LEFT_KEYS}");
     }
 
-    /// Repeats a write until the store has executed it. Fails if the write is refused, if the process has ended, or if the node
-    /// stops without a leader.
+    /// Repeats a write until the store has executed it. Fails if the write is refused, if the process has ended, or if
+    /// the node stops without a leader.
     async fn execute(&self, write: &Call) -> Result<(), Status> {
         let node = Node::new(Arc::clone(&self.node.shared), true);
         while let Err(failure) = node.call::<Done>(write.clone()).await {

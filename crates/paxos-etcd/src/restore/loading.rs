@@ -1,7 +1,7 @@
 //! Loads a backup into a running cluster. Only a comparison of the cluster with the backup counts as success.
 //!
-//! The comparison comes before the end of the restore. The store is still closed then, so neither clients nor expiring leases
-//! change it, and what is missing can still be loaded.
+//! The comparison comes before the end of the restore. The store is still closed then, so neither clients nor expiring
+//! leases change it, and what is missing can still be loaded.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -102,8 +102,8 @@ impl Cluster {
         Ok(Backup::of_cluster(&config)?.machine::<Store>()?.state().difference(content))
     }
 
-    /// The first release sends no backups, but its store is open. Its hash depends on the order in which the keys were loaded,
-    /// which is that of the file, because such a cluster takes no halves.
+    /// The first release sends no backups, but its store is open. Its hash depends on the order in which the keys were
+    /// loaded, which is that of the file, because such a cluster takes no halves.
     fn compare_by_hash(&self, content: &Load) -> anyhow::Result<()> {
         let (mut whole, hash) = (Store::default(), Call::Hash(HashKvRequest { revision: content.revision + 1 }));
         whole.apply(Call::Load(content.clone()), false)?;

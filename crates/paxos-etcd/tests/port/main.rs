@@ -41,7 +41,8 @@ impl Node {
         node
     }
 
-    /// Starts the node with this ID in a directory of its own. It looks for the nodes 1, 2 and so on at these addresses.
+    /// Starts the node with this ID in a directory of its own. It looks for the nodes 1, 2 and so on at these
+    /// addresses.
     fn among(id: usize, addresses: &[SocketAddr]) -> Self {
         let (clients, metrics, directory) = (reserve_address(), reserve_address(), tempfile::tempdir().unwrap());
         let peers: String = (1..).zip(addresses).map(|(id, address)| format!("peers.{id} = '{address}'\n")).collect();

@@ -256,8 +256,8 @@ pub(crate) const LONG_WRITES: u64 = 128;
 /// The key that only the holder of the lock writes. Its value begins with the `create_revision` of the holder's key.
 pub(crate) const FENCED: &str = "fenced";
 
-/// A client repeats its call for a lock at another node, and the first call fails only then. The repetition must get the lock.
-/// This runs without faults.
+/// A client repeats its call for a lock at another node, and the first call fails only then. The repetition must get
+/// the lock. This runs without faults.
 pub(crate) async fn repeat_lock([mut holder, mut first, mut second]: [Client; 3]) {
     async fn call<T: Message + Default>(client: &mut Client, path: &str, request: impl Message) -> T {
         client.call_limit = HANGS;

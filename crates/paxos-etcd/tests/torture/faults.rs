@@ -28,7 +28,8 @@ use crate::{
 
 mod scenes;
 
-/// The first three have the leader as their victim (`true`), or a follower. Clients still reach a node that is isolated.
+/// The first three have the leader as their victim (`true`), or a follower. Clients still reach a node that is
+/// isolated.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) enum Fault {
     Kill(bool),
@@ -149,8 +150,8 @@ impl Cluster {
         }
     }
 
-    /// How many snapshots the nodes have received. A process installs the one on its own disk at its start. A returning node
-    /// can get one from its peers as a candidate, before it has followed a leader.
+    /// How many snapshots the nodes have received. A process installs the one on its own disk at its start. A returning
+    /// node can get one from its peers as a candidate, before it has followed a leader.
     pub(crate) fn installed(&self) -> usize {
         let logs: String = NODES.iter().map(|node| self.log(node)).collect();
         let connected = logs.split(START).filter_map(|process| process.split_once("a peer has connected"));
@@ -195,7 +196,8 @@ impl Cluster {
         NODES.iter().for_each(|node| assert!(!self.log(node).contains("panicked at"), "a thread of {node} has failed"));
     }
 
-    /// Waits for new writes, and then for a node that leads in the highest round. A restarted node may not be ready yet.
+    /// Waits for new writes, and then for a node that leads in the highest round. A restarted node may not be ready
+    /// yet.
     async fn leader(&mut self) -> NodeId {
         for _ in 0..100 {
             let (enough, mut leaders) = (self.run.counted("writes") + 30, Vec::new());

@@ -8,8 +8,8 @@
 //! TORTURE_FIRST=10 TORTURE_SEEDS=5 TORTURE_SECONDS=60 cargo test -p paxos-etcd --test torture -- --nocapture
 //! ```
 //!
-//! This runs the seeds 10 to 14, each with at least a minute of faults. The seed also selects the order of the faults, but
-//! the processes run on a real clock. A run that fails keeps its directory, with the logs of the nodes.
+//! This runs the seeds 10 to 14, each with at least a minute of faults. The seed also selects the order of the faults,
+//! but the processes run on a real clock. A run that fails keeps its directory, with the logs of the nodes.
 
 mod clients;
 mod faults;

@@ -1,9 +1,10 @@
 //! A session and its open writes end when their client changes to another cluster.
 //!
-//! Each cluster counts its sessions from 1. So in another cluster, the same number belongs to another client, and a write could
-//! get the stored answer of that client.
+//! Each cluster counts its sessions from 1. So in another cluster, the same number belongs to another client, and a
+//! write could get the stored answer of that client.
 
-/// The number of times that a client has changed to another cluster. Sessions, slots and members have no meaning in another era.
+/// The number of times that a client has changed to another cluster. Sessions, slots and members have no meaning in
+/// another era.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Era(pub(super) u64);
 
@@ -19,8 +20,9 @@ pub enum Fate {
 }
 
 impl Fate {
-    /// Call this before each attempt. `session` is the era of the connection that has opened the session. `connection` is the era
-    /// of the connection for this attempt, or that of the client if it could not connect. `may_be_done` is about earlier attempts.
+    /// Call this before each attempt. `session` is the era of the connection that has opened the session. `connection`
+    /// is the era of the connection for this attempt, or that of the client if it could not connect. `may_be_done` is
+    /// about earlier attempts.
     pub fn of_write(session: Era, connection: Era, may_be_done: bool) -> Self {
         match (session == connection, may_be_done) {
             (true, _) => Self::Send,

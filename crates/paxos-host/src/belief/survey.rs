@@ -11,8 +11,8 @@ use super::{Belief, Claim};
 
 /// One round of handshakes. `K` names an address.
 ///
-/// Connect to all addresses at once, so that a silent one delays no other. [`note`](Self::note) each result. The survey is over
-/// when [`wait_until`](Self::wait_until) is `None`, or has passed.
+/// Connect to all addresses at once, so that a silent one delays no other. [`note`](Self::note) each result. The survey
+/// is over when [`wait_until`](Self::wait_until) is `None`, or has passed.
 #[derive(Clone, Debug)]
 pub struct Survey<K> {
     addresses: usize,
@@ -113,7 +113,8 @@ impl<K: Clone + Ord> Survey<K> {
     ///
     /// # Errors
     ///
-    /// If no cluster has more than half of the answers. The text says why the nodes that have answered, if any, are refused.
+    /// If no cluster has more than half of the answers. The text says why the nodes that have answered, if any, are
+    /// refused.
     pub fn belief(&self) -> Result<Belief, String> {
         let answers = self.answers();
         Belief::first(&answers).ok_or_else(|| Belief::tie(&answers))

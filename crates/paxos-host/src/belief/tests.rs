@@ -54,7 +54,8 @@ fn a_new_caller_believes_most_answers_in_any_order() {
     }
 }
 
-/// A cluster that has grown from one node keeps a single mark, and so looks like a node that has not met the others yet.
+/// A cluster that has grown from one node keeps a single mark, and so looks like a node that has not met the others
+/// yet.
 #[test]
 fn answers_without_a_common_mark_give_a_client_no_cluster_until_most_of_them_have_met() {
     for (answers, its, of_client) in [

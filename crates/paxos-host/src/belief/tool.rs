@@ -1,10 +1,11 @@
 //! Which nodes, members and leader the tool of an operator believes. A tool never changes its cluster.
 //!
-//! 1. Run a [`Survey`], and keep its [`belief`](Survey::belief). If the user has given addresses without the numbers of their nodes,
-//!    pass the answers to a [`Roll`].
+//! 1. Run a [`Survey`], and keep its [`belief`](Survey::belief). If the user has given addresses without the numbers of
+//!    their nodes, pass the answers to a [`Roll`].
 //! 2. Each later handshake must pass [`Belief::check_for_operator`], or [`Belief::check`] for the requests of a client.
-//! 3. Ask all known nodes for the members, and take the [`newest`]. Ask the members that have not answered at their reported
-//!    addresses, and offer each result to [`adopt`]. Forget the nodes that may stop. Repeat this while a node knows newer members.
+//! 3. Ask all known nodes for the members, and take the [`newest`]. Ask the members that have not answered at their
+//!    reported addresses, and offer each result to [`adopt`]. Forget the nodes that may stop. Repeat this while a node
+//!    knows newer members.
 
 use alloc::{collections::BTreeMap, format, string::String};
 use core::fmt::Display;
@@ -27,7 +28,8 @@ pub struct Roll<A> {
 pub enum Rejection {
     /// The node may belong to another cluster. The tool goes on without it.
     Stranger(String),
-    /// Two processes are the same node of the same cluster. The tool ends, because it cannot know which one the user means.
+    /// Two processes are the same node of the same cluster. The tool ends, because it cannot know which one the user
+    /// means.
     Copy(String),
 }
 
@@ -58,8 +60,8 @@ pub fn newest(reported: impl IntoIterator<Item = Configuration>) -> Option<Confi
     reported.into_iter().max_by_key(|now| (now.members.number, now.old.is_none()))
 }
 
-/// Adds the `reported` address of `node` to the `known` ones, and returns whether it has done so. A known address is replaced only
-/// if the node has answered at the reported one.
+/// Adds the `reported` address of `node` to the `known` ones, and returns whether it has done so. A known address is
+/// replaced only if the node has answered at the reported one.
 pub fn adopt<A>(known: &mut BTreeMap<NodeId, A>, node: NodeId, reported: A, has_answered: bool) -> bool {
     let is_better = has_answered || !known.contains_key(&node);
     if is_better {

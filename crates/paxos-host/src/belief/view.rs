@@ -12,12 +12,14 @@ use super::{Belief, Claim, Era, Survey};
 ///
 /// 1. If the view [`needs_survey`](Self::needs_survey), run a [`Survey`] of the [`given`](Self::given) addresses, and
 ///    [`choose`](Self::choose). Keep the connections that pass [`check`](Self::check).
-/// 2. Otherwise, try the [`addresses`](Self::addresses) of the node. Pass each handshake to [`admit`](Self::admit), and each
-///    failure to [`miss`](Self::miss). A node with another number than the expected one is a failure, also in a survey.
+/// 2. Otherwise, try the [`addresses`](Self::addresses) of the node. Pass each handshake to [`admit`](Self::admit), and
+///    each failure to [`miss`](Self::miss). A node with another number than the expected one is a failure, also in a
+///    survey.
 /// 3. If a [`Refusal`] asks for it, run another survey, and [`reconsider`](Self::reconsider).
 ///
-/// Pass each report about the members to [`follow`](Self::follow). Each argument `era` is the one in which the connection or survey
-/// has begun. When the [`era`](Self::era) changes, drop all connections. [`Fate`](super::Fate) says what becomes of the writes.
+/// Pass each report about the members to [`follow`](Self::follow). Each argument `era` is the one in which the
+/// connection or survey has begun. When the [`era`](Self::era) changes, drop all connections. [`Fate`](super::Fate)
+/// says what becomes of the writes.
 #[derive(Clone, Debug)]
 pub struct View<A> {
     /// The addresses from the user, who may reach a node in another way than its peers do.
@@ -63,7 +65,8 @@ impl<A: Clone + PartialEq + FromStr> View<A> {
         Self { given, era: Era::default(), choice: Choice::Open, stays: false, members, removed: NodeSet::EMPTY }
     }
 
-    /// A client whose key is bound to a cluster: a handshake fails unless it passes [`Belief::check`]. It has only one era.
+    /// A client whose key is bound to a cluster: a handshake fails unless it passes [`Belief::check`]. It has only one
+    /// era.
     pub fn with_bound_key(given: BTreeMap<NodeId, A>) -> Self {
         Self { choice: Choice::Key, ..Self::new(given) }
     }
@@ -152,14 +155,16 @@ impl<A: Clone + PartialEq + FromStr> View<A> {
         Ok(())
     }
 
-    /// `node` was not reached at `address`. A silent address takes all the time, so the next attempt begins with the other one.
+    /// `node` was not reached at `address`. A silent address takes all the time, so the next attempt begins with the
+    /// other one.
     pub fn miss(&mut self, node: NodeId, address: &A, era: Era) {
         if era == self.era {
             self.note_attempt(node, address, false);
         }
     }
 
-    /// Changes to the cluster that has replaced that of the client, if there is one. Returns whether this has begun a new era.
+    /// Changes to the cluster that has replaced that of the client, if there is one. Returns whether this has begun a
+    /// new era.
     pub fn reconsider(&mut self, survey: &Survey<NodeId>, era: Era) -> bool {
         let Choice::Cluster(belief) = &self.choice else { return false };
         let Some(successor) = survey.successor(belief).filter(|_| era == self.era && !self.stays) else { return false };

@@ -36,11 +36,11 @@ pub(super) struct Peer {
     pub(super) data: Option<DataId>,
     /// Whether the peer has stored the new ID of this node. Only used if this node has lost its data.
     introduced: bool,
-    /// Whether the peer has never known other data of this node. If no peer has, a node that was started as one that has
-    /// lost its data may be new.
+    /// Whether the peer has never known other data of this node. If no peer has, a node that was started as one that
+    /// has lost its data may be new.
     knew_no_other: bool,
-    /// Whether the peer has replaced an earlier ID by this one, because it has lost its data. It may have voted with its
-    /// new data. So if it used the earlier data again, these votes would be missing.
+    /// Whether the peer has replaced an earlier ID by this one, because it has lost its data. It may have voted with
+    /// its new data. So if it used the earlier data again, these votes would be missing.
     has_lost: bool,
 }
 
@@ -73,8 +73,8 @@ pub(super) enum Rejection {
 }
 
 impl DataIds {
-    /// Whether the node was started without data and without --new-cluster, and no peer has shown that it had data before.
-    /// Such a node may be a member of a new cluster.
+    /// Whether the node was started without data and without --new-cluster, and no peer has shown that it had data
+    /// before. Such a node may be a member of a new cluster.
     pub fn is_loss_unproved(&self) -> bool {
         self.origin == Origin::Lost && self.peers.values().all(|peer| peer.knew_no_other)
     }

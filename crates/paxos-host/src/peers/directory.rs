@@ -7,7 +7,8 @@ use crate::cluster_id::ClusterId;
 
 /// Reads and writes the files. A write is stable when it returns, because the answer to a peer can depend on it.
 ///
-/// The methods with a `Result` are for the start of a node. The others report their failures themselves, and the node continues.
+/// The methods with a `Result` are for the start of a node. The others report their failures themselves, and the node
+/// continues.
 pub trait Directory {
     /// Why the node cannot start.
     type Error;

@@ -48,9 +48,11 @@ pub struct Statement<A> {
 }
 
 impl<A: Address, D: Directory> Handshake<'_, A, D> {
-    /// A whole handshake without a network: this node wants `to`, and reaches `other`, which had `its_peers` at its start.
+    /// A whole handshake without a network: this node wants `to`, and reaches `other`, which had `its_peers` at its
+    /// start.
     ///
-    /// If this node [may call](Self::may_call), try each of [`Roster::routes`]. Report a success to [`Roster::reached`].
+    /// If this node [may call](Self::may_call), try each of [`Roster::routes`]. Report a success to
+    /// [`Roster::reached`].
     pub fn call(&mut self, to: NodeId, other: &mut Handshake<'_, A, D>, its_peers: NodeSet) -> Result<(), Unmet> {
         let hello = self.hello(to);
         let answer = other.answer(Some(self.identity.node));
@@ -86,7 +88,8 @@ impl<A: Address, D: Directory> Handshake<'_, A, D> {
         }
     }
 
-    /// Step 3: the called node, which had `peers` at its start, checks a caller that has proved the key and expects `to`.
+    /// Step 3: the called node, which had `peers` at its start, checks a caller that has proved the key and expects
+    /// `to`.
     pub fn admit(
         &mut self,
         caller: Identity<'_>,
@@ -121,8 +124,8 @@ impl<A: Address, D: Directory> Handshake<'_, A, D> {
         self.known.iter_mut().for_each(|known| known.refused(peer, reason));
     }
 
-    /// Checks that a peer belongs to this cluster, has the same data as before, and was not removed, and that it does not
-    /// know more about this node than its data show.
+    /// Checks that a peer belongs to this cluster, has the same data as before, and was not removed, and that it does
+    /// not know more about this node than its data show.
     fn check(&mut self, peer: NodeId, said: &Statement<A>, is_own_call: bool) -> Result<(), Unmet> {
         let mut new_disks = NewDisks::default();
         if let Some(known) = &mut self.known {

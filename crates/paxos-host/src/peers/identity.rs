@@ -1,4 +1,5 @@
-//! Compares the settings that all nodes of a cluster must share. Text from a caller is escaped, because refusals are logged.
+//! Compares the settings that all nodes of a cluster must share. Text from a caller is escaped, because refusals are
+//! logged.
 
 use alloc::{format, string::String};
 

@@ -1,12 +1,12 @@
 //! Decides whether the other node of a handshake belongs to the same cluster, and passes on the cluster ID.
 //!
-//! A node without data cannot know its cluster yet, and any cluster may call its address. But its operator has given it the
-//! addresses of the right peers. So a node takes a cluster ID only from a peer that it has *called*, or that has a
-//! matching ID. Until a new node has reached a peer, it lets the nodes of existing clusters wait. For the same reason, it
-//! believes that it has lost its data only if the peer has refused its own call too.
+//! A node without data cannot know its cluster yet, and any cluster may call its address. But its operator has given it
+//! the addresses of the right peers. So a node takes a cluster ID only from a peer that it has *called*, or that has a
+//! matching ID. Until a new node has reached a peer, it lets the nodes of existing clusters wait. For the same reason,
+//! it believes that it has lost its data only if the peer has refused its own call too.
 //!
-//! There is one exception. A node can lose its disk after all peers that it has addresses for were replaced. So if such a
-//! node reaches no peer for a few seconds, it accepts the call of a member that has joined later.
+//! There is one exception. A node can lose its disk after all peers that it has addresses for were replaced. So if such
+//! a node reaches no peer for a few seconds, it accepts the call of a member that has joined later.
 
 use alloc::{
     format,
@@ -94,7 +94,8 @@ impl<D: Directory> Known<D> {
         &self.cluster
     }
 
-    /// The explanation, if this node was started as a member of a new cluster, and a peer has shown that it had data before.
+    /// The explanation, if this node was started as a member of a new cluster, and a peer has shown that it had data
+    /// before.
     pub fn lost(&self) -> Option<&str> {
         self.lost.as_deref()
     }
@@ -104,7 +105,8 @@ impl<D: Directory> Known<D> {
         self.founds_alone = true;
     }
 
-    /// The log has a change of members. No node that joins can confirm that this one is new, so it no longer waits for that.
+    /// The log has a change of members. No node that joins can confirm that this one is new, so it no longer waits for
+    /// that.
     pub fn members_have_changed(&mut self) {
         if self.ids.is_new() {
             self.ids.origin = Origin::Earlier;
@@ -119,8 +121,8 @@ impl<D: Directory> Known<D> {
         }
     }
 
-    /// Call this before [`meet`](Self::meet) stores the ID of the peer. The word of a node is not enough, because an old
-    /// copy of its data does not know which peers have met it since.
+    /// Call this before [`meet`](Self::meet) stores the ID of the peer. The word of a node is not enough, because an
+    /// old copy of its data does not know which peers have met it since.
     pub(super) fn new_disks(&self, peer: NodeId, introduction: Option<&Introduction>) -> NewDisks {
         NewDisks {
             own: self.ids.is_changed_for(peer)
@@ -289,8 +291,8 @@ fn open_cluster_id<D: Directory>(directory: &mut D, node: NodeId, ids: &DataIds)
     Ok(cluster)
 }
 
-/// Nodes with different IDs have different logs. So the advice must never be to copy an ID: a node would then take its own
-/// entries for those of the others.
+/// Nodes with different IDs have different logs. So the advice must never be to copy an ID: a node would then take its
+/// own entries for those of the others.
 fn other_cluster((node, own): (NodeId, &ClusterId), (peer, its): (NodeId, &ClusterId)) -> String {
     let cause = match own.origins(&node.to_string(), its, &peer.to_string()) {
         Some(origins) => format!(

@@ -1,20 +1,20 @@
 //! Finds a node that was started with an old copy of its data: rule 8 of `paxos-process`.
 //!
-//! In each handshake, both nodes send a [`Testimony`]: their own past at their start, and what they know about the past of
-//! the other one. A node that lacks some of this stops before any message passes, and its peer logs a warning.
+//! In each handshake, both nodes send a [`Testimony`]: their own past at their start, and what they know about the past
+//! of the other one. A node that lacks some of this stops before any message passes, and its peer logs a warning.
 //!
 //! A node knows the past of a peer from three sources:
 //!
 //! - Its own records at its start. Only this source survives a restart.
 //! - The messages of the peer.
-//! - The heartbeats of the peer on the connection. They repeat what the peer has proved to *any* node. Without them, only a
-//!   leader would know the votes of a follower, and no node would know those of the leader.
+//! - The heartbeats of the peer on the connection. They repeat what the peer has proved to *any* node. Without them,
+//!   only a leader would know the votes of a follower, and no node would know those of the leader.
 //!
-//! A node also adds the newest [entry](Past::entry) of a leader to what it has heard from a peer. It shows which votes of the
-//! peer were for entries of the current term.
+//! A node also adds the newest [entry](Past::entry) of a leader to what it has heard from a peer. It shows which votes
+//! of the peer were for entries of the current term.
 //!
-//! An old copy catches up when its node runs: a waiting client can make it use the missing command number again. So a node
-//! compares with its past at its start, as long as the peer can know nothing of the current run.
+//! An old copy catches up when its node runs: a waiting client can make it use the missing command number again. So a
+//! node compares with its past at its start, as long as the peer can know nothing of the current run.
 
 use alloc::{
     borrow::ToOwned,
@@ -59,8 +59,8 @@ pub struct Testimony {
     recorded: Past,
 }
 
-/// The [entries](Past::entry) of the own past in a testimony, and of what its sender has heard. They have their own field in
-/// the handshake, which earlier versions ignore.
+/// The [entries](Past::entry) of the own past in a testimony, and of what its sender has heard. They have their own
+/// field in the handshake, which earlier versions ignore.
 pub type Entries = [Option<(u64, u64)>; 2];
 
 /// Which nodes of a handshake have started without data, and have a disk that the other one has not met yet.
@@ -125,7 +125,8 @@ impl Pasts {
         self.peers.get(&peer).is_some_and(|peer| peer.run.is_some())
     }
 
-    /// The process itself has found something missing. Pass the result to [`mark_old_copy`](super::Known::mark_old_copy).
+    /// The process itself has found something missing. Pass the result to
+    /// [`mark_old_copy`](super::Known::mark_old_copy).
     pub fn found(&mut self, missing: MissingPast) -> &str {
         self.note(None, missing)
     }
@@ -140,8 +141,8 @@ impl Pasts {
         Testimony { run: self.run, own: self.at_start, has_met: !self.met.is_empty(), heard, recorded }
     }
 
-    /// Compares the testimony of a peer that has proved the key and belongs to this cluster. It is `None` if the version of
-    /// the peer has none. What a node knows about a disk that the other one has lost does not count.
+    /// Compares the testimony of a peer that has proved the key and belongs to this cluster. It is `None` if the
+    /// version of the peer has none. What a node knows about a disk that the other one has lost does not count.
     ///
     /// Returns what the peer lacks. An error explains that this node has an old copy of its data.
     pub(super) fn meet(
@@ -184,8 +185,8 @@ impl Pasts {
         self.entry
     }
 
-    /// What this node lacks, if it had the past `own` at its start. `proved` grows before a message leaves, so it is never
-    /// older than the testimony.
+    /// What this node lacks, if it had the past `own` at its start. `proved` grows before a message leaves, so it is
+    /// never older than the testimony.
     fn lacks(&self, own: Past, peer: NodeId, testimony: &Testimony) -> Option<MissingPast> {
         let now = if self.met.is_empty() { own } else { own.merge(self.proved) };
         // After the first handshake with this peer, `heard` is about the current run.
@@ -206,7 +207,8 @@ impl Testimony {
 }
 
 impl Peer {
-    /// Returns what the peer lacks. Only the first handshake of a run counts, because then `heard` is about earlier runs.
+    /// Returns what the peer lacks. Only the first handshake of a run counts, because then `heard` is about earlier
+    /// runs.
     fn meet(&mut self, testimony: Option<Testimony>) -> Option<MissingPast> {
         let run = testimony.map(|testimony| testimony.run);
         let is_new_run = mem::replace(&mut self.run, run) != run;

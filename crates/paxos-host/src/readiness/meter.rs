@@ -1,5 +1,5 @@
-//! Measures the lag of a running node, and on the leader that of its followers. In a protocol without a leader, each node
-//! measures all others.
+//! Measures the lag of a running node, and on the leader that of its followers. In a protocol without a leader, each
+//! node measures all others.
 //!
 //! The protocols have no clock, so the node notes when their messages arrive. This needs no further messages, and works
 //! with peers of any version. A driver reports each batch of the process with the `on_` methods, between
@@ -53,7 +53,8 @@ pub struct Links {
 }
 
 impl Meter {
-    /// `leaderless` has the quorums if the protocol has no leader. `heartbeat` is the time between two reports of a node.
+    /// `leaderless` has the quorums if the protocol has no leader. `heartbeat` is the time between two reports of a
+    /// node.
     pub fn new(node: NodeId, leaderless: Option<Quorums>, heartbeat: Option<Duration>, now: Duration) -> Self {
         Self {
             node,
@@ -101,7 +102,8 @@ impl Meter {
         self.limit
     }
 
-    /// Whether the process has done nothing for too long. An idle one may have nothing to do, so send it a request before.
+    /// Whether the process has done nothing for too long. An idle one may have nothing to do, so send it a request
+    /// before.
     pub fn is_stuck(&self, now: Duration) -> bool {
         self.active + self.limit < now
     }
@@ -159,7 +161,8 @@ impl Meter {
         }
     }
 
-    /// The process has handled its events, and uses these `members`. `links` is rarely called, because it can be expensive.
+    /// The process has handled its events, and uses these `members`. `links` is rarely called, because it can be
+    /// expensive.
     pub fn end_batch(&mut self, now: Duration, members: Option<&Configuration>, links: &dyn Fn() -> Links) {
         if self.members.as_ref() != members {
             self.members = members.cloned();

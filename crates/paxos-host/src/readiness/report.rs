@@ -25,8 +25,8 @@ pub struct Readiness {
     pub applied: Slot,
     /// The number of later entries that it stores, but does not know to be chosen.
     pub unconfirmed: u64,
-    /// The time since the node last had all slots that were reported to it as chosen. `None` if this was not so since its start,
-    /// and with CASPaxos.
+    /// The time since the node last had all slots that were reported to it as chosen. `None` if this was not so since
+    /// its start, and with CASPaxos.
     pub age: Option<Duration>,
     /// The time since its start. `None` if its program is too old to report times, or if its leader contradicts them.
     pub running: Option<Duration>,
@@ -101,8 +101,8 @@ impl Readiness {
         followers.chain(self.obstacle.is_none().then_some(self.node)).collect()
     }
 
-    /// If this node leads: the other voters that can vote now. `last_sync` has what each has reported about its disk. A disk
-    /// without a report does not count as working.
+    /// If this node leads: the other voters that can vote now. `last_sync` has what each has reported about its disk. A
+    /// disk without a report does not count as working.
     #[doc(hidden)]
     pub fn possible_successors(&self, last_sync: impl Fn(NodeId) -> Option<Duration>) -> Vec<Follower> {
         let voters = self.members.as_ref().map(|now| now.members.voters()).unwrap_or_default();

@@ -1,8 +1,8 @@
 //! The definition of "can vote now".
 //!
-//! The *lag* of a node is the time since the last moment for which it has all chosen slots. A new write reaches the node
-//! only after these slots, so the lag measures how long the write would wait for it. Slots would not measure this, because a
-//! slot can have a few bytes or 256 KiB.
+//! The *lag* of a node is the time since the last moment for which it has all chosen slots. A new write reaches the
+//! node only after these slots, so the lag measures how long the write would wait for it. Slots would not measure this,
+//! because a slot can have a few bytes or 256 KiB.
 //!
 //! ```text
 //! chosen at the leader    s4    s5    s6    s7    now
@@ -12,9 +12,10 @@
 //! **A node can vote now if its lag is within the [`limit`].**
 //!
 //! - Only reports of the node count. So the lag of a silent node grows, also in an idle cluster.
-//! - Only moments of the current connection and leadership count. So a node that returns must first get all that it has missed.
-//! - A node can have fallen behind a moment ago. So a decision waits until the node has all slots that were chosen when the
-//!   operator asked, or until its lag is over the limit: see [`is_settled`].
+//! - Only moments of the current connection and leadership count. So a node that returns must first get all that it has
+//!   missed.
+//! - A node can have fallen behind a moment ago. So a decision waits until the node has all slots that were chosen when
+//!   the operator asked, or until its lag is over the limit: see [`is_settled`].
 
 use alloc::collections::VecDeque;
 use core::time::Duration;
@@ -23,8 +24,8 @@ use paxos_messages::Slot;
 
 use super::report::{Obstacle, Verdict};
 
-/// The longest lag of a node that can vote. A healthy node reports a slot after a few heartbeats, round trips and syncs. A full
-/// link or a stuck disk makes these times longer too, so they count only up to a second.
+/// The longest lag of a node that can vote. A healthy node reports a slot after a few heartbeats, round trips and
+/// syncs. A full link or a stuck disk makes these times longer too, so they count only up to a second.
 pub(super) fn limit(heartbeat: Duration, round_trip: Duration, sync: Duration) -> Duration {
     let second = Duration::from_secs(1);
     3 * second + 4 * heartbeat + round_trip.min(second) + 2 * sync.min(second)
@@ -115,7 +116,8 @@ mod tests {
 
     use super::*;
 
-    /// The verdicts of a minute, without repetitions, each with its first tick. A tick has 10 ms. The node connects at tick 100.
+    /// The verdicts of a minute, without repetitions, each with its first tick. A tick has 10 ms. The node connects at
+    /// tick 100.
     fn verdicts(chosen: fn(u64) -> u64, has: fn(u64) -> Option<u64>) -> Vec<(u64, Option<Obstacle>)> {
         let at = |tick| Duration::from_millis(10 * tick);
         let (mut timeline, mut lag, mut all) = (Timeline::new(at(0)), Lag::new(at(100)), Vec::new());

@@ -6,8 +6,8 @@ use paxos_members::Configuration;
 use paxos_process::NodeSet;
 use paxos_quorums::{Quorums, Rule};
 
-/// How many of the nodes that `can_vote` may fail, whichever they are, so that the others can still elect a leader and choose
-/// values. `None` if they cannot do so now. During a change, the old voters are needed too.
+/// How many of the nodes that `can_vote` may fail, whichever they are, so that the others can still elect a leader and
+/// choose values. `None` if they cannot do so now. During a change, the old voters are needed too.
 #[must_use]
 pub fn tolerated(now: &Configuration, can_vote: NodeSet) -> Option<usize> {
     now.old.iter().chain([&now.members.quorums]).map(|quorums| fatal(quorums, can_vote)).min()?.checked_sub(1)

@@ -1,19 +1,21 @@
 //! Decides whether the data of a node are new, complete or lost.
 //!
-//! A new member may have no records yet. So its first start creates a *mark*: a file that is lost together with the data.
+//! A new member may have no records yet. So its first start creates a *mark*: a file that is lost together with the
+//! data.
 //!
-//! To drive this, make the change of [`before_log`], and open or create the log. Then make the changes of [`open`] in their
-//! order. Each must be on disk before the next one begins.
+//! To drive this, make the change of [`before_log`], and open or create the log. Then make the changes of [`open`] in
+//! their order. Each must be on disk before the next one begins.
 //!
-//! Records without the mark are safe. A node that has lost its data stores the beginning of its recovery before any other
-//! record, so it continues to recover after a restart. Only an empty log needs the mark.
+//! Records without the mark are safe. A node that has lost its data stores the beginning of its recovery before any
+//! other record, so it continues to recover after a restart. Only an empty log needs the mark.
 //!
 //! A crash changes the result in two places. Both leave the same files as an operator who removes `known-nodes`, so the
 //! next start cannot repair them:
 //!
-//! - After [`Change::WriteMark`], until the file of known nodes exists. The node then no longer waits for a peer to confirm
-//!   that it is new. In the other order, a crash would make a new node look like one that has lost its log.
-//! - After [`Change::RemoveKnownFile`]. The node continues to recover, and needs an empty directory to become a founder.
+//! - After [`Change::WriteMark`], until the file of known nodes exists. The node then no longer waits for a peer to
+//!   confirm that it is new. In the other order, a crash would make a new node look like one that has lost its log.
+//! - After [`Change::RemoveKnownFile`]. The node continues to recover, and needs an empty directory to become a
+//!   founder.
 
 use alloc::vec::Vec;
 
@@ -102,8 +104,8 @@ pub fn before_log(has_mark: bool, has_log: bool) -> Option<Change> {
 /// The changes that the directory needs, and the origin of its data after them.
 pub fn open(beginning: Beginning, mut files: Files) -> (Vec<Change>, Origin) {
     if beginning == Beginning::Lost {
-        // The mark goes first. Otherwise, a crash could leave it beside the empty log, and the node would seem never to have
-        // voted. The file of known nodes stays until it is replaced, because it shows that this node is not new.
+        // The mark goes first. Otherwise, a crash could leave it beside the empty log, and the node would seem never to
+        // have voted. The file of known nodes stays until it is replaced, because it shows that this node is not new.
         return ([Change::RemoveMark, Change::ClearLog].into(), Origin::Lost);
     }
     let may_be_new = beginning == Beginning::NewCluster;

@@ -16,7 +16,8 @@ pub struct End {
     pub contradiction: Option<Sighting>,
 }
 
-/// What follows a run. A further start keeps the [`Disk`](super::Disk) and the [`Answers`](super::Answers) of the first.
+/// What follows a run. A further start keeps the [`Disk`](super::Disk) and the [`Answers`](super::Answers) of the
+/// first.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Next {
     /// Exit, as the operator has asked.
@@ -28,8 +29,8 @@ pub enum Next {
     MarkSecondCluster(String),
     /// Log this explanation, call [`note_loss`](super::Answers::note_loss), and start again.
     Recover(String),
-    /// If the records [are unused](super::data::Records::are_unused), remove the log with its mark, the known nodes and the
-    /// cluster ID. In any case, call [`note_contradiction`](super::Answers::note_contradiction), and start again.
+    /// If the records [are unused](super::data::Records::are_unused), remove the log with its mark, the known nodes and
+    /// the cluster ID. In any case, call [`note_contradiction`](super::Answers::note_contradiction), and start again.
     RemoveLog(Sighting),
 }
 
@@ -37,8 +38,8 @@ pub enum Next {
 pub fn after_run(options: &Options, run: &Run, end: End) -> Next {
     match end {
         End { is_removed: true, .. } => Next::Refuse(Refusal::Removed),
-        // A cluster has grown from one node, which has lost its disk but kept --new-cluster or its backup. The caller could
-        // also belong to another cluster with the same name, key and first member. So no data is removed, and the
+        // A cluster has grown from one node, which has lost its disk but kept --new-cluster or its backup. The caller
+        // could also belong to another cluster with the same name, key and first member. So no data is removed, and the
         // operator can overrule this.
         End { lost: Some(why), .. } if run.is_sole_founder => Next::MarkSecondCluster(why),
         End { lost: Some(why), .. } if options.recovers => Next::Recover(why),
@@ -48,8 +49,8 @@ pub fn after_run(options: &Options, run: &Run, end: End) -> Next {
     }
 }
 
-/// Whether a node that cannot listen was removed, so that a later member may have its address. It then ends like any other
-/// removed node. `ask` asks all known addresses, within [`REPLACEMENT_TIMEOUT`].
+/// Whether a node that cannot listen was removed, so that a later member may have its address. It then ends like any
+/// other removed node. `ask` asks all known addresses, within [`REPLACEMENT_TIMEOUT`].
 pub fn is_replaced<I: IntoIterator<Item = Sighting>>(options: &Options, ask: impl FnOnce() -> I) -> bool {
     let confirms = |answer| options.peers_among(&[answer]).any(|peer| peer.proves_removal(options.node));
     options.has_leader && ask().into_iter().any(confirms)

@@ -54,8 +54,8 @@ pub enum Intent {
     FromBackup,
 }
 
-/// The rule for [`first_members`]. A node that joins ignores the `given` one of `--quorums`: it may not fit the few nodes in
-/// its `--peers`, and the leader names the real one.
+/// The rule for [`first_members`]. A node that joins ignores the `given` one of `--quorums`: it may not fit the few
+/// nodes in its `--peers`, and the leader names the real one.
 pub fn quorum_rule(intent: Intent, given: Option<Rule>, default: Rule) -> Rule {
     given.filter(|_| intent != Intent::Join).unwrap_or(default)
 }

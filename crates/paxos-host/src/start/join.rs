@@ -1,7 +1,7 @@
 //! Decides whether a node without data is a new member of a running cluster, or has lost its disk.
 //!
-//! Its options cannot tell, because `--join` stays in a service file. So the node asks the leader. Only a *learner* is new:
-//! no promise and no vote of a learner has ever counted. A voter without data has lost them.
+//! Its options cannot tell, because `--join` stays in a service file. So the node asks the leader. Only a *learner* is
+//! new: no promise and no vote of a learner has ever counted. A voter without data has lost them.
 
 use paxos_members::Report;
 use paxos_quorums::Quorums;
@@ -47,8 +47,8 @@ pub(super) fn join(options: &Options, answers: &Answers, guide: Option<Guide>) -
         [.., Failed(why)] => Step::Wait(Wait::NoLeader(why.clone())),
         [] => Step::AskLeader(Question::Members, guide),
         [Members(report)] if !is_named(report) => Step::Wait(Wait::NotAMember),
-        // A change that makes this node a voter can be on its way, with votes from a disk that is lost now. When a later
-        // command is chosen, the leader knows every such change. So only a report after this command counts.
+        // A change that makes this node a voter can be on its way, with votes from a disk that is lost now. When a
+        // later command is chosen, the leader knows every such change. So only a report after this command counts.
         [Members(_)] => Step::AskLeader(Question::Command, guide),
         [Members(_), Chosen] => Step::AskLeader(Question::Founding, guide),
         [Members(_), Chosen, Founding(..)] => Step::AskLeader(Question::Members, guide),
@@ -73,8 +73,8 @@ fn obstacle(options: &Options, protocol: &str, report: &Report) -> Option<Step> 
     } else if now.may_stop().contains(options.node) {
         Refusal::Removed
     } else if is_learner && progress.is_some_and(|slot| 0 < slot.0) {
-        // The leader could make this node a voter before it has these slots again. A recovery would need all voters, and a
-        // learner often waits to replace a dead one.
+        // The leader could make this node a voter before it has these slots again. A recovery would need all voters,
+        // and a learner often waits to replace a dead one.
         Refusal::LostLearner(now.clone())
     } else if !is_learner && !options.recovers {
         Refusal::LostVoter(now.clone())

@@ -29,13 +29,13 @@ pub enum Step {
     Wait(Wait),
     /// Restore the backup, unless an earlier start has done so. Call `note_restore`, and then read the disk again.
     Restore,
-    /// Ask all known addresses once, also that of this node, with this time limit. Add the next answers to `peers`. When no
-    /// more can come, set `has_all_peers`.
+    /// Ask all known addresses once, also that of this node, with this time limit. Add the next answers to `peers`.
+    /// When no more can come, set `has_all_peers`.
     AskPeers(Duration),
     /// Ask the leader as a client of the other known nodes and of the guide. Add the result to `leader`.
     AskLeader(Question, Option<Guide>),
-    /// Open the log as [`data`](super::data) describes, and set `opened`. A log with another identity does not open, and the
-    /// start fails.
+    /// Open the log as [`data`](super::data) describes, and set `opened`. A log with another identity does not open,
+    /// and the start fails.
     Open(Plan),
 }
 
@@ -73,10 +73,11 @@ pub struct Run {
     pub first: Quorums,
     /// The origin with which the file of known nodes is opened.
     pub origin: Origin,
-    /// Whether this run creates a cluster without other members. It calls no peer, so a caller can show that it has lost data.
+    /// Whether this run creates a cluster without other members. It calls no peer, so a caller can show that it has
+    /// lost data.
     pub founds_alone: bool,
-    /// Whether the options create a cluster of this node alone, and no file names later members. This is also true after a
-    /// restart. Such a node accepts writes without a peer, so its log is never cleared.
+    /// Whether the options create a cluster of this node alone, and no file names later members. This is also true
+    /// after a restart. Such a node accepts writes without a peer, so its log is never cleared.
     pub(super) is_sole_founder: bool,
     /// Whether the node has no promise, no vote and no file of members, so that it can still take other first members.
     pub(super) is_unused: bool,
@@ -106,7 +107,8 @@ pub enum Refusal {
     DataExpected,
     /// It has no data, is not known to be new, and its protocol has no recovery rule.
     NoData,
-    /// It has run as a new node, but a peer knows earlier data, with this explanation. Its protocol has no recovery rule.
+    /// It has run as a new node, but a peer knows earlier data, with this explanation. Its protocol has no recovery
+    /// rule.
     NotNew(String),
     /// It is a voter of these members, has no data, and its protocol has no recovery rule.
     LostVoter(Configuration),

@@ -1,7 +1,8 @@
 //! Finds out why a running node has no leader: it may be removed, have wrong first members, or have old addresses.
 //!
-//! Only a protocol with a leader needs this. Call [`Watch::tick`] after each [`WATCH_INTERVAL`]. If it returns true, ask the
-//! current addresses of all other nodes, within [`ANSWER_TIMEOUT`](super::ANSWER_TIMEOUT), and call [`Watch::judge`].
+//! Only a protocol with a leader needs this. Call [`Watch::tick`] after each [`WATCH_INTERVAL`]. If it returns true,
+//! ask the current addresses of all other nodes, within [`ANSWER_TIMEOUT`](super::ANSWER_TIMEOUT), and call
+//! [`Watch::judge`].
 
 use alloc::{collections::BTreeSet, string::String, vec::Vec};
 use core::time::Duration;
@@ -96,7 +97,8 @@ impl Watch {
         let peers = self.options.peers_among(&round.peers);
         let (own, foreign): (Vec<_>, Vec<_>) = peers.partition(|peer| peer.first == self.run.first);
         let may_be_wrong = self.run.is_unused && !round.has_applied && !own.iter().any(|peer| peer.has_begun);
-        // A peer that has met this node had the same first members then. So another cluster may have got its address since.
+        // A peer that has met this node had the same first members then. So another cluster may have got its address
+        // since.
         let is_witness = |peer: &&Sighting| peer.has_begun && !round.met.contains(peer.node);
         if may_be_wrong && let Some(peer) = foreign.into_iter().find(is_witness) {
             return Verdict::Contradiction(peer.clone());

@@ -40,8 +40,8 @@ fn reads_that_see_a_write_and_then_do_not_are_found() {
     assert_eq!(why.prefix.len(), 2, "the write is there, since its effect is needed");
 }
 
-/// The mistakes of a store that a history can show, each beside the same history without the mistake. `brute_force` checks
-/// many more histories.
+/// The mistakes of a store that a history can show, each beside the same history without the mistake. `brute_force`
+/// checks many more histories.
 #[test]
 fn mistakes_are_found() {
     let written = ok(1, 1, 2, put("a"));

@@ -67,8 +67,8 @@ impl Load<'_> {
     }
 }
 
-/// The value after a call, or `None` if its answer does not fit the value before it. This function is independent of the
-/// judge.
+/// The value after a call, or `None` if its answer does not fit the value before it. This function is independent of
+/// the judge.
 pub(crate) fn applied(call: &Call, value: Option<&str>) -> Option<Option<String>> {
     let judged = matches!(call.end, End::Returned(_));
     let before = match &call.action {

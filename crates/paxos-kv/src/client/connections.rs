@@ -40,7 +40,8 @@ pub(super) struct Connections {
     choosing: AsyncMutex<()>,
 }
 
-/// Why there is no connection. A caller that has waited for the attempt of another one gets another error, but the same cause.
+/// Why there is no connection. A caller that has waited for the attempt of another one gets another error, but the same
+/// cause.
 pub(super) struct ConnectError {
     pub(super) error: ClientError,
     pub(super) cause: Cause,
@@ -120,8 +121,8 @@ impl Connections {
         cluster.update_entries();
     }
 
-    /// Whether a node knows requests about members. An older version closes the connection at such a request. So the test
-    /// has a connection of its own, and does not disturb other callers.
+    /// Whether a node knows requests about members. An older version closes the connection at such a request. So the
+    /// test has a connection of its own, and does not disturb other callers.
     pub(super) async fn knows_members(&self, node: NodeId, deadline: Instant) -> Result<bool, ClientError> {
         let entry = self.entry(node)?;
         if let Some(knows) = entry.lock().knows_members {
@@ -225,7 +226,8 @@ impl Connections {
         result
     }
 
-    /// Returns a connection that was made in this `era`, if it leads to the cluster of the client. This can begin a new era.
+    /// Returns a connection that was made in this `era`, if it leads to the cluster of the client. This can begin a new
+    /// era.
     async fn admit(&self, connection: Shared, at: &Address, era: Era, limits: Limits) -> Result<Shared, ClientError> {
         let node = connection.node();
         let verdict = {

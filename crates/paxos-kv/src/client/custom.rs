@@ -18,8 +18,8 @@ impl Client {
     ///
     /// # Errors
     ///
-    /// The same as for [`execute`](Self::execute). If the command was executed and its answer is longer than 256 KiB, the
-    /// error is [`Error::Unknown`]. If nodes need an update first, [`Error::NotDone`] names them. It also explains
+    /// The same as for [`execute`](Self::execute). If the command was executed and its answer is longer than 256 KiB,
+    /// the error is [`Error::Unknown`]. If nodes need an update first, [`Error::NotDone`] names them. It also explains
     /// a command that its own type cannot decode.
     pub async fn apply<M: StateMachine>(&self, command: &M::Command) -> Result<M::Answer, Error> {
         self.try_apply::<M>(command).await?.map_err(not_done)
@@ -38,7 +38,8 @@ impl Client {
     }
 
     /// The same as [`apply`](Self::apply), but also returns a slot that comes after the command. With it,
-    /// [`ask_node_after`](Self::ask_node_after) reads your own write at any node. This costs a second request to the leader.
+    /// [`ask_node_after`](Self::ask_node_after) reads your own write at any node. This costs a second request to the
+    /// leader.
     ///
     /// # Errors
     ///

@@ -39,8 +39,8 @@ fn paxos() -> String {
     "paxos".into()
 }
 
-/// Reads the file of a cluster. Returns the addresses of all nodes, and a configuration with the name and the key of the
-/// cluster. This configuration contains only the nodes that have an IP address. Host names are not resolved.
+/// Reads the file of a cluster. Returns the addresses of all nodes, and a configuration with the name and the key of
+/// the cluster. This configuration contains only the nodes that have an IP address. Host names are not resolved.
 ///
 /// # Errors
 ///
@@ -69,8 +69,8 @@ pub fn read(file: &Path) -> io::Result<(BTreeMap<NodeId, Address>, Config)> {
     Ok((nodes, Config { key, ..Config::new(resolved, cluster) }))
 }
 
-/// Refuses an option at the end of a file, where TOML takes it for a node. The name of each node has a number, and that of no
-/// option has one. Other mistakes are left to the reader of the file.
+/// Refuses an option at the end of a file, where TOML takes it for a node. The name of each node has a number, and that
+/// of no option has one. Other mistakes are left to the reader of the file.
 #[doc(hidden)]
 pub fn check_peers(text: &str) -> Result<(), String> {
     let Ok(Names { peers }) = toml::from_str(text) else { return Ok(()) };

@@ -123,8 +123,8 @@ impl Leader {
         Ok(self.ask_in(None, ask, deadline).await?.expect("only an era can end"))
     }
 
-    /// The same for a request that no cluster of another `era` may get. `None` if this era has ended, and the request has
-    /// had no effect.
+    /// The same for a request that no cluster of another `era` may get. `None` if this era has ended, and the request
+    /// has had no effect.
     pub(super) async fn ask_in(
         self: &Arc<Self>,
         era: Option<Era>,
@@ -199,7 +199,8 @@ impl Leader {
         self.link(node, deadline).await.map_err(|failed| failed.at(node))
     }
 
-    /// Asks this node once, on this link. The outcome is unknown only for a change of members that the node may have proposed.
+    /// Asks this node once, on this link. The outcome is unknown only for a change of members that the node may have
+    /// proposed.
     pub(super) async fn ask_on(&self, node: NodeId, link: &Link, ask: &Ask, deadline: Instant) -> Result<Reply, Error> {
         self.attempt_on(node, link, ask, deadline).await.map_err(|failed| match ask {
             Ask::Change(_) if failed.may_be_done => Error::Unknown(failed.why),
@@ -248,7 +249,8 @@ impl Leader {
         let is_new = link.connection().is_some_and(|connection| connection.heard() == 0);
         let result = self.exchange(node, link, ask, deadline).await;
         if result.is_err() && deadline <= Instant::now() {
-            // A node that has just connected is running. So it waits for its quorum, and the other nodes would do the same.
+            // A node that has just connected is running. So it waits for its quorum, and the other nodes would do the
+            // same.
             let nodes = if is_new { self.connections.nodes() } else { NodeSet::only(node) };
             self.patience().missed_answer(nodes);
         }

@@ -59,8 +59,8 @@ impl Client {
         }
     }
 
-    /// Changes the members until `goal` is reached and the removed voters may stop. After `limit`, the call only
-    /// waits for the result of its last change. A new node becomes a learner first. Start it then: it becomes a voter when it
+    /// Changes the members until `goal` is reached and the removed voters may stop. After `limit`, the call only waits
+    /// for the result of its last change. A new node becomes a learner first. Start it then: it becomes a voter when it
     /// has caught up.
     ///
     /// `watch` gets each report of the leader, and the reason why the next change must wait. It is harmless to drop the
@@ -78,8 +78,8 @@ impl Client {
         self.change_members_by(|now| towards(goal, now), limit, watch).await
     }
 
-    /// Stores other `addresses` for some members in one change, but does not try for longer than `limit`. Start the nodes at
-    /// their new addresses first, or stop them. It is harmless to repeat the call.
+    /// Stores other `addresses` for some members in one change, but does not try for longer than `limit`. Start the
+    /// nodes at their new addresses first, or stop them. It is harmless to repeat the call.
     ///
     /// # Errors
     ///
@@ -93,8 +93,8 @@ impl Client {
         self.change_members_by(|now| change.plan(now), limit, |_, _| {}).await
     }
 
-    /// Like [`change_members`](Self::change_members), with a `plan` of your own. It gets the members, and returns the next
-    /// change, or `None` when its goal is reached.
+    /// Like [`change_members`](Self::change_members), with a `plan` of your own. It gets the members, and returns the
+    /// next change, or `None` when its goal is reached.
     ///
     /// # Errors
     ///

@@ -1,8 +1,8 @@
 //! How long a client waits for one node.
 //!
-//! A short limit lets the client leave a dead node soon, but it would end every attempt in a slow cluster. So the limits grow
-//! when they were too short, and a quick answer resets them. Connecting has its own limit, because a node with a slow quorum still
-//! connects quickly, and a dead one does not.
+//! A short limit lets the client leave a dead node soon, but it would end every attempt in a slow cluster. So the
+//! limits grow when they were too short, and a quick answer resets them. Connecting has its own limit, because a node
+//! with a slow quorum still connects quickly, and a dead one does not.
 
 use std::{collections::BTreeMap, time::Duration};
 

@@ -1,7 +1,7 @@
 //! A tokio runtime with a thread of its own.
 //!
-//! A connection works only while its runtime runs. So a client that is used from several runtimes, or from none, needs one
-//! that always runs.
+//! A connection works only while its runtime runs. So a client that is used from several runtimes, or from none, needs
+//! one that always runs.
 
 use std::{
     future::poll_fn,
@@ -60,8 +60,8 @@ impl Runtime {
         .await
     }
 
-    /// Runs `future` on this runtime, until it ends or the caller drops this call. A future that holds a lock or a place in
-    /// a queue needs this: if the runtime of its caller became idle, it would block all other callers.
+    /// Runs `future` on this runtime, until it ends or the caller drops this call. A future that holds a lock or a
+    /// place in a queue needs this: if the runtime of its caller became idle, it would block all other callers.
     pub async fn run<T: Send + 'static>(&self, future: impl Future<Output = T> + Send + 'static) -> T {
         let mut task = Task(self.handle.spawn(future));
         // The task is not cancelled, because this call keeps both the task and its runtime.

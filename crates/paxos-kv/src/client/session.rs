@@ -1,7 +1,7 @@
 //! The session on the client's side. It numbers the operations, and lets their callers wait for room, in order.
 //!
-//! A caller that ends gives its room to the next ones, and wakes only these. So the cost of an operation does not depend on
-//! the number of callers that wait.
+//! A caller that ends gives its room to the next ones, and wakes only these. So the cost of an operation does not
+//! depend on the number of callers that wait.
 
 mod window;
 
@@ -52,8 +52,8 @@ struct Waiting {
     waker: Option<Waker>,
 }
 
-/// A caller with one operation. It keeps its position in the queue if it must send the operation again. When it is dropped,
-/// the operation is given up.
+/// A caller with one operation. It keeps its position in the queue if it must send the operation again. When it is
+/// dropped, the operation is given up.
 pub(super) struct Caller<'a> {
     of: &'a Session,
     ticket: u64,
@@ -121,8 +121,8 @@ impl Session {
         })?;
         match answered.reply {
             Reply::Done(Outcome::Opened(session)) => {
-                // A cluster that goes back to a copy of its data keeps its ID, and gives this session to another client too.
-                // If each begins at a random number, neither gets a stored answer of the other.
+                // A cluster that goes back to a copy of its data keeps its ID, and gives this session to another client
+                // too. If each begins at a random number, neither gets a stored answer of the other.
                 let window = Window::at(RandomState::new().hash_one(0) >> 1);
                 self.change(|state| state.open = Some(((answered.link.era(), session), window)));
                 Ok(())
@@ -161,10 +161,11 @@ impl State {
 }
 
 impl Caller<'_> {
-    /// Waits until all earlier callers have had a place, and there is room for this one. Opens a session if there is none.
+    /// Waits until all earlier callers have had a place, and there is room for this one. Opens a session if there is
+    /// none.
     ///
-    /// The caller has `time` in all, up to `deadline`, but stops waiting when a quarter is left. Under lasting overload, each
-    /// caller would otherwise get its place just before its deadline, and end with an unknown outcome.
+    /// The caller has `time` in all, up to `deadline`, but stops waiting when a quarter is left. Under lasting
+    /// overload, each caller would otherwise get its place just before its deadline, and end with an unknown outcome.
     pub(super) async fn place(&self, leader: &Arc<Leader>, time: Duration, deadline: Instant) -> Result<Place, Error> {
         let end_of_wait = deadline - time / 4;
         loop {
@@ -210,8 +211,8 @@ impl Caller<'_> {
         });
     }
 
-    /// The store no longer has the session of this caller, or another store has replaced it. The caller waits for a place in
-    /// a new session.
+    /// The store no longer has the session of this caller, or another store has replaced it. The caller waits for a
+    /// place in a new session.
     pub(super) fn has_expired(&self) {
         self.of.change(|state| {
             if state.free(self.ticket, End::GivenUp) {

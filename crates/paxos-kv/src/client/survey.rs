@@ -1,5 +1,5 @@
-//! Connects to all addresses that the caller has given, to find out which cluster answers there. `Survey` in `paxos-host`
-//! says how long to wait.
+//! Connects to all addresses that the caller has given, to find out which cluster answers there. `Survey` in
+//! `paxos-host` says how long to wait.
 
 use std::{boxed::Box, collections::BTreeMap, string::String, time::Duration};
 
@@ -56,7 +56,8 @@ impl Caller {
         Box::pin(Shared::reach_node(Some(node), at, &self.cluster, self.key.as_ref(), deadline.into_std())).await
     }
 
-    /// Connects to all nodes at the same time. Waits until their cluster is decided, and the `wanted` node has a result.
+    /// Connects to all nodes at the same time. Waits until their cluster is decided, and the `wanted` node has a
+    /// result.
     pub(super) async fn survey(&self, given: &BTreeMap<NodeId, Address>, wanted: NodeId, limits: Limits) -> Handshakes {
         let begin = Instant::now();
         let time = limits.operation.saturating_duration_since(begin);

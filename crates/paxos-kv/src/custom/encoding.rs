@@ -30,8 +30,8 @@ pub(crate) const NO_NAMES: &str = "The encoding has no names of fields, so use n
     `untagged` or `serde_json::Value`. JSON can be sent in a `String`";
 
 impl<'a> Execution<'a> {
-    /// If a [`StateMachine`] has executed a command: this command and its answer, in the format of `paxos-codec`. An answer
-    /// that is too long or cannot be encoded is `None`.
+    /// If a [`StateMachine`] has executed a command: this command and its answer, in the format of `paxos-codec`. An
+    /// answer that is too long or cannot be encoded is `None`.
     #[must_use]
     pub fn command_and_answer(&self) -> Option<(&'a [u8], Option<&'a [u8]>)> {
         match (self.operation, self.outcome) {
@@ -90,8 +90,8 @@ pub(super) fn without_name(command: &[u8]) -> &[u8] {
     command.get(size_of::<u64>()..).unwrap_or_default()
 }
 
-/// The command that raises the version in effect. It has a mark in the place of the [`name`]. So no client can send it, and
-/// a program without versions stops at it.
+/// The command that raises the version in effect. It has a mark in the place of the [`name`]. So no client can send it,
+/// and a program without versions stops at it.
 #[derive(Clone, Copy, Serialize, Deserialize)]
 pub(super) struct Switch {
     pub(super) version: u32,
@@ -111,8 +111,8 @@ impl Switch {
     }
 }
 
-/// The query why a leader has refused an operation. The refusal itself cannot say it, because all clients must be able to
-/// read it.
+/// The query why a leader has refused an operation. The refusal itself cannot say it, because all clients must be able
+/// to read it.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct Refused {
     /// The version of the client.

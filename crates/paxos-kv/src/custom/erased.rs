@@ -1,5 +1,5 @@
-//! The interfaces to a state machine of any version. A trait cannot give an associated type a default, so the type of the
-//! previous version is hidden behind them.
+//! The interfaces to a state machine of any version. A trait cannot give an associated type a default, so the type of
+//! the previous version is hidden behind them.
 
 use alloc::{boxed::Box, string::String, vec::Vec};
 use core::{

@@ -1,5 +1,5 @@
-//! How a type is laid out in bytes. Logs and snapshots contain no names, so a changed type can read old bytes as something
-//! else. Nodes compare layouts to notice such a change when the version was not raised.
+//! How a type is laid out in bytes. Logs and snapshots contain no names, so a changed type can read old bytes as
+//! something else. Nodes compare layouts to notice such a change when the version was not raised.
 
 mod probe;
 

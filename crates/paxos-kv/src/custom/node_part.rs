@@ -8,15 +8,15 @@ use paxos_process::Value;
 use super::{Custom, catch_panic, encoded};
 use crate::{Actions, Failure, Found, Reply, StateMachine, Timer};
 
-/// What a [`StateMachine`] `M` does on one node, besides the log: it keeps requests waiting, measures time, and proposes
-/// commands.
+/// What a [`StateMachine`] `M` does on one node, besides the log: it keeps requests waiting, measures time, and
+/// proposes commands.
 ///
-/// The state machine itself cannot do this, because it must be the same on all nodes. The part is not in the log and not in
-/// snapshots. After a restart it is empty. All methods are as deterministic as those of the state machine, so a simulation
-/// can repeat each run. By default, a part only answers queries.
+/// The state machine itself cannot do this, because it must be the same on all nodes. The part is not in the log and
+/// not in snapshots. After a restart it is empty. All methods are as deterministic as those of the state machine, so a
+/// simulation can repeat each run. By default, a part only answers queries.
 ///
-/// The chapter *Your own state machine* of the book explains how to build client leases and watches with it, and the example
-/// `client_lease` does so.
+/// The chapter *Your own state machine* of the book explains how to build client leases and watches with it, and the
+/// example `client_lease` does so.
 pub trait NodePart<M: StateMachine>: Value + Default + Send + Sync + 'static {
     /// This node begins to lead in this ballot, or stops leading.
     fn leads(&mut self, _ballot: Option<Ballot>, _machine: &M, _out: &mut PartEffects<'_, M>) {}
@@ -31,11 +31,11 @@ pub trait NodePart<M: StateMachine>: Value + Default + Send + Sync + 'static {
     /// A snapshot or an upgrade has replaced the state machine. After a snapshot, this node has missed some commands.
     fn restored(&mut self, _machine: &M, _out: &mut PartEffects<'_, M>) {}
 
-    /// A client asks. Answer the request now, or keep its token and answer later. Let no request wait for long, because a
-    /// client that has gone leaves its token here.
+    /// A client asks. Answer the request now, or keep its token and answer later. Let no request wait for long, because
+    /// a client that has gone leaves its token here.
     ///
-    /// If the query `is_confirmed`, this node leads, and the state machine contains all commands that were answered before
-    /// the query arrived. Otherwise the client has asked this node for its own, perhaps old state.
+    /// If the query `is_confirmed`, this node leads, and the state machine contains all commands that were answered
+    /// before the query arrived. Otherwise the client has asked this node for its own, perhaps old state.
     ///
     /// If this method panics, only the query fails, and the part keeps the changes that it has made. A panic in another
     /// method stops the node. So use [`PartEffects::answer_with`] for a query that has waited.
@@ -56,8 +56,8 @@ impl<'a, M: StateMachine> PartEffects<'a, M> {
         Self(actions, PhantomData)
     }
 
-    /// Proposes a command, if this node leads. It can get lost, also later, or be applied by a later leader. So repeat it
-    /// until the state machine shows it, and let `apply` ignore a late one.
+    /// Proposes a command, if this node leads. It can get lost, also later, or be applied by a later leader. So repeat
+    /// it until the state machine shows it, and let `apply` ignore a late one.
     ///
     /// # Panics
     ///

@@ -6,8 +6,8 @@ use serde::{Deserialize, Serialize};
 
 use super::layout::Layout;
 
-/// The versions of a state machine that a program contains, with the layouts of their types. The default is a program that
-/// reports nothing, because its library is too old: it has version 1.
+/// The versions of a state machine that a program contains, with the layouts of their types. The default is a program
+/// that reports nothing, because its library is too old: it has version 1.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Program {
     pub(super) types: BTreeMap<u32, Types>,

@@ -1,7 +1,8 @@
 //! Writes a state machine into a snapshot, and checks that the snapshot restores it.
 //!
-//! Each part is decoded as soon as it is written, and joined to the parts before it. At the end, the result must equal the
-//! state. Otherwise the node stops before the snapshot replaces the log, so a corrected program can still read everything.
+//! Each part is decoded as soon as it is written, and joined to the parts before it. At the end, the result must equal
+//! the state. Otherwise the node stops before the snapshot replaces the log, so a corrected program can still read
+//! everything.
 
 use alloc::{format, string::String, vec::Vec};
 use core::{any::type_name, fmt::Display};
@@ -112,8 +113,8 @@ pub(super) fn join_parts<M: StateMachine>(reader: &mut Reader<'_>) -> Result<M, 
     Ok(machine)
 }
 
-/// A hash of the encoded state. Unlike `Hash`, it depends neither on the platform nor on the compiler. Unlike a hash of the
-/// snapshot, it does not depend on the size of the parts.
+/// A hash of the encoded state. Unlike `Hash`, it depends neither on the platform nor on the compiler. Unlike a hash of
+/// the snapshot, it does not depend on the size of the parts.
 pub(super) fn hash<M: StateMachine>(machine: &M) -> Option<u64> {
     let mut fold = Fold::new();
     encode_in_pieces(machine, &mut |piece| fold = fold.bytes(piece)).ok()?;

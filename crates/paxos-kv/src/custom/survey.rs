@@ -10,9 +10,9 @@ use serde::{Deserialize, Serialize};
 use super::{encoding::Switch, layout::Layout, program::Program};
 use crate::Request;
 
-/// The programs of all voters and learners, as one node knows them. The nodes of `paxos-server` collect them. If you drive
-/// a [`Service`](crate::Service) yourself, pass it the [`request`](Self::request) from time to time. Without that, a new log
-/// begins with the version of its leader, and keeps it.
+/// The programs of all voters and learners, as one node knows them. The nodes of `paxos-server` collect them. If you
+/// drive a [`Service`](crate::Service) yourself, pass it the [`request`](Self::request) from time to time. Without
+/// that, a new log begins with the version of its leader, and keeps it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Survey {
     /// Whether all programs are equal. This is the first byte, so that the rest is usually not decoded.
@@ -51,8 +51,9 @@ impl Survey {
         self.programs.values().map(Program::version).min().unwrap_or(1)
     }
 
-    /// The switch that a leader may propose. All members must answer, because a silent one may have returned to an older
-    /// program. For a log without commands, a majority is enough, so that a new cluster works before all its nodes run.
+    /// The switch that a leader may propose. All members must answer, because a silent one may have returned to an
+    /// older program. For a log without commands, a majority is enough, so that a new cluster works before all its
+    /// nodes run.
     pub(super) fn switch(&self, is_empty: bool) -> Option<Switch> {
         let silent = self.nodes(|node, _| !self.answered.contains(node)).len();
         let may_begin = is_empty && 2 * silent < self.programs.len();

@@ -51,8 +51,8 @@ impl<M: StateMachine, P> Custom<M, P> {
         self.state.in_effect_mut().unwrap_or_else(|problem| panic!("{problem}"));
     }
 
-    /// The reply to a command that a leader must not propose now. A switch can still come before the slot of the command.
-    /// That does no harm, because each version knows all earlier commands.
+    /// The reply to a command that a leader must not propose now. A switch can still come before the slot of the
+    /// command. That does no harm, because each version knows all earlier commands.
     pub(super) fn refusal(&self, command: &[u8], survey: &[u8]) -> Option<Reply> {
         let version = self.state.version;
         if self.is_undecided() && Survey::read(survey).is_none_or(|survey| 1 < survey.oldest()) {

@@ -1,8 +1,8 @@
 //! A state machine together with its earlier versions, of which one is in effect.
 //!
-//! An updated node runs the earlier type itself until the log raises the version. So it has the same states, answers and
-//! snapshots as a node that is not updated, and an old log keeps its meaning. The idea is that of the machine versions in
-//! RabbitMQ's library `ra`.
+//! An updated node runs the earlier type itself until the log raises the version. So it has the same states, answers
+//! and snapshots as a node that is not updated, and an old log keeps its meaning. The idea is that of the machine
+//! versions in RabbitMQ's library `ra`.
 
 use alloc::{borrow::Cow, boxed::Box, format, string::String, vec::Vec};
 use core::panic::{RefUnwindSafe, UnwindSafe};
@@ -21,8 +21,8 @@ use super::{
 use crate::{Failure, Found, Query, wire::Reader};
 
 impl<M: StateMachine> Upgrade<M> {
-    /// `convert` makes the new state from that of the previous version. Like `apply`, it must be deterministic, and must
-    /// not panic.
+    /// `convert` makes the new state from that of the previous version. Like `apply`, it must be deterministic, and
+    /// must not panic.
     #[must_use]
     pub fn with<Old: StateMachine>(convert: fn(Old) -> M) -> Self {
         const { assert!(Old::VERSION + 1 == M::VERSION, "set VERSION to the VERSION of the old type plus 1") };

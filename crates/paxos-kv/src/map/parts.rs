@@ -1,7 +1,8 @@
 //! Divides a map into parts for a snapshot, and joins them.
 //!
-//! To check the snapshot, the node divides the map into parts, joins them, and compares the result with the map. Unchanged
-//! parts join to the very chunks from which they were cut. So the result needs little memory, and is compared and freed fast.
+//! To check the snapshot, the node divides the map into parts, joins them, and compares the result with the map.
+//! Unchanged parts join to the very chunks from which they were cut. So the result needs little memory, and is compared
+//! and freed fast.
 
 use alloc::sync::{Arc, Weak};
 use core::ops::Bound;
@@ -43,7 +44,8 @@ impl<K: Ord + Clone, V: Clone> Map<K, V> {
         if self.chunks.values().next_back().and_then(|last| last.keys().next_back()).is_some_and(|last| first <= last) {
             return other.chunks.into_values().for_each(|chunk| self.extend(Arc::unwrap_or_clone(chunk)));
         }
-        // Two pieces of one chunk are joined. So are short chunks of unknown origin, because many chunks make a clone slow.
+        // Two pieces of one chunk are joined. So are short chunks of unknown origin, because many chunks make a clone
+        // slow.
         let origin = other.first_cut_from.upgrade();
         if let Some((last, first)) = self.chunks.values_mut().next_back().zip(other.chunks.first_entry())
             && (origin.is_none() || self.last_cut_from.ptr_eq(&other.first_cut_from))

@@ -6,7 +6,8 @@ use super::{Log, Service};
 use crate::State;
 
 impl<R: Log, S: State> Service<R, S> {
-    /// Handles a message like `step`, but passes it to `handler`: a method of the replica, such as `on_early_heartbeat`.
+    /// Handles a message like `step`, but passes it to `handler`: a method of the replica, such as
+    /// `on_early_heartbeat`.
     pub fn receive_with(
         &mut self,
         handler: fn(&mut R, NodeId, R::Message, &mut EffectsOf<R>),

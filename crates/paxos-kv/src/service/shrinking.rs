@@ -1,7 +1,7 @@
 //! Notices that the state has shrunk.
 //!
-//! Snapshots usually follow the bytes that were applied, and a deletion has hardly any. So the last snapshot would keep the
-//! deleted data in memory, on disk and in each backup, until many new bytes have been written.
+//! Snapshots usually follow the bytes that were applied, and a deletion has hardly any. So the last snapshot would keep
+//! the deleted data in memory, on disk and in each backup, until many new bytes have been written.
 
 use core::hash::{Hash, Hasher};
 
@@ -21,7 +21,8 @@ pub(super) struct Shrinking {
 impl Shrinking {
     pub(super) const NEW: Self = Self { largest: 0, is_urgent: false, times: 0 };
 
-    /// Notes the size of the state. Returns whether it has shrunk by a quarter, and by enough bytes to be worth a snapshot.
+    /// Notes the size of the state. Returns whether it has shrunk by a quarter, and by enough bytes to be worth a
+    /// snapshot.
     pub(super) fn note(&mut self, bytes: usize, options: &Options) -> bool {
         let bytes = bytes as u64;
         let least = (options.compact_after / 8).max(1);

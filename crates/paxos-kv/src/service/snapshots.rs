@@ -25,7 +25,8 @@ impl<R: Log, S: State> Service<R, S> {
         self.with_part(out, S::restored);
     }
 
-    /// If the state has shrunk, the next snapshot begins at once. It replaces an unfinished one, which has the deleted data.
+    /// If the state has shrunk, the next snapshot begins at once. It replaces an unfinished one, which has the deleted
+    /// data.
     pub(super) fn follow_size(&mut self) {
         if self.note_size() {
             self.shrinking.is_urgent = true;

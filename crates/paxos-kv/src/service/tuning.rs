@@ -31,8 +31,8 @@ impl<R: Log, S: State> Service<R, S> {
         self
     }
 
-    /// With `true`, as many confirmations of reads can be in progress as [batches](crate::Options::pipeline), instead of one. This
-    /// saves a read up to one round trip, if the replica of a leader has the option of the same name.
+    /// With `true`, as many confirmations of reads can be in progress as [batches](crate::Options::pipeline), instead
+    /// of one. This saves a read up to one round trip, if the replica of a leader has the option of the same name.
     #[must_use]
     pub const fn with_overlapping_reads(mut self, is_on: bool) -> Self {
         self.tuning.0.short_waits = is_on;

@@ -1,4 +1,5 @@
-//! Versions of the state. The driver reports which programs the members run, and the state decides what follows from it.
+//! Versions of the state. The driver reports which programs the members run, and the state decides what follows from
+//! it.
 
 use paxos_messages::Bytes;
 

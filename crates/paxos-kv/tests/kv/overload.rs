@@ -1,5 +1,5 @@
-//! Tests of a client with more callers than its session has room for. The node is a real `Machine` in the same thread, which
-//! answers only when the test says so. So nothing depends on time.
+//! Tests of a client with more callers than its session has room for. The node is a real `Machine` in the same thread,
+//! which answers only when the test says so. So nothing depends on time.
 
 use std::{
     collections::VecDeque,
@@ -156,7 +156,8 @@ async fn callers_with_long_answers_wait_in_order() {
     assert!((1..lengths.len()).contains(&bench.refusals), "{}: the client must learn the length", bench.refusals);
 }
 
-/// The first answer to each command is lost, and the client repeats it. All copies arrive again later, in reverse order.
+/// The first answer to each command is lost, and the client repeats it. All copies arrive again later, in reverse
+/// order.
 #[tokio::test]
 async fn a_refused_command_is_executed_once() {
     let mut bench = Bench::new();

@@ -49,8 +49,8 @@ fn grid<P: Replica>(name: &str, make: fn(NodeId, Quorums, bool) -> P) {
     }
 }
 
-/// The milliseconds until a leader serves: at the start, after a crash, after a crash when all is quick again, and after a
-/// time without a quorum.
+/// The milliseconds until a leader serves: at the start, after a crash, after a crash when all is quick again, and
+/// after a time without a quorum.
 fn run<P: Replica>(cluster: &Cluster<P>, round_trip: u64, sync: u32, seed: u64) -> Result<[u64; 4], &'static str> {
     let (nodes, mut watch) = (cluster.quorums.members().len(), |_: Happening<'_, P>| {});
     let mut conditions = Conditions { jitter: Jitter::Exponential(MS / 10), ..Conditions::calm(nodes) };

@@ -25,8 +25,8 @@ pub trait Answers<P: Process> {
         false
     }
 
-    /// Whether this request from the same program is dropped if its caller stops waiting before the process takes it. By
-    /// default, the process still gets it.
+    /// Whether this request from the same program is dropped if its caller stops waiting before the process takes it.
+    /// By default, the process still gets it.
     fn ends_with_caller(&self, ask: &Self::Ask) -> bool {
         let _ = ask;
         false
@@ -42,15 +42,15 @@ pub trait Answers<P: Process> {
     /// Translates a client request with this token into a request of the process.
     fn ask(&mut self, token: u64, ask: Self::Ask) -> P::Request;
 
-    /// The request with which the process makes a snapshot of its application, if it can do so. The node sends it before
-    /// it replaces its log, because a new snapshot makes the log shorter. The default is `None`.
+    /// The request with which the process makes a snapshot of its application, if it can do so. The node sends it
+    /// before it replaces its log, because a new snapshot makes the log shorter. The default is `None`.
     fn snapshot(&self) -> Option<P::Request> {
         None
     }
 
-    /// The request with which the process hands over to another node, if it leads. The node asks for it repeatedly while its disk
-    /// [is behind](paxos_process::Syncs::is_behind). The default is `None`: the other nodes then replace a leader a little later,
-    /// when it has to wait for its disk.
+    /// The request with which the process hands over to another node, if it leads. The node asks for it repeatedly
+    /// while its disk [is behind](paxos_process::Syncs::is_behind). The default is `None`: the other nodes then replace
+    /// a leader a little later, when it has to wait for its disk.
     fn hand_over(&mut self) -> Option<P::Request> {
         None
     }

@@ -1,8 +1,8 @@
 //! A client connection for many requests at the same time. Client libraries can be built on it.
 //!
 //! A caller passes its request to the task of the connection, and gets a future. The task writes all requests that wait
-//! with one system call, and passes each answer to its future. So a thousand open requests cost a thousand futures and a
-//! few system calls.
+//! with one system call, and passes each answer to its future. So a thousand open requests cost a thousand futures and
+//! a few system calls.
 
 use std::{
     collections::HashMap,
@@ -70,8 +70,8 @@ struct Asked<O> {
 /// The sender of the answer, and the place of the request.
 type Answering<O> = (oneshot::Sender<Result<O, ClientError>>, Place);
 
-/// The place of an open request. The task has one of two clones, and the future the other one. The place is free as soon
-/// as one of them is dropped: when the answer arrives, or when the caller stops waiting.
+/// The place of an open request. The task has one of two clones, and the future the other one. The place is free as
+/// soon as one of them is dropped: when the answer arrives, or when the caller stops waiting.
 #[derive(Clone)]
 struct Place(Arc<Mutex<Option<OwnedSemaphorePermit>>>);
 
@@ -157,8 +157,8 @@ impl<Q: Serialize, O: DeserializeOwned + Send + 'static> Connection<Q, O> {
         Self::reach_node(None, address, cluster, key, deadline).await
     }
 
-    /// The same as [`reach`](Self::reach), but an address works only if the `wanted` node answers there. So one name can
-    /// have the addresses of several nodes.
+    /// The same as [`reach`](Self::reach), but an address works only if the `wanted` node answers there. So one name
+    /// can have the addresses of several nodes.
     #[doc(hidden)]
     pub async fn reach_node(
         wanted: Option<NodeId>,

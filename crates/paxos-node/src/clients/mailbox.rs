@@ -158,8 +158,8 @@ impl<P: Process, A: Answers<P>> Clone for Postbox<P, A> {
     }
 }
 
-/// A [`Postbox`] for requests of type `Q` with replies of type `R`. The stores on all protocols have the same two types, so
-/// they share the code that serves a client.
+/// A [`Postbox`] for requests of type `Q` with replies of type `R`. The stores on all protocols have the same two
+/// types, so they share the code that serves a client.
 pub(crate) trait ForClients<Q, R>: Sync {
     fn connected(&self, connection: u64, is_operator: bool, answers: mpsc::UnboundedSender<AnswerBatch<R>>);
 

@@ -10,7 +10,8 @@ use crate::Disk;
 /// What a disk does next. `R` is the type of its records.
 pub(super) enum Job<R> {
     Sync,
-    /// Writes one piece of a new log, so that no vote waits for long. Before the first piece, the job has the checkpoint.
+    /// Writes one piece of a new log, so that no vote waits for long. Before the first piece, the job has the
+    /// checkpoint.
     Copy(Option<Vec<R>>),
     /// Replaces the log by this many records. The job has them if the disk cannot write them in pieces.
     Replace(usize, Option<Vec<R>>),

@@ -337,7 +337,8 @@ fn messages_wait_for_timers_that_are_due_unless_these_wait_for_messages() {
     }
 }
 
-/// On a slow machine, a timer is overdue again before the next one has fired. Here each of two timers sets itself again.
+/// On a slow machine, a timer is overdue again before the next one has fired. Here each of two timers sets itself
+/// again.
 #[test]
 fn new_timers_do_not_keep_waiting_inputs_out() {
     let run = WORKS.run(1, &[&[Do::SetTimer(AGAIN), Do::SetTimer(AGAIN + 2)], &[Do::Output(1)]]);

@@ -125,7 +125,8 @@ impl<'a, 'd, P: Process, D: Disk<P::Record, Error: Into<E>>, E> Writer<'a, 'd, P
         Ok(())
     }
 
-    /// Begins a job, and waits for it as long as `patience`. Without a limit, this saves the time to wake the other thread.
+    /// Begins a job, and waits for it as long as `patience`. Without a limit, this saves the time to wake the other
+    /// thread.
     fn run(&mut self, job: writer::Job, patience: Option<Duration>, observer: &mut impl Observer<P>) -> Result<(), E> {
         self.desk.lock().job = Some(match job {
             writer::Job::Sync => Job::Sync,
@@ -188,7 +189,8 @@ impl<'a, 'd, P: Process, D: Disk<P::Record, Error: Into<E>>, E> Writer<'a, 'd, P
         }
     }
 
-    /// The time until [`work`](Self::work) or [`advise`](Self::advise) has something to do. The end of a job is an input.
+    /// The time until [`work`](Self::work) or [`advise`](Self::advise) has something to do. The end of a job is an
+    /// input.
     pub(super) fn next_work(&self) -> Option<Duration> {
         let now = self.now();
         self.rules.next_turn(now).map(|at| at.saturating_sub(now))

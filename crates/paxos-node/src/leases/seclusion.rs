@@ -1,9 +1,9 @@
 //! The time after a start in which a process receives no message, because it may have confirmed a lease.
 //!
-//! Each promise and each vote is a message, also if a node gives it to itself. So a process without messages can neither
-//! lead nor help another node to lead, whatever its protocol and its quorums are. The node has no connections in this time,
-//! and the messages of the process to itself wait here. Requests do not wait: the node reports its status, refuses what
-//! needs a leader, and stops when it is asked to.
+//! Each promise and each vote is a message, also if a node gives it to itself. So a process without messages can
+//! neither lead nor help another node to lead, whatever its protocol and its quorums are. The node has no connections
+//! in this time, and the messages of the process to itself wait here. Requests do not wait: the node reports its
+//! status, refuses what needs a leader, and stops when it is asked to.
 //!
 //! The caller passes the current time, so this module never reads the system clock.
 
@@ -38,8 +38,8 @@ impl<P: Process> Seclusion<P> {
         }
     }
 
-    /// When a timer begins that is set at `now`, and that waits for messages. If it began earlier, the node would take its
-    /// own seclusion for a failure of the leader, or for a slow network.
+    /// When a timer begins that is set at `now`, and that waits for messages. If it began earlier, the node would take
+    /// its own seclusion for a failure of the leader, or for a slow network.
     pub(crate) fn begin_of_wait(&self, now: Instant) -> Instant {
         self.end.map_or(now, |end| end.max(now))
     }

@@ -35,7 +35,8 @@ pub struct Address {
 type Done = Box<dyn FnOnce(io::Result<Vec<SocketAddr>>) + Send>;
 
 impl Address {
-    /// For tools: the host name under which this program has [found](Self::resolve) `address`, or else the address itself.
+    /// For tools: the host name under which this program has [found](Self::resolve) `address`, or else the address
+    /// itself.
     #[doc(hidden)]
     #[must_use]
     pub fn behind(address: SocketAddr) -> Self {
@@ -46,9 +47,9 @@ impl Address {
         }
     }
 
-    /// For tools: calls `connect` with the addresses of a node that was found at `address`, until one call succeeds. These are
-    /// `address` and those that the name [behind](Self::behind) it has now. A name server that is slow or down delays the
-    /// caller only for a moment.
+    /// For tools: calls `connect` with the addresses of a node that was found at `address`, until one call succeeds.
+    /// These are `address` and those that the name [behind](Self::behind) it has now. A name server that is slow or
+    /// down delays the caller only for a moment.
     ///
     /// # Errors
     ///

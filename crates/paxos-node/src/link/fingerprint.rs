@@ -15,7 +15,8 @@ pub struct Fingerprint {
 }
 
 impl Fingerprint {
-    /// The fingerprint of the cluster to which a data directory belongs. It says nothing if the directory has no valid ID.
+    /// The fingerprint of the cluster to which a data directory belongs. It says nothing if the directory has no valid
+    /// ID.
     #[must_use]
     pub fn of_directory(directory: &Path) -> Self {
         Self { cluster: cluster_file::read(directory).ok().flatten(), run: None }
@@ -33,7 +34,8 @@ impl Fingerprint {
         self.marks().zip(other.marks()).is_some_and(|(own, other)| own.is_same(other))
     }
 
-    /// A random number that the node has drawn at its start, if its members can change. A copy of the node has another one.
+    /// A random number that the node has drawn at its start, if its members can change. A copy of the node has another
+    /// one.
     #[must_use]
     pub const fn run(&self) -> Option<u64> {
         self.run

@@ -76,8 +76,8 @@ impl Outbound {
         self.added(start);
     }
 
-    /// Closes the open frame if it is long enough. If the last value, which begins at `start`, makes it too long, the value
-    /// gets the next frame.
+    /// Closes the open frame if it is long enough. If the last value, which begins at `start`, makes it too long, the
+    /// value gets the next frame.
     fn added(&mut self, start: usize) {
         let mut frame = self.open();
         if frame + FRAME_HEADER + MAX_VALUES < self.bytes.len() {

@@ -72,8 +72,8 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Channel<S> {
 
     /// Carries out the node's side of the handshake. If this node has a key, a program without the key receives only
     /// the ID of this node and, if it claims to be a peer, random IDs and the numbers of a testimony. `admit` decides
-    /// whether the node accepts the caller. With a key, it is called only after the caller has proved that it has the key.
-    /// This method does not send the reason of a refusal: [`refuse`](Self::refuse) does.
+    /// whether the node accepts the caller. With a key, it is called only after the caller has proved that it has the
+    /// key. This method does not send the reason of a refusal: [`refuse`](Self::refuse) does.
     pub(crate) async fn accept<T>(
         &mut self,
         own: &Own,
@@ -207,8 +207,8 @@ impl Caller {
         Ok(Reached { node, fields, outgoing, incoming, proof, proving: secret.filter(|_| has_proof) })
     }
 
-    /// The error for a refusal by `node`. A program without the key can pass the hello on to any other node, and then add
-    /// a refusal to the valid proof of that node. So only the expected peer counts. It does not count in version 7,
+    /// The error for a refusal by `node`. A program without the key can pass the hello on to any other node, and then
+    /// add a refusal to the valid proof of that node. So only the expected peer counts. It does not count in version 7,
     /// which has no proof of an admission, and no refusal that needs an action.
     fn refused(&self, reason: String, node: Option<NodeId>) -> ReadError {
         if self.has_fields && self.peer.is_some() && node == self.peer {

@@ -27,14 +27,14 @@
 //! In every version, a hello begins with the version number, and refusals have the same format. So two nodes with
 //! different versions can still report why they refuse each other.
 //!
-//! The table shows version 7. Nodes and clients use version 8. In version 8, a hello and a challenge end with a
-//! list of *fields*, and the proofs cover them. The list begins with its length (u64). Each field has a number (u8), a
-//! length (u64) and its bytes. A node ignores fields that it does not know, so fields can be added without a new
-//! version. Field 1 has the [`Introduction`]. Field 2 is empty, and means that the node knows messages that join
-//! several others. Field 3 means that the node understands changes of members. In a hello, it has the address of the
-//! caller as text: see `paxos_host::routes`. Field 4 has the [`ClusterId`], which can be empty. If both ends send
-//! field 4, the answer to a proof ends with a proof of its own (32 bytes). If a node of version 7 refuses version 8, the
-//! caller tries again with version 7: see `versions.rs`.
+//! The table shows version 7. Nodes and clients use version 8. In version 8, a hello and a challenge end with a list of
+//! *fields*, and the proofs cover them. The list begins with its length (u64). Each field has a number (u8), a length
+//! (u64) and its bytes. A node ignores fields that it does not know, so fields can be added without a new version.
+//! Field 1 has the [`Introduction`]. Field 2 is empty, and means that the node knows messages that join several others.
+//! Field 3 means that the node understands changes of members. In a hello, it has the address of the caller as text:
+//! see `paxos_host::routes`. Field 4 has the [`ClusterId`], which can be empty. If both ends send field 4, the answer
+//! to a proof ends with a proof of its own (32 bytes). If a node of version 7 refuses version 8, the caller tries again
+//! with version 7: see `versions.rs`.
 //!
 //! Field 5 has the [`Testimony`]. If the caller sends it, the heartbeats of the node can contain its past.
 //! Field 12 has the entries of this testimony, if its protocol has any.

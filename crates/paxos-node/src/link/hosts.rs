@@ -1,7 +1,7 @@
 //! The host name under which this program has found an IP address.
 //!
-//! Clients and tools keep the `SocketAddr` that they have got from `Address::resolve`. But a certificate must contain the name
-//! that the user has given, and a node can move together with its name. So that method notes the name here.
+//! Clients and tools keep the `SocketAddr` that they have got from `Address::resolve`. But a certificate must contain
+//! the name that the user has given, and a node can move together with its name. So that method notes the name here.
 
 use std::{collections::BTreeMap, net::SocketAddr, sync::Mutex};
 

@@ -1,9 +1,10 @@
 //! The key of a cluster. All programs that have it are trusted, and no others.
 //!
 //! One shared secret needs no authority, no clock and no renewals. But it does not hide the data, and it does not tell
-//! clients from nodes. Certificates do both: see `tls.rs`. A key can carry them, so that one value has everything that a
-//! program needs to connect. For the same reason, the key of a client or tool can be bound to one cluster: see `belief` in `paxos-host`.
-//! A new field in a public configuration would break importers. This way, all code that passes the key also has TLS, and refuses other clusters.
+//! clients from nodes. Certificates do both: see `tls.rs`. A key can carry them, so that one value has everything that
+//! a program needs to connect. For the same reason, the key of a client or tool can be bound to one cluster: see
+//! `belief` in `paxos-host`. A new field in a public configuration would break importers. This way, all code that
+//! passes the key also has TLS, and refuses other clusters.
 
 use std::{
     error::Error,

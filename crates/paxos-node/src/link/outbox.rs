@@ -1,5 +1,5 @@
-//! The messages that wait for the peers. `Backlog` of `paxos-process` decides which of them are kept, and in which order
-//! they leave.
+//! The messages that wait for the peers. `Backlog` of `paxos-process` decides which of them are kept, and in which
+//! order they leave.
 
 use std::{
     collections::BTreeMap,
@@ -134,8 +134,8 @@ impl Queue {
         self.change(|backlog, dropped| backlog.connected(is_connected, self.origin.elapsed(), dropped));
     }
 
-    /// Takes the messages that leave next and have waited for `delay`, up to `most`. After bulk messages of a whole frame,
-    /// other messages can leave again.
+    /// Takes the messages that leave next and have waited for `delay`, up to `most`. After bulk messages of a whole
+    /// frame, other messages can leave again.
     pub(super) fn take(&self, most: usize, delay: Duration) -> Vec<Vec<u8>> {
         let mut messages = Vec::new();
         let until = if delay.is_zero() { Some(Duration::MAX) } else { self.origin.elapsed().checked_sub(delay) };

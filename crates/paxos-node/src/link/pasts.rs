@@ -1,5 +1,5 @@
-//! Shares what a node and its peers have stored between the process and the connections. The rules that find an old copy of
-//! the data are in `paxos_host::peers`.
+//! Shares what a node and its peers have stored between the process and the connections. The rules that find an old
+//! copy of the data are in `paxos_host::peers`.
 
 use std::{
     hash::{BuildHasher, RandomState},

@@ -1,7 +1,7 @@
 //! Measures the round trip of a link, and asks the peer how long its syncs take.
 //!
-//! A *ping* is an empty frame among the messages. The peer answers with a [`Pong`] among its heartbeats. An earlier version
-//! ignores empty frames and sends none, so it never gets a pong that it could not read.
+//! A *ping* is an empty frame among the messages. The peer answers with a [`Pong`] among its heartbeats. An earlier
+//! version ignores empty frames and sends none, so it never gets a pong that it could not read.
 
 use std::{
     convert::Infallible,
@@ -16,7 +16,8 @@ use tokio::{
     time::{Instant, sleep},
 };
 
-/// The answer to a ping. In its frame, it follows an empty past. [`Delay::last_sync`] comes after it, if the hello has asked for this.
+/// The answer to a ping. In its frame, it follows an empty past. [`Delay::last_sync`] comes after it, if the hello has
+/// asked for this.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct Pong {
     /// The time that a sync of the sender takes.

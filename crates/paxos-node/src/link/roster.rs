@@ -29,15 +29,15 @@ pub(super) enum Access {
 }
 
 impl Roster {
-    /// Creates the roster of `node`. `addresses` has those that the operator has given, also that of the node itself. They
-    /// are tried before all addresses that the node learns later.
+    /// Creates the roster of `node`. `addresses` has those that the operator has given, also that of the node itself.
+    /// They are tried before all addresses that the node learns later.
     #[must_use]
     pub fn new(node: NodeId, addresses: BTreeMap<NodeId, Address>) -> Self {
         Self(watch::Sender::new(State::new(node, addresses, RandomState::new().hash_one(node))))
     }
 
-    /// The members have changed. The node connects to these `members`, and refuses the `removed` nodes permanently. If it
-    /// is removed itself, it stops. From now on, it also refuses nodes of a version that cannot read changes.
+    /// The members have changed. The node connects to these `members`, and refuses the `removed` nodes permanently. If
+    /// it is removed itself, it stops. From now on, it also refuses nodes of a version that cannot read changes.
     pub fn change(&self, members: impl IntoIterator<Item = (NodeId, Address)>, removed: NodeSet) {
         self.modify(|state| state.change(members, removed));
     }
@@ -47,8 +47,9 @@ impl Roster {
         self.modify(|state| state.relocate(members));
     }
 
-    /// A node without data takes its cluster ID from the first peer that it reaches. But the address of a dead member may
-    /// now belong to another cluster. So for a few seconds, such a node calls only these `peers`, which are known to run.
+    /// A node without data takes its cluster ID from the first peer that it reaches. But the address of a dead member
+    /// may now belong to another cluster. So for a few seconds, such a node calls only these `peers`, which are known
+    /// to run.
     pub fn call_first(&self, peers: NodeSet) {
         self.modify(|state| state.call_first(peers));
     }
@@ -72,8 +73,8 @@ impl Roster {
         self.0.borrow().claimed(node)
     }
 
-    /// Whether all addresses of members that the operator has given differ from those in the log, as in a copy of a cluster.
-    /// The node then neither calls nor reports the addresses in the log.
+    /// Whether all addresses of members that the operator has given differ from those in the log, as in a copy of a
+    /// cluster. The node then neither calls nor reports the addresses in the log.
     #[must_use]
     pub fn is_elsewhere(&self) -> bool {
         self.0.borrow().is_elsewhere()
@@ -130,8 +131,8 @@ impl Roster {
         self.0.borrow().peers()
     }
 
-    /// Waits until the log has the address of this node, and `peer` still does not call. If this node has moved, the peer may
-    /// be unable to get the log before a new hello confirms the address.
+    /// Waits until the log has the address of this node, and `peer` still does not call. If this node has moved, the
+    /// peer may be unable to get the log before a new hello confirms the address.
     pub(crate) async fn until_missed_by(&self, peer: NodeId) {
         self.until(|state| state.presence().is_confirmed).await;
         sleep(NEXT_CALL).await;
@@ -144,8 +145,8 @@ impl Roster {
         self.peers().difference(linked)
     }
 
-    /// Waits until a moment after `node` was removed. In this moment, a removed leader can hand over, and clients can ask
-    /// a removed node for the new members.
+    /// Waits until a moment after `node` was removed. In this moment, a removed leader can hand over, and clients can
+    /// ask a removed node for the new members.
     pub(crate) async fn gone(&self, node: NodeId) {
         self.until(|state| state.removed().contains(node)).await;
         sleep(FAREWELL).await;

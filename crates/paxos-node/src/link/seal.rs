@@ -1,9 +1,9 @@
 //! The authentication of a connection: a handshake proves that both ends have the key, and each frame has a tag.
 //!
-//! Each end sends a nonce with 24 random bytes. The *transcript* is everything that was sent before the first proof: the
-//! whole hello of the caller (version, cluster, caller, expected node, membership, protocol, nonce and fields), and the
-//! ID, the nonce and the fields of the node. From the transcript and the [`Key`] of the cluster, both ends derive the
-//! same secret. From this secret they derive all proofs and keys, each with its own label:
+//! Each end sends a nonce with 24 random bytes. The *transcript* is everything that was sent before the first proof:
+//! the whole hello of the caller (version, cluster, caller, expected node, membership, protocol, nonce and fields), and
+//! the ID, the nonce and the fields of the node. From the transcript and the [`Key`] of the cluster, both ends derive
+//! the same secret. From this secret they derive all proofs and keys, each with its own label:
 //!
 //! ```text
 //! secret              = HMAC(key, transcript)
@@ -30,10 +30,10 @@
 //! tag of frame n      = the first 16 bytes of HMAC(key of the direction, n as u64 LE │ payload)
 //! ```
 //!
-//! Each end offers AES-GCM-SIV by beginning its nonce with [`OFFER`], and both use it if both have offered it. The nonces
-//! are in the transcript, so an attacker cannot remove an offer. A field of the hello would not be enough: any program
-//! can make a client try again in version 7, which has no fields. TLS 1.3 marks its nonce for the same reason (RFC 8446,
-//! §4.1.3).
+//! Each end offers AES-GCM-SIV by beginning its nonce with [`OFFER`], and both use it if both have offered it. The
+//! nonces are in the transcript, so an attacker cannot remove an offer. A field of the hello would not be enough: any
+//! program can make a client try again in version 7, which has no fields. TLS 1.3 marks its nonce for the same reason
+//! (RFC 8446, §4.1.3).
 //!
 //! The table shows the time for a tag in µs, on an x86 processor with AVX2. All libraries are pure Rust.
 //!

@@ -1,8 +1,8 @@
 //! TLS 1.3 with certificates of both sides. The handshake of `hello.rs` and all frames run inside it, unchanged.
 //!
 //! - `options` names the files, `files` reads them, and `certificate` finds the dates and names in a certificate.
-//! - `chain` leads from a certificate to its authority. `checks` verifies the own certificate before it replaces another
-//!   one, also for the `names` of the node. `words` says what is wrong with a certificate.
+//! - `chain` leads from a certificate to its authority. `checks` verifies the own certificate before it replaces
+//!   another one, also for the `names` of the node. `words` says what is wrong with a certificate.
 //! - `sessions` begins connections, `records` reads and writes them, and `causes` explains their errors.
 //! - `absent` replaces all that needs rustls, in a program without the feature `tls`.
 //! - `watch` tells the operator of a node when its certificate ends, and when all its connections use TLS.
@@ -57,9 +57,9 @@ pub(super) use {records::Session, sessions::Sessions};
 
 /// The certificates of a node or a client. They need the feature `tls`.
 ///
-/// They go wherever a [`Key`](crate::Key) goes: use [`Key::with_tls`](crate::Key::with_tls), or `Key::from` if the cluster
-/// has no secret. Each new connection uses the current content of the files, unless that is worse than the earlier
-/// content: see [`has_refused_renewal`](Self::has_refused_renewal).
+/// They go wherever a [`Key`](crate::Key) goes: use [`Key::with_tls`](crate::Key::with_tls), or `Key::from` if the
+/// cluster has no secret. Each new connection uses the current content of the files, unless that is worse than the
+/// earlier content: see [`has_refused_renewal`](Self::has_refused_renewal).
 ///
 /// ```no_run
 /// use paxos_node::{Key, Tls, TlsOptions};
@@ -70,8 +70,8 @@ pub(super) use {records::Session, sessions::Sessions};
 #[derive(Clone)]
 pub struct Tls(Arc<Shared>);
 
-/// The certificates of a server of HTTP/2 and HTTP/1.1, whose clients are other programs. They may also use TLS 1.2. They need
-/// a certificate only if the options have a trusted authority. The files are renewed like those of [`Tls`].
+/// The certificates of a server of HTTP/2 and HTTP/1.1, whose clients are other programs. They may also use TLS 1.2.
+/// They need a certificate only if the options have a trusted authority. The files are renewed like those of [`Tls`].
 #[derive(Clone, Debug)]
 pub struct HttpTls(Tls);
 
@@ -133,8 +133,9 @@ impl Tls {
     ///
     /// # Errors
     ///
-    /// If a file is missing or invalid, if a private key does not belong to its certificate, or without the feature `tls`.
-    /// The kind is [`ResourceBusy`](io::ErrorKind::ResourceBusy) if another program may not have finished to write the files.
+    /// If a file is missing or invalid, if a private key does not belong to its certificate, or without the feature
+    /// `tls`. The kind is [`ResourceBusy`](io::ErrorKind::ResourceBusy) if another program may not have finished to
+    /// write the files.
     pub fn check(&self) -> io::Result<()> {
         self.sessions().map(drop)
     }
@@ -147,8 +148,8 @@ impl Tls {
 
     /// Whether the files have changed, but their earlier content stays in use. The log says why.
     ///
-    /// A node verifies a new certificate as its peers and clients will: its dates, usages, chain and names. A client checks
-    /// the dates and the usage. A renewal is also refused while it has replaced only one file of a pair.
+    /// A node verifies a new certificate as its peers and clients will: its dates, usages, chain and names. A client
+    /// checks the dates and the usage. A renewal is also refused while it has replaced only one file of a pair.
     #[must_use]
     pub fn has_refused_renewal(&self) -> bool {
         self.sessions().is_ok() && self.last().as_ref().is_some_and(|last| last.refused.is_some())
@@ -230,8 +231,8 @@ impl HttpTls {
         tls.check().map(|()| Self(tls))
     }
 
-    /// Says that clients reach the server at `address`, which is `HOST:PORT`. A renewal must then keep this host. The same
-    /// holds for the names that clients have used.
+    /// Says that clients reach the server at `address`, which is `HOST:PORT`. A renewal must then keep this host. The
+    /// same holds for the names that clients have used.
     pub fn is_reached_at(&self, address: &str) {
         self.0.0.names.add(&host(address), false);
     }

@@ -1,9 +1,9 @@
 //! Whether a node may call a peer in version 7, which has no data IDs and no cluster ID.
 //!
 //! A node of version 7 refuses version 8 before any proof of the key, so every program can send this refusal. A node
-//! therefore believes it only for a peer that it has never seen with version 8. A stored data ID shows this also after a
-//! restart. If the operator really returns a peer to version 7, that peer calls this node in version 7 and proves the key.
-//! From then on, this node believes the refusal again.
+//! therefore believes it only for a peer that it has never seen with version 8. A stored data ID shows this also after
+//! a restart. If the operator really returns a peer to version 7, that peer calls this node in version 7 and proves the
+//! key. From then on, this node believes the refusal again.
 
 use std::{
     collections::BTreeMap,

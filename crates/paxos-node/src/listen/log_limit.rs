@@ -38,8 +38,8 @@ impl LogRateLimiter {
         Some(std::mem::take(&mut minute.skipped))
     }
 
-    /// The same for an event that is logged once a minute for each machine and cause. So a peer that tries again and again
-    /// with a wrong certificate does not hide what is wrong with another one.
+    /// The same for an event that is logged once a minute for each machine and cause. So a peer that tries again and
+    /// again with a wrong certificate does not hide what is wrong with another one.
     pub(crate) fn once(&self, from: IpAddr, cause: String, now: Instant) -> Option<u64> {
         let mut minute = self.minute(now);
         let is_new = minute.causes.len() < CAUSES && minute.causes.insert((from, cause));

@@ -1,7 +1,7 @@
 //! The mailbox of a process, as the listener sees it.
 //!
-//! Only decoding depends on the protocol. So the listener uses a trait object, and is compiled once for all protocols. This
-//! costs one indirect call for each read from a socket.
+//! Only decoding depends on the protocol. So the listener uses a trait object, and is compiled once for all protocols.
+//! This costs one indirect call for each read from a socket.
 
 use std::pin::Pin;
 

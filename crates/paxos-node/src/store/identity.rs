@@ -15,9 +15,9 @@ pub struct Identity {
     pub node: NodeId,
     /// The name of its cluster.
     pub cluster: String,
-    /// The first members of the cluster and their quorums, such as `{n1,n2,n3} 2 of 3`. Any text is possible, if it is the
-    /// same on all nodes and differs for other members or quorums. If a node used other quorums than before,
-    /// or than its peers, two values could be chosen. Addresses are not included, because nodes can move.
+    /// The first members of the cluster and their quorums, such as `{n1,n2,n3} 2 of 3`. Any text is possible, if it is
+    /// the same on all nodes and differs for other members or quorums. If a node used other quorums than before, or
+    /// than its peers, two values could be chosen. Addresses are not included, because nodes can move.
     pub membership: String,
     /// The protocol and its version, such as `paxos-log/1`. Any text is possible, if it changes when the meaning of
     /// records or messages changes. The records of one protocol can often be decoded as those of another one, with a

@@ -18,8 +18,8 @@ use tokio::sync::SetOnce;
 
 use super::id_files::{self, IdFiles};
 
-/// The data IDs of a node and its peers, and the ID of their cluster. They are stored in the data directory of the node.
-/// Clones share them.
+/// The data IDs of a node and its peers, and the ID of their cluster. They are stored in the data directory of the
+/// node. Clones share them.
 #[derive(Clone)]
 pub struct KnownNodes {
     shared: Arc<Shared>,
@@ -53,8 +53,9 @@ impl KnownNodes {
         id_files::known_nodes(directory.as_ref()).exists()
     }
 
-    /// Removes the file if the node in this directory was started without data and without --new-cluster, and no peer has
-    /// shown that it had data before. Such a node may be a member of a new cluster. Returns whether the file was removed.
+    /// Removes the file if the node in this directory was started without data and without --new-cluster, and no peer
+    /// has shown that it had data before. Such a node may be a member of a new cluster. Returns whether the file was
+    /// removed.
     ///
     /// # Errors
     ///
@@ -87,14 +88,15 @@ impl KnownNodes {
         self.lock().data_ids().met()
     }
 
-    /// Call this when the log of the node has a change of members. The only member of a cluster then no longer waits for a
-    /// peer to confirm that it is new, because no node that joins can know this.
+    /// Call this when the log of the node has a change of members. The only member of a cluster then no longer waits
+    /// for a peer to confirm that it is new, because no node that joins can know this.
     pub fn members_have_changed(&self) {
         self.lock().members_have_changed();
     }
 
-    /// Call this if the node creates a cluster without other members in this run. It calls no peer, so a caller that knows
-    /// earlier data of it is enough for [`lost`](Self::lost). Keep its data in this case: it may have accepted writes.
+    /// Call this if the node creates a cluster without other members in this run. It calls no peer, so a caller that
+    /// knows earlier data of it is enough for [`lost`](Self::lost). Keep its data in this case: it may have accepted
+    /// writes.
     pub fn founds_alone(&self) {
         self.lock().founds_alone();
     }

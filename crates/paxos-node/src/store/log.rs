@@ -44,8 +44,8 @@ struct Checkpoint<R> {
     written: usize,
     /// The size of a piece in bytes.
     piece: u64,
-    /// The bytes that were appended since the last piece. The next piece is longer by at least twice this number. Otherwise, the
-    /// process could append records faster than the checkpoint copies them.
+    /// The bytes that were appended since the last piece. The next piece is longer by at least twice this number.
+    /// Otherwise, the process could append records faster than the checkpoint copies them.
     appended: u64,
     /// Whether the state has shrunk since the checkpoint began, so that another one must follow.
     is_outdated: bool,
@@ -106,8 +106,8 @@ impl<R: Serialize + DeserializeOwned> Store<R> {
     }
 
     /// Sets the length in bytes above which the log should be replaced by a checkpoint. The default is 1 MiB. A
-    /// checkpoint writes the whole durable state of the process. If the disk is nearly full, the log is replaced earlier. After
-    /// the state has shrunk, an eighth of this length is enough.
+    /// checkpoint writes the whole durable state of the process. If the disk is nearly full, the log is replaced
+    /// earlier. After the state has shrunk, an eighth of this length is enough.
     #[must_use]
     pub const fn long_past(mut self, bytes: u64) -> Self {
         self.replacement.long = bytes;
@@ -182,8 +182,8 @@ impl<R: Serialize + DeserializeOwned> Store<R> {
         })
     }
 
-    /// Reports that the checkpoint is postponed, but not again before the log has grown by an eighth. The node continues
-    /// to use the old log, which contains everything.
+    /// Reports that the checkpoint is postponed, but not again before the log has grown by an eighth. The node
+    /// continues to use the old log, which contains everything.
     fn put_off(&mut self, why: &dyn fmt::Display) {
         let length = self.len_bytes();
         if length < self.warned + self.warned / 8 {
@@ -297,7 +297,8 @@ impl<R: Serialize> Checkpoint<R> {
     /// Writes the next piece. Returns whether everything is written and stable.
     fn advance(&mut self, buffer: &mut Vec<u8>) -> Result<bool, StoreError> {
         let appended = mem::take(&mut self.appended);
-        // A checkpoint keeps its snapshot and the later records in memory. So it hurries, but votes wait for each piece.
+        // A checkpoint keeps its snapshot and the later records in memory. So it hurries, but votes wait for each
+        // piece.
         let haste = (6 * appended).min(16 * PIECE);
         let end = self.new.len_bytes() + self.piece + 2 * appended + haste;
         while self.new.len_bytes() < end {

@@ -1,7 +1,7 @@
 //! The mark of a data directory that has turned out to be an old copy.
 //!
-//! At the next start, the peer that has shown this may be down, or the node may have written new records in the place of the
-//! missing ones. So the node stores the explanation in the file [`FILE`], and does not start while it is there.
+//! At the next start, the peer that has shown this may be down, or the node may have written new records in the place
+//! of the missing ones. So the node stores the explanation in the file [`FILE`], and does not start while it is there.
 
 use std::{error::Error, fmt, fs, io, path::Path};
 
@@ -10,8 +10,8 @@ use paxos_wal::{replace_file, sync_directory};
 /// The error of a node whose peers know that it has stored more than its data contain.
 ///
 /// The node stops with it in [`NodeError::Disk`](crate::NodeError::Disk). With the same directory,
-/// [`KnownNodes::open`](crate::KnownNodes::open) then fails with it too. Unless you have the newer directory, treat the node
-/// like one that has lost its disk.
+/// [`KnownNodes::open`](crate::KnownNodes::open) then fails with it too. Unless you have the newer directory, treat the
+/// node like one that has lost its disk.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct OldCopy(String);

@@ -61,13 +61,14 @@ impl Replacement {
         if is_nearly_full(self.free.0, self.needed.unwrap_or(length)) {
             return self.shortest + gain(self.shortest) <= length && self.has_grown(length, 64, STEP / 4);
         }
-        // Frequent attempts succeed soon after a snapshot. The new log is then short, and it is complete before the process drops
-        // this snapshot, which would otherwise stay in memory beside its two successors.
+        // Frequent attempts succeed soon after a snapshot. The new log is then short, and it is complete before the
+        // process drops this snapshot, which would otherwise stay in memory beside its two successors.
         let (part, least) = if self.waits { (64, STEP / 2) } else { (16, STEP) };
         self.limit().max(2 * self.copied) < length && self.has_grown(length, part, least)
     }
 
-    /// A log of at most this length stays, unless the disk gets full. Deleted data leave the disk sooner than old commands.
+    /// A log of at most this length stays, unless the disk gets full. Deleted data leave the disk sooner than old
+    /// commands.
     const fn limit(&self) -> u64 {
         if self.has_shrunk { self.long / 8 } else { self.long }
     }
@@ -83,7 +84,8 @@ impl Replacement {
         if !is_nearly_full(free, needed) {
             let least_gain = if self.has_shrunk { needed / 4 } else { needed };
             let is_worth_it = self.limit() < length && (needed <= STEP || needed + least_gain <= length);
-            // A new log that is much shorter than this one often consists mostly of commands that a snapshot would replace.
+            // A new log that is much shorter than this one often consists mostly of commands that a snapshot would
+            // replace.
             let can_wait = free.is_none_or(|free| 8 * length < free);
             self.waits = is_worth_it && can_wait && !self.waits && STEP < needed && 4 * needed <= length;
             return match (is_worth_it, self.waits) {
@@ -101,7 +103,8 @@ impl Replacement {
         }
     }
 
-    /// The state has shrunk, so the earlier lengths say nothing about the next log. Its snapshot is new, so none is asked for.
+    /// The state has shrunk, so the earlier lengths say nothing about the next log. Its snapshot is new, so none is
+    /// asked for.
     pub(super) fn shrunk(&mut self) {
         *self = Self { free: self.free, asked: true, waits: true, has_shrunk: true, ..Self::new(self.long) };
     }

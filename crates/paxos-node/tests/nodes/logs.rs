@@ -48,7 +48,8 @@ fn start(places: &Places, timeouts: &Timeouts, id: u8, beginning: Beginning) -> 
 
 /// Proposes `value` at these nodes until it is chosen, but not for longer than `limit`. Returns its slot.
 ///
-/// If a leader is replaced before another node has voted, its value is neither chosen nor refused. So each attempt has a limit.
+/// If a leader is replaced before another node has voted, its value is neither chosen nor refused. So each attempt has
+/// a limit.
 fn write(nodes: &[&Running], value: &str, limit: Duration) -> Option<u64> {
     let end = Instant::now() + limit;
     let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build().unwrap();
@@ -162,7 +163,8 @@ async fn commands_share_messages_except_to_a_node_with_an_earlier_version() {
     assert!(messages.iter().any(|message| matches!(message, Message::Accept { .. })), "{messages:?}");
 }
 
-/// The shortest election timeout is longer than the test may take, so only the closed connections can start the election.
+/// The shortest election timeout is longer than the test may take, so only the closed connections can start the
+/// election.
 #[tokio::test]
 async fn the_followers_notice_at_once_that_the_leader_has_ended() {
     let election = 10 * WAIT_LIMIT..=10 * WAIT_LIMIT + Duration::from_millis(400);

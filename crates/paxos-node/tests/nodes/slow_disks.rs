@@ -25,8 +25,8 @@ type Log = Replica<String>;
 /// A disk that knows only the slots of its votes. It also observes its node.
 #[derive(Clone, Default)]
 struct Slow {
-    /// The mutant, as a wrapper between the real loop and its disk: the end of each sync releases the votes of the next one. This
-    /// is the typical mistake of a driver that goes on during a sync.
+    /// The mutant, as a wrapper between the real loop and its disk: the end of each sync releases the votes of the next
+    /// one. This is the typical mistake of a driver that goes on during a sync.
     is_one_sync_ahead: bool,
     seen: Arc<Mutex<Seen>>,
 }

@@ -78,7 +78,8 @@ pub enum EtcdCode {
 }
 
 impl EtcdCode {
-    /// Runs `command`. Another program reads it again from the command line, in which its name follows `words_before` words.
+    /// Runs `command`. Another program reads it again from the command line, in which its name follows `words_before`
+    /// words.
     pub(crate) fn run(self, command: Commands, words_before: usize) -> anyhow::Result<ExitCode> {
         let consumed = match (self, command) {
             (Self::Linked(run), command) => return run(command),
@@ -101,7 +102,8 @@ impl EtcdCode {
     }
 }
 
-/// The program `paxos-etcd`. A program that was started without cargo uses the one beside it. Otherwise, cargo builds it.
+/// The program `paxos-etcd`. A program that was started without cargo uses the one beside it. Otherwise, cargo builds
+/// it.
 fn program(is_optimised: bool) -> anyhow::Result<PathBuf> {
     let beside = env::current_exe().map(|this| this.with_file_name(format!("paxos-etcd{}", env::consts::EXE_SUFFIX)));
     if let Some(beside) =

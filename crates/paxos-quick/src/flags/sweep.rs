@@ -153,8 +153,8 @@ impl Sweep {
     }
 }
 
-/// The names of the protocols that can be simulated, with their descriptions. `epaxos` is a store, but its mutants have only
-/// the commands of scripts.
+/// The names of the protocols that can be simulated, with their descriptions. `epaxos` is a store, but its mutants have
+/// only the commands of scripts.
 fn protocols() -> Vec<(&'static str, String)> {
     let entries = ENTRIES.iter().filter(|entry| entry.purpose != Purpose::LogWithoutLeader);
     let stores = Protocol::ALL.into_iter().filter(|store| store.entry().purpose != Purpose::Graph);

@@ -128,8 +128,8 @@ impl StatusCommand {
     }
 }
 
-/// An address of the user that turns out to be that of a member needs no line of its own. The first look at it has the better
-/// words for a refusal.
+/// An address of the user that turns out to be that of a member needs no line of its own. The first look at it has the
+/// better words for a refusal.
 fn name_silent_nodes(named: &mut Named, inspected: &mut Inspected) {
     for (node, found) in inspected {
         let address = named.config.nodes[node];

@@ -107,8 +107,8 @@ pub(super) fn run(how: &How, goal: Goal, new: Option<New>, is_member: bool) -> a
     Ok(ExitCode::SUCCESS)
 }
 
-/// The new address of a learner, if the user repeats the command with the right one. The leader checks that the learner itself
-/// answers there.
+/// The new address of a learner, if the user repeats the command with the right one. The leader checks that the learner
+/// itself answers there.
 fn moved_learner(
     goal: &Goal,
     now: &Configuration,

@@ -2,8 +2,8 @@
 
 use std::{path::Path, process::Command};
 
-/// The commit of the checkout in `root`, such as `33f1b5c2`. It ends with `-dirty` if a file of `sources` differs from this
-/// commit. `None` without git, or if `root` is no checkout.
+/// The commit of the checkout in `root`, such as `33f1b5c2`. It ends with `-dirty` if a file of `sources` differs from
+/// this commit. `None` without git, or if `root` is no checkout.
 pub(crate) fn commit(root: &Path, sources: &[&str]) -> Option<String> {
     let commit = git(root, &["rev-parse", "--short=8", "HEAD"])?;
     let changes = git(root, &[&["status", "--porcelain", "--untracked-files=no", "--"], sources].concat())?;

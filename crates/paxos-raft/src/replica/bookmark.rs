@@ -17,15 +17,16 @@ impl Bookmark {
 }
 
 impl<V: Value> Replica<V> {
-    /// The position after the entries that this node knows to be chosen. With [early answers](Self::with_early_answers), they
-    /// are stable too, because a bookmark after the end of the log has no effect.
+    /// The position after the entries that this node knows to be chosen. With
+    /// [early answers](Self::with_early_answers), they are stable too, because a bookmark after the end of the log has
+    /// no effect.
     #[must_use]
     pub fn bookmark(&self) -> Option<Position> {
         self.log.position(self.stable_and_chosen()?)
     }
 
-    /// Lets the node deliver the entries before an earlier [`bookmark`](Self::bookmark) when it starts. The bookmark must come
-    /// from the same cluster. It has no effect if the log does not contain its position.
+    /// Lets the node deliver the entries before an earlier [`bookmark`](Self::bookmark) when it starts. The bookmark
+    /// must come from the same cluster. It has no effect if the log does not contain its position.
     #[must_use]
     pub const fn with_bookmark(mut self, bookmark: Position) -> Self {
         self.bookmark = Bookmark(Some(bookmark));

@@ -1,8 +1,9 @@
 //! A change of members, with joint consensus (§6; dissertation, §4.3).
 //!
-//! The nodes cannot all switch to new voters at the same moment. A quorum of the old voters and a quorum of the new ones
-//! could then elect two leaders. So a change has a *joint* phase, in which every election and every entry needs a quorum
-//! of each set. It begins with the joint entry ([`Change::To`]), and ends with the final entry ([`Change::Settle`]).
+//! The nodes cannot all switch to new voters at the same moment. A quorum of the old voters and a quorum of the new
+//! ones could then elect two leaders. So a change has a *joint* phase, in which every election and every entry needs a
+//! quorum of each set. It begins with the joint entry ([`Change::To`]), and ends with the final entry
+//! ([`Change::Settle`]).
 //!
 //! ```text
 //! last change in the log    none     joint entry     final entry
@@ -11,8 +12,8 @@
 //!
 //! 1. **A node uses the last change in its log**, also if it is not chosen. If a leader overwrites the entry, the node
 //!    returns to the earlier members.
-//! 2. **A leader appends a change only when the last one is chosen.** This includes the final entry. So two nodes that can
-//!    win an election are at most one column apart, and neighbouring columns have a set of voters in common.
+//! 2. **A leader appends a change only when the last one is chosen.** This includes the final entry. So two nodes that
+//!    can win an election are at most one column apart, and neighbouring columns have a set of voters in common.
 //! 3. **Every node answers every node.** It may not know yet that it votes, or that the sender leads. The node that
 //!    asks decides whose answers count.
 //! 4. **The old voters may stop when the final entry is chosen.** Until then they campaign, and a removed leader leads
@@ -77,8 +78,9 @@ impl<V: Value> Replica<V> {
     /// Lets commands change the members. Call this on every node of the log, before `replay`.
     ///
     /// The quorums of [`new`](Self::new) are then the *first* members, also on a node that joins later. To change the
-    /// members, propose the command for a [`Change::To`] with a window of 1. The leader refuses it as busy if it would have
-    /// no effect, or if the last change is not chosen. It does not check that the new voters run: see [`Report::check`].
+    /// members, propose the command for a [`Change::To`] with a window of 1. The leader refuses it as busy if it would
+    /// have no effect, or if the last change is not chosen. It does not check that the new voters run: see
+    /// [`Report::check`].
     #[must_use]
     pub fn changeable(mut self, commands: Commands<V>) -> Self {
         self.members.0 = Some(Arc::new(Membership::new(Configuration::first(self.quorums, 1), commands)));
@@ -116,8 +118,8 @@ impl<V: Value> Replica<V> {
     // ANCHOR_END: voters
 
     // ANCHOR: change
-    /// Rule 2. Whether this leader may append a change. After an election, it first needs a chosen entry of its own term.
-    /// Only then does it know which changes are chosen.
+    /// Rule 2. Whether this leader may append a change. After an election, it first needs a chosen entry of its own
+    /// term. Only then does it know which changes are chosen.
     fn may_change(&self) -> bool {
         self.serves() && self.members.0.as_ref().is_some_and(|members| members.at(self.chosen) == members.newest())
     }
@@ -153,8 +155,8 @@ impl<V: Value> Replica<V> {
     }
     // ANCHOR_END: change
 
-    /// Whether the leader of this node has reported that its own removal is chosen. It has stepped down in the same step, so
-    /// this node need not wait for its lease.
+    /// Whether the leader of this node has reported that its own removal is chosen. It has stepped down in the same
+    /// step, so this node need not wait for its lease.
     pub(crate) fn has_removed_leader(&self) -> bool {
         let both = self.detector.leader().zip(self.members.0.as_ref());
         let is_removed = both.is_some_and(|(leader, members)| members.at(self.chosen).may_stop().contains(leader));
@@ -165,8 +167,8 @@ impl<V: Value> Replica<V> {
         self.voters().members().contains(node)
     }
 
-    /// The newest configuration that is certainly chosen. A restarted node has forgotten how far the log is chosen, but by
-    /// rule 2, all changes before the last one are.
+    /// The newest configuration that is certainly chosen. A restarted node has forgotten how far the log is chosen, but
+    /// by rule 2, all changes before the last one are.
     fn last_chosen(&self) -> Option<&Configuration> {
         self.members.0.as_ref().map(|members| members.at(self.chosen.max(members.newest().since)))
     }

@@ -1,8 +1,9 @@
 //! A follower answers heartbeats while its disk syncs newer entries, so that reads do not wait for this sync.
 //!
-//! The answer to a heartbeat is `Appended`, which claims that a term and some slots are stable. So a follower must know what its
-//! disk has. It finds out as a leader does: it also sends each `Appended` to itself, and this message waits for the sync. An early
-//! answer only repeats what such a message has claimed in the same term. Within a term, no leader replaces these entries.
+//! The answer to a heartbeat is `Appended`, which claims that a term and some slots are stable. So a follower must know
+//! what its disk has. It finds out as a leader does: it also sends each `Appended` to itself, and this message waits
+//! for the sync. An early answer only repeats what such a message has claimed in the same term. Within a term, no
+//! leader replaces these entries.
 
 use core::hash::{Hash, Hasher};
 
@@ -24,16 +25,17 @@ impl Stable {
 }
 
 impl<V: Value> Replica<V> {
-    /// With `true`, a follower answers heartbeats without waiting for its disk. Use this if the driver goes on during a sync.
-    /// The follower then sends more messages to itself, and [`bookmark`](Self::bookmark) covers only stable entries. The
-    /// nodes of a cluster need not agree on this.
+    /// With `true`, a follower answers heartbeats without waiting for its disk. Use this if the driver goes on during a
+    /// sync. The follower then sends more messages to itself, and [`bookmark`](Self::bookmark) covers only stable
+    /// entries. The nodes of a cluster need not agree on this.
     #[must_use]
     pub const fn with_early_answers(mut self, is_on: bool) -> Self {
         self.stable.is_on = is_on;
         self
     }
 
-    /// Sees each message before the handlers of the paper. Returns true if it is a heartbeat, and this node has answered it.
+    /// Sees each message before the handlers of the paper. Returns true if it is a heartbeat, and this node has
+    /// answered it.
     #[inline]
     pub(crate) fn answers_early(&mut self, from: NodeId, message: &Message<V>, out: &mut Effects<V>) -> bool {
         match *message {

@@ -1,4 +1,5 @@
-//! A leader with a lease answers reads without asking. So its followers elect no other leader before the lease has ended.
+//! A leader with a lease answers reads without asking. So its followers elect no other leader before the lease has
+//! ended.
 
 use paxos_process::{NodeId, Value};
 
@@ -45,8 +46,8 @@ impl<V: Value> Replica<V> {
         self.unanswered = Unanswered::NONE;
     }
 
-    /// Whether `Behind` may leave at once. If it can confirm a lease, the term must be on disk first. Otherwise, after a
-    /// restart, a late `TimeoutNow` of an earlier term would end the wait for this lease.
+    /// Whether `Behind` may leave at once. If it can confirm a lease, the term must be on disk first. Otherwise, after
+    /// a restart, a late `TimeoutNow` of an earlier term would end the wait for this lease.
     pub(crate) const fn may_refuse_before_sync(&self) -> bool {
         !self.detector.is_leased()
     }

@@ -1,7 +1,8 @@
 //! Keeps the parts of two different snapshots apart.
 //!
-//! Two snapshots of one slot can have other bytes, such as two encodings of a hash map. But a term has one leader, which leads it only
-//! until it restarts, and never replaces its snapshot of a slot. So a follower joins only parts that arrive in the same term.
+//! Two snapshots of one slot can have other bytes, such as two encodings of a hash map. But a term has one leader,
+//! which leads it only until it restarts, and never replaces its snapshot of a slot. So a follower joins only parts
+//! that arrive in the same term.
 
 use core::hash::{Hash, Hasher};
 
@@ -30,8 +31,9 @@ impl Hash for Origin {
 }
 
 impl<V: Value> Replica<V> {
-    /// Declares whether all nodes make the same bytes for the snapshot of a slot, also after a restart. Only then can a transfer go on
-    /// with another sender, or after a restart. With `true` and other bytes, a node can install a mixture of two snapshots.
+    /// Declares whether all nodes make the same bytes for the snapshot of a slot, also after a restart. Only then can a
+    /// transfer go on with another sender, or after a restart. With `true` and other bytes, a node can install a
+    /// mixture of two snapshots.
     #[must_use]
     pub const fn with_equal_snapshots(mut self, are_equal: bool) -> Self {
         self.origin.are_equal = are_equal;

@@ -79,7 +79,8 @@ impl Knowledge {
         }
     }
 
-    /// Also adds a value that is not known to be chosen: the leader acknowledges a write before its followers know this.
+    /// Also adds a value that is not known to be chosen: the leader acknowledges a write before its followers know
+    /// this.
     fn add_entry(&mut self, slot: Slot, entry: Entry<Batch>) {
         if self.content.end() <= slot.0 {
             self.after_gap.insert(slot, entry);

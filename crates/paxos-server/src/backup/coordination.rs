@@ -1,7 +1,7 @@
 //! Prepares a backup of the coordination service for a restore.
 //!
-//! A backup of the coordination service is not restored as it is. The new cluster would give out revisions a second time,
-//! and clients use them as fencing tokens. So `paxos-etcd`, which can decode the state, prepares another one.
+//! A backup of the coordination service is not restored as it is. The new cluster would give out revisions a second
+//! time, and clients use them as fencing tokens. So `paxos-etcd`, which can decode the state, prepares another one.
 
 use paxos_codec::decode_first;
 use paxos_kv::{Machine, State};
@@ -25,8 +25,8 @@ impl Backup {
     #[doc(hidden)]
     pub const ETCDCTL_MAGIC: &[u8] = b"paxos-etcd backup 1\n";
 
-    /// A backup with the first state of a new cluster, and the name of the old one. Its checksum depends on nothing else, so
-    /// all machines get the same cluster ID.
+    /// A backup with the first state of a new cluster, and the name of the old one. Its checksum depends on nothing
+    /// else, so all machines get the same cluster ID.
     #[doc(hidden)]
     pub fn prepared(old_cluster: Option<&str>, state: impl State) -> Result<Self, BackupError> {
         let mut machine = Machine::with(state);

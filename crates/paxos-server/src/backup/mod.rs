@@ -1,7 +1,7 @@
 //! Backups of the key-value store and of your own state machines, with Multi-Paxos and Raft.
 //!
-//! A backup is the last snapshot of one node, and the entries of its log after it. Both stay encoded, so a program needs
-//! no types of the application to take, check or restore one. All functions here block their thread.
+//! A backup is the last snapshot of one node, and the entries of its log after it. Both stay encoded, so a program
+//! needs no types of the application to take, check or restore one. All functions here block their thread.
 //!
 //! ```no_run
 //! use paxos_server::backup::Backup;
@@ -18,7 +18,8 @@
 //! 2. `file.rs` has the format of the file, and `summary.rs` what it says about itself.
 //! 3. `take.rs` gets the records from a directory or a running node. `receive.rs` and `downloads.rs` are the two sides
 //!    of such a download.
-//! 4. `restore.rs` creates the data of a new cluster, and `coordination.rs` has what the coordination service needs for that.
+//! 4. `restore.rs` creates the data of a new cluster, and `coordination.rs` has what the coordination service needs for
+//!    that.
 
 mod content;
 mod coordination;

@@ -172,8 +172,8 @@ pub(crate) enum Claim {
 
 type Operator = Client<WireAsk, Reply>;
 
-/// A connection to `leader`, and a slot that it has reached after a linearizable read. The connection comes last, because a
-/// node closes the idle connection of an operator after a few seconds.
+/// A connection to `leader`, and a slot that it has reached after a linearizable read. The connection comes last,
+/// because a node closes the idle connection of an operator after a few seconds.
 fn confirmed(config: &Config, leader: NodeId, deadline: Instant) -> Result<(Operator, Slot), BackupError> {
     let failed = |why: &dyn Display| BackupError::NoLeader(format!("{leader} has reported that it leads, but: {why}"));
     let connect = |at| {

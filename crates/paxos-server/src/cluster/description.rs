@@ -131,8 +131,8 @@ impl LocalCluster {
         Ok(new)
     }
 
-    /// If all nodes in `cluster.toml` were removed, none of them can report the members. This method then takes them from the
-    /// data directories beside the file.
+    /// If all nodes in `cluster.toml` were removed, none of them can report the members. This method then takes them
+    /// from the data directories beside the file.
     ///
     /// # Errors
     ///
@@ -191,8 +191,8 @@ impl LocalCluster {
         self.replace_description(&text)
     }
 
-    /// Writes the options of `tls` into `cluster.toml`. So nodes, clients and later starts use them too, and a version without
-    /// TLS refuses the cluster.
+    /// Writes the options of `tls` into `cluster.toml`. So nodes, clients and later starts use them too, and a version
+    /// without TLS refuses the cluster.
     ///
     /// # Errors
     ///
@@ -244,8 +244,8 @@ impl LocalCluster {
         fs::write(&file, text).with_context(|| format!("cannot write {}", file.display()))
     }
 
-    /// Checks that the nodes have written their data with the first members, quorums, protocol and name in `cluster.toml`.
-    /// All of these must stay the same. Addresses can change.
+    /// Checks that the nodes have written their data with the first members, quorums, protocol and name in
+    /// `cluster.toml`. All of these must stay the same. Addresses can change.
     ///
     /// # Errors
     ///

@@ -48,9 +48,10 @@ pub use process::{ChildProcess, Nodes};
 pub use restarter::{NodeEvent, Restarter, Unstopped};
 pub use supervisor::{Event, Events, Interrupted, Remote, Supervisor, has_old_copy, is_port_taken, must_stay_down};
 
-/// Runs a cluster of three nodes with the state machine `M` until Ctrl-C or SIGTERM. The cluster is in `directory`, and is
-/// created there if there is none. Each node is a process of this program with the command `node`, which must call
-/// [`run_with`](crate::Node::run_with) or [`run_with_part`](crate::Node::run_with_part). A node that fails is started again.
+/// Runs a cluster of three nodes with the state machine `M` until Ctrl-C or SIGTERM. The cluster is in `directory`, and
+/// is created there if there is none. Each node is a process of this program with the command `node`, which must call
+/// [`run_with`](crate::Node::run_with) or [`run_with_part`](crate::Node::run_with_part). A node that fails is started
+/// again.
 ///
 /// # Errors
 ///

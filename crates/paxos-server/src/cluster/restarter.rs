@@ -1,5 +1,5 @@
-//! Starts nodes again when they fail. A node that the user has stopped stays down. When the members change, starts the new
-//! nodes, and lets the removed ones end.
+//! Starts nodes again when they fail. A node that the user has stopped stays down. When the members change, starts the
+//! new nodes, and lets the removed ones end.
 
 use std::{
     collections::BTreeMap,
@@ -45,8 +45,8 @@ pub enum NodeEvent {
     },
     /// The user has stopped this node, or has [removed](super::LocalCluster::removed) it. It stays down.
     Stopped(NodeId),
-    /// A node disagrees with the others, has an old copy of its data, or has lost them and its protocol has no recovery rule.
-    /// It stays down. [`LocalCluster::cause`](super::LocalCluster::cause) says which of these it is.
+    /// A node disagrees with the others, has an old copy of its data, or has lost them and its protocol has no recovery
+    /// rule. It stays down. [`LocalCluster::cause`](super::LocalCluster::cause) says which of these it is.
     MustStayDown {
         /// The node.
         node: NodeId,

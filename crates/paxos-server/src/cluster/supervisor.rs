@@ -264,8 +264,8 @@ impl<N: Nodes> Supervisor<N> {
     }
 }
 
-/// Whether the last words of a node up to 0.5.0 mean [`PortTaken`](super::Cause::PortTaken). [`LocalCluster::cause`] works
-/// with all versions.
+/// Whether the last words of a node up to 0.5.0 mean [`PortTaken`](super::Cause::PortTaken). [`LocalCluster::cause`]
+/// works with all versions.
 pub fn is_port_taken(last_words: &str) -> bool {
     last_words.contains("cannot listen on")
 }

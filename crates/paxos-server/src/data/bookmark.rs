@@ -1,4 +1,5 @@
-//! The file `chosen` of a Raft node: how far its log is chosen. With it, a restarted node has its state without a leader.
+//! The file `chosen` of a Raft node: how far its log is chosen. With it, a restarted node has its state without a
+//! leader.
 //!
 //! The file is never synced. If it is missing, old or damaged, the node only applies less until it has a leader.
 
@@ -18,8 +19,8 @@ use paxos_messages::Slot;
 use paxos_node::private_file;
 use paxos_raft::{Position, Term};
 
-/// Keeps the bookmark of a running node in its data directory. A thread writes the file, so that the process goes on if the disk
-/// hangs.
+/// Keeps the bookmark of a running node in its data directory. A thread writes the file, so that the process goes on if
+/// the disk hangs.
 pub(crate) struct BookmarkFile {
     path: PathBuf,
     newest: Position,
@@ -28,7 +29,8 @@ pub(crate) struct BookmarkFile {
 }
 
 impl BookmarkFile {
-    /// Also returns the bookmark of the last run. A node without records removes the file, because it belongs to another log.
+    /// Also returns the bookmark of the last run. A node without records removes the file, because it belongs to
+    /// another log.
     pub(crate) fn open(data: &Path, has_records: bool) -> anyhow::Result<(Self, Option<Position>)> {
         let path = data.join("chosen");
         if !has_records && path.exists() {

@@ -1,9 +1,9 @@
 //! Protects the data of a node that has found a violated invariant of agreement.
 //!
-//! A protocol panics if another node contradicts what is chosen. The node that panics need not be the one that is wrong: if
-//! a quorum has started with old copies of its data, the only node with all acknowledged writes is the one that stops. At its
-//! next start, it may not know any more which entries were chosen, and would let the leader replace them. So the node marks
-//! its directory, does not start while the mark is there, and says how to save the writes.
+//! A protocol panics if another node contradicts what is chosen. The node that panics need not be the one that is
+//! wrong: if a quorum has started with old copies of its data, the only node with all acknowledged writes is the one
+//! that stops. At its next start, it may not know any more which entries were chosen, and would let the leader replace
+//! them. So the node marks its directory, does not start while the mark is there, and says how to save the writes.
 
 use std::path::{Path, PathBuf};
 
@@ -26,7 +26,8 @@ impl Evidence {
         Self { data: data.to_owned(), advice: advice(node, data, protocol, machine) }
     }
 
-    /// Call this when the node has panicked with `message`. After a disagreement, marks the directory and adds the advice.
+    /// Call this when the node has panicked with `message`. After a disagreement, marks the directory and adds the
+    /// advice.
     pub(crate) fn secure(&self, message: &str) -> String {
         if !is_disagreement(message) {
             return message.to_owned();

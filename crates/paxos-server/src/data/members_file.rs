@@ -1,11 +1,12 @@
-//! The members in a TOML file, after they have changed: in `cluster.toml`, and in `members.toml` of each data directory.
+//! The members in a TOML file, after they have changed: in `cluster.toml`, and in `members.toml` of each data
+//! directory.
 //!
-//! The log decides who the members are. A file has only what a node needs before it can read the log: the first members,
-//! which are a part of its identity, and the addresses. Nodes are only added to a file, and then removed permanently. So
-//! the order of updates does not matter, and an outdated one does no harm.
+//! The log decides who the members are. A file has only what a node needs before it can read the log: the first
+//! members, which are a part of its identity, and the addresses. Nodes are only added to a file, and then removed
+//! permanently. So the order of updates does not matter, and an outdated one does no harm.
 //!
-//! `members.toml` has the addresses of the log, and the number of their change. The addresses in `cluster.toml` belong to
-//! the operator, so only [`update_addresses`] replaces them.
+//! `members.toml` has the addresses of the log, and the number of their change. The addresses in `cluster.toml` belong
+//! to the operator, so only [`update_addresses`] replaces them.
 
 use std::{
     collections::BTreeMap,
@@ -81,9 +82,9 @@ impl MembersFile {
     }
 }
 
-/// Adds the new members of `now` to a file such as `cluster.toml`, and removes those that may stop. `first` are the first
-/// members. All other lines stay as they are, and so does the whole file before the first change. The file is replaced
-/// atomically.
+/// Adds the new members of `now` to a file such as `cluster.toml`, and removes those that may stop. `first` are the
+/// first members. All other lines stay as they are, and so does the whole file before the first change. The file is
+/// replaced atomically.
 ///
 /// # Errors
 ///
@@ -142,8 +143,9 @@ fn edit(file: &Path, change: impl FnOnce(&str) -> anyhow::Result<Option<String>>
 
 /// The new text of a file, or `None` if it is up to date.
 ///
-/// This edits lines, so that the comments of the user stay. `toml_edit` could do that too, but would add five packages to
-/// the first build of `cargo paxos`. The result is parsed again, so a layout that this function cannot edit is an error.
+/// This edits lines, so that the comments of the user stay. `toml_edit` could do that too, but would add five packages
+/// to the first build of `cargo paxos`. The result is parsed again, so a layout that this function cannot edit is an
+/// error.
 fn updated(text: &str, first: &Quorums, now: &Configuration) -> anyhow::Result<Option<String>> {
     let old: Written = toml::from_str(text)?;
     let removed = now.may_stop().union(old.removed.iter().copied().collect());

@@ -10,11 +10,11 @@ use serde::{Deserialize, Serialize, Serializer};
 
 /// An `f64` with `Eq`, `Ord` and `Hash`, which a [`StateMachine`](crate::StateMachine) needs.
 ///
-/// The order is that of [`f64::total_cmp`], so −0.0 is less than 0.0. All NaNs are one value, the greatest, and are saved
-/// with the same bits, because processors produce different ones.
+/// The order is that of [`f64::total_cmp`], so −0.0 is less than 0.0. All NaNs are one value, the greatest, and are
+/// saved with the same bits, because processors produce different ones.
 ///
-/// `+`, `-`, `*`, `/` and `sqrt` give the same result on all nodes. Functions such as `sin`, `exp` and `powi` do not: call
-/// them in the client, and put the result into the command.
+/// `+`, `-`, `*`, `/` and `sqrt` give the same result on all nodes. Functions such as `sin`, `exp` and `powi` do not:
+/// call them in the client, and put the result into the command.
 ///
 /// ```
 /// use paxos_server::Float;

@@ -40,9 +40,10 @@ use crate::{
 
 /// A running node with the state machine `M`. Clones are handles of the same node.
 ///
-/// The node has threads of its own, so a busy runtime does not delay its votes. So has the handle: you can use it from any
-/// number of runtimes, and an idle one delays no other. Neither changes anything that belongs to the whole process, such as
-/// signal handlers, the panic hook or the limit of open files. The node logs with `tracing`, to your global subscriber.
+/// The node has threads of its own, so a busy runtime does not delay its votes. So has the handle: you can use it from
+/// any number of runtimes, and an idle one delays no other. Neither changes anything that belongs to the whole process,
+/// such as signal handlers, the panic hook or the limit of open files. The node logs with `tracing`, to your global
+/// subscriber.
 ///
 /// ```no_run
 /// # use paxos_server::{Config, Replicated, StateMachine};
@@ -71,8 +72,8 @@ use crate::{
 ///
 /// You can drop each future at any time. A command is then executed once or never.
 ///
-/// Dropping the last handle stops the node without a handover. It blocks until the ports and the directory are free: a few
-/// milliseconds and a sync, and at most 30 s if the disk hangs. [`shutdown`](Self::shutdown) does not block.
+/// Dropping the last handle stops the node without a handover. It blocks until the ports and the directory are free: a
+/// few milliseconds and a sync, and at most 30 s if the disk hangs. [`shutdown`](Self::shutdown) does not block.
 #[derive(Clone)]
 #[must_use = "the node stops when its last handle is dropped"]
 pub struct Replicated<M: StateMachine> {
@@ -82,11 +83,11 @@ pub struct Replicated<M: StateMachine> {
 }
 
 impl<M: StateMachine> Replicated<M> {
-    /// Starts a node, and returns when it listens and has read its log. This waits for no quorum, so you can start the nodes
-    /// of a cluster one after the other.
+    /// Starts a node, and returns when it listens and has read its log. This waits for no quorum, so you can start the
+    /// nodes of a cluster one after the other.
     ///
-    /// A node that must wait until it is [added](Self::add_member), or until its own host name exists, is returned before
-    /// that. [`ended`](Self::ended) then reports its errors.
+    /// A node that must wait until it is [added](Self::add_member), or until its own host name exists, is returned
+    /// before that. [`ended`](Self::ended) then reports its errors.
     ///
     /// # Errors
     ///
@@ -95,20 +96,21 @@ impl<M: StateMachine> Replicated<M> {
         Self::start_with_part::<()>(config).await
     }
 
-    /// The same as [`start`](Self::start), with a part that is not replicated: see [`NodePart`]. Send its queries with the
-    /// [`client`](Self::client).
+    /// The same as [`start`](Self::start), with a part that is not replicated: see [`NodePart`]. Send its queries with
+    /// the [`client`](Self::client).
     pub async fn start_with_part<P: NodePart<M>>(config: Config) -> Result<Self, NodeError> {
         let settings = Settings::of(config, Some(M::NAME)).map_err(node_error)?;
         let node = EmbeddedNode::start(settings, Host::run_custom::<M, P>).await?;
         Ok(Self { node: Arc::new(node), machine: |state| Some(state.downcast_ref::<Custom<M, P>>()?.view()) })
     }
 
-    /// Executes a command once, and returns its answer. A follower passes the command to the leader, and repeats it if the
-    /// leader changes.
+    /// Executes a command once, and returns its answer. A follower passes the command to the leader, and repeats it if
+    /// the leader changes.
     ///
     /// # Errors
     ///
-    /// After [`Error::Unknown`], the command may have been executed, or may still be. After any other error, it never is.
+    /// After [`Error::Unknown`], the command may have been executed, or may still be. After any other error, it never
+    /// is.
     pub async fn apply(&self, command: M::Command) -> Result<M::Answer, Error> {
         let result = self.node.writing(self.client().try_apply::<M>(&command)).await;
         result.map_err(|error| Self::cause(error, &command))?.map_err(Error::Outdated)
@@ -133,7 +135,8 @@ impl<M: StateMachine> Replicated<M> {
 
     /// Reads linearizably: the state includes every command that was answered before this call, at any node.
     ///
-    /// `read` runs on the thread of this node, which does not vote meanwhile. For long work, return a clone of the data.
+    /// `read` runs on the thread of this node, which does not vote meanwhile. For long work, return a clone of the
+    /// data.
     ///
     /// # Errors
     ///
@@ -142,14 +145,14 @@ impl<M: StateMachine> Replicated<M> {
         self.node.reading(async { self.visit(self.node.current_slot().await?, read).await }).await
     }
 
-    /// Reads like [`read`](Self::read), but asks no other node. The state can be old, and after a restart older than before.
-    /// [`readiness`](Self::readiness) says how old.
+    /// Reads like [`read`](Self::read), but asks no other node. The state can be old, and after a restart older than
+    /// before. [`readiness`](Self::readiness) says how old.
     pub async fn read_local<T: Send + 'static>(&self, read: impl FnOnce(&M) -> T + Send + 'static) -> Result<T, Error> {
         self.read_after(Slot(0), read).await
     }
 
-    /// Reads like [`read_local`](Self::read_local), as soon as this node has applied all slots below `slot`. A user who keeps
-    /// the slot of [`apply_with_slot`](Self::apply_with_slot) thus sees that command at every node.
+    /// Reads like [`read_local`](Self::read_local), as soon as this node has applied all slots below `slot`. A user who
+    /// keeps the slot of [`apply_with_slot`](Self::apply_with_slot) thus sees that command at every node.
     pub async fn read_after<T: Send + 'static>(
         &self,
         slot: Slot,
@@ -158,8 +161,8 @@ impl<M: StateMachine> Replicated<M> {
         self.node.reading(self.visit(slot, read)).await
     }
 
-    /// Reads like [`read`](Self::read), and also returns the stream of all commands that this node executes after this state.
-    /// No command is in both, and none is between them.
+    /// Reads like [`read`](Self::read), and also returns the stream of all commands that this node executes after this
+    /// state. No command is in both, and none is between them.
     ///
     /// ```no_run
     /// # use paxos_server::{Error, Replicated, StateMachine};
@@ -187,8 +190,9 @@ impl<M: StateMachine> Replicated<M> {
         self.node.reading(async { self.subscribe(self.node.current_slot().await?, read).await }).await
     }
 
-    /// The same as [`follow`](Self::follow), but reads like [`read_local`](Self::read_local), so it needs no quorum. After a
-    /// restart, the stream can repeat commands that an earlier one has delivered: compare their slots and positions.
+    /// The same as [`follow`](Self::follow), but reads like [`read_local`](Self::read_local), so it needs no quorum.
+    /// After a restart, the stream can repeat commands that an earlier one has delivered: compare their slots and
+    /// positions.
     pub async fn follow_local<T: Send + 'static>(
         &self,
         read: impl FnOnce(&M) -> T + Send + 'static,
@@ -221,8 +225,9 @@ impl<M: StateMachine> Replicated<M> {
         self.node.id
     }
 
-    /// The leader, as far as this node knows. It is `None` during an election, and always in a protocol without a leader.
-    /// The channel closes when the node ends. Copy the value at once, because a borrowed value makes the node wait.
+    /// The leader, as far as this node knows. It is `None` during an election, and always in a protocol without a
+    /// leader. The channel closes when the node ends. Copy the value at once, because a borrowed value makes the node
+    /// wait.
     ///
     /// This is no lock: for a moment, two nodes can both believe that they lead.
     #[must_use]
@@ -261,13 +266,14 @@ impl<M: StateMachine> Replicated<M> {
     ///
     /// # Errors
     ///
-    /// [`Error::Refused`] if the change is impossible or would cost the quorum. [`Error::Unknown`] if it is not complete after
-    /// ten minutes. A repeated call continues the change.
+    /// [`Error::Refused`] if the change is impossible or would cost the quorum. [`Error::Unknown`] if it is not
+    /// complete after ten minutes. A repeated call continues the change.
     pub async fn add_member(&self, id: NodeId, address: impl fmt::Display) -> Result<(), Error> {
         self.change(Goal { joins: Some((id, address.to_string())), ..Goal::default() }).await
     }
 
-    /// Removes a node, which then ends with [`NodeError::Removed`]. The errors are those of [`add_member`](Self::add_member).
+    /// Removes a node, which then ends with [`NodeError::Removed`]. The errors are those of
+    /// [`add_member`](Self::add_member).
     pub async fn remove_member(&self, id: NodeId) -> Result<(), Error> {
         self.change(Goal { leaves: Some(id), ..Goal::default() }).await
     }
@@ -294,9 +300,9 @@ impl<M: StateMachine> Replicated<M> {
         self.node.writing(self.node.runtime.run(change)).await.map(drop)
     }
 
-    /// Saves a [backup](crate::backup) in a new file, while the node goes on working. It has every command that was answered
-    /// before this call. But if no quorum confirms this within the [deadline](Config::deadline), the backup has only what
-    /// this node knows: check [`Summary::is_complete`].
+    /// Saves a [backup](crate::backup) in a new file, while the node goes on working. It has every command that was
+    /// answered before this call. But if no quorum confirms this within the [deadline](Config::deadline), the backup
+    /// has only what this node knows: check [`Summary::is_complete`].
     ///
     /// # Errors
     ///
@@ -305,8 +311,8 @@ impl<M: StateMachine> Replicated<M> {
         self.node.runtime.enter(self.node.backup(path.as_ref().to_owned())).await
     }
 
-    /// The client behind this handle, for all else: queries, the status of other nodes, learners and other quorums. Its calls
-    /// need a tokio runtime with time.
+    /// The client behind this handle, for all else: queries, the status of other nodes, learners and other quorums. Its
+    /// calls need a tokio runtime with time.
     #[must_use]
     pub fn client(&self) -> &Client {
         &self.node.client
@@ -317,8 +323,8 @@ impl<M: StateMachine> Replicated<M> {
         self.node.ended().await
     }
 
-    /// Stops the node for all its handles, and waits until it has ended. A leader first hands over to another node, for at
-    /// most two election timeouts. The next leader completes the commands that are in progress.
+    /// Stops the node for all its handles, and waits until it has ended. A leader first hands over to another node, for
+    /// at most two election timeouts. The next leader completes the commands that are in progress.
     ///
     /// # Errors
     ///

@@ -1,7 +1,7 @@
 //! Compares the state of a node with those of its peers, in the background.
 //!
-//! The node asks them for their samples as an operator does, so the protocols need no message for it. A difference is reported,
-//! but the node continues: it cannot know which state is the right one.
+//! The node asks them for their samples as an operator does, so the protocols need no message for it. A difference is
+//! reported, but the node continues: it cannot know which state is the right one.
 
 use std::{
     collections::BTreeMap,

@@ -63,8 +63,8 @@ async fn hand_over(monitor: &Monitor, handle: &dyn Access, election: Duration) {
         if leads && followers.is_empty() && !voters.iter().any(is_unmeasured) && asked.is_empty() {
             return;
         }
-        // A follower that has just fallen behind would stop the writes for longer than an election does. The best one gets some time
-        // to show that it has not.
+        // A follower that has just fallen behind would stop the writes for longer than an election does. The best one
+        // gets some time to show that it has not.
         let has_caught_up = |follower: &Follower| is_settled(Ok(follower.lag), begin.elapsed());
         if election / 2 <= begin.elapsed() {
             followers.retain(has_caught_up);

@@ -234,8 +234,8 @@ mod tests {
             reserved.len() < 3
         });
         assert!(reserved[2] == chosen && !reserved[..2].contains(&chosen), "{reserved:?}");
-        // A node that starts again uses the same port. Another program can take the port between two starts, so this has
-        // several tries.
+        // A node that starts again uses the same port. Another program can take the port between two starts, so this
+        // has several tries.
         assert!((0..9).any(|_| chosen_unless(&mut |_| false) == chosen_unless(&mut |_| false)));
         // It uses another port if the earlier one now belongs to a peer, or is taken.
         let earlier = chosen_unless(&mut |_| false);

@@ -63,8 +63,8 @@ impl Monitor {
         readiness
     }
 
-    /// The readiness that all ports report. A process that `has_answered` a request just now is not stuck. One slow sync delays
-    /// the answer, but is no obstacle.
+    /// The readiness that all ports report. A process that `has_answered` a request just now is not stuck. One slow
+    /// sync delays the answer, but is no obstacle.
     pub(crate) fn verdict(&self, has_answered: bool) -> Readiness {
         let mut own = self.readiness();
         let Shared { meter, started, .. } = &*self.lock();

@@ -1,7 +1,8 @@
 //! The answer to `/ready`.
 //!
-//! A follower cannot see the messages that wait at its leader. On a slow link, it applies old news without delay, and seems
-//! current to itself. So it also asks the leader, as an operator does. In a protocol without a leader, it asks a peer.
+//! A follower cannot see the messages that wait at its leader. On a slow link, it applies old news without delay, and
+//! seems current to itself. So it also asks the leader, as an operator does. In a protocol without a leader, it asks a
+//! peer.
 
 use std::{
     sync::mpsc::{Receiver, RecvTimeoutError, channel},

@@ -1,7 +1,8 @@
 //! A node with a state machine of your own finds out which programs the members run, and reports them to its service.
 //!
-//! A peer can only change its program by a restart, so it is asked once for each connection. The last known programs are
-//! stored in the data directory. So a node knows a peer that is down, and the program that has written its own data.
+//! A peer can only change its program by a restart, so it is asked once for each connection. The last known programs
+//! are stored in the data directory. So a node knows a peer that is down, and the program that has written its own
+//! data.
 
 use std::{
     collections::BTreeMap,
@@ -58,8 +59,8 @@ impl Drop for SurveyThread {
 }
 
 impl ProgramSurvey {
-    /// An unknown peer of a new node probably has the same program. If the node `has_records`, but has not stored its peers,
-    /// a library without versions has written the data.
+    /// An unknown peer of a new node probably has the same program. If the node `has_records`, but has not stored its
+    /// peers, a library without versions has written the data.
     ///
     /// The error says that the program would misread the data.
     pub(crate) fn new(settings: &Settings, has_records: bool) -> Result<Option<Self>, NodeError> {

@@ -31,8 +31,8 @@ impl<R: StoreNode> Observer<R> for Reactions {
         Observer::<R>::stepping(&mut self.log, event);
     }
 
-    /// Returns whether the members have ever changed. The driver then raises the disk format, so that a version with fixed
-    /// members cannot open the log.
+    /// Returns whether the members have ever changed. The driver then raises the disk format, so that a version with
+    /// fixed members cannot open the log.
     fn stepped(&mut self, process: &R) -> bool {
         self.monitor.stepped(process);
         process.bookmark().into_iter().for_each(|bookmark| self.bookmark.note(bookmark));

@@ -60,8 +60,8 @@ impl<O> Recording<O> {
     }
 }
 
-/// Checks that a node of this cluster can record its run in `file`. Call this before the node writes anything, so that a
-/// refused command leaves nothing behind. `data` is the data directory of the node, which it creates itself.
+/// Checks that a node of this cluster can record its run in `file`. Call this before the node writes anything, so that
+/// a refused command leaves nothing behind. `data` is the data directory of the node, which it creates itself.
 ///
 /// # Errors
 ///

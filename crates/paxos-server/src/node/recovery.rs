@@ -45,7 +45,8 @@ impl Recovery {
         self.0.votes.load(Relaxed)
     }
 
-    /// How many bytes of a snapshot the node has received, and the size of the snapshot. Both are 0 if it receives none.
+    /// How many bytes of a snapshot the node has received, and the size of the snapshot. Both are 0 if it receives
+    /// none.
     pub(crate) fn progress(&self) -> (u64, u64) {
         (self.0.received.load(Relaxed), self.0.total.load(Relaxed))
     }

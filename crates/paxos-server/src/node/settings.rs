@@ -47,7 +47,8 @@ pub(crate) struct Settings {
 }
 
 impl Settings {
-    /// Checks all options, and writes nothing. `machine` is the name of the state machine, if it is not the key-value store.
+    /// Checks all options, and writes nothing. `machine` is the name of the state machine, if it is not the key-value
+    /// store.
     pub(crate) fn of(config: Config, machine: Option<&str>) -> Result<Self, NodeError> {
         let invalid = NodeError::Config;
         let protocol = config.protocol;
@@ -204,8 +205,8 @@ impl Config {
         }
     }
 
-    /// What the data directory and the file say about changed members. A node that was down during the first change finds
-    /// them only in the file.
+    /// What the data directory and the file say about changed members. A node that was down during the first change
+    /// finds them only in the file.
     fn members_file(&self) -> Result<Option<MembersFile>, String> {
         let read = |file: Option<PathBuf>| {
             file.map_or(Ok(None), |file| MembersFile::read(&file)).map_err(|error| format!("{error:#}"))

@@ -1,5 +1,5 @@
-//! Warns if a state machine is slow. Its node sends no heartbeat and no vote meanwhile, so users would otherwise only see
-//! elections without a reason.
+//! Warns if a state machine is slow. Its node sends no heartbeat and no vote meanwhile, so users would otherwise only
+//! see elections without a reason.
 
 use std::{
     sync::{Arc, Mutex, MutexGuard, PoisonError},

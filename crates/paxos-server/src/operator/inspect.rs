@@ -161,9 +161,10 @@ fn unanswered(errors: BTreeMap<NodeId, ClientError>) -> Inspected {
     errors.into_iter().map(|(node, error)| (node, Err(error))).collect()
 }
 
-/// Finds all nodes of a cluster, and asks them for their state like [`inspect`]. One running node in `config` is enough: it
-/// names the members, and these name newer ones if it has missed changes. Afterwards, `config` and the result have all
-/// members, and not the removed nodes. Returns the newest members that a node knows, or `None` if none can tell.
+/// Finds all nodes of a cluster, and asks them for their state like [`inspect`]. One running node in `config` is
+/// enough: it names the members, and these name newer ones if it has missed changes. Afterwards, `config` and the
+/// result have all members, and not the removed nodes. Returns the newest members that a node knows, or `None` if none
+/// can tell.
 ///
 /// If nodes of several clusters answer, only the cluster with more than half of the answers counts. Afterwards, all
 /// connections with `config` refuse the nodes of other clusters.
@@ -194,8 +195,8 @@ pub fn inspect_members(config: &mut Config, deadline: Instant) -> (Inspected, Op
     }
 }
 
-/// Asks the members that have not answered yet at their addresses in `now`, and adds them to `config` and `inspected`. A node
-/// of another cluster counts as one that refuses the connection.
+/// Asks the members that have not answered yet at their addresses in `now`, and adds them to `config` and `inspected`.
+/// A node of another cluster counts as one that refuses the connection.
 pub fn inspect_others(config: &mut Config, inspected: &mut Inspected, now: &Configuration, deadline: Instant) {
     let mut others = resolved(now, running(inspected), deadline);
     others.retain(|node, address| config.nodes.get(node) != Some(address));
@@ -228,8 +229,8 @@ pub fn strays(config: &Config, inspected: &Inspected, deadline: Instant) -> BTre
     each(running(inspected), of).into_values().flatten().flatten().collect()
 }
 
-/// The addresses of the nodes of `now`, except those of the `known` ones. A name that cannot be resolved within a second is
-/// left out.
+/// The addresses of the nodes of `now`, except those of the `known` ones. A name that cannot be resolved within a
+/// second is left out.
 pub fn resolved(now: &Configuration, known: NodeSet, deadline: Instant) -> BTreeMap<NodeId, SocketAddr> {
     let until = deadline.min(Instant::now() + NEAR_NODE);
     let resolve = |node| {
@@ -248,8 +249,8 @@ pub fn leader(inspected: &Inspected) -> Option<NodeId> {
     tool::leader(leads)
 }
 
-/// If no node has reported that it leads, but a node follows a leader that has not answered: a sentence about this. A tool
-/// that cannot reach the leader must not report that there is none.
+/// If no node has reported that it leads, but a node follows a leader that has not answered: a sentence about this. A
+/// tool that cannot reach the leader must not report that there is none.
 #[doc(hidden)]
 #[must_use]
 pub fn silent_leader(inspected: &Inspected) -> Option<String> {

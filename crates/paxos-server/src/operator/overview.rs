@@ -29,8 +29,8 @@ pub struct Overview {
 }
 
 impl Overview {
-    /// Asks the nodes that have answered in `inspected`. The leader measures its followers meanwhile. This usually takes one
-    /// heartbeat, and some seconds if a follower has just fallen behind.
+    /// Asks the nodes that have answered in `inspected`. The leader measures its followers meanwhile. This usually
+    /// takes one heartbeat, and some seconds if a follower has just fallen behind.
     ///
     /// # Panics
     ///
@@ -57,8 +57,8 @@ impl Overview {
         Self { leader: overview::leader(&nodes, first), nodes }
     }
 
-    /// Why `node` cannot vote now. Of two followers without a connection, only one counts, because they are no help to each
-    /// other when the leader fails.
+    /// Why `node` cannot vote now. Of two followers without a connection, only one counts, because they are no help to
+    /// each other when the leader fails.
     #[must_use]
     pub fn obstacle(&self, node: NodeId) -> Option<Obstacle> {
         overview::obstacle(&self.nodes, self.leader, node)

@@ -29,14 +29,16 @@ pub struct Comparison {
     pub different: Option<(Slot, BTreeMap<NodeId, u64>)>,
     /// The nodes that have applied slots which the leader and its quorum have lost.
     pub ahead: BTreeSet<NodeId>,
-    /// Whether the digest in the status of a node covers only commands and answers, as with a state machine of your own.
+    /// Whether the digest in the status of a node covers only commands and answers, as with a state machine of your
+    /// own.
     pub is_status_partial: bool,
 }
 
-/// Compares the states of the nodes that have answered. Nodes with an older program, and stores without a log, are left out.
+/// Compares the states of the nodes that have answered. Nodes with an older program, and stores without a log, are left
+/// out.
 ///
-/// If writes go on, this waits a second for new digests, and then uses the last ones. For the digest of a large state that
-/// no longer changes, it waits until `deadline`.
+/// If writes go on, this waits a second for new digests, and then uses the last ones. For the digest of a large state
+/// that no longer changes, it waits until `deadline`.
 #[must_use]
 pub fn compare(config: &Config, inspected: &Inspected, deadline: Instant) -> Comparison {
     let applied: BTreeMap<_, _> =
@@ -92,8 +94,9 @@ fn collect(config: &Config, applied: &BTreeMap<NodeId, Slot>, deadline: Instant)
     }
 }
 
-/// If `node` leads and proposes nothing: a slot that no node can have applied before this call, unless a quorum has lost
-/// chosen slots. A leader answers a read only when a quorum has confirmed it, and it has applied all that was chosen before.
+/// If `node` leads and proposes nothing: a slot that no node can have applied before this call, unless a quorum has
+/// lost chosen slots. A leader answers a read only when a quorum has confirmed it, and it has applied all that was
+/// chosen before.
 pub(crate) fn confirmed_end(config: &Config, node: NodeId, deadline: Instant) -> Option<Slot> {
     // With one connection, the node cannot restart between the requests.
     let mut client = Operator::connect(config.nodes[&node], &config.cluster, config.key.as_ref(), deadline).ok()?;

@@ -1,5 +1,5 @@
-//! Finds out which cluster answers at the addresses that the user of a tool has given, and binds the tool to it. `Survey` in
-//! `paxos-host` says how long to wait, and draws the conclusions.
+//! Finds out which cluster answers at the addresses that the user of a tool has given, and binds the tool to it.
+//! `Survey` in `paxos-host` says how long to wait, and draws the conclusions.
 
 use std::{
     collections::BTreeMap,
@@ -32,13 +32,13 @@ pub(crate) struct Contact {
     time: Duration,
 }
 
-/// Binds `config` to the cluster that answers at its addresses, unless it is already bound. All later connections with its key
-/// then refuse the nodes of other clusters.
+/// Binds `config` to the cluster that answers at its addresses, unless it is already bound. All later connections with
+/// its key then refuse the nodes of other clusters.
 ///
 /// # Errors
 ///
-/// If no node answers, or if several clusters answer and none has more than half of the answers. The error has the reason
-/// for each node.
+/// If no node answers, or if several clusters answer and none has more than half of the answers. The error has the
+/// reason for each node.
 pub fn bind(config: &mut Config, deadline: Instant) -> Result<(), BTreeMap<NodeId, ClientError>> {
     if config.key.as_ref().is_some_and(Key::is_bound) {
         return Ok(());
@@ -84,7 +84,8 @@ impl Handshakes {
         Self { survey, results }
     }
 
-    /// Binds `config` to the cluster that has answered, or says why there is none. Far nodes get more time for each attempt.
+    /// Binds `config` to the cluster that has answered, or says why there is none. Far nodes get more time for each
+    /// attempt.
     pub(crate) fn bind(&self, config: &mut Config) -> Result<(), String> {
         let belief = self.survey.belief()?;
         let quickest = self.results.iter().flatten().map(|it| it.time).min().expect("a belief needs an answer");

@@ -14,8 +14,8 @@ use crate::{
     os::threads::each,
 };
 
-/// Asks these nodes for their versions, until `deadline` and at most for one attempt. The result lacks the nodes that do not
-/// answer, have no state machine of your own, or have a library that reports no version.
+/// Asks these nodes for their versions, until `deadline` and at most for one attempt. The result lacks the nodes that
+/// do not answer, have no state machine of your own, or have a library that reports no version.
 ///
 /// # Panics
 ///

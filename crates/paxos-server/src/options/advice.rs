@@ -1,5 +1,6 @@
 //! What to do if a node cannot start with its data. The advice depends on the protocol, because only Multi-Paxos has a
-//! recovery rule for a node that has lost its votes. Each `target` has the options with which a command reaches the cluster.
+//! recovery rule for a node that has lost its votes. Each `target` has the options with which a command reaches the
+//! cluster.
 
 use std::path::Path;
 
@@ -11,8 +12,8 @@ use crate::{
     options::identity::{COORDINATION, program_of},
 };
 
-/// Adds advice to the error, if there is any. For damaged data, this is what the protocol allows. For the data of another
-/// protocol, this is the value of --protocol with which it was written.
+/// Adds advice to the error, if there is any. For damaged data, this is what the protocol allows. For the data of
+/// another protocol, this is the value of --protocol with which it was written.
 pub(crate) fn advised(
     error: StoreError,
     protocol: Protocol,

@@ -60,24 +60,24 @@ pub struct Config {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Start {
-    /// The cluster has run before, so the node has lost its disk. With Multi-Paxos, it votes again after all other nodes
-    /// have reported what it may have promised. With another protocol, it does not start, and must be replaced.
+    /// The cluster has run before, so the node has lost its disk. With Multi-Paxos, it votes again after all other
+    /// nodes have reported what it may have promised. With another protocol, it does not start, and must be replaced.
     #[default]
     Member,
     /// The node is one of the first members of a new cluster (`--new-cluster`). Use this only for the first start.
     NewCluster,
-    /// The node waits until it is added to a running cluster (`--join`). Its peers must include one member. This value can
-    /// stay after the first start: a node that loses its disk later is recognised.
+    /// The node waits until it is added to a running cluster (`--join`). Its peers must include one member. This value
+    /// can stay after the first start: a node that loses its disk later is recognised.
     Join,
-    /// The node is one of the first members of a new cluster that begins with this [backup](crate::backup). All of them need
-    /// the same file, and a [name](Config::cluster) that no earlier cluster has had. A restart keeps the data. Like
-    /// `NewCluster`, use this only until all nodes have run.
+    /// The node is one of the first members of a new cluster that begins with this [backup](crate::backup). All of them
+    /// need the same file, and a [name](Config::cluster) that no earlier cluster has had. A restart keeps the data.
+    /// Like `NewCluster`, use this only until all nodes have run.
     FromBackup(PathBuf),
 }
 
 impl Config {
-    /// The options of the node `id`, with its own directory `data`. `peers` are the *first* members of the cluster and this
-    /// node, each with its `HOST:PORT`. The node stores later members itself. IDs are below 64.
+    /// The options of the node `id`, with its own directory `data`. `peers` are the *first* members of the cluster and
+    /// this node, each with its `HOST:PORT`. The node stores later members itself. IDs are below 64.
     pub fn new(id: NodeId, data: impl Into<PathBuf>, peers: impl IntoIterator<Item = (NodeId, impl Display)>) -> Self {
         let Timeouts { heartbeat, election, .. } = Timeouts::default();
         Self {
@@ -107,8 +107,8 @@ impl Config {
         }
     }
 
-    /// For tests: the options of all nodes of a new cluster, with free ports of 127.0.0.1. Their data is in `n1`, `n2`, …
-    /// below `directory`.
+    /// For tests: the options of all nodes of a new cluster, with free ports of 127.0.0.1. Their data is in `n1`, `n2`,
+    /// … below `directory`.
     ///
     /// # Errors
     ///
@@ -144,8 +144,8 @@ impl Config {
         Self { key: Key::combine(Some(key), tls), ..self }
     }
 
-    /// Encrypts all connections of the node and its handle, and refuses nodes and clients without a trusted certificate.
-    /// This needs the feature `tls`.
+    /// Encrypts all connections of the node and its handle, and refuses nodes and clients without a trusted
+    /// certificate. This needs the feature `tls`.
     pub fn tls(self, tls: Tls) -> Self {
         Self { key: Key::combine(self.key, Some(tls)), ..self }
     }
@@ -155,7 +155,8 @@ impl Config {
         Self { protocol, ..self }
     }
 
-    /// The quorums of the first members, the same on all nodes. The default is that of the protocol, usually a majority.
+    /// The quorums of the first members, the same on all nodes. The default is that of the protocol, usually a
+    /// majority.
     pub fn quorums(self, rule: Rule) -> Self {
         Self { quorums: Some(rule), ..self }
     }
@@ -175,7 +176,8 @@ impl Config {
         Self { heartbeat, ..self }
     }
 
-    /// How long the node waits for a leader before it tries to lead: a random time in this range, by default 200 to 400 ms.
+    /// How long the node waits for a leader before it tries to lead: a random time in this range, by default 200 to 400
+    /// ms.
     pub fn election(self, election: RangeInclusive<Duration>) -> Self {
         Self { election, ..self }
     }

@@ -7,7 +7,8 @@ use paxos_quorums::Quorums;
 
 use crate::{Protocol, options::args::called};
 
-/// The protocol in the identity of a node: its version, and the name of the state machine if it is not the key-value store.
+/// The protocol in the identity of a node: its version, and the name of the state machine if it is not the key-value
+/// store.
 pub(crate) fn words_with(protocol: Protocol, machine: Option<&str>) -> String {
     machine.map_or_else(|| protocol.words().to_owned(), |machine| format!("{} {machine}", protocol.words()))
 }

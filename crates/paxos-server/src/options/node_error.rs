@@ -28,8 +28,9 @@ pub enum NodeError {
     OldCopy(String),
     /// The disk has failed, or is full.
     Disk(String),
-    /// The state machine has panicked, or the node has found a violated invariant. The text begins with the message of the
-    /// panic. If the nodes disagree about what is chosen, it says how to save the data, and each later start fails with it.
+    /// The state machine has panicked, or the node has found a violated invariant. The text begins with the message of
+    /// the panic. If the nodes disagree about what is chosen, it says how to save the data, and each later start fails
+    /// with it.
     Panicked(String),
     /// The operating system has refused something else, such as a thread.
     System(String),

@@ -102,8 +102,8 @@ impl NodeFlags {
         is_wanted.then(|| Tls::read(options.or(written.cloned().unwrap_or_default(), Path::new("")))).transpose()
     }
 
-    /// Removes the flags that etcd uses for its port for clients, and reads their files. The remaining flags are for the links
-    /// between nodes. The arguments come from the --config file, and the error is for the user.
+    /// Removes the flags that etcd uses for its port for clients, and reads their files. The remaining flags are for
+    /// the links between nodes. The arguments come from the --config file, and the error is for the user.
     pub(crate) fn take_for_etcd(
         &mut self,
         written: TlsOptions,

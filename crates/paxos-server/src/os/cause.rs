@@ -1,8 +1,10 @@
-//! Why a node has ended, as a value. The node writes it into the last line of its log, beside the message for the operator.
+//! Why a node has ended, as a value. The node writes it into the last line of its log, beside the message for the
+//! operator.
 
 use serde::{Deserialize, Serialize};
 
-/// Why a node has failed, as far as this decides whether it is started again. In a log in JSON, it is the field `cause`.
+/// Why a node has failed, as far as this decides whether it is started again. In a log in JSON, it is the field
+/// `cause`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 #[non_exhaustive]

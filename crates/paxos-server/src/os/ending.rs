@@ -98,8 +98,8 @@ fn exit_soon() {
     process::exit(0);
 }
 
-/// Calls `stop` at Ctrl-C, at SIGTERM and, with `with_stdin`, at the end of stdin. The last one means that the program that
-/// started this one has ended, or has closed the pipe.
+/// Calls `stop` at Ctrl-C, at SIGTERM and, with `with_stdin`, at the end of stdin. The last one means that the program
+/// that started this one has ended, or has closed the pipe.
 pub(crate) fn on_request(with_stdin: bool, stop: impl Fn(Haste) + Clone + Send + 'static) -> anyhow::Result<()> {
     let signalled = stop.clone();
     ctrlc::set_handler(move || signalled(Haste::HandOver)).context("cannot listen for signals")?;
@@ -118,8 +118,8 @@ pub fn at_a_panic() {
     at_a_panic_with(Box::new(str::to_owned));
 }
 
-/// The same as [`at_a_panic`]. Before the process ends, `explain` gets the message of the panic, and returns the text for
-/// the operator.
+/// The same as [`at_a_panic`]. Before the process ends, `explain` gets the message of the panic, and returns the text
+/// for the operator.
 pub(crate) fn at_a_panic_with(explain: Box<dyn Fn(&str) -> String + Send + Sync>) {
     panic::set_hook(Box::new(move |panic| {
         let trace = Backtrace::capture(); // empty, unless RUST_BACKTRACE is set
@@ -156,8 +156,9 @@ pub fn not_with_the_terminal() {
     }
 }
 
-/// The same for a node, which also ignores SIGHUP if it has no terminal. The signal then comes from a hook that has renewed
-/// certificates or rotated logs. The node needs no signal for either, and a service manager would not start it again.
+/// The same for a node, which also ignores SIGHUP if it has no terminal. The signal then comes from a hook that has
+/// renewed certificates or rotated logs. The node needs no signal for either, and a service manager would not start it
+/// again.
 pub(crate) fn only_with_a_terminal() {
     not_with_the_terminal();
     #[cfg(unix)]

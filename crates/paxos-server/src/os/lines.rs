@@ -108,9 +108,9 @@ impl Lines {
         Self { waiting, is_stuck: AtomicBool::new(false) }
     }
 
-    /// Adds a line of the log to the queue. If the queue is full, waits up to [`READER_TIMEOUT`], because the reader may only
-    /// be slow. If there is still no room, the line is lost. Later lines then do not wait, until the queue has room
-    /// again.
+    /// Adds a line of the log to the queue. If the queue is full, waits up to [`READER_TIMEOUT`], because the reader
+    /// may only be slow. If there is still no room, the line is lost. Later lines then do not wait, until the queue has
+    /// room again.
     fn log(&self, bytes: Vec<u8>) {
         let since = Instant::now();
         self.queue((bytes, None), || self.is_stuck.load(Relaxed) || READER_TIMEOUT < since.elapsed());

@@ -1,5 +1,5 @@
-//! Starts threads. The standard library's code for this is long, and is compiled again for each type of closure. So these
-//! functions pass trait objects to it.
+//! Starts threads. The standard library's code for this is long, and is compiled again for each type of closure. So
+//! these functions pass trait objects to it.
 
 use std::{collections::BTreeMap, io, sync::Mutex, thread};
 

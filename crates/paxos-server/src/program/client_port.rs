@@ -86,8 +86,8 @@ impl Port {
         self.node.stats().counts()
     }
 
-    /// Why the node cannot vote now, as far as it knows without asking another node. `/ready` begins with the same verdict. A
-    /// process without a regular timer counts as stuck while it is idle.
+    /// Why the node cannot vote now, as far as it knows without asking another node. `/ready` begins with the same
+    /// verdict. A process without a regular timer counts as stuck while it is idle.
     #[must_use]
     pub fn obstacle(&self) -> Option<Obstacle> {
         self.monitor.verdict(false).obstacle
@@ -99,7 +99,8 @@ impl Port {
         self.election_timeout
     }
 
-    /// The history that the operator wants. If there is one, the process does not compact, and leaves this to the server.
+    /// The history that the operator wants. If there is one, the process does not compact, and leaves this to the
+    /// server.
     #[must_use]
     pub const fn retention(&self) -> Option<Retention> {
         self.retention
@@ -111,7 +112,8 @@ impl Port {
         self.leaders.lock().expect("a panic ends the node").1
     }
 
-    /// Calls `look` on the thread of the node. Returns `None` if its state is not an `S`, or if it is busy or has stopped.
+    /// Calls `look` on the thread of the node. Returns `None` if its state is not an `S`, or if it is busy or has
+    /// stopped.
     pub async fn look<S: 'static, T: Send + 'static>(&self, look: fn(&S) -> T) -> Option<T> {
         let (sender, seen) = oneshot::channel();
         self.node.visit(Box::new(move |state| drop(sender.send(state.downcast_ref().map(look))))).ok()?;
@@ -123,8 +125,8 @@ impl Port {
         *self.metrics.lock().expect("a panic ends the node") = Some(Box::new(text));
     }
 
-    /// Receives the first request to stop the node, so that the server can still use the node for its last writes. A second
-    /// request stops the node at once.
+    /// Receives the first request to stop the node, so that the server can still use the node for its last writes. A
+    /// second request stops the node at once.
     #[must_use]
     pub fn before_stop(&self) -> oneshot::Receiver<Stop> {
         let (sender, receiver) = oneshot::channel();

@@ -158,7 +158,8 @@ struct NamedClients {
 }
 
 impl Node {
-    /// Runs the node like [`Node::run`](crate::Node::run). `make` creates its process, and gets the option `keep-history`.
+    /// Runs the node like [`Node::run`](crate::Node::run). `make` creates its process, and gets the option
+    /// `keep-history`.
     ///
     /// # Errors
     ///

@@ -170,8 +170,8 @@ impl Flags {
         files.into_iter().any(|(file, variable)| file.is_some() && *file != env::var_os(variable).map(PathBuf::from))
     }
 
-    /// Reads missing options from the file. `machine` is the name of the state machine of this program, if it is not the
-    /// key-value store. The error is for the user.
+    /// Reads missing options from the file. `machine` is the name of the state machine of this program, if it is not
+    /// the key-value store. The error is for the user.
     pub(crate) fn complete(mut self, machine: Option<&str>) -> Result<Given, Problem> {
         let common = &self.common;
         lines::set_json(common.log_format() == Ok(Some(LogFormat::Json))); // for errors in the file

@@ -35,8 +35,9 @@ use crate::{
 };
 
 impl Flags {
-    /// Runs a node until it ends, and returns the exit code. `machine` is the name of the state machine, if it is not the
-    /// key-value store. `prepare` checks the options that only this kind of node has, and returns its server for clients.
+    /// Runs a node until it ends, and returns the exit code. `machine` is the name of the state machine, if it is not
+    /// the key-value store. `prepare` checks the options that only this kind of node has, and returns its server for
+    /// clients.
     pub(crate) fn run(
         self,
         machine: Option<&str>,

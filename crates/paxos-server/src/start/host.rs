@@ -49,7 +49,8 @@ pub(crate) struct Hosted<P: Subject, A, O> {
 }
 
 impl Host {
-    /// Returns the address at which the node listens. If it is in use, a new node fails here, before it writes anything.
+    /// Returns the address at which the node listens. If it is in use, a new node fails here, before it writes
+    /// anything.
     pub(crate) fn address(&self) -> Result<SocketAddr, NodeError> {
         let Settings { config, id, own, peers, data, .. } = &self.settings;
         listen_address::check_own(*id, own);
@@ -74,9 +75,9 @@ impl Host {
         }
     }
 
-    /// Runs the process until it is stopped or removed, or until a peer shows that the node has lost its data. `begun` gets
-    /// the handle of the running node. It returns the server of the counters, whose port is closed when the node reports that
-    /// it has stopped.
+    /// Runs the process until it is stopped or removed, or until a peer shows that the node has lost its data. `begun`
+    /// gets the handle of the running node. It returns the server of the counters, whose port is closed when the node
+    /// reports that it has stopped.
     pub(crate) fn drive<P: Subject, A: Answers<P> + Send + 'static>(
         &self,
         listen: SocketAddr,

@@ -14,10 +14,10 @@ use tracing::{info, warn};
 
 use crate::os::ending::Stopping;
 
-/// Returns the address at which a node listens. `own` is its address for other nodes, and `peers` has theirs. Waits until
-/// a host name can be resolved, because a name server can start later than the node. Returns `None` if the user stops the
-/// node in the meantime. But if the first lookup succeeds, its result is always returned, so that a new node can record
-/// that it is new (see [`Stopping`]). `waits` is called when a lookup has failed.
+/// Returns the address at which a node listens. `own` is its address for other nodes, and `peers` has theirs. Waits
+/// until a host name can be resolved, because a name server can start later than the node. Returns `None` if the user
+/// stops the node in the meantime. But if the first lookup succeeds, its result is always returned, so that a new node
+/// can record that it is new (see [`Stopping`]). `waits` is called when a lookup has failed.
 pub(crate) fn at(
     node: NodeId,
     own: &Address,
@@ -77,8 +77,8 @@ pub(crate) fn check_own(node: NodeId, own: &Address) {
 }
 
 /// Returns the first of a node's own addresses that belongs to this machine, or else the first one. But if some peers
-/// are on other machines, they cannot reach a loopback address. The installer of Debian gives such an address to the name
-/// of the machine, in `/etc/hosts`. Then the result is the first other address, or the unspecified address.
+/// are on other machines, they cannot reach a loopback address. The installer of Debian gives such an address to the
+/// name of the machine, in `/etc/hosts`. Then the result is the first other address, or the unspecified address.
 fn choose(own: &[SocketAddr], has_peers_elsewhere: impl FnOnce() -> bool) -> SocketAddr {
     let is_here = |address: &&SocketAddr| UdpSocket::bind((address.ip(), 0)).is_ok();
     let first = *own.iter().find(is_here).unwrap_or(&own[0]);

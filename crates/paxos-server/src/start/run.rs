@@ -119,8 +119,9 @@ fn answers(settings: &Settings, reactions: &Reactions) -> Responder {
     answers
 }
 
-/// How long this node waits with its votes for other leaders, and how long the other nodes do. A node that `was_connected`
-/// may have granted a lease whose length is not stored. So may a node that has lost its disk, but it recovers before it votes.
+/// How long this node waits with its votes for other leaders, and how long the other nodes do. A node that
+/// `was_connected` may have granted a lease whose length is not stored. So may a node that has lost its disk, but it
+/// recovers before it votes.
 fn leases(settings: &Settings, was_connected: bool) -> Result<Leases, NodeError> {
     if !settings.protocol.has_leader() {
         return Ok(Leases::default());

@@ -1,7 +1,7 @@
 //! Asks other nodes for their members: at the start of a node, and while it has no leader.
 //!
-//! The links of the node cannot do this. Peers refuse a node that has taken today's members for the first ones, and a node
-//! that has taken over an address refuses calls for the earlier owner. But every node answers an operator.
+//! The links of the node cannot do this. Peers refuse a node that has taken today's members for the first ones, and a
+//! node that has taken over an address refuses calls for the earlier owner. But every node answers an operator.
 
 use std::{
     io,
@@ -64,7 +64,8 @@ impl Scout {
         }
     }
 
-    /// Asks all addresses at the same time. The answers end after `limit`, or when all addresses have answered or failed.
+    /// Asks all addresses at the same time. The answers end after `limit`, or when all addresses have answered or
+    /// failed.
     pub(super) fn look(&self, limit: Duration) -> impl Iterator<Item = Sighting> + use<> {
         self.ask_all(self.addresses.clone(), limit).flatten()
     }

@@ -141,7 +141,8 @@ async fn a_node_notices_that_a_majority_has_returned_to_old_copies() {
     until(async || 0 < metric(&newer, DIFFERENT)).await;
     let is_alarm = |found: Comparison| found.ahead.contains(&newer.id()) || found.different.is_some();
     until(async || is_alarm(status(&multi))).await;
-    // The majority stays below the snapshot of the third node. This node still must not confirm the entries of its leader.
+    // The majority stays below the snapshot of the third node. This node still must not confirm the entries of its
+    // leader.
     let mut raft = configs(&dirs[1], |config| config.protocol(Protocol::Raft));
     raft[2] = raft[2].clone().checkpoint_past(1_000);
     let (_majority, newer) = with_old_copies(&raft, 200_000).await;

@@ -1,5 +1,5 @@
-//! The queue of jobs in the book. `follow.rs` tests it, and `xtask/tests/outside.rs` compiles it with the dependencies that
-//! the book lists.
+//! The queue of jobs in the book. `follow.rs` tests it, and `xtask/tests/outside.rs` compiles it with the dependencies
+//! that the book lists.
 
 use std::{
     collections::BTreeSet,

@@ -1,4 +1,5 @@
-//! A node that is a quorum alone needs no connection to elect itself, and must still respect the leases of its last run.
+//! A node that is a quorum alone needs no connection to elect itself, and must still respect the leases of its last
+//! run.
 
 use std::{
     fs,

@@ -37,8 +37,8 @@ async fn a_late_vote_of_an_earlier_ballot_does_not_hide_an_old_copy() {
     .await;
 }
 
-/// Runs two of three nodes twice. A follower then gets the data of its first run, and further records. `stale_end` makes
-/// them from the logs after both runs.
+/// Runs two of three nodes twice. A follower then gets the data of its first run, and further records. `stale_end`
+/// makes them from the logs after both runs.
 async fn with_stale_end<R: Serialize + DeserializeOwned>(protocol: Protocol, stale_end: fn(&[R], &[R]) -> Vec<R>) {
     let dir = tempfile::tempdir().unwrap();
     let configs = &configs(&dir, protocol)[..2];

@@ -12,8 +12,8 @@ use crate::{
     timed::{System, simulate},
 };
 
-/// Restores the `new` process from a checkpoint of `original`. Then both get [`Event::Start`] and the `later` events, and
-/// must have the same messages, timers and outputs. Their records may differ, because their logs differ.
+/// Restores the `new` process from a checkpoint of `original`. Then both get [`Event::Start`] and the `later` events,
+/// and must have the same messages, timers and outputs. Their records may differ, because their logs differ.
 ///
 /// A restart loses all state that is not durable. So `original` must not have such state: use a process that has just
 /// replayed its whole log, or one whose whole state is durable, such as an acceptor.
@@ -38,13 +38,14 @@ pub fn a_checkpoint_answers_like<P: Process>(mut original: P, mut new: P, later:
     }
 }
 
-/// Calls [`a_checkpoint_answers_like`] for each restart in the runs of these seeds. The original has replayed the whole log
-/// of the node, and the later events are those that the node gets until its next crash.
+/// Calls [`a_checkpoint_answers_like`] for each restart in the runs of these seeds. The original has replayed the whole
+/// log of the node, and the later events are those that the node gets until its next crash.
 ///
 /// A checkpoint may leave out two things, which change the answers but break no promise:
 ///
 /// - Old commands that a node keeps only for slow nodes. If the log restores them, let `system` keep none.
-/// - Data that the node can fetch again. `may_differ` returns true for an original with such data, which is then not tested.
+/// - Data that the node can fetch again. `may_differ` returns true for an original with such data, which is then not
+///   tested.
 ///
 /// # Panics
 ///

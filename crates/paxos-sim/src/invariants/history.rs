@@ -136,8 +136,8 @@ impl<V: Value> History<V> {
     /// Forgets old ballots of these slots that only repeat a value. Otherwise each ballot would make the check of its
     /// slot longer. Each read of a CASPaxos register is such a ballot.
     ///
-    /// What is left violates the same invariants, except `OneValuePerBallot` in a forgotten ballot. A second value there is
-    /// found only if a lower ballot has chosen another one.
+    /// What is left violates the same invariants, except `OneValuePerBallot` in a forgotten ballot. A second value
+    /// there is found only if a lower ballot has chosen another one.
     #[inline(never)]
     pub(crate) fn thin_out(&mut self, range: (Slot, Slot), quorums: &Quorums) {
         let mut repeated = Vec::new();
@@ -209,8 +209,8 @@ impl<V: Value> History<V> {
         self.voters.choose(slot, ballot, nodes, quorums, self.gives_up_votes)
     }
 
-    /// Records that a vote of `node`, which is already recorded, is for a change of members. On its disk, all slots below
-    /// `stored` are chosen.
+    /// Records that a vote of `node`, which is already recorded, is for a change of members. On its disk, all slots
+    /// below `stored` are chosen.
     #[inline(never)]
     pub(crate) fn changes(
         &mut self,

@@ -1,9 +1,10 @@
-//! The voters of each slot, if the members of a log can change. They follow from the votes for the changes, and not from
-//! what the processes believe.
+//! The voters of each slot, if the members of a log can change. They follow from the votes for the changes, and not
+//! from what the processes believe.
 //!
-//! One rule covers both logs. In Multi-Paxos, a change in slot i names the voters from slot i + α on. Raft looks the same
-//! with α = 1: a quorum of the old voters makes the entry of a change permanent, and a quorum of the new voters each entry
-//! after it. A leader of Raft waits for both sets, because it cannot know which of them the next election will ask.
+//! One rule covers both logs. In Multi-Paxos, a change in slot i names the voters from slot i + α on. Raft looks the
+//! same with α = 1: a quorum of the old voters makes the entry of a change permanent, and a quorum of the new voters
+//! each entry after it. A leader of Raft waits for both sets, because it cannot know which of them the next election
+//! will ask.
 
 use paxos_members::{Change, Configuration, Members};
 use paxos_messages::{Ballot, CommandId, Slot, Vote};
@@ -30,8 +31,8 @@ impl<V: Value> Voters<V> {
 
     /// Whether these votes choose a value in `slot`. `all` are the quorums of all nodes of the world.
     ///
-    /// In Raft (`gives_up_votes`), votes in a lower ballot than that of a change may belong to a log without the change.
-    /// They choose nothing after it.
+    /// In Raft (`gives_up_votes`), votes in a lower ballot than that of a change may belong to a log without the
+    /// change. They choose nothing after it.
     pub(crate) fn choose(
         &self,
         slot: Slot,

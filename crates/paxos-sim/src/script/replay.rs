@@ -87,8 +87,8 @@ impl Script {
                 lines.see(&happening);
                 watch.see(happening);
             };
-            // A command such as `stabilize` consists of many choices. A violation in the middle of them may not be visible at
-            // the end: a value that a node has learned too early can still be chosen.
+            // A command such as `stabilize` consists of many choices. A violation in the middle of them may not be
+            // visible at the end: a value that a node has learned too early can still be chosen.
             let mut now = Vec::new();
             let mut judge = |world: &mut World<P>| now.extend(world.all_newly_violated(invariants));
             carry_out(command, &mut world, &mut both, &mut judge)?;
@@ -124,8 +124,8 @@ impl Script {
         Ok((text, violated))
     }
 
-    /// Those of `invariants` that a replay can check. With the option `acceptors`, the acceptors change during the run, so
-    /// a value can be chosen before a majority of all nodes has voted for it.
+    /// Those of `invariants` that a replay can check. With the option `acceptors`, the acceptors change during the run,
+    /// so a value can be chosen before a majority of all nodes has voted for it.
     pub fn checkable(&self, invariants: &[Invariant]) -> impl Iterator<Item = Invariant> {
         let has_fixed_quorums = !self.header.options.contains_key("acceptors");
         let is_checkable =
@@ -258,8 +258,8 @@ pub(super) fn find<P: Scriptable>(which: &Which, world: &World<P>) -> Result<usi
     }
 }
 
-/// The position of the message with this text, in any spelling. A message with exactly this text is preferred to one that
-/// only begins with it.
+/// The position of the message with this text, in any spelling. A message with exactly this text is preferred to one
+/// that only begins with it.
 pub(super) fn select(text: &str, messages: &[String]) -> Option<usize> {
     let first = |fits: &dyn Fn(&str) -> bool| {
         messages

@@ -1,30 +1,32 @@
 //! Faults that aim at rare moments.
 //!
-//! A random fault hits a random node at a random time. Some mistakes need several events in one order, such as a node that
-//! misses two changes of members and then cannot reach the leader. Thousands of random runs do not have this order. So these
-//! faults look at the run: which node leads, and how often the voters have changed. All else about them is random.
+//! A random fault hits a random node at a random time. Some mistakes need several events in one order, such as a node
+//! that misses two changes of members and then cannot reach the leader. Thousands of random runs do not have this
+//! order. So these faults look at the run: which node leads, and how often the voters have changed. All else about them
+//! is random.
 
 /// A kind of fault that aims at a rare moment. [`System::aims`](super::System::aims) selects them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Aim {
-    /// A voter is down or cut off while the voters change several times. It returns behind a partition. When it opens a ballot, the
-    /// leader can lose its other links too, so that it does not learn of this ballot while its lease lasts.
+    /// A voter is down or cut off while the voters change several times. It returns behind a partition. When it opens a
+    /// ballot, the leader can lose its other links too, so that it does not learn of this ballot while its lease lasts.
     Away,
-    /// The leader pauses, usually for longer than its lease. It can be cut off at the same time, with some of its followers.
+    /// The leader pauses, usually for longer than its lease. It can be cut off at the same time, with some of its
+    /// followers.
     Stall,
     /// Several nodes pause together, as if they shared a machine or a disk. Afterwards all their timers are overdue.
     Freeze,
     /// A node restarts with an old copy of its disk, while a peer that knows its missing past can reach it.
     OldCopy,
-    /// The disk of the leader becomes slow, so that the leader delivers commands that its own disk lacks. Then this node loses its
-    /// power, or all nodes do. Without a leader, this hits the node that has proposed last, or any node.
+    /// The disk of the leader becomes slow, so that the leader delivers commands that its own disk lacks. Then this
+    /// node loses its power, or all nodes do. Without a leader, this hits the node that has proposed last, or any node.
     PowerCut,
-    /// The messages to the leader are held back, and a little later its own messages are lost. The held ones arrive just after its
-    /// successor has had a slot chosen. So the old leader gets answers from a time at which it did lead.
+    /// The messages to the leader are held back, and a little later its own messages are lost. The held ones arrive
+    /// just after its successor has had a slot chosen. So the old leader gets answers from a time at which it did lead.
     HeldAnswers,
-    /// The disks of several nodes end no sync for up to some seconds, as on shared storage. Often these are all nodes, all except
-    /// the leader, or only the leader.
+    /// The disks of several nodes end no sync for up to some seconds, as on shared storage. Often these are all nodes,
+    /// all except the leader, or only the leader.
     DiskStall,
 }
 

@@ -105,8 +105,8 @@ impl<S: System + ?Sized> Engine<'_, S> {
         self.come_back(Away { position, voters, changes, until });
     }
 
-    /// Lets a node return, if it is time. Some of the voters that it knows are on its side of the partition, so together they
-    /// can look like a quorum to it.
+    /// Lets a node return, if it is time. Some of the voters that it knows are on its side of the partition, so
+    /// together they can look like a quorum to it.
     pub(super) fn come_back(&mut self, away: Away) {
         if self.now < away.until {
             // The last change needs a moment to take effect.
@@ -140,8 +140,8 @@ impl<S: System + ?Sized> Engine<'_, S> {
         }
     }
 
-    /// Call this after each event. `decider` has just learned a new slot. If it has replaced a leader whose messages are held, these
-    /// arrive after a moment, in which a client can ask the old leader.
+    /// Call this after each event. `decider` has just learned a new slot. If it has replaced a leader whose messages
+    /// are held, these arrive after a moment, in which a client can ask the old leader.
     pub(super) fn watch_held(&mut self, decider: Option<NodeId>) {
         if let Some((held, decider)) = self.held.as_mut().zip(decider)
             && held.leader != decider
@@ -189,8 +189,8 @@ impl<S: System + ?Sized> Engine<'_, S> {
         history.voters.of(Slot::END).or_else(first).map_or(self.all(), |quorums| quorums.members())
     }
 
-    /// The measure for the lengths of these faults: a quarter of the time with faults, but at most a second. This is enough for an
-    /// election.
+    /// The measure for the lengths of these faults: a quarter of the time with faults, but at most a second. This is
+    /// enough for an election.
     fn span(&self) -> Time {
         nanoseconds(self.system.limits().faults / 4).clamp(MILLISECOND, 1_000 * MILLISECOND)
     }

@@ -1,6 +1,7 @@
 //! The loop of a node. Like `paxos_node::drive`, a node works in batches:
 //!
-//! 1. It processes an overdue timer, and the inputs that [`Overdue`] admits. It sends the messages that do not need a sync.
+//! 1. It processes an overdue timer, and the inputs that [`Overdue`] admits. It sends the messages that do not need a
+//!    sync.
 //! 2. If votes wait for its records, it syncs them once. Then it sends the votes. `syncing.rs` has this step.
 //! 3. It sets its timers. Events that have arrived in the meantime are the next batch.
 //!
@@ -62,7 +63,8 @@ impl<S: System + ?Sized> Engine<'_, S> {
         }
     }
 
-    /// Plans the next batch of a node for the moment at which a processor is free. The rest of a frame arrives before it.
+    /// Plans the next batch of a node for the moment at which a processor is free. The rest of a frame arrives before
+    /// it.
     fn wake(&mut self, position: usize) {
         self.nodes[position].is_busy = true;
         self.agenda.enter(self.cores.begin(self.now), Due::Wake(position, self.nodes[position].life));
@@ -77,8 +79,8 @@ impl<S: System + ?Sized> Engine<'_, S> {
 
     pub(super) fn fire(&mut self, position: usize, timer: <S::Process as Process>::Timer, set: u32) {
         if self.is_set(position, timer, set) {
-            // A real node also looks at its timers first. After a pause, a timer can fire although a message has arrived
-            // that would have stopped it.
+            // A real node also looks at its timers first. After a pause, a timer can fire although a message has
+            // arrived that would have stopped it.
             let inbox = &mut self.nodes[position].inbox;
             let earlier = inbox.iter().take_while(|job| matches!(job, Job::Fire(..))).count();
             inbox.insert(earlier, Job::Fire(timer, set));

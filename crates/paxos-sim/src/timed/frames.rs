@@ -1,7 +1,7 @@
 //! What a node [sends together](super::System::sends_together) arrives together.
 //!
-//! A real node puts the messages of a batch into one frame for each receiver, and the receiver reads only whole frames. If
-//! they arrived one by one, an idle receiver would begin a batch and a sync for the first of them alone.
+//! A real node puts the messages of a batch into one frame for each receiver, and the receiver reads only whole frames.
+//! If they arrived one by one, an idle receiver would begin a batch and a sync for the first of them alone.
 
 use std::{mem::take, time::Duration};
 
@@ -31,7 +31,8 @@ impl<S: System + ?Sized> Engine<'_, S> {
     }
 }
 
-/// Puts messages into frames. A message has the time of its last byte and its size, and a frame the time of its last message.
+/// Puts messages into frames. A message has the time of its last byte and its size, and a frame the time of its last
+/// message.
 pub(super) fn frames<M>(messages: impl Iterator<Item = (Time, usize, M)>) -> Vec<(Time, Vec<(usize, M)>)> {
     let (mut frames, mut filled): (Vec<(Time, Vec<_>)>, _) = (Vec::new(), 0);
     for (left, bytes, message) in messages {

@@ -1,7 +1,8 @@
 //! The links between the nodes: their speed, and the messages that wait for them.
 //!
-//! The messages wait in the same [`Backlog`] as on a real node. A link accepts a message while it has room, and no later
-//! message can pass this one. So even a heartbeat must wait until the link has transferred the messages before it.
+//! The messages wait in the same [`Backlog`] as on a real node. A link accepts a message while it has room, and no
+//! later message can pass this one. So even a heartbeat must wait until the link has transferred the messages before
+//! it.
 
 use std::time::Duration;
 
@@ -74,8 +75,8 @@ impl<M> Links<M> {
         lost
     }
 
-    /// A link has an outage in one direction. Returns the messages that no node will get. When the outage has ended, call
-    /// [`connect`](Self::connect).
+    /// A link has an outage in one direction. Returns the messages that no node will get. When the outage has ended,
+    /// call [`connect`](Self::connect).
     pub(super) fn cut(&mut self, from: usize, to: usize, until: Time, now: Time) -> Vec<M> {
         self.link(from, to).cut_until = until;
         self.connect(now)
@@ -105,7 +106,8 @@ impl<M> Links<M> {
         now < self.links[from * self.nodes.len() + to].cut_until
     }
 
-    /// Adds a message. Returns the messages that are removed, because too many wait or because the same data already waits.
+    /// Adds a message. Returns the messages that are removed, because too many wait or because the same data already
+    /// waits.
     pub(super) fn push(&mut self, from: usize, to: usize, waiting: Waiting<M>) -> Vec<M> {
         let mut lost = Vec::new();
         let repeated = self.link(from, to).backlog.push(waiting, |message| lost.push(message));
@@ -149,8 +151,8 @@ impl<M> Links<M> {
         &mut self.links[from * count + to]
     }
 
-    /// Connects all links that work, and disconnects the others. The nodes notice this at once. Returns the messages that
-    /// no node will get.
+    /// Connects all links that work, and disconnects the others. The nodes notice this at once. Returns the messages
+    /// that no node will get.
     pub(super) fn connect(&mut self, now: Time) -> Vec<M> {
         let (count, mut lost) = (self.nodes.len(), Vec::new());
         for (position, link) in self.links.iter_mut().enumerate() {

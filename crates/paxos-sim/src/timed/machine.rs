@@ -77,7 +77,8 @@ pub(super) struct Machine<P: Observed> {
     pub(super) life: u32,
     /// The events that have arrived, and that the node has not processed yet.
     pub(super) inbox: VecDeque<Job<P>>,
-    /// While inputs wait for overdue timers: how many of the timers and of the inputs were there at the last look at the clock.
+    /// While inputs wait for overdue timers: how many of the timers and of the inputs were there at the last look at
+    /// the clock.
     pub(super) collected: Option<(usize, usize)>,
     /// Whether it works on a batch.
     pub(super) is_busy: bool,
@@ -169,8 +170,9 @@ pub(super) struct Away {
 pub(super) struct Witnessed {
     /// What a driver collects.
     pub(super) past: Past,
-    /// The highest round in which the peer has promised, and the last command that it has begun as its owner. These come
-    /// from the facts of the invariants. So they also show a missing past if a process reports no [`Past`] (mutant X3).
+    /// The highest round in which the peer has promised, and the last command that it has begun as its owner. These
+    /// come from the facts of the invariants. So they also show a missing past if a process reports no [`Past`] (mutant
+    /// X3).
     pub(super) round: Option<u64>,
     pub(super) command: Option<Slot>,
 }

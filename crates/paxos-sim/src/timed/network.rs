@@ -68,7 +68,8 @@ impl<S: System + ?Sized> Engine<'_, S> {
         self.leaves += self.nodes[self.position(id)].slowness.0 * steps;
     }
 
-    /// Lets a new message with this size wait for its link, and returns the link. A message of a node to itself needs none.
+    /// Lets a new message with this size wait for its link, and returns the link. A message of a node to itself needs
+    /// none.
     pub(super) fn enqueue(&mut self, packet: PacketOf<S>, bytes: usize) -> Option<(usize, usize)> {
         let (from, to) = (self.position(packet.from), self.position(packet.to));
         if from == to {
@@ -178,8 +179,8 @@ impl<S: System + ?Sized> Engine<'_, S> {
         }
     }
 
-    /// Closes the connections of a node, as the system does when only the process crashes. Each other node notices this after
-    /// the last messages of the link, unless the link is cut.
+    /// Closes the connections of a node, as the system does when only the process crashes. Each other node notices this
+    /// after the last messages of the link, unless the link is cut.
     pub fn close(&mut self, from: usize) {
         for to in (0..self.nodes.len()).filter(|to| *to != from) {
             let arrives = self.now + self.conditions.latency[from][to] + self.conditions.jitter.draw(&mut self.rng);
@@ -212,7 +213,8 @@ impl<S: System + ?Sized> Engine<'_, S> {
         self.links.set_rate(node, rate);
     }
 
-    /// From now on, a link loses each message in one direction with this probability, besides the loss of the conditions.
+    /// From now on, a link loses each message in one direction with this probability, besides the loss of the
+    /// conditions.
     ///
     /// # Panics
     ///

@@ -1,8 +1,9 @@
 //! Old copies of a disk, and the rule that stops a node whose past is missing: see [`Past`].
 //!
-//! A real node compares its past with what a peer knows when they connect. Here, a node that starts compares it with what all
-//! peers know that can reach it. A run checks both sides of the rule: a node with its own disk must start, and a node with an old
-//! copy must not. No protocol survives an old copy that no peer can recognise, so the simulation tries only the others.
+//! A real node compares its past with what a peer knows when they connect. Here, a node that starts compares it with
+//! what all peers know that can reach it. A run checks both sides of the rule: a node with its own disk must start, and
+//! a node with an old copy must not. No protocol survives an old copy that no peer can recognise, so the simulation
+//! tries only the others.
 
 use paxos_messages::{Ballot, CommandId, Fact, Observed};
 use paxos_process::{MissingPast, NodeId, Past, Process};
@@ -13,7 +14,8 @@ use crate::{Packet, Step};
 impl Witnessed {
     fn add<V>(&mut self, peer: NodeId, fact: &Fact<V>, has_owners: bool) {
         match fact {
-            // CASPaxos takes this promise from the present state of the voter. The message does not show it to the receiver.
+            // CASPaxos takes this promise from the present state of the voter. The message does not show it to the
+            // receiver.
             Fact::All(facts) if matches!(facts[..], [Fact::VotedAll { .. }, Fact::Promised { .. }]) => {}
             Fact::All(facts) => facts.iter().for_each(|fact| self.add(peer, fact, has_owners)),
             Fact::Proposed { slot, ballot: Ballot::FAST, .. } if has_owners && CommandId::of(*slot).owner == peer => {
@@ -56,7 +58,8 @@ impl<S: System + ?Sized> Engine<'_, S> {
         }
     }
 
-    /// Copies the disk of a node. If there is a copy whose missing past a peer knows, the node crashes and starts with it instead.
+    /// Copies the disk of a node. If there is a copy whose missing past a peer knows, the node crashes and starts with
+    /// it instead.
     pub(super) fn old_copy(&mut self, position: usize) {
         let id = self.nodes[position].id;
         if self.nodes[position].has_lost_disk || self.nodes[position].refused || !self.world.is_up(id) {

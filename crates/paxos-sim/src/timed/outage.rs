@@ -17,7 +17,8 @@ impl<S: System + ?Sized> Engine<'_, S> {
             self.excused = Excused { at: self.now, ballots, is_final: has_decided && self.mended.is_some() };
             return;
         }
-        // A leader needs a timeout to step down, and another node needs one to begin. Each ballot can fail, and cost one more.
+        // A leader needs a timeout to step down, and another node needs one to begin. Each ballot can fail, and cost
+        // one more.
         let timeouts = 2 + u32::try_from(ballots - self.excused.ballots).unwrap_or(u32::MAX - 2);
         let outage = Duration::from_nanos(self.now - self.excused.at);
         if outage < timeout {
@@ -31,8 +32,8 @@ impl<S: System + ?Sized> Engine<'_, S> {
         }
     }
 
-    /// How many times as long as their settings the timers may be. They rightly adapt to silent nodes and to failed ballots, but
-    /// a stall of the disks says nothing about the time after it.
+    /// How many times as long as their settings the timers may be. They rightly adapt to silent nodes and to failed
+    /// ballots, but a stall of the disks says nothing about the time after it.
     fn stretch(&self) -> u32 {
         let has_other_faults = self.system.aims() != [Aim::DiskStall] || !self.conditions.faults().is_empty();
         let failed_ballots = self.nodes.iter().map(|node| node.pace.failed_ballots()).max().unwrap_or(0);

@@ -26,8 +26,8 @@ impl<S: System + ?Sized> Engine<'_, S> {
         silence.into_iter().chain(pace).fold(usual, Pace::longer)
     }
 
-    /// Pings are not simulated as messages. A node gets the minimum delay of each working link, from the time on at which its
-    /// first two pings would have returned. So it notices a later change earlier than a real node.
+    /// Pings are not simulated as messages. A node gets the minimum delay of each working link, from the time on at
+    /// which its first two pings would have returned. So it notices a later change earlier than a real node.
     fn ping(&mut self, from: usize) {
         for to in (0..self.nodes.len()).filter(|to| *to != from) {
             let (peer, sync) = (self.nodes[to].id, self.nodes[to].pace.sync());

@@ -28,8 +28,9 @@ use super::{Counts, DiskFaults, Kind, delay::per_mille};
 /// A function that opens a log again: [`Image::reopened`], or a wrong version of it.
 pub type Reopen = fn(&Image, Vec<u8>) -> Result<(Image, Recovered), WalError>;
 
-/// The rules that `paxos-wal` and the driver of a node follow when they use a disk. A node uses [`SOUND`](Self::SOUND). If you break a rule, some runs end with
-/// [`WrongRecord`](super::Violation::WrongRecord). The faults of these runs show what the rule protects against.
+/// The rules that `paxos-wal` and the driver of a node follow when they use a disk. A node uses [`SOUND`](Self::SOUND).
+/// If you break a rule, some runs end with [`WrongRecord`](super::Violation::WrongRecord). The faults of these runs
+/// show what the rule protects against.
 #[derive(Clone, Copy, Debug)]
 pub struct Storage {
     /// Opens the bytes that are on disk. Returns the new log and its records.

@@ -128,8 +128,8 @@ impl<S: System + ?Sized> Engine<'_, S> {
     }
 }
 
-/// The links that a partition of this kind cuts, each in one direction. There are none if `kind` is not a partition. Many
-/// replicated logs stop in asymmetric partitions (*OmniPaxos*, EuroSys 2023, §2).
+/// The links that a partition of this kind cuts, each in one direction. There are none if `kind` is not a partition.
+/// Many replicated logs stop in asymmetric partitions (*OmniPaxos*, EuroSys 2023, §2).
 fn cut_by(kind: Kind, members: NodeSet, rng: &mut ChaCha8Rng) -> Vec<(NodeId, NodeId)> {
     let mut order: Vec<NodeId> = members.iter().collect();
     for last in (1..order.len()).rev() {

@@ -44,7 +44,8 @@ impl<S: System + ?Sized> Engine<'_, S> {
         self.leaves = self.now;
     }
 
-    /// Tells the writer of the votes that have begun to wait. Call this after each step, before the records of the next one.
+    /// Tells the writer of the votes that have begun to wait. Call this after each step, before the records of the next
+    /// one.
     pub(super) fn report_votes(&mut self, position: usize) {
         let (now, node) = (self.time(), &mut self.nodes[position]);
         for vote in self.world.waiting(node.id).skip(node.writer.votes()) {
@@ -92,7 +93,8 @@ impl<S: System + ?Sized> Engine<'_, S> {
         node.pace.synced(time);
         node.writer.ended(now, Done::Synced(time));
         let released = if let Some(Order::Send(count)) = node.writer.next(now) { count } else { 0 };
-        // With `Loopback::AtOnce`, one choice has several steps, and the writer does not learn the order of their votes and records.
+        // With `Loopback::AtOnce`, one choice has several steps, and the writer does not learn the order of their votes
+        // and records.
         let is_compared = self.world.setting().loopback == Loopback::InFlight;
         assert!(!is_compared || released == self.world.covered(node.id), "a sync releases the votes that it covers");
         if let Some(end_of_pause) = node.writer.next_turn(now).filter(|_| 0 < node.writer.votes()) {
@@ -122,8 +124,8 @@ impl<S: System + ?Sized> Engine<'_, S> {
         }
     }
 
-    /// Call this between two batches. A leader whose disk is behind gets the request to hand over. Its heartbeats make sure that
-    /// it has batches.
+    /// Call this between two batches. A leader whose disk is behind gets the request to hand over. Its heartbeats make
+    /// sure that it has batches.
     pub(super) fn advise(&mut self, position: usize) {
         let (now, id) = (self.time(), self.nodes[position].id);
         if !self.nodes[position].writer.advice(now).hand_over || self.new.proposer != Some(id) {

@@ -123,8 +123,8 @@ fn diagrams_draw_what_arrives() {
     assert_eq!(diagram.text(), expected.join("\n") + "\n");
 }
 
-/// Runs with cut links. `UPDATE_GOLDEN=1 cargo test -p paxos-sim` writes the lines again. Check the difference before you
-/// commit it.
+/// Runs with cut links. `UPDATE_GOLDEN=1 cargo test -p paxos-sim` writes the lines again. Check the difference before
+/// you commit it.
 #[test]
 fn scripts_give_their_stored_lines() {
     let folder = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/scripts");

@@ -11,8 +11,8 @@ fn torn(offset: usize, bytes: usize) -> Option<TornTail> {
 }
 
 /// If the log is cut off anywhere after its file header, it must open with its complete records, report the removed
-/// end, and accept new records. With an incomplete file header, it must be refused: a crash cannot cause this, because a
-/// log gets its name only after its header is on disk.
+/// end, and accept new records. With an incomplete file header, it must be refused: a crash cannot cause this, because
+/// a log gets its name only after its header is on disk.
 #[test]
 fn a_truncated_log_opens_with_its_complete_records() {
     let disk = Disk::with(&RECORDS);

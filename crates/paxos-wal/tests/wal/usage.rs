@@ -1,5 +1,5 @@
-//! Tests of the lock, which prevents that a log is opened twice at the same time, and of long records. `model.rs` tests the
-//! order of the records and the length of the log.
+//! Tests of the lock, which prevents that a log is opened twice at the same time, and of long records. `model.rs` tests
+//! the order of the records and the length of the log.
 
 use std::{
     env, fs,

@@ -80,7 +80,8 @@ impl Client {
         *asked = NodeId(asked.0 % nodes + 1);
     }
 
-    /// Call this between two requests if every node answers clients. After a pause, the client asks the nearest node again.
+    /// Call this between two requests if every node answers clients. After a pause, the client asks the nearest node
+    /// again.
     pub(super) fn come_back(&mut self, now: Time) {
         if self.node == self.nearest {
             self.left = (0, 0);

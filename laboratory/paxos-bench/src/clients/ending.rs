@@ -1,5 +1,5 @@
-//! The end of the workload, its continuation, and the reads after the crash of all nodes. At last, the client history is
-//! checked.
+//! The end of the workload, its continuation, and the reads after the crash of all nodes. At last, the client history
+//! is checked.
 
 use std::{collections::BTreeSet, mem::take};
 

@@ -27,8 +27,8 @@ impl Keys {
         Self { workload: workload.clone(), keys, chances }
     }
 
-    /// The key of the next operation of a client in the region `place`. `conflict` percent of the operations use `k0`, which all regions
-    /// share.
+    /// The key of the next operation of a client in the region `place`. `conflict` percent of the operations use `k0`,
+    /// which all regions share.
     pub(super) fn draw(&self, client: usize, place: usize, rng: &mut ChaCha8Rng) -> String {
         let Workload { conflict, local, private, .. } = self.workload;
         let hot = 0.0 < conflict && rng.random_bool(conflict / 100.0);

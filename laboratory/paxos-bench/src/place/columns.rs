@@ -24,8 +24,8 @@ pub(super) fn drop_index(rows: &mut [Row]) {
     header.chain(body).for_each(|(_, fields)| _ = fields.remove(0));
 }
 
-/// Reduces a list of pairs with more columns, such as `from,to,min,avg,max`, to two places and a time. Returns a sentence
-/// that names the column of the times.
+/// Reduces a list of pairs with more columns, such as `from,to,min,avg,max`, to two places and a time. Returns a
+/// sentence that names the column of the times.
 pub(super) fn select(rows: &mut [Row]) -> Result<Option<String>, String> {
     let (line, header) = rows[0].clone();
     let body: Vec<&Row> = rows[1..].iter().filter(|(_, fields)| !is_sum(fields)).collect();

@@ -42,8 +42,8 @@ pub(crate) fn is_blank(field: &str) -> bool {
     DASHES.contains(&field) || ["x", "n/a", "#n/a", "na", "nan", "null"].iter().any(|it| it.eq_ignore_ascii_case(field))
 }
 
-/// The error of a spreadsheet with which `text` begins, such as `#REF!`, `#N/A` or `#####`. It looks like a comment. Each
-/// language has its own errors, so only their form counts: capitals, with a mark or as a whole field.
+/// The error of a spreadsheet with which `text` begins, such as `#REF!`, `#N/A` or `#####`. It looks like a comment.
+/// Each language has its own errors, so only their form counts: capitals, with a mark or as a whole field.
 pub(crate) fn error_cell(text: &str) -> Option<&str> {
     let end = text.find([',', ';', '|', '\t', '"', ' ']).unwrap_or(text.len());
     let (cell, rest) = text.split_at(end);

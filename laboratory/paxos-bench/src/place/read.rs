@@ -1,6 +1,7 @@
 //! Finds the places and their round trips in rows of fields.
 //!
-//! Public tables have gaps and mistakes. So an invalid time is stored with its reason, and only a selection that needs it fails.
+//! Public tables have gaps and mistakes. So an invalid time is stored with its reason, and only a selection that needs
+//! it fails.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -38,10 +39,10 @@ pub(super) struct Place {
 }
 
 impl RoundTrips {
-    /// Reads round trip times in milliseconds. The text is a table with the names of the places above its columns, before
-    /// its rows, or both. Or it has a line for each pair of places, such as `Oslo,Rome,42`. Commas, semicolons, tabs, bars or
-    /// spaces separate the fields. One direction of each pair is enough, and the time within a place is 0 if it is missing.
-    /// A header or a title can name another unit, or say that the times are one-way delays.
+    /// Reads round trip times in milliseconds. The text is a table with the names of the places above its columns,
+    /// before its rows, or both. Or it has a line for each pair of places, such as `Oslo,Rome,42`. Commas, semicolons,
+    /// tabs, bars or spaces separate the fields. One direction of each pair is enough, and the time within a place is 0
+    /// if it is missing. A header or a title can name another unit, or say that the times are one-way delays.
     ///
     /// # Errors
     ///

@@ -14,8 +14,9 @@ pub(super) struct Scale {
 }
 
 impl Scale {
-    /// `label` is the field that names the times: the corner of a table, or the last field of the header of a list. Where it says
-    /// nothing, the titles and comments of `text` count. If these contradict each other, the times are round trips in ms.
+    /// `label` is the field that names the times: the corner of a table, or the last field of the header of a list.
+    /// Where it says nothing, the titles and comments of `text` count. If these contradict each other, the times are
+    /// round trips in ms.
     pub(super) fn of(label: &str, rows: &[Row], text: &str) -> Self {
         let mut prose = Vec::new();
         for (nth, line) in paxos_text::lines(text) {
@@ -70,8 +71,8 @@ fn spaced(text: &str) -> String {
     before.zip(text.chars()).flat_map(|(before, letter)| space(before, letter).into_iter().chain([letter])).collect()
 }
 
-/// The units that a text gives to its times. `us`, `s` and `seconds` have other meanings too, as in "US regions" or "for 60
-/// seconds". So outside of a label, they count only after a word such as "in", or in brackets.
+/// The units that a text gives to its times. `us`, `s` and `seconds` have other meanings too, as in "US regions" or
+/// "for 60 seconds". So outside of a label, they count only after a word such as "in", or in brackets.
 fn units(text: &str, is_label: bool) -> Vec<Time> {
     let leads = "in unit units rtt latency latencies delay delays ping time times way one-way avg mean";
     let is_lead = |word: &str| leads.split(' ').any(|lead| lead.eq_ignore_ascii_case(word));

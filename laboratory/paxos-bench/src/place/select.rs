@@ -76,8 +76,8 @@ impl Network {
 }
 
 impl RoundTrips {
-    /// Selects places by their names. A name with commas can be given in its parts. Without names, each place has a node, and
-    /// clients are in each place that has a round trip to all nodes.
+    /// Selects places by their names. A name with commas can be given in its parts. Without names, each place has a
+    /// node, and clients are in each place that has a round trip to all nodes.
     ///
     /// # Errors
     ///

@@ -1,7 +1,7 @@
 //! Connections to all nodes. They have their own thread, so the clients do not wait when they send a request.
 //!
-//! Requests and answers pass between the two threads in batches. If they passed one by one, the scheduler of the system would
-//! decide how many requests share a frame, and so how large the batches of the nodes are.
+//! Requests and answers pass between the two threads in batches. If they passed one by one, the scheduler of the system
+//! would decide how many requests share a frame, and so how large the batches of the nodes are.
 
 use std::{
     path::PathBuf,
@@ -117,8 +117,8 @@ impl Lines {
     }
 }
 
-/// Passes the answers to the clients. Tasks run in the order in which they were woken, so this one runs after those of all
-/// answers of a frame.
+/// Passes the answers to the clients. Tasks run in the order in which they were woken, so this one runs after those of
+/// all answers of a frame.
 async fn gather(mut answers: UnboundedReceiver<Answer>, clients: Sender<Vec<Answer>>) {
     let mut batch = Vec::new();
     while 0 < answers.recv_many(&mut batch, usize::MAX).await {

@@ -121,8 +121,8 @@ impl Running {
         Ok(Self { supervisor, remote, config, leads, ready: NodeSet::EMPTY, lost: BTreeMap::new() })
     }
 
-    /// Handles the next event of the nodes. Returns the node that has ended, if one has. Returns an error if there is no
-    /// event until `end`.
+    /// Handles the next event of the nodes. Returns the node that has ended, if one has. Returns an error if there is
+    /// no event until `end`.
     fn next_event(&mut self, end: Instant) -> Result<Option<NodeId>, String> {
         match self.supervisor.next_event(end).map_err(|error| format!("{error:#}"))? {
             Some(Event::Ready { node, .. }) => _ = self.ready.insert(node),
@@ -241,5 +241,6 @@ impl Storage {
 
 /// The pause before a node is started again, if another program uses its port for a moment.
 const AGAIN: Duration = Duration::from_millis(100);
-/// The longest time until all nodes are ready, one of them leads, or a node reports its counters, even on a busy machine.
+/// The longest time until all nodes are ready, one of them leads, or a node reports its counters, even on a busy
+/// machine.
 const STEP_TIMEOUT: Duration = Duration::from_secs(120);

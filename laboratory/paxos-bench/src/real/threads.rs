@@ -159,8 +159,8 @@ fn request(token: u64, ask: Ask) -> Request {
 /// No node has this ID. A node that must hand over to it campaigns itself, because clients have no request for this.
 const ITSELF: NodeId = NodeId(0);
 
-/// A replacement for a disk. It has the records of the last checkpoint of a node, and all that it has written since. They
-/// are still there after a crash of the node. A sync takes no time. The number counts the written bytes.
+/// A replacement for a disk. It has the records of the last checkpoint of a node, and all that it has written since.
+/// They are still there after a crash of the node. A sync takes no time. The number counts the written bytes.
 #[derive(Clone)]
 struct Memory<R>(Arc<Mutex<(Vec<R>, u64)>>);
 

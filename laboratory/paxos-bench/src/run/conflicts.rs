@@ -2,8 +2,8 @@
 
 use crate::{Operation, Time};
 
-/// The number of operations that were in progress together with another one on the same key, of which one is a write. Reads
-/// that may return old values disturb no other operation.
+/// The number of operations that were in progress together with another one on the same key, of which one is a write.
+/// Reads that may return old values disturb no other operation.
 pub(super) fn count(all: &[&Operation]) -> usize {
     let mut all: Vec<&Operation> = all.iter().copied().filter(|operation| !operation.stale).collect();
     all.sort_by_key(|operation| (&operation.key, operation.sent));

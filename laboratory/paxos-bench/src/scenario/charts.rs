@@ -193,8 +193,8 @@ fn faults(results: &Results) -> Vec<Mark> {
 /// The endings of the names of the further figures of [`own`].
 pub(crate) const FURTHER: [&str; 4] = ["-latency", "-gap", "-regions", "-gaps"];
 
-/// The figures for the changes of a user, the most important one first. After a failure, the question is the outage, and
-/// between places it is the latency.
+/// The figures for the changes of a user, the most important one first. After a failure, the question is the outage,
+/// and between places it is the latency.
 pub(crate) fn own(name: &str, results: &Results) -> Vec<Figure> {
     let any = |has: fn(&Setting) -> bool| results.points.iter().any(|measured| has(&measured.cell.setting));
     let further = |ending: &str, title, label, of| {

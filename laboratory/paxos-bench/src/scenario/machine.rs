@@ -32,8 +32,8 @@ fn is_timed(run: &Run) -> bool {
     run.did.asking.is_some() && run.did.traffic.iter().all(|node| node.busy.is_some_and(|busy| 0 < busy))
 }
 
-/// For each point of the protocols, whether simulated and real nodes need equally many messages and syncs for a write. Each
-/// real run is simulated with its own costs.
+/// For each point of the protocols, whether simulated and real nodes need equally many messages and syncs for a write.
+/// Each real run is simulated with its own costs.
 pub(super) fn batches(results: &Results, machine: Option<&Machine>) -> Vec<Claim> {
     let Some(machine) = machine.filter(|_| results.whole && results.backend.is_real()) else { return Vec::new() };
     let claim = |measured: &Measured| {

@@ -30,7 +30,8 @@ fn theory(cell: &Cell, client: usize) -> Option<f64> {
     Some(2.0 * (network.way(client, nodes[asked]) + farthest) as f64 / MILLISECOND as f64)
 }
 
-/// For Egalitarian Paxos: the time until a command is committed, and the mean latency of the fast path by the distances.
+/// For Egalitarian Paxos: the time until a command is committed, and the mean latency of the fast path by the
+/// distances.
 pub(super) fn paths(results: &Results) -> Vec<Curve> {
     let Some(Measured { cell, .. }) = results.points.iter().find(|it| it.cell.contender.protocol == Protocol::Epaxos)
     else {

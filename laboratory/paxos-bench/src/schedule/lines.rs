@@ -29,7 +29,8 @@ pub(super) fn read(text: &str) -> Result<Vec<(usize, Vec<String>)>, String> {
     Ok(rows.map(row).filter(|(_, words)| !words.is_empty()).collect())
 }
 
-/// Refuses a line in which `#` may begin a cell instead of a comment. With a space after it, it always begins a comment.
+/// Refuses a line in which `#` may begin a cell instead of a comment. With a space after it, it always begins a
+/// comment.
 fn check_comment(line: &str, header: Option<&Header>) -> Result<(), String> {
     let header = header.filter(|header| header.separates(line));
     let has_index = header.is_some_and(|header| header.columns[0].0 == Column::Unused);

@@ -309,9 +309,9 @@ impl<P: StoreNode, M: Fn(NodeId) -> P> Runner for Simulation<'_, P, M> {
         if self.engine.load.statuses.values().all(|status| status.applied == Slot(0)) {
             return; // registers have no log, and report no facts
         }
-        // A client requests single commands, and the store proposes batches of them. So no value is valid for `Validity`.
-        // `Visibility` compares all pairs of commands, which would take too long. The client history shows their order.
-        // A guest does not show its votes, so only the order of its deliveries can be checked.
+        // A client requests single commands, and the store proposes batches of them. So no value is valid for
+        // `Validity`. `Visibility` compares all pairs of commands, which would take too long. The client history shows
+        // their order. A guest does not show its votes, so only the order of its deliveries can be checked.
         let is_checked = |invariant: &Invariant| match self.contender.kind {
             Kind::Own { .. } => *invariant == Invariant::LogsArePrefixes,
             Kind::Catalogued | Kind::Wrong(_) => ![Invariant::Validity, Invariant::Visibility].contains(invariant),

@@ -1,4 +1,5 @@
-//! For each setting and each protocol: the setting changes a number of the row, or the row says that it ignores the setting.
+//! For each setting and each protocol: the setting changes a number of the row, or the row says that it ignores the
+//! setting.
 //!
 //! `cargo test --workspace --test fair ignored -- --ignored --nocapture` prints the table.
 

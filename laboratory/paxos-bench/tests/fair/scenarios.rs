@@ -75,8 +75,8 @@ fn a_handicap_stands_only_beside_the_rows_that_it_affects() {
     assert!(has("custom", "epaxos") && !has("custom", "multi") && !has("regions", "epaxos"));
 }
 
-/// A write waits for 1.3 s, which is longer than the usual patience of a client. With their headers, the link carries about 71
-/// writes in a second.
+/// A write waits for 1.3 s, which is longer than the usual patience of a client. With their headers, the link carries
+/// about 71 writes in a second.
 #[test]
 #[ignore = "long"]
 fn clients_wait_for_a_full_link() {

@@ -1,7 +1,7 @@
 //! Where the clients are. Each side of a split has one, and its requests stay on this side.
 //!
-//! A client is on the side of the node that it has asked last. So its place follows from the calls, and a script needs no
-//! command for it.
+//! A client is on the side of the node that it has asked last. So its place follows from the calls, and a script needs
+//! no command for it.
 
 use paxos_process::{NodeId, NodeSet};
 
@@ -31,7 +31,8 @@ pub(crate) struct Progress {
 }
 
 impl Application {
-    /// All clients, with at least one on each side. Until its first command, the first client is beside the node `first`.
+    /// All clients, with at least one on each side. Until its first command, the first client is beside the node
+    /// `first`.
     pub(crate) fn senders(&self, sides: &[NodeSet], first: NodeId) -> Vec<Sender> {
         let mut senders: Vec<Sender> = Vec::new();
         for name in (FIRST_CLIENT..='Z').filter(|name| *name == FIRST_CLIENT || self.newest.contains_key(name)) {
@@ -56,7 +57,8 @@ impl Application {
         senders
     }
 
-    /// What the page shows of a client. `leader` says whether its side has a leader, and whether this one reaches a quorum.
+    /// What the page shows of a client. `leader` says whether its side has a leader, and whether this one reaches a
+    /// quorum.
     pub(crate) fn caller(&self, sender: &Sender, leader: Option<bool>) -> Caller {
         let last = sender.last.as_ref().filter(|last| sender.side.contains(last.node));
         let (state, says) = match (sender.waiting(), leader, last) {

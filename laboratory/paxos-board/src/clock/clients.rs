@@ -86,7 +86,8 @@ impl Clients {
         Some(self.times.get(&client)?.first_sent.max(self.last_answer))
     }
 
-    /// The request that is due next. A client of the leader `awaited` does not pause, because its answer ends an outage.
+    /// The request that is due next. A client of the leader `awaited` does not pause, because its answer ends an
+    /// outage.
     pub(super) fn next(&self, now: &Situation, timing: Timing, awaited: Option<NodeId>) -> Option<Attempt> {
         let senders = now.senders.iter().filter(|sender| !sender.has_left());
         senders.filter_map(|sender| self.next_of(sender, now, timing, awaited)).min_by_key(|attempt| attempt.at)

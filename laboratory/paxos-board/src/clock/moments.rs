@@ -29,8 +29,8 @@ impl Moments {
         self.add(seen, kind, text);
     }
 
-    /// The recent moment with this text. Timers and ballots also repeat with other nodes and numbers. Two such moments get
-    /// their own lines, and further ones count for the second.
+    /// The recent moment with this text. Timers and ballots also repeat with other nodes and numbers. Two such moments
+    /// get their own lines, and further ones count for the second.
     fn repeated(&mut self, kind: &str, text: &str) -> Option<&mut Moment> {
         let first = self.last.len().saturating_sub(self.recent);
         let recent = || self.last.iter().enumerate().skip(first);

@@ -117,8 +117,8 @@ fn remedy(reach: &Reach) -> String {
     format!("To end this, {repair}.")
 }
 
-/// An election takes two round trips, but a timer is often longer than the timeout. So between one and two round trips, the
-/// timeout is the cause only after a needless election.
+/// An election takes two round trips, but a timer is often longer than the timeout. So between one and two round trips,
+/// the timeout is the cause only after a needless election.
 fn too_short(Timing { timeout, delay }: Timing, down: Down) -> Option<String> {
     let than = if timeout < 2 * delay {
         format!("a round trip of {} ms", 2 * delay)

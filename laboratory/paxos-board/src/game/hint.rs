@@ -8,7 +8,8 @@ use super::{Decree, Game};
 use crate::attempts::{Asked, Proposed};
 
 impl<V: Decree> Game<V> {
-    /// A hint about the command `next`. `None` if nothing more happens on its own. The messages in `held` do not arrive.
+    /// A hint about the command `next`. `None` if nothing more happens on its own. The messages in `held` do not
+    /// arrive.
     pub(super) fn hint(&self, next: Option<&str>, held: &[String]) -> String {
         if self.ends.is_empty() {
             return self.kind.task();

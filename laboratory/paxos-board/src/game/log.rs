@@ -13,8 +13,8 @@ use crate::{
 };
 
 impl<V: Decree> Game<V> {
-    /// For a log with a rule that may be wrong, such as that of a student. The page then says what the nodes do, but does
-    /// not claim that a rule of the protocol is the cause.
+    /// For a log with a rule that may be wrong, such as that of a student. The page then says what the nodes do, but
+    /// does not claim that a rule of the protocol is the cause.
     #[must_use]
     pub fn with_unknown_rule(mut self) -> Self {
         self.seen.story.iter_mut().for_each(|story| story.is_correct = false);

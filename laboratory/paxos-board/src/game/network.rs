@@ -12,8 +12,8 @@ use crate::{
 };
 
 impl<V: Decree> Game<V> {
-    /// The names of the messages in flight. A command names a message by its sender, its receiver and its text, or by its
-    /// number if the text would name another message or cannot be parsed.
+    /// The names of the messages in flight. A command names a message by its sender, its receiver and its text, or by
+    /// its number if the text would name another message or cannot be parsed.
     pub(super) fn names(&self) -> Vec<String> {
         let words = |(packet, _): &(Packet<String>, _)| format!("{} {} {}", packet.from, packet.to, packet.message);
         let texts: Vec<String> = self.world.network().iter().map(words).collect();

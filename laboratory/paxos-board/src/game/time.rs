@@ -54,8 +54,8 @@ impl<V: Decree> Game<V> {
         Some((command, Stamp { at: at.max(clock.now), timing: Some(timing).filter(|new| *new != clock.timing) }))
     }
 
-    /// A message arrives, or is lost if its receiver is down or its link is cut. The command names only the kind of the message
-    /// where this is enough, so that the link to a long run stays short.
+    /// A message arrives, or is lost if its receiver is down or its link is cut. The command names only the kind of the
+    /// message where this is enough, so that the link to a long run stays short.
     fn end_of_trip(&self, index: usize) -> String {
         let verb = if self.world.obstacle(&Choice::Deliver(index)).is_none() { "deliver" } else { "drop" };
         let names = self.names();

@@ -1,6 +1,7 @@
 //! Reads a message of a log from its text, and says what it means.
 //!
-//! The facts for the checkers would not do: they describe the memory of the sender, and a wrong rule can send something else.
+//! The facts for the checkers would not do: they describe the memory of the sender, and a wrong rule can send something
+//! else.
 
 use paxos_messages::{Ballot, Slot, Vote};
 use paxos_process::NodeId;

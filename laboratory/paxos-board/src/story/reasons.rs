@@ -212,7 +212,8 @@ impl Story {
         ))
     }
 
-    /// Why the receiver of a `Probe` or a `PreVote` has not answered. `leaders` are the nodes that believe that they lead.
+    /// Why the receiver of a `Probe` or a `PreVote` has not answered. `leaders` are the nodes that believe that they
+    /// lead.
     pub(super) fn why_it_ignores(&self, leaders: NodeSet) -> Option<String> {
         let Cause::Message { from, to: node, text } = &self.cause else { return None };
         let kind = Some(Message(text).kind()).filter(|kind| ["Probe", "PreVote"].contains(kind) && self.is_correct)?;

@@ -31,7 +31,8 @@ pub struct Time {
 /// The settings of a clock, in milliseconds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Timing {
-    /// The shortest election timeout, and the shortest time before a proposer tries again. The longest is twice as long.
+    /// The shortest election timeout, and the shortest time before a proposer tries again. The longest is twice as
+    /// long.
     pub timeout: u32,
     /// The time that a message takes.
     pub delay: u32,
@@ -89,8 +90,8 @@ pub struct Moment {
     pub again: VecDeque<u32>,
 }
 
-/// A time in which no client gets an answer. It begins when no leader reaches a quorum, or with a command that gets no answer
-/// in time.
+/// A time in which no client gets an answer. It begins when no leader reaches a quorum, or with a command that gets no
+/// answer in time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub struct Outage {
     /// When it has begun.

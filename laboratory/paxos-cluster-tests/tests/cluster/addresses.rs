@@ -9,7 +9,8 @@ use tempfile::TempDir;
 
 use crate::support::{Guard, ends_with, eventually, executed, paxos, run};
 
-/// Numbered machines, each with an address and a data directory. A list such as `1 2=7` means: n1 on machine 1, n2 on machine 7.
+/// Numbered machines, each with an address and a data directory. A list such as `1 2=7` means: n1 on machine 1, n2 on
+/// machine 7.
 pub(crate) struct Machines {
     protocol: &'static str,
     addresses: Vec<SocketAddr>,

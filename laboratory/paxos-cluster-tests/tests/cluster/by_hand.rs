@@ -1,5 +1,6 @@
-//! Tests of nodes that are started one by one: after they have lost their data (with and without --new-cluster), or with
-//! host names. The tests of `paxos-node` cover the other ways in which data can be lost, come back, or be exchanged.
+//! Tests of nodes that are started one by one: after they have lost their data (with and without --new-cluster), or
+//! with host names. The tests of `paxos-node` cover the other ways in which data can be lost, come back, or be
+//! exchanged.
 
 use std::{fs, process::Command};
 

@@ -45,7 +45,8 @@ fn the_only_node_with_the_right_log_says_how_to_save_it_and_keeps_it() {
 fn the_advice_works_with_the_other_logs() {
     for protocol in ["multi", "basic"] {
         let mut cluster = founded(protocol);
-        // n3 stores that the first write is chosen only with its next vote. So it must learn this before the second write.
+        // n3 stores that the first write is chosen only with its next vote. So it must learn this before the second
+        // write.
         eventually("n3 has the first write", || stale(&cluster, 3).contains("colour\tblue"));
         kv(&cluster, "put count 7");
         eventually("n3 has all writes", || stale(&cluster, 3).contains("count\t7"));

@@ -4,9 +4,9 @@ use paxos_testbed::poll;
 
 use crate::support::{Cluster, answered, founding, paxos, run, with};
 
-/// The followers of a leader with long leases restart with short election timeouts and without leases. They also move to
-/// other addresses, so the old leader is cut off. When they have acknowledged a write, the old leader must not answer a
-/// read from its lease.
+/// The followers of a leader with long leases restart with short election timeouts and without leases. They also move
+/// to other addresses, so the old leader is cut off. When they have acknowledged a write, the old leader must not
+/// answer a read from its lease.
 fn no_read_is_old(protocol: &'static str) {
     let mut cluster = Cluster::store(protocol);
     for node in 1..=3 {

@@ -2,7 +2,8 @@
 
 use crate::support::{Cluster, eventually, founding, paxos, succeeds, with};
 
-/// A request takes longer than the first attempt of a client, and a message longer than the time between two heartbeats.
+/// A request takes longer than the first attempt of a client, and a message longer than the time between two
+/// heartbeats.
 fn answers_at_a_round_trip_of_a_second(protocol: &'static str) {
     let mut cluster = Cluster::store(protocol);
     for node in 1..=3 {

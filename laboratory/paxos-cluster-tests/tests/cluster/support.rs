@@ -22,8 +22,8 @@ pub(crate) fn paxos(arguments: &str) -> Command {
     command
 }
 
-/// Runs a client command like [`run`]. Repeats it while its exit code is 4, but not longer than [`WAIT_LIMIT`]. This code
-/// means that nothing was executed: if the machine has stalled, a client may not reach the leader.
+/// Runs a client command like [`run`]. Repeats it while its exit code is 4, but not longer than [`WAIT_LIMIT`]. This
+/// code means that nothing was executed: if the machine has stalled, a client may not reach the leader.
 pub(crate) fn executed(command: &mut Command) -> (i32, String, String) {
     let deadline = Deadline::after(WAIT_LIMIT);
     loop {

@@ -137,7 +137,8 @@ impl Story {
         if letter != LOST {
             return Ok(text);
         }
-        // A kill rarely falls between a command and its answer. So this answer is dropped, and each run has a copy in its log.
+        // A kill rarely falls between a command and its answer. So this answer is dropped, and each run has a copy in
+        // its log.
         let leader = *self.killed.get_or_init(|| client.leader);
         let process = self.nodes.kill(leader)?;
         self.tell(format!("{leader} leads, and executes {command}. Its answer is dropped on purpose."));

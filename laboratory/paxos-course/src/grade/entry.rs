@@ -62,8 +62,8 @@ impl Entry {
     }
 }
 
-/// Adds all files of a folder and of the folders in it, down to `depth`. In a folder of `paxos lab`, only `src` has answers.
-/// Also adds what it does not read, with the cause.
+/// Adds all files of a folder and of the folders in it, down to `depth`. In a folder of `paxos lab`, only `src` has
+/// answers. Also adds what it does not read, with the cause.
 fn list(folder: &Path, depth: u8, paths: &mut Vec<(PathBuf, Option<&'static str>)>) -> io::Result<()> {
     // A student can also hand in only a part of such a folder.
     let has = |part: &str| folder.join(part).is_dir();

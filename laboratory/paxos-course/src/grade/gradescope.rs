@@ -6,8 +6,8 @@ use serde_json::{Value, json};
 use super::Graded;
 use crate::{capital, course::Course, project::STAGES};
 
-/// The results of one student, with a test for each of these labs, or for each stage of lab 13. Each test has one point.
-/// `unused` tells why other files were not graded.
+/// The results of one student, with a test for each of these labs, or for each stage of lab 13. Each test has one
+/// point. `unused` tells why other files were not graded.
 pub(super) fn results(labs: &[&Course], graded: &[Graded], unused: &[String]) -> Value {
     let mut tests = Vec::new();
     let mut output = Vec::new();

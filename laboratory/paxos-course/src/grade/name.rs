@@ -63,8 +63,8 @@ impl Name {
         }
     }
 
-    /// The number that a browser, a platform or a student has given to a later upload. It is 0 for the first one, and `None`
-    /// if words follow the name of the lab.
+    /// The number that a browser, a platform or a student has given to a later upload. It is 0 for the first one, and
+    /// `None` if words follow the name of the lab.
     pub(super) fn upload(&self) -> Option<u64> {
         let number = self.after.trim_matches(['(', ')', '[', ']']).trim_start_matches(['v', 'V']);
         self.course.and(if self.after.is_empty() { Some(0) } else { number.parse().ok() })

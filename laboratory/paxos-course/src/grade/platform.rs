@@ -12,7 +12,8 @@ use crate::course;
 pub(super) fn students<'a>(root: &Path, paths: impl Iterator<Item = &'a Path>) -> BTreeMap<PathBuf, String> {
     let text = |path: &Path| as_text(path.strip_prefix(root).unwrap_or(path));
     let paths: Vec<(&Path, String)> = paths.map(|path| (path, text(path))).collect();
-    // Canvas gives each file of a student another name. Otherwise the numbers mean something else, as in `cs_101_7_vote.rs`.
+    // Canvas gives each file of a student another name. Otherwise the numbers mean something else, as in
+    // `cs_101_7_vote.rs`.
     let mut seen = BTreeSet::new();
     let is_canvas = paths.iter().filter_map(|(_, text)| canvas(text)).all(|file| seen.insert(file));
     let student = |(path, text): &(&Path, String)| {
@@ -29,7 +30,8 @@ fn moodle(path: &str) -> Option<&str> {
     Some(&path[..end + usize::from(is_folder)])
 }
 
-/// The student and the own name of `ada_12_345_vote.rs` or `ada_LATE_12_345_vote.rs`. The second number is that of the file.
+/// The student and the own name of `ada_12_345_vote.rs` or `ada_LATE_12_345_vote.rs`. The second number is that of the
+/// file.
 fn canvas(path: &str) -> Option<(&str, &str)> {
     let file = path.rsplit('/').next()?;
     let (_, rest) = file.split_once('_')?;

@@ -74,7 +74,8 @@ fn expected(grades: &[Value]) -> Vec<&'static str> {
     course::all().iter().filter(is_expected).map(|course| course.name).collect()
 }
 
-/// The results as CSV: a line for each answer, for each missing one, and for each text in `others` about a file that is not graded.
+/// The results as CSV: a line for each answer, for each missing one, and for each text in `others` about a file that is
+/// not graded.
 pub(super) fn table(mut grades: Vec<Value>, students: &[Value], others: &[String]) -> String {
     // A class without lab 13 has no columns for it.
     let has_points = grades.iter().any(|grade| grade["stages"].is_array());

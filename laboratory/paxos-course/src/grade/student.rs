@@ -25,7 +25,8 @@ fn exact_name(question: &Question<'_>) -> Option<String> {
     (name.is_exact && obstacle.is_none()).then(|| question.in_folder(&name.before))
 }
 
-/// If `ada` is a student, `ada/old/notes.rs` is hers too. So is `ada/vote (2).rs`, even if her folder has other students in it.
+/// If `ada` is a student, `ada/old/notes.rs` is hers too. So is `ada/vote (2).rs`, even if her folder has other
+/// students in it.
 fn folder_of_a_student(question: &Question<'_>) -> Option<String> {
     let name = &question.entry.name;
     let is_plain_upload = name.upload().is_some() && name.before.is_empty();
@@ -40,8 +41,8 @@ fn folder_of_a_student(question: &Question<'_>) -> Option<String> {
     question.students.iter().find(is_owner).map(|student| (*student).to_owned())
 }
 
-/// `Ada-vote (1).rs` is from `Ada`, or from `ada` if she is known. But in `lab2-vote-ada.rs` and `lab2-vote-bob.rs`, the student
-/// follows the lab.
+/// `Ada-vote (1).rs` is from `Ada`, or from `ada` if she is known. But in `lab2-vote-ada.rs` and `lab2-vote-bob.rs`,
+/// the student follows the lab.
 fn words_before_the_lab(question: &Question<'_>) -> Option<String> {
     let name = &question.entry.name;
     if !question.names_its_lab() || name.before.is_empty() {

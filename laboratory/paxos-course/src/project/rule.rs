@@ -1,5 +1,6 @@
-//! The rule of lab 13: all code is in one file, all state is in the node, and it reaches the disk and other nodes only through
-//! `Out`. The judge cannot see a node that breaks it, so the teacher gets the words that are worth a look. They prove nothing.
+//! The rule of lab 13: all code is in one file, all state is in the node, and it reaches the disk and other nodes only
+//! through `Out`. The judge cannot see a node that breaks it, so the teacher gets the words that are worth a look. They
+//! prove nothing.
 
 use std::collections::BTreeSet;
 

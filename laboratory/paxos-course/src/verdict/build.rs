@@ -1,4 +1,5 @@
-//! Builds a program with the answer of a student. Neither the times of files nor the settings of cargo may change the result.
+//! Builds a program with the answer of a student. Neither the times of files nor the settings of cargo may change the
+//! result.
 
 use std::{
     env, fs,
@@ -74,7 +75,8 @@ pub(crate) fn build(program: &Program) -> anyhow::Result<Result<PathBuf, Verdict
     executable(&messages).map(Ok).context("cargo does not name the program that it has built")
 }
 
-/// The first error of the compiler in the messages of cargo, with its line. An error of the linker or the disk has no line.
+/// The first error of the compiler in the messages of cargo, with its line. An error of the linker or the disk has no
+/// line.
 pub(super) fn first_error(messages: &str) -> Option<String> {
     let message = |line| Some(serde_json::from_str::<Value>(line).ok()?["message"].take());
     messages.lines().filter_map(message).filter(|message| message["level"] == "error").find_map(|error| {
@@ -86,9 +88,9 @@ pub(super) fn first_error(messages: &str) -> Option<String> {
     })
 }
 
-/// A command of cargo without the settings of this machine. They could turn a warning into an error or a panic into a crash,
-/// build for another system, or keep the programs of several students in one folder. Variables take precedence over the
-/// files of cargo.
+/// A command of cargo without the settings of this machine. They could turn a warning into an error or a panic into a
+/// crash, build for another system, or keep the programs of several students in one folder. Variables take precedence
+/// over the files of cargo.
 fn cargo_for(program: &Program, command: &str) -> Command {
     let mut cargo = cargo();
     let names = env::vars_os().filter_map(|(name, _)| name.into_string().ok());
@@ -118,7 +120,8 @@ static HOST: LazyLock<Option<String>> = LazyLock::new(|| {
     String::from_utf8_lossy(&version).lines().find_map(|line| Some(line.strip_prefix("host: ")?.to_owned()))
 });
 
-/// `cargo fetch` would also need the crates of other systems and other labs. Those of this build are usually here already.
+/// `cargo fetch` would also need the crates of other systems and other labs. Those of this build are usually here
+/// already.
 fn fetch(program: &Program, features: &str) -> anyhow::Result<()> {
     let fetch = |options: &[&str], errors: Stdio| {
         let mut tree = cargo_for(program, "tree");
@@ -133,7 +136,8 @@ fn fetch(program: &Program, features: &str) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Cargo compares only the times of files. If the clock has gone back, it would keep the program with an earlier answer.
+/// Cargo compares only the times of files. If the clock has gone back, it would keep the program with an earlier
+/// answer.
 fn forget_other_sources(program: &Program, target: &str) -> anyhow::Result<()> {
     let (name, sources) = match program.part {
         Part::Node => ("node", "src"),

@@ -1,7 +1,7 @@
 //! `paxos lab cluster` with real processes.
 //!
-//! These tests save the time to build the node, which `labs.rs` does. Cargo only resolves its package, and a script then names this test program as
-//! the built node. The variable `RULES` selects its rules.
+//! These tests save the time to build the node, which `labs.rs` does. Cargo only resolves its package, and a script
+//! then names this test program as the built node. The variable `RULES` selects its rules.
 
 #[allow(unreachable_pub, reason = "students write `pub`")]
 #[path = "../../../paxos-project/labs/13-project/solution.rs"]

@@ -1,5 +1,5 @@
-//! `paxos lab` from the first starter to a grade. The judge is built here from the sources that the program contains, so
-//! this also tests that they are complete.
+//! `paxos lab` from the first starter to a grade. The judge is built here from the sources that the program contains,
+//! so this also tests that they are complete.
 
 use std::{
     env,
@@ -64,8 +64,8 @@ rustflags = ["-Dwarnings"]
 target = "wasm32-unknown-unknown"
 "#;
 
-/// The workspace has moved to a folder with a mark in its name, and the clock has gone back. A file and variables tell cargo
-/// that warnings are errors, and to build in other folders and for another system.
+/// The workspace has moved to a folder with a mark in its name, and the clock has gone back. A file and variables tell
+/// cargo that warnings are errors, and to build in other folders and for another system.
 fn a_verdict_depends_only_on_the_answer(here: &Path) {
     let package = here.join("Universita\u{308}t/crates/paxos-quick");
     fs::create_dir_all(&package).expect("a folder");

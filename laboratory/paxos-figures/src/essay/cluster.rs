@@ -1,7 +1,7 @@
 //! Three nodes that make one decision, by the rules of a [`Design`].
 //!
-//! A move is a whole exchange: a message, and its reply. A proposer is its own first voter. With all seven rules, a test
-//! compares each move with the replicas of `paxos-basic`.
+//! A move is a whole exchange: a message, and its reply. A proposer is its own first voter. With all seven rules, a
+//! test compares each move with the replicas of `paxos-basic`.
 
 use std::cmp::Reverse;
 

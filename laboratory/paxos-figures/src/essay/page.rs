@@ -89,7 +89,8 @@ impl<'a> Page<'a> {
         Ok(json!({ "text": text, "hint": hint, "caption": caption, "runs": runs, "repairs": repairs }))
     }
 
-    /// Stores a state and all later ones, and returns its position. `known` has the positions of the states of this run.
+    /// Stores a state and all later ones, and returns its position. `known` has the positions of the states of this
+    /// run.
     fn state(&mut self, state: &Rc<State>, known: &mut HashMap<*const State, usize>) -> usize {
         if let Some(position) = known.get(&Rc::as_ptr(state)) {
             return *position;
@@ -111,7 +112,8 @@ impl<'a> Page<'a> {
         position
     }
 
-    /// Stores a text as a list of pieces. Each piece is a sentence, or ends with a group of shapes, because texts share most of these.
+    /// Stores a text as a list of pieces. Each piece is a sentence, or ends with a group of shapes, because texts share
+    /// most of these.
     fn text(&mut self, text: &str) -> usize {
         let pieces = text
             .split_inclusive("</g>")

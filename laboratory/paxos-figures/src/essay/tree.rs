@@ -79,7 +79,8 @@ pub(super) struct Run {
 }
 
 impl Run {
-    /// After the moves `given`, the reader is free. `shown` are the next moves of the still picture, and a shortest solution follows.
+    /// After the moves `given`, the reader is free. `shown` are the next moves of the still picture, and a shortest
+    /// solution follows.
     pub(super) fn task<P: Play>(play: &P, given: &[P::Move], shown: &[P::Move], words: &Words) -> Self {
         let start = follow(play, given, words, &|play| explore(play, &mut HashMap::new(), 0, words));
         let mut run = Self { start, path: vec![0; given.len()], given: given.len(), decisive: None };

@@ -4,7 +4,8 @@
 //! - rustls finds the same dates in a certificate, and no name of the loopback address that our reader misses.
 //! - No chain contains a certificate twice.
 //!
-//! The reader is private, so `paxos-node` checks these rules itself. The seeds come from `openssl`, and contain no private key.
+//! The reader is private, so `paxos-node` checks these rules itself. The seeds come from `openssl`, and contain no
+//! private key.
 
 use paxos_node::check_certificates;
 

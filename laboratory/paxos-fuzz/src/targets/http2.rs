@@ -2,8 +2,8 @@
 //!
 //! - What the crate h2 gets does not depend on how the stream is cut.
 //! - The filter returns its output in short portions, and holds no more bytes than it has got.
-//! - The headers of each request arrive in one frame that h2 accepts. Another decoder can read them without a table, and they
-//!   contain only printable characters.
+//! - The headers of each request arrive in one frame that h2 accepts. Another decoder can read them without a table,
+//!   and they contain only printable characters.
 
 use httlib_hpack::{Decoder, Encoder};
 use prost::bytes::Bytes;

@@ -1,5 +1,5 @@
-//! The data of the store: a batch of commands in a slot of the log, and a snapshot. No node has checked the content of a
-//! batch before it was chosen. A snapshot comes from another node or from the disk.
+//! The data of the store: a batch of commands in a slot of the log, and a snapshot. No node has checked the content of
+//! a batch before it was chosen. A snapshot comes from another node or from the disk.
 //!
 //! Rules for a batch:
 //!

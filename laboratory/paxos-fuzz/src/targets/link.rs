@@ -1,10 +1,10 @@
-//! The connection between a node and its caller, which is a client or a peer. The caller sends a hello and a proof, and the
-//! node sends a greeting and an admission. Then requests, messages and answers follow.
+//! The connection between a node and its caller, which is a client or a peer. The caller sends a hello and a proof, and
+//! the node sends a greeting and an admission. Then requests, messages and answers follow.
 //!
 //! Rules for all of them:
 //!
-//! - The result does not depend on the pieces in which the bytes arrive: the reader finds the same number of values, and
-//!   the same error.
+//! - The result does not depend on the pieces in which the bytes arrive: the reader finds the same number of values,
+//!   and the same error.
 //! - A request or an answer that is read and written again is the same.
 //! - No input makes the reader use more memory than the limit of the target, even if a short frame announces long data.
 //!

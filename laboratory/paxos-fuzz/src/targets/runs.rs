@@ -1,5 +1,5 @@
-//! Runs in three formats: a script, or another text that a user takes for one; a recorded run in the format `paxos-run/1`;
-//! and a trace of the protocol steps in the format `paxos-trace/1`.
+//! Runs in three formats: a script, or another text that a user takes for one; a recorded run in the format
+//! `paxos-run/1`; and a trace of the protocol steps in the format `paxos-trace/1`.
 //!
 //! Rules for scripts:
 //!

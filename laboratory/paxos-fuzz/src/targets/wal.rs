@@ -1,5 +1,5 @@
-//! The log file of a node: with arbitrary bytes, and as a valid log that was damaged. Such a log was cut, some bits have
-//! changed, or parts of it were repeated, removed or replaced by zeros.
+//! The log file of a node: with arbitrary bytes, and as a valid log that was damaged. Such a log was cut, some bits
+//! have changed, or parts of it were repeated, removed or replaced by zeros.
 //!
 //! Rules for arbitrary bytes:
 //!

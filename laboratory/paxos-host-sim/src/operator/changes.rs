@@ -1,4 +1,5 @@
-//! The operator changes the members. Each command runs in the background, so it overlaps with faults and with other commands.
+//! The operator changes the members. Each command runs in the background, so it overlaps with faults and with other
+//! commands.
 
 use std::{rc::Rc, time::Duration};
 

@@ -93,7 +93,8 @@ impl Operator {
             .any(|members| tolerated(&members, intact).is_none())
     }
 
-    /// A node that runs with its data must come back by itself, unless a node has moved and not all members have learned this.
+    /// A node that runs with its data must come back by itself, unless a node has moved and not all members have
+    /// learned this.
     fn in_need_of_help(&self) -> NodeSet {
         let members = self.members().nodes().intersection(self.living());
         let has_missed_move = |it: &Installation| {
@@ -118,7 +119,8 @@ impl Operator {
         removals.chain((!moved.is_empty()).then_some(Change::Move(moved))).collect()
     }
 
-    /// Does what the manual or the error says about a node that cannot vote. No advice may cost data that the cluster counts on.
+    /// Does what the manual or the error says about a node that cannot vote. No advice may cost data that the cluster
+    /// counts on.
     fn follow_advice(&mut self, id: NodeId) {
         use Refusal::{LostLearner, LostVoter, NoData, NotNew};
 

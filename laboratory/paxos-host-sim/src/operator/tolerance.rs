@@ -9,7 +9,8 @@ use crate::{clock::ms, links::LONGEST_SILENCE, tools::Overview, users::User};
 impl Operator {
     /// All other faults last during the trial.
     pub(super) async fn try_tolerance(&mut self) -> Option<()> {
-        // A report is about the members of one moment. And a follower needs some seconds to notice a silent link to another one.
+        // A report is about the members of one moment. And a follower needs some seconds to notice a silent link to
+        // another one.
         if self.has_commands() {
             return None;
         } else if !self.world.cuts.borrow().is_empty() {

@@ -71,7 +71,8 @@ pub const TESTS: &[&str] = &[
     deliver n1 n3 Accept b1.1 a
     expect chosen a
     ",
-    // P2: an acceptor that has voted promises no other ballot. Only n1 has voted, so n2 needs its promise and its report.
+    // P2: an acceptor that has voted promises no other ballot. Only n1 has voted, so n2 needs its promise and its
+    // report.
     "
     request n1 propose a
     deliver n1 n2 Prepare b1.1

@@ -53,8 +53,8 @@ impl<'a> Hunt<'a> {
         Self { lab, rules, states: 0, remark: None, delayed: None }
     }
 
-    /// The best run that the judge can find. A wrong value says more than a client that waits. Of several equally good runs,
-    /// that of `favourite` wins. `of_cases` are scripts that lead to failed cases.
+    /// The best run that the judge can find. A wrong value says more than a client that waits. Of several equally good
+    /// runs, that of `favourite` wins. `of_cases` are scripts that lead to failed cases.
     pub(super) fn find(&mut self, favourite: Option<&str>, of_cases: &[String]) -> Option<Play> {
         let known = WRONG.iter().filter(|wrong| wrong.lab == self.lab.name).map(|wrong| wrong.script);
         let stored: Vec<Run> =
@@ -150,7 +150,8 @@ impl<'a> Hunt<'a> {
         self.finish(self.begin(header, lines, Remarks::new()))
     }
 
-    /// Plays the first `cut` commands of a run. Then the model checker tries its other requests with all orders of messages.
+    /// Plays the first `cut` commands of a run. Then the model checker tries its other requests with all orders of
+    /// messages.
     fn search(&mut self, (header, lines): &Run, cut: usize, depth: usize, states: usize) -> Option<Play> {
         let request = |line: &String| {
             let (node, request) = line.strip_prefix("request n")?.split_once(' ')?;

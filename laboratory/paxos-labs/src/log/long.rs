@@ -34,7 +34,8 @@ pub(super) fn without_n3(many: usize) -> String {
     elect(1, &[2]) + &each(many, choose)
 }
 
-/// A new leader must take over `many` slots. In the second run, n2 has already promised a ballot that asked for none of them.
+/// A new leader must take over `many` slots. In the second run, n2 has already promised a ballot that asked for none of
+/// them.
 pub(super) fn takeovers(many: usize) -> Vec<String> {
     let end = format!(
         "crash n1\nrequest n3 campaign\n{}request n3 propose y\n",
@@ -43,8 +44,8 @@ pub(super) fn takeovers(many: usize) -> Vec<String> {
     [String::new(), elect(1, &[2])].map(|between| script("3", &(without_n3(many) + &between + &end))).to_vec()
 }
 
-/// The same run, after n1 has been elected in `round`, and all nodes have executed `slots` commands. With `reads`, n1 has
-/// also answered a read after each of them.
+/// The same run, after n1 has been elected in `round`, and all nodes have executed `slots` commands. With `reads`, n1
+/// has also answered a read after each of them.
 pub(super) fn later(lines: &[String], round: usize, slots: usize, reads: bool) -> Vec<String> {
     let read = |slot| if reads { format!("request n1 read {}\n", 100 + slot) } else { String::new() };
     let before = "request n1 campaign\nstabilize\n".repeat(round)

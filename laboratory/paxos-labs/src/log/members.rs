@@ -45,7 +45,8 @@ fn long(many: usize) -> Vec<String> {
     changes.map(run).chain((1..=12).filter(|_| many == 1).flat_map(elections)).collect()
 }
 
-/// A node that is no voter campaigns. Only the voters that lack a chosen value answer it, or only the smallest majority runs.
+/// A node that is no voter campaigns. Only the voters that lack a chosen value answer it, or only the smallest majority
+/// runs.
 fn elections(voters: usize) -> [String; 2] {
     let (all, outsider): (Vec<usize>, _) = ((1..=voters).collect(), voters + 1);
     let (majority, minority) = all.split_at(voters / 2 + 1);
@@ -56,8 +57,8 @@ fn elections(voters: usize) -> [String; 2] {
     })
 }
 
-/// A run that chooses the values of `log` below `slot`. Then only a majority of the right voters runs, so a leader that has
-/// `named` other voters gets too few votes. `None` if each such majority is enough for it.
+/// A run that chooses the values of `log` below `slot`. Then only a majority of the right voters runs, so a leader that
+/// has `named` other voters gets too few votes. `None` if each such majority is enough for it.
 fn stall(slot: Slot, log: &Log<'_>, alpha: u64, named: Option<NodeSet>) -> Option<String> {
     let (named, right) = (named?, (Rules::correct().voters)(slot, log, alpha)?);
     let by_need = right.difference(named).iter().chain(right.intersection(named));

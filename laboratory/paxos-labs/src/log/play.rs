@@ -90,8 +90,8 @@ impl Play {
         self
     }
 
-    /// Carries out a command, unless it is not possible or the harm is done. The run may be that of another answer, so a
-    /// message may have other values than the command names.
+    /// Carries out a command, unless it is not possible or the harm is done. The run may be that of another answer, so
+    /// a message may have other values than the command names.
     pub(super) fn apply(&mut self, line: &str) {
         if self.harm.is_none() && !self.try_apply(line) && !line.starts_with("request") {
             // The verb, two nodes, the kind of the message and its ballot. A vote also has a slot.

@@ -17,7 +17,8 @@ use crate::{
 /// A lab of the log, as the judge knows it.
 pub(super) struct Lab {
     pub(super) name: &'static str,
-    /// Returns the rules of this lab, which now make a remark about each wrong call, with the solutions of the other labs.
+    /// Returns the rules of this lab, which now make a remark about each wrong call, with the solutions of the other
+    /// labs.
     pub(super) watch: fn(Rules, Remarks) -> Rules,
     /// Calls such rules in all cases, the smallest first.
     pub(super) cases: fn(&Rules, &mut Cases),

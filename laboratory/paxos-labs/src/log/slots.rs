@@ -1,7 +1,7 @@
 //! Lab 7: what an acceptor of a log must do.
 //!
-//! A vote need not raise the promise in all slots. It is enough that each promise reports the highest vote. So between the
-//! highest promise and the highest vote, an acceptor may take part in a ballot or refuse it. Neither does a promise
+//! A vote need not raise the promise in all slots. It is enough that each promise reports the highest vote. So between
+//! the highest promise and the highest vote, an acceptor may take part in a ballot or refuse it. Neither does a promise
 //! need to cover the slots below `from`, because they are chosen.
 
 use paxos_lab_log::{Rules, Vote};
@@ -101,7 +101,8 @@ impl Said {
         })
     }
 
-    /// `refuses_if_used` tells whether the rule keeps a promise in a slot that has a vote. If not, the slot is not the reason.
+    /// `refuses_if_used` tells whether the rule keeps a promise in a slot that has a vote. If not, the slot is not the
+    /// reason.
     fn judge_accept(
         &self,
         slot: Slot,

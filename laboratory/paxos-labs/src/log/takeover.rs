@@ -154,8 +154,8 @@ fn cases(rules: &Rules, cases: &mut Cases) {
     }
 }
 
-/// The known version that loses the same commands as `rules`. One lost vote does not tell these mistakes apart. And students
-/// write each of them in many ways: with or without no-ops, and with their own idea of the longest log.
+/// The known version that loses the same commands as `rules`. One lost vote does not tell these mistakes apart. And
+/// students write each of them in many ways: with or without no-ops, and with their own idea of the longest log.
 pub(super) fn same_idea(rules: &Rules) -> Option<&'static Wrong> {
     let is_longer = |one: &Promise, other: &Promise| {
         other.votes.len() < one.votes.len() && other.votes.keys().last() < one.votes.keys().last()

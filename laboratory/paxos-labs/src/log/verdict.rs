@@ -111,7 +111,8 @@ fn shown(lab: &Lab, rules: &Rules, (play, harm): (&Play, &Harm), mistake: &str, 
     })
 }
 
-/// Whether a verdict shows this line of a run. Records, arrivals and messages from a node to itself would hide the story.
+/// Whether a verdict shows this line of a run. Records, arrivals and messages from a node to itself would hide the
+/// story.
 fn is_told(line: &str) -> bool {
     match line.split_whitespace().collect::<Vec<_>>()[..] {
         ["disk", ..] | [_, _, "←", ..] => false,

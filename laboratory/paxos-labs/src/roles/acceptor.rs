@@ -60,7 +60,8 @@ impl Acceptor {
         let learners = if self.site.options.0.broadcasts { self.site.members } else { NodeSet::only(from) };
         let refused = |promised| Message::Refused { ballot, promised, phase: Phase::Decide };
         if self.is_repeated(ballot) {
-            // The `Accept` has arrived twice. A correct rule can repeat the vote or refuse it, so it is not asked again.
+            // The `Accept` has arrived twice. A correct rule can repeat the vote or refuse it, so it is not asked
+            // again.
             if let Some(promised) = self.state.promised.filter(|promised| ballot < *promised) {
                 out.send(NodeSet::only(from), refused(promised));
             } else if self.state.accepted == Some(vote) {

@@ -44,7 +44,8 @@ impl Proposer {
         }
     }
 
-    /// Opens a higher ballot, because no value was chosen for some time. Ignored if the proposer has nothing to propose.
+    /// Opens a higher ballot, because no value was chosen for some time. Ignored if the proposer has nothing to
+    /// propose.
     pub fn retry(&mut self, out: &mut Effects) {
         on_part(|| "proposer.retry()".to_owned());
         if self.phase != Phase::Idle {

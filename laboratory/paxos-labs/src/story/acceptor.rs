@@ -1,7 +1,7 @@
 //! The runs for a failed case of the labs 1 and 2.
 //!
-//! One acceptor gets the state of the case. The other nodes form two halves, and each half is a majority with this acceptor.
-//! So the two majorities meet only in this acceptor, and its mistake lets them choose different values.
+//! One acceptor gets the state of the case. The other nodes form two halves, and each half is a majority with this
+//! acceptor. So the two majorities meet only in this acceptor, and its mistake lets them choose different values.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -43,8 +43,8 @@ enum Step {
     Crash,
 }
 
-/// An acceptor has this promise and this vote. Then it gets the `Prepare` of the ballot `last`, or its `Accept` with a value.
-/// With `refuses`, its only mistake is a refusal.
+/// An acceptor has this promise and this vote. Then it gets the `Prepare` of the ballot `last`, or its `Accept` with a
+/// value. With `refuses`, its only mistake is a refusal.
 pub(crate) fn of_acceptor(
     (promised, accepted): (Option<Ballot>, Option<&Vote>),
     last: Ballot,
@@ -122,7 +122,8 @@ const fn above(Ballot { round, node }: Ballot) -> Ballot {
     if node.0 < 3 { ballot(round, 3) } else { ballot(round + 1, 1) }
 }
 
-/// The steps as commands. Each ballot without one of the `values` gets a new value. The node `running` does not stay down.
+/// The steps as commands. Each ballot without one of the `values` gets a new value. The node `running` does not stay
+/// down.
 fn story(steps: &[Step], values: &BTreeMap<Ballot, char>, running: NodeId, end: End) -> Story {
     let ballots = || steps.iter().filter_map(|step| if let Elect(ballot, _) = step { Some(*ballot) } else { None });
     let nodes = ballots().map(|ballot| ballot.node.0).fold(3, u8::max) | 1;

@@ -1,6 +1,7 @@
 //! The verdicts of the labs 7 to 12.
 //!
-//! `UPDATE_GOLDEN=1 cargo test -p paxos-labs --test log` stores the run of each wrong version, with its verdict as a comment.
+//! `UPDATE_GOLDEN=1 cargo test -p paxos-labs --test log` stores the run of each wrong version, with its verdict as a
+//! comment.
 
 #![expect(unreachable_pub, reason = "the starters are written for the program of a student")]
 
@@ -63,8 +64,8 @@ fn each_wrong_version_has_its_own_sentence_and_its_run() {
     }
 }
 
-/// The judge shortens a run only with its own requests. This search begins with an empty log, and each node can get others.
-/// Each further step takes four times as long, so it ends after nine.
+/// The judge shortens a run only with its own requests. This search begins with an empty log, and each node can get
+/// others. Each further step takes four times as long, so it ends after nine.
 #[test]
 #[ignore = "long"]
 fn no_run_of_up_to_nine_steps_is_shorter() {

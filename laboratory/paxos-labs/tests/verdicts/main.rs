@@ -84,8 +84,8 @@ fn every_wrong_version_fails_with_its_own_sentence() {
     golden("tests/verdicts.txt", &text);
 }
 
-/// Mistakes that students make, but no mutant. If an answer has two mistakes, the sentence must name the one that the run
-/// shows, and the chapter must explain this mistake.
+/// Mistakes that students make, but no mutant. If an answer has two mistakes, the sentence must name the one that the
+/// run shows, and the chapter must explain this mistake.
 #[test]
 fn a_common_mistake_gets_its_reason() {
     let prepare = |prepare| ("promise", Rules { prepare, ..CORRECT });

@@ -48,8 +48,9 @@ pub(super) fn lamport(flags: &Lamport) -> ExitCode {
 }
 
 pub(super) fn members(flags: &Members) -> ExitCode {
-    // Both searches have two elections, and each adds a no-op to the log. The change adds two entries, and the claim also
-    // has a command. J1 needs three nodes, but with them, the correct replicas have too many runs for a quick search.
+    // Both searches have two elections, and each adds a no-op to the log. The change adds two entries, and the claim
+    // also has a command. J1 needs three nodes, but with them, the correct replicas have too many runs for a quick
+    // search.
     let (servers, terms, length) = if flags.without_the_rule { (3, 2, 4) } else { (2, 2, 5) };
     let (holds, shown, Progress { states, depth, .. }) = if flags.without_the_rule {
         let (shown, progress) = shortest_run(Mutant::J1).expect("J1 has a scenario for the checker");

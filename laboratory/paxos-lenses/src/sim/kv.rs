@@ -1,5 +1,5 @@
-//! `paxos sim kv`: simulates the store and its clients in virtual time, and checks the client history. The runs are those
-//! of a sweep with random faults, and with snapshots as its only feature.
+//! `paxos sim kv`: simulates the store and its clients in virtual time, and checks the client history. The runs are
+//! those of a sweep with random faults, and with snapshots as its only feature.
 
 use std::process::ExitCode;
 

@@ -30,8 +30,8 @@ pub fn coordination() -> Vec<Claim> {
     ]
 }
 
-/// A client that renews the lease at its node. No time passes in the search, so the lease must not end after a successful
-/// renewal. If it does, this node leaves a gap in its log, so that the search reports `LogsArePrefixes`.
+/// A client that renews the lease at its node. No time passes in the search, so the lease must not end after a
+/// successful renewal. If it does, this node leaves a gap in its log, so that the search reports `LogsArePrefixes`.
 ///
 /// To keep the search small, n1 hears nothing from n2, and n2 does not notice that n3 campaigns or leads. The
 /// requests of n1 are lost, and so are the heartbeats and refusals of n3.
@@ -64,8 +64,8 @@ impl<S: Hosted> Change<Member<S>> for Holder {
     }
 }
 
-/// n1 has granted a lease. Then it was cut off, and has voted alone for a put and for the end of the lease. n2 leads now,
-/// and has proposed its `Lead` in the slot of the put.
+/// n1 has granted a lease. Then it was cut off, and has voted alone for a put and for the end of the lease. n2 leads
+/// now, and has proposed its `Lead` in the slot of the put.
 #[must_use]
 pub fn late_expiry<S: Hosted>() -> World<Changed<Member<S>, Holder>> {
     let (setting, options) = (short(majority(3)), Options { batch_commands: 1, ..Options::default() });

@@ -110,9 +110,9 @@ pub fn multi() -> Vec<Claim> {
     // ANCHOR_END: log_claims
 }
 
-/// The claims of logs without a leader, in which each slot is a separate decision. Other claims already cover the decision
-/// of one slot. These claims cover the rules between slots: which command goes into which slot, and which node fills a
-/// hole.
+/// The claims of logs without a leader, in which each slot is a separate decision. Other claims already cover the
+/// decision of one slot. These claims cover the rules between slots: which command goes into which slot, and which node
+/// fills a hole.
 ///
 /// # Panics
 ///

@@ -1,4 +1,5 @@
-//! The claims of Multi-Paxos whose members change. A search copies its commands very often, so they are letters, not texts.
+//! The claims of Multi-Paxos whose members change. A search copies its commands very often, so they are letters, not
+//! texts.
 
 use paxos::{
     members::{Change, Commands, Configuration, Members},
@@ -18,7 +19,8 @@ use paxos_sim::Bounds;
 use super::{Claim, Protocol::Changing, asks, majority, one_crash, short, short_crash};
 use crate::changed::{self, Changed};
 
-/// The claims about a change of members. The requests come in the given order. In each search, some runs settle the change.
+/// The claims about a change of members. The requests come in the given order. In each search, some runs settle the
+/// change.
 #[must_use]
 pub fn members() -> Vec<Claim> {
     let in_order = |requests| Bounds { ahead: 1, ..asks(requests) };
@@ -41,8 +43,8 @@ pub fn members() -> Vec<Claim> {
     ]
 }
 
-/// All answers to heartbeats are lost. A change needs the heartbeats themselves, because they tell the new voters what to
-/// fetch. The leader still knows from the promises how far a node has learned.
+/// All answers to heartbeats are lost. A change needs the heartbeats themselves, because they tell the new voters what
+/// to fetch. The leader still knows from the promises how far a node has learned.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Unanswered;
 
@@ -55,8 +57,9 @@ impl changed::Change<Replica<char>> for Unanswered {
     }
 }
 
-/// Creates node `id` of a log that begins with the nodes 1 to `first`, and has a window of one slot. The command `X` makes
-/// n2 and n3 the voters, and `Y` makes n3 and n4 the voters. A digit settles the change whose voters begin in this slot.
+/// Creates node `id` of a log that begins with the nodes 1 to `first`, and has a window of one slot. The command `X`
+/// makes n2 and n3 the voters, and `Y` makes n3 and n4 the voters. A digit settles the change whose voters begin in
+/// this slot.
 ///
 /// # Panics
 ///

@@ -13,8 +13,9 @@ use crate::changed::Change;
 
 /// The claims about reads, crashes and changes of members in the replicas that real nodes run.
 ///
-/// A claim about reads has the runs in which a replaced leader gets a read, and then an answer to an earlier one. So it finds
-/// the mutants L12 and L13. A read also makes the leader send a heartbeat, which a follower of Raft answers before its sync.
+/// A claim about reads has the runs in which a replaced leader gets a read, and then an answer to an earlier one. So it
+/// finds the mutants L12 and L13. A read also makes the leader send a heartbeat, which a follower of Raft answers
+/// before its sync.
 #[must_use]
 pub fn shipped() -> Vec<Claim> {
     let (three, crash) = (short(majority(3)), short_crash(majority(3)));
@@ -46,8 +47,8 @@ pub fn shipped() -> Vec<Claim> {
     ]
 }
 
-/// The change of the node with this ID in a network that loses all messages from n2 to n1. A leader answers with old data only if
-/// it does not hear of its successor, and without these messages, a search of all runs is small.
+/// The change of the node with this ID in a network that loses all messages from n2 to n1. A leader answers with old
+/// data only if it does not hear of its successor, and without these messages, a search of all runs is small.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Apart(pub NodeId);
 

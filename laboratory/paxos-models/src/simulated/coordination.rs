@@ -1,8 +1,8 @@
 //! A cluster with the coordination service. Clients at random nodes write, read, compact, hold leases and watch.
 //! Some of them give up a request before its answer.
 //!
-//! `record.rs` checks what they saw. After the faults, each request must get an answer, a new write must reach all nodes
-//! and all watches, and all client leases must end, because no client renews them.
+//! `record.rs` checks what they saw. After the faults, each request must get an answer, a new write must reach all
+//! nodes and all watches, and all client leases must end, because no client renews them.
 
 mod record;
 mod watcher;
@@ -111,8 +111,8 @@ impl CoordinationLoad {
         }
     }
 
-    /// For [`Cluster::adapt`], with members that [halve](Member::halving_above) the writes above [`SHORT`](Self::SHORT). They
-    /// refuse transactions until the load has introduced all of them.
+    /// For [`Cluster::adapt`], with members that [halve](Member::halving_above) the writes above
+    /// [`SHORT`](Self::SHORT). They refuse transactions until the load has introduced all of them.
     pub fn adapt_with_updates(&mut self, mix: &Mix) {
         self.adapt(mix);
         self.has_updates = true;
@@ -164,8 +164,8 @@ impl CoordinationLoad {
         }
     }
 
-    /// From time to time, withdraws the oldest write that waits. The check still gets the answer of the node, so a write that
-    /// the node refuses must have no effect.
+    /// From time to time, withdraws the oldest write that waits. The check still gets the answer of the node, so a
+    /// write that the node refuses must have no effect.
     fn give_up(&mut self) -> Option<(NodeId, paxos_kv::Request)> {
         let is_write = |call: &Call| matches!(call, Call::Put(_) | Call::Delete(_) | Call::Txn(_));
         let (id, (node, ..)) = self.waiting.iter().find(|(_, (.., call))| is_write(call))?;

@@ -15,7 +15,8 @@ pub trait Example: StateMachine {
     /// A command for this random number. Equal numbers give equal commands.
     fn example(number: u64) -> Self::Command;
 
-    /// A query for this random number. Unless the read may be stale, its node must answer it from a state that is new enough.
+    /// A query for this random number. Unless the read may be stale, its node must answer it from a state that is new
+    /// enough.
     fn query(_number: u64) -> Option<Self::Query> {
         None
     }
@@ -23,9 +24,9 @@ pub trait Example: StateMachine {
 
 type Node<M, P> = Service<Replica<Batch>, Custom<M, P>>;
 
-/// A cluster of `nodes` nodes with Multi-Paxos and the state machine `M`. Its clients send random commands, some of them
-/// twice. Nodes crash, lose messages, and install snapshots. A run fails if a node has another state than the others after
-/// the same slots.
+/// A cluster of `nodes` nodes with Multi-Paxos and the state machine `M`. Its clients send random commands, some of
+/// them twice. Nodes crash, lose messages, and install snapshots. A run fails if a node has another state than the
+/// others after the same slots.
 ///
 /// # Panics
 ///

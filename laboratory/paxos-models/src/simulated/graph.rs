@@ -1,5 +1,5 @@
-//! A cluster of Egalitarian Paxos. Clients at every node append to two texts and read them, and their history is checked.
-//! Nodes also recover commands without a reason, and forget executed ones.
+//! A cluster of Egalitarian Paxos. Clients at every node append to two texts and read them, and their history is
+//! checked. Nodes also recover commands without a reason, and forget executed ones.
 
 use std::{
     collections::{BTreeMap, BTreeSet, VecDeque},
@@ -71,8 +71,8 @@ impl GraphLoad {
 
     /// The client history. The outcome of calls that have not ended is unknown.
     ///
-    /// Such an append is left out if no answer contains its suffix, which is unique. It can come after all other calls, so
-    /// it does not change the verdict, but the checker would try it at every position.
+    /// Such an append is left out if no answer contains its suffix, which is unique. It can come after all other calls,
+    /// so it does not change the verdict, but the checker would try it at every position.
     #[must_use]
     pub fn history(&self) -> Vec<Call> {
         let texts = self.history.calls.iter().filter_map(|call| match &call.action {

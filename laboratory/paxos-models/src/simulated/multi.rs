@@ -147,8 +147,8 @@ where
         Some(now + Duration::from_millis(self.rng.random_range(1..=self.pace)))
     }
 
-    /// A replaced leader can answer with old data only until its next heartbeat is refused. Random requests would miss this moment. So its
-    /// successor gets a command at once, and it gets a read as soon as this command is chosen.
+    /// A replaced leader can answer with old data only until its next heartbeat is refused. Random requests would miss
+    /// this moment. So its successor gets a command at once, and it gets a read as soon as this command is chosen.
     fn react(&mut self, requests: &mut Vec<(NodeId, P::Request)>) {
         if let Some(successor) = self.successor.take() {
             self.asked += 1;

@@ -24,8 +24,8 @@ fn after<P: Checkable>(world: &World<P>, bounds: &Bounds<P::Request>, choice: &C
     next
 }
 
-/// Checks that two choices of `world` lead to the same state in both orders, if they are reported to commute. Returns the
-/// number of these pairs.
+/// Checks that two choices of `world` lead to the same state in both orders, if they are reported to commute. Returns
+/// the number of these pairs.
 fn commuting<P: Checkable>(world: &World<P>, bounds: &Bounds<P::Request>) -> usize {
     let here = choices(world, bounds);
     let then = |other: &World<P>, choice: &ChoiceOf<P>| {
@@ -46,8 +46,8 @@ fn commuting<P: Checkable>(world: &World<P>, bounds: &Bounds<P::Request>) -> usi
     pairs
 }
 
-/// The number of states at each depth, from the simplest possible search. It ends when it has found enough states. In the
-/// first few hundred states, it also checks which choices commute.
+/// The number of states at each depth, from the simplest possible search. It ends when it has found enough states. In
+/// the first few hundred states, it also checks which choices commute.
 #[expect(clippy::mutable_key_type, reason = "what is mutable in a world is a cache of its hash")]
 fn all_worlds<P: Checkable>(claim: &Claim, make: fn(NodeId, Quorums) -> P, bounds: &Bounds<P::Request>) -> Vec<usize> {
     let most = if is_full() { 80_000 } else { 3_000 };
@@ -69,8 +69,8 @@ fn all_worlds<P: Checkable>(claim: &Claim, make: fn(NodeId, Quorums) -> P, bound
 }
 
 /// Both searches find the same number of states at each depth. The claims contain crashes, a lost disk, a timeout, a
-/// duplicate message, a read, a register, logs and single decisions, so they have choices that commute and choices that do
-/// not. Only the smallest claims are searched completely.
+/// duplicate message, a read, a register, logs and single decisions, so they have choices that commute and choices that
+/// do not. Only the smallest claims are searched completely.
 #[test]
 fn the_choices_left_out_lead_to_no_new_state() {
     let decisions = ["basic-even-crash", "basic-duplicate-short", "basic-retry-short", "cas-crash-short"];

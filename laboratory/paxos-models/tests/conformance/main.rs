@@ -127,8 +127,8 @@ fn fast_quorums() -> Quorums {
     Quorums::fast(NodeSet::first(3)).expect("fast quorums of three")
 }
 
-/// A log whose leader proposes several commands with one message: each node keeps back a few commands, and proposes them
-/// together as soon as it has another event.
+/// A log whose leader proposes several commands with one message: each node keeps back a few commands, and proposes
+/// them together as soon as it has another event.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct Joined<V>(Vec<V>);
 

@@ -38,8 +38,8 @@ fn restarts(system: &impl System) {
     a_checkpoint_answers_like_the_log(system, 0..few() / 2, |_| false);
 }
 
-/// Whether the log shows that slots after a gap are chosen. A checkpoint has only the votes in these slots, and the node
-/// fetches the values again.
+/// Whether the log shows that slots after a gap are chosen. A checkpoint has only the votes in these slots, and the
+/// node fetches the values again.
 pub(crate) fn has_gap<V: Value>(replica: &paxos_multi::Replica<V>) -> bool {
     replica.learner().is_behind()
 }
@@ -105,8 +105,8 @@ fn the_coordination_service() {
     a_checkpoint_answers_like_the_log(&system, 0..few() / 3, |member| has_gap(member.service().replica()));
 }
 
-/// Passes the events to a `new` process, and makes a checkpoint after each `stride` of them. The original is a process that
-/// replays all records so far.
+/// Passes the events to a `new` process, and makes a checkpoint after each `stride` of them. The original is a process
+/// that replays all records so far.
 fn alone<P: Process + Clone>(new: &P, events: &[EventOf<P>], stride: usize) {
     let (mut running, mut replayed) = (new.clone(), new.clone());
     for (number, event) in events.iter().enumerate() {
@@ -153,7 +153,8 @@ fn roles_alone() {
     }
 }
 
-/// All sequences of four calls, on a new acceptor and on one that has lost its data. The original is the running acceptor.
+/// All sequences of four calls, on a new acceptor and on one that has lost its data. The original is the running
+/// acceptor.
 #[test]
 fn the_acceptor_of_a_log_after_calls_of_its_methods() {
     let accept =

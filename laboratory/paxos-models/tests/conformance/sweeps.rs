@@ -13,15 +13,15 @@ use paxos_sim::{
 
 use crate::{Epaxos, Registers, fast_quorums, is_full, part_of, store, store_on_epaxos, store_on_registers};
 
-/// The kinds of events that a sweep must have: all except these, which must not happen, or at least these. Without an event
-/// of some kind, the sweep would not test this kind.
+/// The kinds of events that a sweep must have: all except these, which must not happen, or at least these. Without an
+/// event of some kind, the sweep would not test this kind.
 enum Expected {
     AllBut(&'static [Kind]),
     Some(&'static [Kind]),
 }
 
-/// Runs the seeds from 0 on, and checks that no run reports a violation. `see` gets each run. With `PAXOS_FULL`, there are
-/// enough seeds to check the events too.
+/// Runs the seeds from 0 on, and checks that no run reports a violation. `see` gets each run. With `PAXOS_FULL`, there
+/// are enough seeds to check the events too.
 fn sweep<S: System>(system: &S, seeds: u64, expected: Expected, mut see: impl FnMut(&Run<S>)) -> Counts {
     let mut counts = Counts::new();
     for seed in 0..seeds {
@@ -40,8 +40,8 @@ fn sweep<S: System>(system: &S, seeds: u64, expected: Expected, mut see: impl Fn
     counts
 }
 
-/// The kinds of events in a sweep with a log without a leader. The rarest faults are not in this list, because they need
-/// more seeds than a test has.
+/// The kinds of events in a sweep with a log without a leader. The rarest faults are not in this list, because they
+/// need more seeds than a test has.
 const WITHOUT_A_LEADER: &[Kind] = {
     use Kind::{AllCrashed, Checkpoint, Copied, Crashed, Halves, Installed, Kept, Lost, Refused};
     &[Lost, Copied, Halves, Crashed, AllCrashed, Kept, Refused, Checkpoint, Installed]

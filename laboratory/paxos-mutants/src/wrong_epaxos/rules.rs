@@ -1,5 +1,5 @@
-//! All mistakes that a mutant of Egalitarian Paxos can make. In each `match`, the last arm is the correct rule, which changes
-//! nothing.
+//! All mistakes that a mutant of Egalitarian Paxos can make. In each `match`, the last arm is the correct rule, which
+//! changes nothing.
 
 use std::collections::BTreeMap;
 

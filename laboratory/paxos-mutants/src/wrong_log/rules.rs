@@ -1,5 +1,5 @@
-//! The mistakes that a mutant of Multi-Paxos can make with fixed members. In each function, the last line or the last arm
-//! of the `match` is the correct rule, which changes nothing.
+//! The mistakes that a mutant of Multi-Paxos can make with fixed members. In each function, the last line or the last
+//! arm of the `match` is the correct rule, which changes nothing.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,5 +1,5 @@
-//! The mistakes of Raft in a change of members. The real replica always waits for the right quorums. So if the wrong rule
-//! is satisfied with fewer answers, the wrapper invents the missing ones.
+//! The mistakes of Raft in a change of members. The real replica always waits for the right quorums. So if the wrong
+//! rule is satisfied with fewer answers, the wrapper invents the missing ones.
 
 use paxos_process::{NodeId, NodeSet, Process, Value};
 use paxos_quorums::Joint;

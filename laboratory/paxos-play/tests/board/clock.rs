@@ -227,8 +227,9 @@ fn a_wrong_time_is_a_comment_and_no_time_runs_backwards() {
     assert_eq!(now("crash n1  # at 4294967295 ms, timeout 4294967295 ms, delay 0 ms"), Some(1_000_000_000));
 }
 
-/// Ten minutes of the page are less than 20 s of the clock. Each step copies a node, so it costs more with ten times as many slots, but
-/// the page gets only the end of the run. The test counts allocated bytes, because a time depends on the machine.
+/// Ten minutes of the page are less than 20 s of the clock. Each step copies a node, so it costs more with ten times as
+/// many slots, but the page gets only the end of the run. The test counts allocated bytes, because a time depends on
+/// the machine.
 #[test]
 fn the_work_and_the_answer_of_a_tick_stay_small_for_ten_minutes() {
     for protocol in ["multi", "raft"] {

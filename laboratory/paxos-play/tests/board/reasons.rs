@@ -168,8 +168,8 @@ impl Facts {
         self.all(form).iter().any(|(at, _)| self.start <= *at)
     }
 
-    /// If the last command has made this proposal: the ballot, the value and the sender of each vote for its slot in the
-    /// promises that had arrived.
+    /// If the last command has made this proposal: the ballot, the value and the sender of each vote for its slot in
+    /// the promises that had arrived.
     fn reports(&self, node: &str, slot: &str, value: &str) -> Option<Vec<[&str; 3]>> {
         let proposals = self.all(&format!("{node} → _ Accept _ {slot} {value}"));
         let (end, proposal) = proposals.iter().rfind(|(at, _)| self.start <= *at)?;

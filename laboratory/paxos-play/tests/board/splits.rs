@@ -1,4 +1,5 @@
-//! The story of a run with a clock names each fault, and says why the service is down. Each side of a split has a client.
+//! The story of a run with a clock names each fault, and says why the service is down. Each side of a split has a
+//! client.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -44,8 +45,8 @@ impl Run {
     }
 }
 
-/// A command and its pause take 90 ms, and a heartbeat comes every 50 ms, so both repeat after 450 ms. The long run cuts at each
-/// millisecond of these, and the short one at some moments of one command.
+/// A command and its pause take 90 ms, and a heartbeat comes every 50 ms, so both repeat after 450 ms. The long run
+/// cuts at each millisecond of these, and the short one at some moments of one command.
 fn moments_of_a_cut(nodes: usize) -> impl Iterator<Item = u32> {
     let is_full = std::env::var_os("PAXOS_FULL").is_some();
     let (end, step) = if is_full { (550, 1) } else { (190, if nodes == 3 { 3 } else { 6 }) };

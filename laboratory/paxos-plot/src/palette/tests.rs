@@ -4,7 +4,8 @@ use super::{DARK, LIGHT};
 
 const PAPERS: [(&[&str; 10], &str); 2] = [(&LIGHT, "#ffffff"), (&DARK, "#14181d")];
 
-/// Lines have a contrast of at least 3 to 1 to the background. Accessibility guidelines require this (WCAG 2.1, 1.4.11).
+/// Lines have a contrast of at least 3 to 1 to the background. Accessibility guidelines require this (WCAG 2.1,
+/// 1.4.11).
 #[test]
 fn lines_stand_out_from_the_paper() {
     for (hues, paper) in PAPERS {

@@ -17,7 +17,8 @@ pub(super) struct Simulated {
     pub(super) is_first: bool,
 }
 
-/// A world that is not cloned copies a process only to restart it from its disk. So the student's node need not be `Clone`.
+/// A world that is not cloned copies a process only to restart it from its disk. So the student's node need not be
+/// `Clone`.
 impl Clone for Simulated {
     fn clone(&self) -> Self {
         Self { adapter: self.adapter.stopped(), is_first: false }

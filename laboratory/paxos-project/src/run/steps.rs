@@ -114,8 +114,8 @@ impl Run<'_> {
         Ok(())
     }
 
-    /// While a connected majority has no leader, a design may take all its time. Otherwise, a long election timeout would
-    /// let the faults pass before there is a leader that they can hit.
+    /// While a connected majority has no leader, a design may take all its time. Otherwise, a long election timeout
+    /// would let the faults pass before there is a leader that they can hit.
     fn until_elected(&mut self, is_done: impl Fn(&Self) -> bool) -> Result<(), Failure> {
         let works = |from, to| {
             self.world.is_up(to) && self.links.get(&(from, to)).is_none_or(|link| !link.is_cut && link.held.is_none())
@@ -168,7 +168,8 @@ impl Run<'_> {
         if !self.world.is_up(node) {
             return;
         }
-        // A write can reach the disk before its sync. The draw does not depend on the time, so a shorter run has it too.
+        // A write can reach the disk before its sync. The draw does not depend on the time, so a shorter run has it
+        // too.
         let (unsynced, draw) = (self.world.unsynced(node), random(&[self.plan.seed, node.0.into(), 0, 0]));
         let kept = if draw.is_multiple_of(4) && 0 < unsynced { 1 + (draw / 4 % unsynced as u64) as usize } else { 0 };
         self.story.add(self.now, node, None, || What::Crashed(unsynced - kept));

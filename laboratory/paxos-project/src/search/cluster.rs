@@ -1,7 +1,7 @@
 //! The nodes of a searched run, their disks, and the messages in flight.
 //!
-//! A `World` of `paxos-sim` also keeps fingerprints, a history and a second copy of each process. The search needs none of
-//! them, and what it finds depends on the number of its steps. So it runs the adapters itself.
+//! A `World` of `paxos-sim` also keeps fingerprints, a history and a second copy of each process. The search needs none
+//! of them, and what it finds depends on the number of its steps. So it runs the adapters itself.
 
 use std::{collections::VecDeque, mem::take};
 

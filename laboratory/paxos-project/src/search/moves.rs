@@ -1,7 +1,7 @@
 //! The moves of a searched run.
 //!
-//! A step of its plan is a number, which selects a move and all its random choices. So a change of the moves or the styles
-//! changes what saved runs mean. `tests/project/saved.rs` notices this: give the changed search a new `Method`.
+//! A step of its plan is a number, which selects a move and all its random choices. So a change of the moves or the
+//! styles changes what saved runs mean. `tests/project/saved.rs` notices this: give the changed search a new `Method`.
 
 mod network;
 

@@ -1,7 +1,7 @@
 //! The nodes of a searched run, and how frequent each fault is in it.
 //!
-//! Each run leaves out some kinds of faults, because one fault can hide what another one would show (swarm testing; Groce and
-//! others, ISSTA 2012).
+//! Each run leaves out some kinds of faults, because one fault can hide what another one would show (swarm testing;
+//! Groce and others, ISSTA 2012).
 
 use paxos_process::{NodeId, NodeSet};
 

@@ -9,8 +9,8 @@ pub(super) enum Turn {
     Scatter,
     /// It talks with the smallest majority, until it delivers.
     Decide,
-    /// The same, with a majority that shares few nodes with the last one, and with a new command. If the last delivery was
-    /// wrong, this leader is the one that contradicts it.
+    /// The same, with a majority that shares few nodes with the last one, and with a new command. If the last delivery
+    /// was wrong, this leader is the one that contradicts it.
     Probe,
 }
 

@@ -1,6 +1,7 @@
 //! The program that judges one changed node. `main.rs` builds it, together with the modules below.
 //!
-//! Its arguments are the module, the number of the switch, a seed, and the stages. It prints the first stage that fails.
+//! Its arguments are the module, the number of the switch, a seed, and the stages. It prints the first stage that
+//! fails.
 
 // The generated mutants have unreachable code and needless parentheses.
 #![allow(warnings)]

@@ -1,6 +1,7 @@
 //! The judge of the project passes each correct design, and finds each typical mistake in its stage.
 //!
-//! `SEEDS=20 cargo test -p paxos-project -- --nocapture` tries more seeds of a teacher, and prints how soon each mistake is found.
+//! `SEEDS=20 cargo test -p paxos-project -- --nocapture` tries more seeds of a teacher, and prints how soon each
+//! mistake is found.
 
 #![allow(unreachable_pub, reason = "students write `pub`")]
 

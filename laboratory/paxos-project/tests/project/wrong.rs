@@ -16,7 +16,8 @@ use crate::{
     golden, passes, seeds, verdict,
 };
 
-/// Defines a wrong design with this state and this step, and the test that it fails in this stage and in no earlier one.
+/// Defines a wrong design with this state and this step, and the test that it fails in this stage and in no earlier
+/// one.
 macro_rules! mistake {
     ($name:ident, $stage:ident, $state:ty, |$own:pat_param, $log:ident, $event:ident, $out:pat_param| $step:expr) => {
         #[test]
@@ -93,7 +94,8 @@ mistake!(leaves_a_hole, FailOver, (), |_, log, event, _| {
     effects
 });
 
-// This leader repeats a proposal only from its second heartbeat on. Otherwise, stage 1 would already have repeated votes.
+// This leader repeats a proposal only from its second heartbeat on. Otherwise, stage 1 would already have repeated
+// votes.
 mistake!(counts_a_vote_twice, BadNetwork, BTreeSet<(NodeId, Message<Command>)>, |seen, log, event, _| match event {
     Event::Receive { from, message: message @ Message::Accepted { .. } } => {
         let mut senders = [from].into_iter().chain(log.nodes);

@@ -1,5 +1,5 @@
-//! Small functions that rustc compiles and the interpreter reads. Each uses a few rules of the library, or a few constructs of
-//! Rust, and stores all their results in fields.
+//! Small functions that rustc compiles and the interpreter reads. Each uses a few rules of the library, or a few
+//! constructs of Rust, and stores all their results in fields.
 
 use alloc::collections::BTreeMap;
 use core::ops::Range;

@@ -68,7 +68,8 @@ const CONFUSED: &[(&str, &str)] = &[
     ("Effects.outputs", "Effects.records"),
 ];
 
-/// No probe has these. The proofs of Basic Paxos and of the small log use them, and `comparison.rs` compares whole steps.
+/// No probe has these. The proofs of Basic Paxos and of the small log use them, and `comparison.rs` compares whole
+/// steps.
 const OF_WHOLE_STEPS: &str = "BTreeMap.clear BTreeMap.keys BTreeMap.remove Ballot.node Ballot::FAST Ballot::above
     Effects.cancel_timer Effects.emit Effects.send Effects.send_after_sync Effects.set_timer Entry::Command FirstItem.is_some
     Iterator.filter_map Iterator.max_by_key NodeSet.contains NodeSet.with NodeSet::only Number.checked_add Option.expect

@@ -119,7 +119,8 @@ pub(super) fn samples<P: Process + Clone + Debug>(
     samples.by_kind.into_values().flatten().collect()
 }
 
-/// Most calls are alike, and the interesting ones are rare. The kind of a call is its argument and its effects without their numbers.
+/// Most calls are alike, and the interesting ones are rare. The kind of a call is its argument and its effects without
+/// their numbers.
 struct Samples {
     by_kind: BTreeMap<String, Vec<Sample>>,
     of_each_kind: usize,

@@ -1,7 +1,7 @@
 //! Finds the smallest counterexample with three nodes.
 //!
-//! Each atom in turn gets the first value with which a counterexample remains. So no fact of the history is needless, and
-//! the result does not depend on which counterexample z3 happens to find first.
+//! Each atom in turn gets the first value with which a counterexample remains. So no fact of the history is needless,
+//! and the result does not depend on which counterexample z3 happens to find first.
 
 use std::collections::BTreeMap;
 

@@ -230,7 +230,8 @@ impl Driver for Cluster<'_> {
         self.skip_method(machine, contract, arguments)
     }
 
-    /// The proof takes the effects of such a `replay` as real. They only add facts, and the node delivers again with `tell`.
+    /// The proof takes the effects of such a `replay` as real. They only add facts, and the node delivers again with
+    /// `tell`.
     fn allows_new_effects(&self) -> bool {
         self.story.borrow().action == Action::Replay
     }
@@ -271,7 +272,8 @@ fn restart(machine: &mut Machine<'_>, node: &str, replica: Value) -> Outcome<()>
     machine.set(&part(node, "has_delivered"), Term::truth(false).into())
 }
 
-/// A checkpoint that survives contains all records so far, so none of them is lost. One that does not survive changes nothing.
+/// A checkpoint that survives contains all records so far, so none of them is lost. One that does not survive changes
+/// nothing.
 fn checkpoint(machine: &mut Machine<'_>) -> Outcome<()> {
     machine.assume(&flag(machine, "lost")?.not())?;
     let Value::List(records) = machine.call_method(&part("me", "memory"), "checkpoint", Vec::new())? else {

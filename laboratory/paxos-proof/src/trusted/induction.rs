@@ -1,7 +1,7 @@
 //! The proof: the invariants hold at the beginning, each case keeps them, and the claims follow from them.
 //!
-//! Each part of an invariant in each case is a [`Goal`]. z3 must show that its denial contradicts the assumptions. Leaving out
-//! an assumption can only make this harder, so the hints in `#[uses]` need no trust.
+//! Each part of an invariant in each case is a [`Goal`]. z3 must show that its denial contradicts the assumptions.
+//! Leaving out an assumption can only make this harder, so the hints in `#[uses]` need no trust.
 
 use std::rc::Rc;
 
@@ -162,7 +162,8 @@ impl<'a> Induction<'a> {
         Ok(goals)
     }
 
-    /// A claim follows from the invariants of the messages alone. These hold at each moment, so the cases may assume it.
+    /// A claim follows from the invariants of the messages alone. These hold at each moment, so the cases may assume
+    /// it.
     fn goals_of_claim(&mut self, claim: &'a Statement) -> Outcome<Vec<Goal<'a>>> {
         let world = self.cluster.any_world("")?;
         let formulas = self.formulas(&Moment { world: world.clone(), during: None })?;
@@ -206,7 +207,8 @@ impl<'a> Induction<'a> {
 }
 
 impl Goal<'_> {
-    /// The formulas that must contradict each other: the denial, with all assumptions or with those that `#[uses]` names.
+    /// The formulas that must contradict each other: the denial, with all assumptions or with those that `#[uses]`
+    /// names.
     pub(crate) fn question(&self, follows_hints: bool) -> Vec<Term> {
         let is_hinted = |formula: &Formula<'_>| {
             let name = &formula.statement.name;

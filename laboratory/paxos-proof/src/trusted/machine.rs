@@ -1,8 +1,8 @@
 //! Runs Rust on symbolic values, along one path. This file has the branches and the calls.
 //!
-//! An expression runs in one of two ways. Usually, each `match` takes one arm, and other paths take the other arms. But a
-//! *pure* expression, such as an invariant or the closure of an iterator, becomes one formula for all arms. It must have no
-//! effect, and otherwise stops with [`Stop::Impure`].
+//! An expression runs in one of two ways. Usually, each `match` takes one arm, and other paths take the other arms. But
+//! a *pure* expression, such as an invariant or the closure of an iterator, becomes one formula for all arms. It must
+//! have no effect, and otherwise stops with [`Stop::Impure`].
 
 mod expressions;
 pub(crate) mod library;
@@ -44,7 +44,8 @@ pub(crate) struct Machine<'a> {
     pub(crate) rules: BTreeSet<&'static str>,
     returned: Value,
     is_pure: bool,
-    /// Whether the real node does not wait for the code that runs. A loop without an end would then hide what the node does next.
+    /// Whether the real node does not wait for the code that runs. A loop without an end would then hide what the node
+    /// does next.
     pub(crate) must_return: bool,
     depth: usize,
 }

@@ -39,7 +39,8 @@ pub(crate) struct Function {
     pub(crate) code: Outcome<Rc<Code>>,
     /// Whether an importer can call it, and so make or change a state, or cause effects.
     pub(crate) is_entrance: bool,
-    /// Whether the node has called it. A call by a role does not count, because the role may have checked the arguments.
+    /// Whether the node has called it. A call by a role does not count, because the role may have checked the
+    /// arguments.
     is_called: Cell<bool>,
     /// All names in its source.
     words: Vec<String>,

@@ -1,7 +1,7 @@
 //! The values of the interpreter: Rust data whose leaves are formulas.
 //!
-//! rustc has checked the borrows. So nothing changes while a shared reference to it exists, and this reference is simply
-//! the value. A mutable reference is a [`Place`].
+//! rustc has checked the borrows. So nothing changes while a shared reference to it exists, and this reference is
+//! simply the value. A mutable reference is a [`Place`].
 
 mod place;
 mod table;
@@ -231,8 +231,8 @@ impl Value {
         }
     }
 
-    /// Before the proof puts `any` in the place of this value. Any value of a type stands for no value of another type: one that
-    /// the interpreter cannot see into could be other `Quorums`.
+    /// Before the proof puts `any` in the place of this value. Any value of a type stands for no value of another type:
+    /// one that the interpreter cannot see into could be other `Quorums`.
     pub(crate) fn check_type(&self, any: &Self) -> Outcome<()> {
         Self::if_else(&Term::truth(true), self, any).map(|_| ())
     }

@@ -1,4 +1,5 @@
-//! Edits that an interpreter could misread: it would see safe code where rustc sees something else. None may be "proved".
+//! Edits that an interpreter could misread: it would see safe code where rustc sees something else. None may be
+//! "proved".
 
 use paxos_needs::needs;
 use paxos_proof::{Edit, Task, prove};

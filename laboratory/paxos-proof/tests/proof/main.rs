@@ -31,7 +31,8 @@ fn each_wrong_rule_fails_at_its_invariant() {
     assert!(misses.is_empty(), "{}", misses.join("\n"));
 }
 
-/// This is why the proof grades no lab. The second promise reports a vote of its own ballot, and the proposer ignores it.
+/// This is why the proof grades no lab. The second promise reports a vote of its own ballot, and the proposer ignores
+/// it.
 #[needs("z3")]
 #[test]
 fn a_safe_edit_can_break_an_invariant() {

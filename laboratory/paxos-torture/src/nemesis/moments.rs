@@ -47,8 +47,8 @@ impl Nemesis {
         self.away.iter_mut().for_each(|away| away.goals = away.goals.saturating_sub(1));
     }
 
-    /// Starts the node that is away, if it is time. It cannot reach the leader, so it still believes in the old members.
-    /// Returns a description.
+    /// Starts the node that is away, if it is time. It cannot reach the leader, so it still believes in the old
+    /// members. Returns a description.
     pub(crate) fn bring_back(&mut self, leader: Option<NodeId>) -> Option<String> {
         let is_time = |away: &mut Away| (away.goals == 0 && leader.is_some()) || !self.down.contains_key(&away.node);
         let Away { node, goals, partition } = self.away.take_if(is_time)?;

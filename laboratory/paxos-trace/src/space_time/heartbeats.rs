@@ -1,5 +1,5 @@
-//! Finds the routine events of a log: heartbeats, their answers, and a follower's report of its leader. A drawing leaves out
-//! each step that consists only of such events.
+//! Finds the routine events of a log: heartbeats, their answers, and a follower's report of its leader. A drawing
+//! leaves out each step that consists only of such events.
 //!
 //! This crate knows no protocol, so it recognises the events by their texts, as scripts do.
 
@@ -18,8 +18,8 @@ pub(super) struct Heartbeats {
 }
 
 impl Heartbeats {
-    /// Notes a sent message, and returns whether it is routine. The first heartbeat of a new round and its answer are not,
-    /// because they confirm a read or a lease.
+    /// Notes a sent message, and returns whether it is routine. The first heartbeat of a new round and its answer are
+    /// not, because they confirm a read or a lease.
     pub(super) fn note_message(&mut self, (from, to): (NodeId, NodeId), phase: Phase, text: &str) -> bool {
         // Raft answers entries and heartbeats with the same message.
         let is_answer = text.starts_with("Alive ") || (self.is_answering && text.starts_with("Appended "));

@@ -1,7 +1,7 @@
 //! Breaks a label into lines, because SVG does not do this.
 
-/// The lines of `text`, each at most `room` pixels wide. If possible, a line ends after a comma or a semicolon, so that a
-/// field such as `chosen below s1` stays together. Otherwise it ends after a word, or within a word that is too long.
+/// The lines of `text`, each at most `room` pixels wide. If possible, a line ends after a comma or a semicolon, so that
+/// a field such as `chosen below s1` stays together. Otherwise it ends after a word, or within a word that is too long.
 pub(super) fn lines(mut text: &str, room: usize) -> Vec<&str> {
     let mut lines = Vec::new();
     while let Some(end) = overflow(text, room) {
@@ -24,7 +24,8 @@ fn overflow(text: &str, room: usize) -> Option<usize> {
     })
 }
 
-/// The width of a letter in pixels, rounded up. The widths are for DejaVu Sans, which is the widest font of the style sheet.
+/// The width of a letter in pixels, rounded up. The widths are for DejaVu Sans, which is the widest font of the style
+/// sheet.
 const fn width(letter: char) -> usize {
     match letter {
         ' ' | '.' | ',' | ':' | ';' | '-' | 'f' | 'i' | 'j' | 'l' => 4,

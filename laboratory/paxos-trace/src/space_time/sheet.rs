@@ -14,8 +14,8 @@ use super::{
     label,
 };
 
-/// What is drawn. This code does not depend on the type of the messages, so the page of `paxos play` contains it only once
-/// for all protocols.
+/// What is drawn. This code does not depend on the type of the messages, so the page of `paxos play` contains it only
+/// once for all protocols.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Sheet {
     nodes: Vec<NodeId>,
@@ -28,8 +28,9 @@ pub(super) struct Sheet {
     words: String,
     votes: Option<Votes>,
     heartbeats: Heartbeats,
-    /// The size of the sheet before the current step, as long as all events of this step are routine. The effects of a heartbeat
-    /// come after its arrival. So the heartbeat is drawn first, and erased at the end of a step without effects.
+    /// The size of the sheet before the current step, as long as all events of this step are routine. The effects of a
+    /// heartbeat come after its arrival. So the heartbeat is drawn first, and erased at the end of a step without
+    /// effects.
     before_routine: Option<Size>,
     pub(super) has_left_out: bool,
 }
@@ -188,8 +189,8 @@ impl Sheet {
         self.mark(node, "★", "learn strong", text);
     }
 
-    /// Writes text into this row, on the `left` or on the right of a column, and goes to the next row. The text changes sides
-    /// if it needs fewer lines there.
+    /// Writes text into this row, on the `left` or on the right of a column, and goes to the next row. The text changes
+    /// sides if it needs fewer lines there.
     fn say(&mut self, class: &str, column: usize, left: bool, text: &str) {
         let lines_on = |left| {
             let room = if left { column } else { self.width() - column }.saturating_sub(GAP);

@@ -12,8 +12,8 @@ use paxos_trace::{Mermaid, Recorder, Run, SpaceTime, replay, rust_test};
 
 use crate::{fresh, header};
 
-/// Records the run for the diagrams. It has a lost and a duplicated message, a crash, a promise that survives the crash,
-/// a cut link that is restored, and a decision.
+/// Records the run for the diagrams. It has a lost and a duplicated message, a crash, a promise that survives the
+/// crash, a cut link that is restored, and a decision.
 fn story() -> Vec<u8> {
     let mut recorder = Recorder::of_world(Vec::new(), &header());
     Script::parse(include_str!("../forms/story.script")).unwrap().replay(fresh(), &mut recorder).unwrap();

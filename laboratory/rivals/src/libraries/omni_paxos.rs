@@ -1,6 +1,6 @@
 //! `omnipaxos` 0.2, with a storage on our log. With a disk, all entries, promises, accepted rounds and decided indexes
-//! that the library stores become records. They are also kept in the `MemoryStorage` of `omnipaxos_storage`, because the
-//! library reads from there.
+//! that the library stores become records. They are also kept in the `MemoryStorage` of `omnipaxos_storage`, because
+//! the library reads from there.
 //!
 //! The interface of the library does not show which message must wait for which write. So this module decides it by the
 //! type of the message:

@@ -2,8 +2,8 @@
 //!
 //! Their configuration, with the reasons:
 //!
-//! - `turn` drives them, so they wait for each sync. If no vote waits, there is no sync, and the records are synced together
-//!   with later ones.
+//! - `turn` drives them, so they wait for each sync. If no vote waits, there is no sync, and the records are synced
+//!   together with later ones.
 //! - Commands that are offered together are proposed with one message ([`Process::step_all`]), as with the other
 //!   libraries.
 //! - The window is the number of commands in flight, so no command has to wait.

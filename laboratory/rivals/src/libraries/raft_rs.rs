@@ -14,8 +14,8 @@
 //!   requires. The `messages` of a leader are sent at once. Then the entries and the hard state are written, and synced
 //!   if `must_sync` is true. After that, the `persisted_messages` of a follower are sent.
 //! - Bytes are the [`Bytes`] of the feature `protobuf-codec`, whose copies share their memory. With `prost-codec`, each
-//!   copy of an entry would copy them. Messages and records use the protobuf of the library. In memory, messages are not
-//!   encoded.
+//!   copy of an entry would copy them. Messages and records use the protobuf of the library. In memory, messages are
+//!   not encoded.
 //! - The logger discards everything, and its `debug!` calls are not compiled.
 
 use bytes::Bytes;

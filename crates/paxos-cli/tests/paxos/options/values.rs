@@ -1,5 +1,5 @@
-//! No value of an option makes the program panic. Each parser gets all values, and the program runs with the extreme ones
-//! that the parser accepts.
+//! No value of an option makes the program panic. Each parser gets all values, and the program runs with the extreme
+//! ones that the parser accepts.
 
 use std::{
     collections::BTreeSet,
@@ -76,8 +76,8 @@ fn with(usual: &str, option: &Arg, value: &str) -> Vec<String> {
     [named, others].concat()
 }
 
-/// Runs a command in a new directory, with limited memory. Many valid values ask for a long run, so the command is killed
-/// after a short time. A slow machine can therefore miss a panic, but cannot fail the test.
+/// Runs a command in a new directory, with limited memory. Many valid values ask for a long run, so the command is
+/// killed after a short time. A slow machine can therefore miss a panic, but cannot fail the test.
 fn panic_of(place: &Path, path: &str, arguments: &[String]) -> Option<String> {
     let own = tempfile::tempdir_in(place).unwrap().keep();
     let mut command = after("ulimit -d 4000000", paxos(path).args(arguments));

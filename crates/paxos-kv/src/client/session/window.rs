@@ -1,8 +1,8 @@
 //! Whether a session has room for another operation.
 //!
-//! The store keeps the answers from the first unfinished operation on, and refuses a write if they are too many or too long.
-//! The client cannot know the length of an answer in advance, so it expects that of the latest long ones. If this guess is
-//! too low, the store refuses some operations, and the client sends them again.
+//! The store keeps the answers from the first unfinished operation on, and refuses a write if they are too many or too
+//! long. The client cannot know the length of an answer in advance, so it expects that of the latest long ones. If this
+//! guess is too low, the store refuses some operations, and the client sends them again.
 
 use std::collections::VecDeque;
 
@@ -50,7 +50,8 @@ impl Window {
         self.first
     }
 
-    /// Returns the number for an operation whose command has this many bytes, if there is room. An empty window always has.
+    /// Returns the number for an operation whose command has this many bytes, if there is room. An empty window always
+    /// has.
     pub(super) fn begin(&mut self, command: usize) -> Option<u64> {
         let position = self.operations.len() as u64;
         let is_full = WINDOW <= position
@@ -92,6 +93,6 @@ impl Window {
     }
 }
 
-/// No operation begins while the unfinished commands have this many bytes. It is the default size of a leader's queue, so
-/// more commands would be refused as busy, and repeated in no order.
+/// No operation begins while the unfinished commands have this many bytes. It is the default size of a leader's queue,
+/// so more commands would be refused as busy, and repeated in no order.
 const MAX_COMMANDS: usize = 8 << 20;

@@ -10,11 +10,11 @@ use serde::{Serialize, de::DeserializeOwned};
 use super::{Answer, Client, ClientError, read};
 
 impl<Q: Serialize, O: DeserializeOwned> Client<Q, O> {
-    /// Sends `request` again and again, and passes the answers to `wants_more` until it returns false. Up to `most` requests
-    /// are open, so the node can execute more of them than were needed.
+    /// Sends `request` again and again, and passes the answers to `wants_more` until it returns false. Up to `most`
+    /// requests are open, so the node can execute more of them than were needed.
     ///
-    /// A node takes only a few requests of an operator at once, but it does not count those whose answers are on their way.
-    /// So the number of open requests grows with each answer, and shrinks when the node is busy.
+    /// A node takes only a few requests of an operator at once, but it does not count those whose answers are on their
+    /// way. So the number of open requests grows with each answer, and shrinks when the node is busy.
     ///
     /// # Errors
     ///
@@ -58,8 +58,8 @@ impl<Q: Serialize, O: DeserializeOwned> Client<Q, O> {
         }
     }
 
-    /// Waits for the next bytes, and sends the heartbeats that are due. Without them, the node would close the connection of
-    /// an operator while a long answer is on its way.
+    /// Waits for the next bytes, and sends the heartbeats that are due. Without them, the node would close the
+    /// connection of an operator while a long answer is on its way.
     fn wait(&mut self, heartbeat: &mut Instant, patience: Duration) -> Result<(), ClientError> {
         let deadline = Instant::now() + patience;
         loop {

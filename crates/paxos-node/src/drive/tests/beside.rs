@@ -43,7 +43,8 @@ impl Outside {
         drop(self.has_called.wait_timeout_while(self.calls.lock().unwrap(), 2 * Syncs::LONG, is_missing));
     }
 
-    /// Returns the result of the loop, and its calls. A run is repeated if the machine was so slow that the disk seemed to hang.
+    /// Returns the result of the loop, and its calls. A run is repeated if the machine was so slow that the disk seemed
+    /// to hang.
     fn run(make: impl Fn() -> Self, requests: &[&[Do]]) -> (Result<(), &'static str>, Vec<String>) {
         let run = |_| {
             let ((postbox, inbox), outside, start) = (mailbox(MAILBOX), make(), Instant::now());

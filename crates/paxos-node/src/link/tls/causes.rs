@@ -1,5 +1,5 @@
-//! Explains the errors of rustls. The side that refuses a certificate knows the cause. The other side only gets the number
-//! of an alert, and finds the details in its own certificate.
+//! Explains the errors of rustls. The side that refuses a certificate knows the cause. The other side only gets the
+//! number of an alert, and finds the details in its own certificate.
 
 use std::io;
 

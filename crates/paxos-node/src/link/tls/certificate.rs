@@ -1,5 +1,5 @@
-//! The fields of a certificate (RFC 5280, section 4.1), and the supported algorithms. rustls checks certificates, but does not
-//! return these fields.
+//! The fields of a certificate (RFC 5280, section 4.1), and the supported algorithms. rustls checks certificates, but
+//! does not return these fields.
 
 use std::{iter, net::IpAddr};
 
@@ -73,8 +73,8 @@ impl Certificate {
         self.begin <= time && time <= self.end
     }
 
-    /// The name is not enough, because a new authority often has that of the old one. But it must do for algorithms that
-    /// only the clients of other programs can check.
+    /// The name is not enough, because a new authority often has that of the old one. But it must do for algorithms
+    /// that only the clients of other programs can check.
     pub(super) fn is_signed_by(&self, issuer: &Self) -> bool {
         if self.issuer != issuer.subject {
             return false;
@@ -96,7 +96,8 @@ impl Bits {
     }
 }
 
-/// The algorithms. The default provider of the process is not used, because it belongs to the program that embeds a node.
+/// The algorithms. The default provider of the process is not used, because it belongs to the program that embeds a
+/// node.
 #[allow(deprecated, reason = "ring has no post-quantum key exchange, but it is much smaller than aws-lc")]
 pub(super) fn provider() -> CryptoProvider {
     let mut provider = ring::default_provider();
@@ -179,7 +180,8 @@ pub(super) fn seconds(text: &[u8]) -> Option<u64> {
     Some((days_before(year, month) + day.checked_sub(1)?) * DAY + hour * 3600 + minute * 60 + second)
 }
 
-/// The days from 1970 until this month begins. The calculation lets a year begin in March, so that a leap day is its last day.
+/// The days from 1970 until this month begins. The calculation lets a year begin in March, so that a leap day is its
+/// last day.
 fn days_before(year: u64, month: u64) -> u64 {
     let (year, month) = if month < 3 { (year - 1, month + 9) } else { (year, month - 3) };
     (365 * year + year / 4 - year / 100 + year / 400 + (153 * month + 2) / 5).saturating_sub(719_468)

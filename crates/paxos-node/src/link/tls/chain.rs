@@ -10,7 +10,8 @@ use super::certificate::Certificate;
 pub(super) struct Chain {
     pub(super) own: Arc<Certificate>,
     pub(super) intermediates: Vec<Arc<Certificate>>,
-    /// A trusted authority, or else a self-signed certificate in the own file. Clients can know one that the node does not.
+    /// A trusted authority, or else a self-signed certificate in the own file. Clients can know one that the node does
+    /// not.
     pub(super) authority: Option<Arc<Certificate>>,
     pub(super) is_trusted: bool,
 }
@@ -38,8 +39,9 @@ impl Chain {
         iter::once(&self.own).chain(&self.intermediates).map(Arc::as_ref)
     }
 
-    /// The shown certificates that every verifier needs. Without a trusted authority, these are only the own one and its
-    /// issuer: a client can trust any certificate above them, such as a root that the file has in a cross-signed form.
+    /// The shown certificates that every verifier needs. Without a trusted authority, these are only the own one and
+    /// its issuer: a client can trust any certificate above them, such as a root that the file has in a cross-signed
+    /// form.
     pub(super) fn needed(&self) -> impl Iterator<Item = &Certificate> {
         self.shown().take(if self.is_trusted { usize::MAX } else { 2 })
     }

@@ -1,8 +1,8 @@
 //! Verifies the own certificate as the other end of a connection will.
 //!
-//! A node cannot know all that its callers check: they may trust other authorities, and use other names. So new files may
-//! have the same fault as the files in use, such as a missing name. But no fault of the files in use excuses another fault, and
-//! their dates excuse nothing.
+//! A node cannot know all that its callers check: they may trust other authorities, and use other names. So new files
+//! may have the same fault as the files in use, such as a missing name. But no fault of the files in use excuses
+//! another fault, and their dates excuse nothing.
 
 use std::{ptr, time::Duration};
 
@@ -29,7 +29,8 @@ pub(super) enum End {
 
 /// Each `Option<String>` says what is wrong, and continues a sentence that begins with "the certificate".
 impl Files {
-    /// Why these files must not replace `old`, for a node that shows them at these `ends` and is called by these `names`.
+    /// Why these files must not replace `old`, for a node that shows them at these `ends` and is called by these
+    /// `names`.
     pub(super) fn worse_than(&self, old: &Self, ends: &[End], names: &[String]) -> Option<String> {
         let lost = |check: &dyn Fn(&Self) -> Option<String>| check(self).filter(|_| check(old).is_none());
         self.newly_untimely(old)
@@ -65,8 +66,8 @@ impl Files {
         self.chain().end()
     }
 
-    /// Why the chain is not valid at the time of this machine. rustls ignores the dates of an authority, but the clients
-    /// of other programs do not.
+    /// Why the chain is not valid at the time of this machine. rustls ignores the dates of an authority, but the
+    /// clients of other programs do not.
     pub(super) fn untimely(&self) -> Option<String> {
         self.untimely_for_all().or_else(|| Some(format!("{}. {ONLY_SOME}", self.first_untimely(self.chain().whole())?)))
     }

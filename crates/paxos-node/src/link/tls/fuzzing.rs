@@ -14,12 +14,13 @@ use super::{
     chain::Chain,
 };
 
-/// Reads `der` as the certificates of one file, one after the other, and builds the chains of the first one. Returns how many
-/// certificates could be read.
+/// Reads `der` as the certificates of one file, one after the other, and builds the chains of the first one. Returns
+/// how many certificates could be read.
 ///
 /// # Panics
 ///
-/// If a date is printed wrongly, if rustls finds other dates or names in a certificate, or if a chain repeats a certificate.
+/// If a date is printed wrongly, if rustls finds other dates or names in a certificate, or if a chain repeats a
+/// certificate.
 #[must_use]
 pub fn check_certificates(mut der: &[u8]) -> usize {
     let elements = iter::from_fn(|| {

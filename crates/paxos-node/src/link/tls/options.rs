@@ -4,8 +4,9 @@ use std::path::{Path, PathBuf};
 
 use serde::Deserialize;
 
-/// The files for [`Tls`](crate::Tls), in the PEM format. A client needs the first three. A node uses them also for its peers,
-/// except those that a `peer_` option replaces. If it has only `peer_` options, it uses these also for its clients.
+/// The files for [`Tls`](crate::Tls), in the PEM format. A client needs the first three. A node uses them also for its
+/// peers, except those that a `peer_` option replaces. If it has only `peer_` options, it uses these also for its
+/// clients.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(default, rename_all = "kebab-case")]
 #[non_exhaustive]
@@ -22,10 +23,11 @@ pub struct TlsOptions {
     pub peer_key_file: Option<PathBuf>,
     /// The authorities for the certificates of other nodes.
     pub peer_trusted_ca_file: Option<PathBuf>,
-    /// The common names that the certificate of another node may have, separated by commas. By default, all are allowed.
+    /// The common names that the certificate of another node may have, separated by commas. By default, all are
+    /// allowed.
     pub peer_cert_allowed_cn: Option<String>,
-    /// Also accepts connections without TLS, and opens one if TLS fails. This gives no security. It lets a running cluster
-    /// turn TLS on.
+    /// Also accepts connections without TLS, and opens one if TLS fails. This gives no security. It lets a running
+    /// cluster turn TLS on.
     pub allow_plaintext: bool,
 }
 

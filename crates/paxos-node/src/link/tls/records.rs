@@ -1,6 +1,7 @@
 //! Reads and writes a connection with TLS, so that it behaves like one without TLS.
 //!
-//! An end without the closing alert of TLS counts as a normal end, because the frames show whether a message was cut off.
+//! An end without the closing alert of TLS counts as a normal end, because the frames show whether a message was cut
+//! off.
 
 use std::{
     io::{self, ErrorKind, Read as _, Write as _},
@@ -22,8 +23,8 @@ use super::{
     files::Files,
 };
 
-/// An asynchronous connection. A read also sends what an earlier write has left in the buffer of rustls. Each user waits
-/// for data when it has written everything, so it needs no flush.
+/// An asynchronous connection. A read also sends what an earlier write has left in the buffer of rustls. Each user
+/// waits for data when it has written everything, so it needs no flush.
 pub(super) struct Records(pub(super) TlsStream<BufReader<TcpStream>>, pub(super) Arc<Files>);
 
 impl AsyncRead for Records {

@@ -1,7 +1,7 @@
 //! Begins connections with TLS.
 //!
-//! Peers and clients use the same port, and can have different authorities. So a peer names the protocol [`PEER`] in its
-//! first message (ALPN), and the node then uses its files for peers. Only such a connection can carry votes.
+//! Peers and clients use the same port, and can have different authorities. So a peer names the protocol [`PEER`] in
+//! its first message (ALPN), and the node then uses its files for peers. Only such a connection can carry votes.
 //!
 //! No session is resumed, so each connection checks the certificates again.
 
@@ -209,8 +209,8 @@ impl Sessions {
         }
     }
 
-    /// A node also accepts connections with the certificate that it calls with. So a certificate that is not valid for a
-    /// server belongs to a client, even if it has the authority of the nodes.
+    /// A node also accepts connections with the certificate that it calls with. So a certificate that is not valid for
+    /// a server belongs to a client, even if it has the authority of the nodes.
     fn check_peer(&self, connection: &CommonState) -> Result<(), String> {
         let (first, chain) = connection.peer_certificates().and_then(<[_]>::split_first).ok_or(ONLY_CLIENT)?;
         let (roots, now) = (&self.peers.files.roots, UnixTime::now());

@@ -23,7 +23,8 @@ impl HttpTls {
 }
 
 impl Tls {
-    /// From this call on, the files are those of a node, whose current `hosts` a renewal must keep. The result runs until the node ends.
+    /// From this call on, the files are those of a node, whose current `hosts` a renewal must keep. The result runs
+    /// until the node ends.
     pub(crate) fn watch(self, node: NodeId, hosts: impl Fn() -> Vec<String>, stats: Stats) -> impl Future<Output = ()> {
         let (tls, counts) = (self.clone(), stats.clone());
         let look = move || {

@@ -159,8 +159,8 @@ fn a_log_is_long_past_its_limit_and_twice_its_shortest_length() {
     assert_eq!(fill(&mut store.long_past(2 * LONG)), 8, "the limit can be set");
 }
 
-/// After a restart, a node of Raft does not know which entries are chosen, so at first a checkpoint contains all of them.
-/// If the length of such a log counted as the shortest one, the log would grow with each restart.
+/// After a restart, a node of Raft does not know which entries are chosen, so at first a checkpoint contains all of
+/// them. If the length of such a log counted as the shortest one, the log would grow with each restart.
 #[test]
 fn a_checkpoint_waits_until_it_makes_the_log_shorter() {
     let directory = tempfile::tempdir().unwrap();

@@ -117,8 +117,8 @@ fn recovers(node: NodeId, missing: &BTreeSet<NodeId>) -> Warning {
     Warning { is_alarm: false, nodes: [node].into(), text }
 }
 
-/// The warning about several nodes without data. None of them can vote again, because each needs the answers of all other
-/// nodes. None has voted since its start, so data that comes back is still complete.
+/// The warning about several nodes without data. None of them can vote again, because each needs the answers of all
+/// other nodes. None has voted since its start, so data that comes back is still complete.
 fn wait_for_each_other(nodes: &BTreeSet<NodeId>) -> Warning {
     let names = names(nodes).join(" and ");
     let text = format!(
@@ -129,8 +129,8 @@ fn wait_for_each_other(nodes: &BTreeSet<NodeId>) -> Warning {
     Warning { is_alarm: false, nodes: nodes.clone(), text }
 }
 
-/// The warning about a node that does not start, because it disagrees with the others, has an old copy of its data, or has
-/// lost them and its protocol has no recovery rule. `None` if the node is down for another reason.
+/// The warning about a node that does not start, because it disagrees with the others, has an old copy of its data, or
+/// has lost them and its protocol has no recovery rule. `None` if the node is down for another reason.
 fn is_gone(cluster: &LocalCluster, node: NodeId) -> Option<Warning> {
     let cause = cluster.cause(node);
     if matches!(cause, Cause::OldCopy | Cause::Disagreement) {

@@ -3,7 +3,8 @@
 
 use std::collections::{BTreeSet, VecDeque};
 
-/// A queue with several readers, and with limits. If it is full, it drops its slowest readers, so the writer never waits.
+/// A queue with several readers, and with limits. If it is full, it drops its slowest readers, so the writer never
+/// waits.
 pub(super) struct Backlog<T> {
     /// The items from the number `first` on, each with its size.
     items: VecDeque<(T, usize)>,

@@ -26,7 +26,8 @@ impl EmbeddedNode {
             claim = Claim::Behind;
             self.ask(slot, Ask::Status.into()).await.map(|_| slot)
         });
-        // Each request waits for this slot, because a node that finds out that it has lost its data starts again at slot 0.
+        // Each request waits for this slot, because a node that finds out that it has lost its data starts again at
+        // slot 0.
         if let Ok(slot) = caught_up.await {
             (claim, confirmed) = (Claim::Complete(slot), slot);
         }

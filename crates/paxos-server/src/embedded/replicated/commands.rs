@@ -16,17 +16,17 @@ use crate::NodeError;
 
 /// The commands that a node executes, from [`Replicated::follow`](crate::Replicated::follow) on.
 ///
-/// Each command comes once, in the order of the log, and with the same slot and position at all nodes. The stream has the
-/// commands of all clients and of a [`NodePart`](crate::NodePart). It has no queries, no refused commands, and no second copy
-/// of a command that its client has repeated.
+/// Each command comes once, in the order of the log, and with the same slot and position at all nodes. The stream has
+/// the commands of all clients and of a [`NodePart`](crate::NodePart). It has no queries, no refused commands, and no
+/// second copy of a command that its client has repeated.
 ///
-/// The node never waits for a reader. For all readers together, it keeps at most 65,536 unread commands, and at most 16 MiB
-/// of them and their answers. A reader that needs more has [fallen behind](FollowError::FallenBehind). Without readers, the
-/// node keeps nothing.
+/// The node never waits for a reader. For all readers together, it keeps at most 65,536 unread commands, and at most 16
+/// MiB of them and their answers. A reader that needs more has [fallen behind](FollowError::FallenBehind). Without
+/// readers, the node keeps nothing.
 ///
-/// The stream does not keep its node running, and does not survive a restart. A new stream begins with a state that includes
-/// the commands in between, but does not deliver them. So if no work may be lost, keep it in the state until a command marks
-/// it as done.
+/// The stream does not keep its node running, and does not survive a restart. A new stream begins with a state that
+/// includes the commands in between, but does not deliver them. So if no work may be lost, keep it in the state until a
+/// command marks it as done.
 #[must_use = "the node keeps commands for this stream until it is dropped"]
 pub struct Commands<M> {
     reader: Reader,
@@ -56,11 +56,12 @@ pub struct Executed<C, A> {
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum FollowError {
-    /// The reader has missed commands, because it was too slow, or because the node has installed a snapshot or has found out
-    /// that its data is lost. All further calls return this error: call [`follow`](crate::Replicated::follow) again.
+    /// The reader has missed commands, because it was too slow, or because the node has installed a snapshot or has
+    /// found out that its data is lost. All further calls return this error: call [`follow`](crate::Replicated::follow)
+    /// again.
     FallenBehind,
-    /// At this place in the stream, [`upgrade`](StateMachine::upgrade) has converted the state. No command is missed, and the
-    /// next call continues. But a reader with its own copy of the state must call `follow` again.
+    /// At this place in the stream, [`upgrade`](StateMachine::upgrade) has converted the state. No command is missed,
+    /// and the next call continues. But a reader with its own copy of the state must call `follow` again.
     Upgraded {
         /// The version that is now in effect.
         version: u32,
@@ -82,8 +83,8 @@ impl<M: StateMachine> Commands<M> {
         self.first_slot
     }
 
-    /// Waits for the next command, without a time limit. If you drop the future, as `select!` and `timeout` do, no command
-    /// is lost.
+    /// Waits for the next command, without a time limit. If you drop the future, as `select!` and `timeout` do, no
+    /// command is lost.
     ///
     /// # Errors
     ///

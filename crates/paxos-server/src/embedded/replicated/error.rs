@@ -11,8 +11,8 @@ use paxos_kv::{
 use super::wording::for_handle;
 use crate::NodeError;
 
-/// Why a call of [`Replicated`](crate::Replicated) has no result. Only after [`Unknown`](Self::Unknown) can a command have
-/// an effect.
+/// Why a call of [`Replicated`](crate::Replicated) has no result. Only after [`Unknown`](Self::Unknown) can a command
+/// have an effect.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Error {

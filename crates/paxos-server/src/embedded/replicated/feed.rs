@@ -1,5 +1,5 @@
-//! Passes the executed commands from the thread of a node to its readers. They stay encoded, so each reader pays for its own
-//! decoding, and a command needs no `Clone` or `Send`.
+//! Passes the executed commands from the thread of a node to its readers. They stay encoded, so each reader pays for
+//! its own decoding, and a command needs no `Clone` or `Send`.
 
 use std::{
     panic::RefUnwindSafe,
@@ -32,7 +32,8 @@ pub(super) enum Item {
     Upgrade { version: u32 },
 }
 
-/// An `Executed` before it is decoded. It has its own copy of the bytes, so that it keeps no batch or snapshot in memory.
+/// An `Executed` before it is decoded. It has its own copy of the bytes, so that it keeps no batch or snapshot in
+/// memory.
 pub(super) struct Encoded {
     pub(super) slot: Slot,
     pub(super) position: u32,

@@ -195,8 +195,8 @@ impl EmbeddedNode {
         }
     }
 
-    /// A slot after all commands that were answered before this call. Concurrent reads share one request to the leader, but
-    /// only one that begins after them.
+    /// A slot after all commands that were answered before this call. Concurrent reads share one request to the leader,
+    /// but only one that begins after them.
     pub(super) async fn current_slot(&self) -> Result<Slot, Error> {
         let (client, slots) = (self.client.clone(), Arc::clone(&self.slots));
         let earlier = slots.begun.load(SeqCst);
@@ -211,7 +211,8 @@ impl EmbeddedNode {
         self.runtime.run(request).await
     }
 
-    /// Returns a function for a visit. It adds a reader of the commands, and returns it with the slot at which it begins.
+    /// Returns a function for a visit. It adds a reader of the commands, and returns it with the slot at which it
+    /// begins.
     pub(super) fn subscription(&self) -> impl FnOnce() -> (Reader, Slot) + Send + use<> {
         let (feed, store) = (Arc::clone(&self.feed), self.store.clone());
         move || (feed.reader(), store.borrow().applied)
@@ -272,7 +273,8 @@ fn unsent(error: AskError) -> Error {
 }
 
 thread_local! {
-    /// Whether this thread runs a node. The function of a read can own the last handle, and a node cannot wait for its own end.
+    /// Whether this thread runs a node. The function of a read can own the last handle, and a node cannot wait for its
+    /// own end.
     static IS_NODE: Cell<bool> = const { Cell::new(false) };
 }
 

@@ -1,11 +1,12 @@
 //! Adapts the advice in an error to a program that embeds its node, and so has none of the flags of `paxos node`.
 //!
-//! Several crates write these texts, and cannot tell an embedded node from `paxos node`. Each flag has a counterpart with the
-//! same name, so one rule here replaces a second version of each text.
+//! Several crates write these texts, and cannot tell an embedded node from `paxos node`. Each flag has a counterpart
+//! with the same name, so one rule here replaces a second version of each text.
 
 use crate::NodeError;
 
-/// The error with the text of [`for_handle`]. The advice after a panic stays, because it is for the tools of an operator.
+/// The error with the text of [`for_handle`]. The advice after a panic stays, because it is for the tools of an
+/// operator.
 pub(super) fn node_error(mut error: NodeError) -> NodeError {
     match &mut error {
         NodeError::Config(text)

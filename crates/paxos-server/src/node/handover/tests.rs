@@ -70,8 +70,8 @@ impl Visitor<String> for HandOver {
         };
         assert!(one_leads(first, LONG_ELECTION / 2));
         if self.hangs {
-            // On a slow machine, n1 can lose its quorum, or miss the time in which it may hand over. Then its disk hangs
-            // again, but only after it has synced and a node leads. Otherwise the first sync would never end.
+            // On a slow machine, n1 can lose its quorum, or miss the time in which it may hand over. Then its disk
+            // hangs again, but only after it has synced and a node leads. Otherwise the first sync would never end.
             let hang = |nonce| {
                 assert!(one_leads(&handles, LONG_ELECTION / 2));
                 let _hangs = disk.0.write();

@@ -19,8 +19,8 @@ use crate::operator::{readiness::Obstacle, survey::bind};
 ///
 /// # Errors
 ///
-/// At once if the protocol of the store has no leader, or if the node is no voter, is down, or is catching up. Also if the node
-/// does not become the leader before the deadline, or if other nodes are [elected instead](Transfers).
+/// At once if the protocol of the store has no leader, or if the node is no voter, is down, or is catching up. Also if
+/// the node does not become the leader before the deadline, or if other nodes are [elected instead](Transfers).
 ///
 /// # Panics
 ///
@@ -91,8 +91,8 @@ fn no_voter(node: NodeId, now: &Configuration) -> Option<String> {
     }
 }
 
-/// Whether a caller that has `waited` so long gives up after this verdict of the leader. A node that `answers` the caller may
-/// have just started, so it gets some time to connect to the leader.
+/// Whether a caller that has `waited` so long gives up after this verdict of the leader. A node that `answers` the
+/// caller may have just started, so it gets some time to connect to the leader.
 fn is_hopeless(verdict: Verdict, answers: bool, waited: Duration) -> bool {
     match verdict {
         Ok(_) | Err(Obstacle::Unmeasured) => false,
@@ -138,9 +138,9 @@ impl std::error::Error for TransferError {}
 
 /// The ballots whose leaders one caller has asked to hand over.
 ///
-/// A request to hand over has no answer, so the caller repeats it until its node leads. But if another node is elected, the
-/// caller cannot tell a failed election from the work of another caller. Two callers could then undo each other's work until
-/// their deadlines, and each election pauses the clients.
+/// A request to hand over has no answer, so the caller repeats it until its node leads. But if another node is elected,
+/// the caller cannot tell a failed election from the work of another caller. Two callers could then undo each other's
+/// work until their deadlines, and each election pauses the clients.
 #[derive(Clone, Debug, Default)]
 pub struct Transfers(Vec<Option<Ballot>>);
 

@@ -28,7 +28,8 @@ impl Compaction {
     ///
     /// # Errors
     ///
-    /// If they are invalid or contradict `keep_history`, or if there is a cluster whose files are invalid. The error is for the user.
+    /// If they are invalid or contradict `keep_history`, or if there is a cluster whose files are invalid. The error is
+    /// for the user.
     pub fn for_nodes(self, directory: &Path, keep_history: bool) -> Result<Vec<String>, String> {
         let file = directory.join(DESCRIPTION);
         let all = if file.exists() { self.or(Self::of_file(&file::read(&file)?)) } else { self };

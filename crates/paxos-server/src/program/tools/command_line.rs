@@ -41,8 +41,8 @@ pub fn as_called(text: &(impl ToString + ?Sized)) -> String {
     text.to_string().replace("cargo paxos", called())
 }
 
-/// Reads the text with `ansi`, because `Display` removes escape codes. Without optimisation, this would take most of the time
-/// of a short command.
+/// Reads the text with `ansi`, because `Display` removes escape codes. Without optimisation, this would take most of
+/// the time of a short command.
 fn help_as_called(text: &StyledStr) -> String {
     as_called(&text.ansi())
 }
@@ -73,7 +73,8 @@ pub fn any_case<T: FromStr>(text: &str) -> Result<T, T::Err> {
     text.to_ascii_lowercase().parse()
 }
 
-/// Parses one of these names, each of which has a description. clap alone would return the name as the user has typed it.
+/// Parses one of these names, each of which has a description. clap alone would return the name as the user has typed
+/// it.
 pub fn one_of(names: Vec<(&'static str, String)>) -> impl TypedValueParser<Value = String> {
     let values = names.into_iter().map(|(name, about)| PossibleValue::new(name).help(about));
     PossibleValuesParser::new(values).map(|name| name.to_ascii_lowercase())

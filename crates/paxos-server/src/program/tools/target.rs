@@ -203,7 +203,8 @@ impl Target {
         format!("--to {}{name}{key}", if to.contains('[') { quoted(&to) } else { to })
     }
 
-    /// Completes each command in backquotes that begins with `paxos`, so that it works for this cluster as it is printed.
+    /// Completes each command in backquotes that begins with `paxos`, so that it works for this cluster as it is
+    /// printed.
     pub fn advice(&self, text: impl Display) -> String {
         let with_flags = |part: &str| match part.strip_prefix("paxos ") {
             Some(rest) if ["members", "kv", "backup"].iter().any(|tool| rest.starts_with(tool)) => {
@@ -309,8 +310,8 @@ impl Target {
         self.failed(format_args!("{error}{advice}"), false)
     }
 
-    /// Adds the nodes at `names` to `config`, and binds it to their cluster. Returns the reason for each name without such a
-    /// node, and the cause of a refusal among them.
+    /// Adds the nodes at `names` to `config`, and binds it to their cluster. Returns the reason for each name without
+    /// such a node, and the cause of a refusal among them.
     fn identify(
         &self,
         names: &[Address],

@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use super::site::Site;
 
 impl Site {
-    /// Runs a command that changes the members, and follows its advice until it succeeds. Returns false if the operator has
-    /// followed the advice to give up.
+    /// Runs a command that changes the members, and follows its advice until it succeeds. Returns false if the operator
+    /// has followed the advice to give up.
     pub(super) fn change(&mut self, line: &str) -> bool {
         let mut line = line.to_owned();
         let is_done = self.until("the change succeeds", |site| {

@@ -1,11 +1,12 @@
 //! Random sequences of an operator's actions on real nodes, with slips.
 //!
-//! `site.rs` has the machines, `actions.rs` what the operator does, and `advice.rs` follows the texts that nodes and commands
-//! print. After each action, `check.rs` stops as many nodes as `paxos members` says are tolerated, and writes. `known.rs` has
-//! fixed sequences, and `race.rs` an order of events that is too rare for random runs.
+//! `site.rs` has the machines, `actions.rs` what the operator does, and `advice.rs` follows the texts that nodes and
+//! commands print. After each action, `check.rs` stops as many nodes as `paxos members` says are tolerated, and writes.
+//! `known.rs` has fixed sequences, and `race.rs` an order of events that is too rare for random runs.
 //!
-//! `PAXOS_OPERATOR_SEEDS=7` or `=100..200` selects other seeds, and runs each of them to its end. A seed decides the options
-//! and the actions, but not the timing of the processes. With `--nocapture`, a seed that passes prints its commands too.
+//! `PAXOS_OPERATOR_SEEDS=7` or `=100..200` selects other seeds, and runs each of them to its end. A seed decides the
+//! options and the actions, but not the timing of the processes. With `--nocapture`, a seed that passes prints its
+//! commands too.
 
 mod actions;
 mod advice;
@@ -79,5 +80,6 @@ const SEEDS: &str = "PAXOS_OPERATOR_SEEDS";
 const ACTIONS: usize = 14;
 /// Even the slowest machine runs these actions.
 const FEWEST_ACTIONS: usize = 2;
-/// With `PAXOS_FULL`, no further action of the default seeds begins after this time. So a slow machine tests less, and does not fail.
+/// With `PAXOS_FULL`, no further action of the default seeds begins after this time. So a slow machine tests less, and
+/// does not fail.
 const BUDGET: Duration = Duration::from_secs(20);

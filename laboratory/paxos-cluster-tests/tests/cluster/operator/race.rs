@@ -1,4 +1,5 @@
-//! A node without data starts as a new one if `Client::members` says that it is a learner. So this answer must never be old.
+//! A node without data starts as a new one if `Client::members` says that it is a learner. So this answer must never be
+//! old.
 
 use std::{cell::Cell, fs, future::pending, time::Duration};
 
@@ -12,7 +13,8 @@ use super::{
 };
 use crate::support::executed;
 
-/// The client finds the leader with a read of the empty key. A relay restarts the leader while this answer is on its way.
+/// The client finds the leader with a read of the empty key. A relay restarts the leader while this answer is on its
+/// way.
 #[test]
 fn a_leader_that_restarts_between_two_requests_reports_no_older_members() {
     let mut site = Site::found(0, Setup { protocol: "raft", founders: 1, ..Setup::default() });

@@ -4,7 +4,8 @@ use std::{fs, path::PathBuf, process::Command};
 
 use tempfile::TempDir;
 
-/// A directory with the authority `ca`, and the certificates `node` and `client`. Each has the files `NAME.pem` and `NAME.key`.
+/// A directory with the authority `ca`, and the certificates `node` and `client`. Each has the files `NAME.pem` and
+/// `NAME.key`.
 pub(super) struct Authority(TempDir);
 
 pub(super) const NODE: &str = "subjectAltName=IP:127.0.0.1\nextendedKeyUsage=serverAuth,clientAuth";

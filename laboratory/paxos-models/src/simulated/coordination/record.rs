@@ -1,5 +1,5 @@
-//! What the clients and the nodes have shown, and its check: `paxos_judge::revisions`, equal states, and the rule that a
-//! client lease lasts for its time after the client has *sent* its last successful renewal.
+//! What the clients and the nodes have shown, and its check: `paxos_judge::revisions`, equal states, and the rule that
+//! a client lease lasts for its time after the client has *sent* its last successful renewal.
 
 use std::{
     collections::BTreeMap,

@@ -19,8 +19,8 @@ pub(super) enum Until {
 }
 
 impl Walk<'_> {
-    /// The fresh messages within the group arrive, then the answers to them, and so on for this many `hops`. Of a hundred
-    /// messages, `delayed` stay in flight.
+    /// The fresh messages within the group arrive, then the answers to them, and so on for this many `hops`. Of a
+    /// hundred messages, `delayed` stay in flight.
     pub(super) fn talk(&mut self, hops: u64, delayed: u64, until: Until) -> Result<(), Failure> {
         let group = self.group;
         let is_inside = |flight: &mut Flight| group.contains(flight.packet.from) && group.contains(flight.packet.to);
@@ -82,8 +82,8 @@ impl Walk<'_> {
         Ok(())
     }
 
-    /// With this chance, old messages reach these nodes, and answers to them arrive too. One old message can undo the harm of
-    /// another, so only some kinds of them arrive.
+    /// With this chance, old messages reach these nodes, and answers to them arrive too. One old message can undo the
+    /// harm of another, so only some kinds of them arrive.
     pub(super) fn late(&mut self, receivers: NodeSet, percent: u64) -> Result<(), Failure> {
         if !self.random.chance(percent) {
             return Ok(());

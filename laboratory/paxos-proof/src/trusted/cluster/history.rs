@@ -1,8 +1,8 @@
 //! The network and the applications: everything that was ever sent, requested, reported or written.
 //!
-//! A function such as `voted(a, b, v)` says which facts it looks for. The history has a table for each such function, with
-//! the arguments for which there was a fact. It only grows, and any node can receive any message that was sent. So messages
-//! can be lost, late, repeated and delivered to the wrong node.
+//! A function such as `voted(a, b, v)` says which facts it looks for. The history has a table for each such function,
+//! with the arguments for which there was a fact. It only grows, and any node can receive any message that was sent. So
+//! messages can be lost, late, repeated and delivered to the wrong node.
 
 use crate::trusted::machine::{Machine, WORLD};
 use crate::trusted::program::{Program, Role, Statement};

@@ -1,7 +1,8 @@
 //! The two places at which a path skips code: the rounds of a loop, and a method with a contract.
 //!
-//! Both are small inductions. The invariants hold before the code, and other paths show that the code keeps them. So the path
-//! goes on in any world in which they hold. This world differs from the present one only in the parts that the code can change.
+//! Both are small inductions. The invariants hold before the code, and other paths show that the code keeps them. So
+//! the path goes on in any world in which they hold. This world differs from the present one only in the parts that the
+//! code can change.
 
 use super::{Cluster, Moment};
 use crate::trusted::machine::{Driver as _, Machine, Round, WORLD};

@@ -68,7 +68,8 @@ impl Machine<'_> {
                 let value = self.run(value, scope)?;
                 self.assign(target, value, scope).map(|()| Value::unit())
             }
-            // The library has these operators only for `bool` and numbers. For them, Rust computes the right side first.
+            // The library has these operators only for `bool` and numbers. For them, Rust computes the right side
+            // first.
             Kind::Update(target, operator, value) => {
                 let value = self.run(value, scope)?;
                 let place = self.place(target, scope)?;
@@ -237,8 +238,8 @@ impl Machine<'_> {
         if &**name == "clone" && arguments.is_empty() {
             return self.copy(&value);
         }
-        // The library does not record how far an iterator has come, so no second call may reach the same one. rustc allows
-        // this only through a reference or with `mut`. And `into_iter` for a reference would give references.
+        // The library does not record how far an iterator has come, so no second call may reach the same one. rustc
+        // allows this only through a reference or with `mut`. And `into_iter` for a reference would give references.
         let is_iterator = type_name == "Iterator" || type_name == "Vec" && &**name != "extend";
         let is_iterated = is_iterator || &**name == "into_iter" || type_name == "Range" && &**name != "is_empty";
         if is_iterated && direct != place {

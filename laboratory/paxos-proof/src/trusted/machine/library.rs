@@ -73,7 +73,8 @@ impl Call<'_> {
         machine.check_impure()?;
         let Value::Table(kind, _) = self.arguments[0] else { return unknown("this map") };
         let mut value = Value::Table(kind, table);
-        // A table that is built from an earlier one repeats it several times. A name for each large term ends this growth.
+        // A table that is built from an earlier one repeats it several times. A name for each large term ends this
+        // growth.
         if machine.program.names_large_terms {
             value = value.map_terms(&mut |term| {
                 if term.all_parts().len() < LARGE {

@@ -1,10 +1,13 @@
-//! Loops. The driver knows the invariants of the cluster, which hold before each round. A function with `#[in_loop(f)]` adds an
-//! invariant about the variables of `f`, and its parameters name them:
+//! Loops. The driver knows the invariants of the cluster, which hold before each round. A function with `#[in_loop(f)]`
+//! adds an invariant about the variables of `f`, and its parameters name them:
 //!
-//! - `x__y` is `x.y`, and `old__x` is `x` before the loop. A round may change a local variable only if its parameter has `mut`.
-//! - `done` has the keys of the items that the loop has finished. With slots as keys, the loop takes them in their order.
+//! - `x__y` is `x.y`, and `old__x` is `x` before the loop. A round may change a local variable only if its parameter
+//!   has `mut`.
+//! - `done` has the keys of the items that the loop has finished. With slots as keys, the loop takes them in their
+//!   order.
 //!
-//! With `#[in_quiet_loop(f)]`, a round must have no effect, and change only what has `mut`. Then the driver need not see the loop.
+//! With `#[in_quiet_loop(f)]`, a round must have no effect, and change only what has `mut`. Then the driver need not
+//! see the loop.
 
 use super::library::{self, pick};
 use super::variables::variable;

@@ -2,10 +2,10 @@
 //!
 //! A local variable may change, except in two cases in which only its type would tell what happens:
 //!
-//! - A closure can have moved the variable. If its owner then assigns to it, there are two variables with one name. The owner
-//!   can be another closure.
-//! - The variable can hold a shared reference. rustc silently replaces `&mut variable` by this reference where it expects one.
-//!   Then a later change of the variable does not show through the new reference.
+//! - A closure can have moved the variable. If its owner then assigns to it, there are two variables with one name. The
+//!   owner can be another closure.
+//! - The variable can hold a shared reference. rustc silently replaces `&mut variable` by this reference where it
+//!   expects one. Then a later change of the variable does not show through the new reference.
 
 use super::{Machine, WORLD};
 use crate::trusted::stop::{Outcome, unknown};
@@ -15,8 +15,8 @@ use crate::trusted::value::{Collection, Place, Scope, Value, Variant, map_fields
 #[derive(Clone, PartialEq, Eq)]
 pub(crate) struct Cell {
     value: Value,
-    /// rustc lets the code change only a variable with `mut`. So a change of another cell would show that the interpreter
-    /// has made a copy where the code has a reference.
+    /// rustc lets the code change only a variable with `mut`. So a change of another cell would show that the
+    /// interpreter has made a copy where the code has a reference.
     is_mutable: bool,
 }
 
@@ -31,7 +31,8 @@ impl Machine<'_> {
         self.cells[place.cell].value.at(&place.steps)
     }
 
-    /// A local variable can only get data. So no reference and no closure outlives the round of a loop that has made it.
+    /// A local variable can only get data. So no reference and no closure outlives the round of a loop that has made
+    /// it.
     pub(crate) fn set(&mut self, place: &Place, value: Value) -> Outcome<()> {
         self.check_impure()?;
         self.change(place, if place.cell == WORLD.cell { value } else { value.owned()? })

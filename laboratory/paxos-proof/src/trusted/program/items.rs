@@ -74,7 +74,8 @@ impl Program {
                     continue;
                 }
                 let known = if file.is_opaque { data_type(reader, &field.ty) } else { reader.declared(&field.ty) };
-                // Other protocols can add variants to a shared enum, with any types. A client could also send other quorums.
+                // Other protocols can add variants to a shared enum, with any types. A client could also send other
+                // quorums.
                 let is_shared = file.content == Content::Types && matches!(item, syn::Item::Enum(_));
                 let has_quorums = ["Quorums", "Joint", "Snapshots"].iter().any(|it| text_of(&field.ty).contains(it));
                 let known = if is_shared && (has_quorums || known.is_err()) { Type::Unknown } else { known? };
@@ -222,7 +223,8 @@ fn full_name(reader: &Reader, name: &syn::Ident) -> String {
     format!("{}::{name}", reader.owner.as_deref().unwrap_or_else(|| module_of(reader.file)))
 }
 
-/// rustc guarantees that such a function changes nothing but `self`, because no argument lets it. Its result is any value.
+/// rustc guarantees that such a function changes nothing but `self`, because no argument lets it. Its result is any
+/// value.
 fn opaque_code(reader: &Reader, signature: &syn::Signature, form: Form) -> Outcome<Code> {
     let parameters = reader.parameters(signature)?;
     if !parameters.iter().filter_map(|parameter| parameter.declared.as_ref()).all(|it| is_data(reader.protocol, it)) {
@@ -241,7 +243,8 @@ fn opaque_code(reader: &Reader, signature: &syn::Signature, form: Form) -> Outco
     Ok(Code { parameters, body: at(Kind::Block(statements)), mentions: Vec::new() })
 }
 
-/// Whether any value of the model can stand for each real one. `Quorums` and the stand-ins describe only some real values.
+/// Whether any value of the model can stand for each real one. `Quorums` and the stand-ins describe only some real
+/// values.
 fn is_data(protocol: &Protocol, declared: &Type) -> bool {
     let are_data = |parts: &[Type]| parts.iter().all(|part| is_data(protocol, part));
     match declared {

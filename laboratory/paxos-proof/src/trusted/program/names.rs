@@ -1,4 +1,5 @@
-//! Finds the function or constant that a name means in a module. Types need no search, because no two may have one name.
+//! Finds the function or constant that a name means in a module. Types need no search, because no two may have one
+//! name.
 
 use super::Program;
 use super::guards::is_harmless_import;
@@ -29,8 +30,8 @@ impl Program {
         item.clone()
     }
 
-    /// The proof has checked all names of its own modules. From other modules, only known names may be imported: another trait
-    /// could bring in methods, and another type could be the result of `collect`.
+    /// The proof has checked all names of its own modules. From other modules, only known names may be imported:
+    /// another trait could bring in methods, and another type could be the result of `collect`.
     pub(super) fn add_import(&mut self, reader: &Reader, tree: &syn::UseTree, path: &[String]) -> Outcome<()> {
         match tree {
             syn::UseTree::Path(step) => {
@@ -51,7 +52,8 @@ impl Program {
         }
     }
 
-    /// The module at this path from the file, if the path begins with `self` or `super` and passes only files of the proof.
+    /// The module at this path from the file, if the path begins with `self` or `super` and passes only files of the
+    /// proof.
     pub(super) fn own_module(&self, file: &str, path: &[String]) -> Option<String> {
         let mut module = module_of(file).to_owned();
         for (index, step) in path.iter().enumerate() {

@@ -25,7 +25,8 @@ impl Reader {
         Ok(Kind::Assert(self.located(Kind::Compare(left, comparison, right), call)))
     }
 
-    /// The arguments before the message. Rust computes the message only for a panic, so it must not leave in another way.
+    /// The arguments before the message. Rust computes the message only for a panic, so it must not leave in another
+    /// way.
     fn operands<const COUNT: usize>(&self, call: &syn::Macro) -> Outcome<[Expr; COUNT]> {
         let Ok(arguments) = call.parse_body_with(Punctuated::<syn::Expr, Token![,]>::parse_terminated) else {
             return self.refuse(call);

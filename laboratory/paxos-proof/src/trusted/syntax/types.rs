@@ -1,12 +1,13 @@
-//! Reads types and generic parameters. The interpreter infers no types. So no type or bound may be named that would give
-//! `collect`, a number or a method another meaning.
+//! Reads types and generic parameters. The interpreter infers no types. So no type or bound may be named that would
+//! give `collect`, a number or a method another meaning.
 
 use super::spelling::text_of;
 use super::{Reader, Type};
 use crate::trusted::stop::Outcome;
 
 impl Reader {
-    /// A parameter with another name than `V` could hide a known type. Another bound than `Value` could bring in methods.
+    /// A parameter with another name than `V` could hide a known type. Another bound than `Value` could bring in
+    /// methods.
     pub(crate) fn generics(&self, generics: &syn::Generics) -> Outcome<()> {
         let is_lifetime = |bound: &syn::TypeParamBound| matches!(bound, syn::TypeParamBound::Lifetime(_));
         for predicate in generics.where_clause.iter().flat_map(|clause| &clause.predicates) {

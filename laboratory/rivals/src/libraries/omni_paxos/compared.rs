@@ -1,8 +1,8 @@
-//! `omnipaxos` as a protocol of `paxos bench`, through the interface for a reader's own protocol. Here its timers run, and
-//! its nodes crash.
+//! `omnipaxos` as a protocol of `paxos bench`, through the interface for a reader's own protocol. Here its timers run,
+//! and its nodes crash.
 //!
-//! - The library expects that a write is stable when it returns. So each message waits for the sync. The decided index is
-//!   not written, because a node learns it again.
+//! - The library expects that a write is stable when it returns. So each message waits for the sync. The decided index
+//!   is not written, because a node learns it again.
 //! - A round of its leader election takes as long as the shortest election timeout of the other protocols.
 
 use std::{

@@ -10,7 +10,8 @@ use std::{
 
 use crate::backup::{Backup, BackupError};
 
-/// The bytes of a backup. They decide which program runs the command, and a pipe cannot be read twice. So they are kept.
+/// The bytes of a backup. They decide which program runs the command, and a pipe cannot be read twice. So they are
+/// kept.
 #[derive(Default)]
 pub(super) struct Input(OnceLock<Result<Vec<u8>, BackupError>>);
 

@@ -1,4 +1,5 @@
-//! `Effects`. Any node can receive any message, and any timer can fire at any time. So receivers and timers do not matter.
+//! `Effects`. Any node can receive any message, and any timer can fire at any time. So receivers and timers do not
+//! matter.
 
 use super::collections::listed;
 use super::{Call, Machine, Rule, iterator};

@@ -1,7 +1,7 @@
 //! Iterators and ranges.
 //!
-//! An iterator is a table, and gives its items in the order of their keys. Its closures run at once, for a row with variables,
-//! and must be pure. Rust runs them later, but their variables are borrowed until then.
+//! An iterator is a table, and gives its items in the order of their keys. Its closures run at once, for a row with
+//! variables, and must be pure. Rust runs them later, but their variables are borrowed until then.
 
 use super::{Call, Machine, Rule, iterator, parts};
 use crate::trusted::stop::{Outcome, Stop, unknown};
@@ -74,8 +74,8 @@ pub(super) fn mapped(machine: &mut Machine<'_>, call: &Call<'_>, items: &Table) 
     items.map(|row| machine.pure(|machine| call.apply(machine, &row.item)))
 }
 
-/// The item of a row that no other one beats. A real table is finite, so it has such a row unless it is empty. The key is a new
-/// symbol that only the assumption describes. So this needs no branch, and can be pure.
+/// The item of a row that no other one beats. A real table is finite, so it has such a row unless it is empty. The key
+/// is a new symbol that only the assumption describes. So this needs no branch, and can be pure.
 fn unbeaten(machine: &mut Machine<'_>, table: &Table, is_beaten: fn(&Row, &Row) -> Outcome<Term>) -> Outcome<Value> {
     let Some(any) = table.any_row()? else { return Ok(Value::none()) };
     let key = any.key.map_terms(&mut |leaf| machine.path.new_symbol(leaf.sort()))?;

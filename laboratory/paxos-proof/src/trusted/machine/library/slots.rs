@@ -1,4 +1,5 @@
-//! `Slots` and `SharedSlots`: sorted maps from slots to values. z3 must prove what their documentation asks of the caller.
+//! `Slots` and `SharedSlots`: sorted maps from slots to values. z3 must prove what their documentation asks of the
+//! caller.
 
 use super::collections::{get, insert, iter};
 use super::iterators::{first, last, loop_items, mapped};
