@@ -18,7 +18,7 @@ pub(crate) fn check(files: &[TextFile]) -> Vec<Failure> {
 }
 
 fn long_lines(file: &TextFile) -> Vec<String> {
-    let is_markdown = file.path.ends_with(".md") && !GENERATED.contains(&file.name()) && !ESSAY.contains(&file.name());
+    let is_markdown = file.path.ends_with(".md") && !GENERATED.contains(&file.name()) && !EXEMPT.contains(&file.name());
     if !is_markdown && !file.is_rust() {
         return Vec::new();
     }
@@ -52,4 +52,5 @@ fn can_be_wrapped(text: &str) -> bool {
 }
 
 const LIMIT: usize = 120;
-const ESSAY: [&str; 2] = ["invent-paxos.md", "invent.zh.md"];
+/// The essay's sources, and the labs' hints, which are printed as they are and wrapped by the terminal.
+const EXEMPT: [&str; 3] = ["invent-paxos.md", "invent.zh.md", "hints.md"];
