@@ -1,11 +1,12 @@
-//! The catalogue: the only list of all protocols, with their names and their processes.
+//! The catalogue: the single list of all protocols, with their names and the processes that implement them.
 //!
-//! A protocol makes one decision, keeps a log, keeps registers or orders conflicts: see [`Purpose`]. A store on a protocol is a process
-//! too. [`enter`] finds a protocol by its name, and gives a [`Visitor`] the function that creates its processes. So a
-//! script, a simulation, the model checker and a real node work with every protocol, and none of them has a list of its
-//! own.
+//! A protocol either makes a single decision, replicates a log, replicates registers or orders conflicting commands
+//! (see [`Purpose`]). Each is implemented as a *process*, a state machine without I/O, and so is a store built on a
+//! protocol. [`enter`] looks up a protocol by name and passes a [`Visitor`] the function that creates its processes.
+//! This lets scripts, simulations, the model checker and real nodes work with every protocol without keeping their own
+//! lists.
 //!
-//! The feature `clap` makes [`Protocol`] an option of a command line. The example does not need it:
+//! The `clap` feature lets you use [`Protocol`] as a command-line option. This example doesn't need it:
 //!
 //! ```toml
 //! [dependencies]
@@ -180,9 +181,9 @@ pub enum Protocol {
     Basic,
     /// Fast Paxos for each slot, without a leader
     Fast,
-    /// CASPaxos: registers without a log. Ranges of keys are not supported
+    /// CASPaxos: replicated registers without a log. Range queries are not supported
     Cas,
-    /// Egalitarian Paxos: no leader, and an order only between commands on the same key
+    /// Egalitarian Paxos: leaderless, and orders commands only if they use the same key
     Epaxos,
 }
 
@@ -273,8 +274,9 @@ pub struct Options {
     pub thrifty: bool,
     /// Whether leaders have leases.
     pub leases: bool,
-    /// The options of a store on a log. The store on Egalitarian Paxos has `pipeline` and `batch_commands`. With a `pipeline`
-    /// of 0, it is the plain [`Egalitarian::new`], as in the scripts and recorded runs that name no pipeline.
+    /// The options of a store on a log. The store on Egalitarian Paxos has `pipeline` and `batch_commands`. With a
+    /// `pipeline` of 0, it is the plain [`Egalitarian::new`], as in the scripts and recorded runs that name no
+    /// pipeline.
     pub store: paxos_kv::Options,
     /// The number of answers to clients that each register of a store keeps. `None` for the default number.
     pub answers: Option<usize>,

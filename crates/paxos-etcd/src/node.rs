@@ -2,6 +2,8 @@
 //!
 //! If the future of a request is dropped, its caller has gone, and the request is withdrawn.
 
+mod ranges;
+
 use std::{
     future::pending,
     sync::{Arc, atomic::Ordering::Relaxed},
@@ -11,8 +13,8 @@ use std::{
 use paxos_coordination::{
     Call, Error, Kind, MAX_CALL, MAX_REQUEST, Member, Request, Restore, Store, Stream,
     api::{
-        CompactionRequest, Done, Empty, Header, LeaseResponse, MemberListResponse, RangeRequest, RangeResponse,
-        ResponseHeader, StatusResponse, Watch, WatchRequest,
+        CompactionRequest, Done, Empty, Header, LeaseResponse, MemberListResponse, RangeRequest, ResponseHeader,
+        StatusResponse, Watch, WatchRequest,
     },
     decode, withdrawal,
 };
@@ -22,7 +24,6 @@ use paxos_process::{NodeId, NodeSet};
 use prost::{Message, bytes::Bytes};
 use tokio::{
     select,
-    task::yield_now,
     time::{Instant, sleep, sleep_until},
 };
 
@@ -60,7 +61,8 @@ impl Node {
         async { asked?.await.map_err(|_| Status::from(Cause::Stopped)) }
     }
 
-    /// Sends a request at once, and returns a future with its response. The header lacks the IDs: see [`sign`](Self::sign).
+    /// Sends a request at once, and returns a future with its response. The header lacks the IDs: see
+    /// [`sign`](Self::sign).
     pub(crate) fn call<T: Message + Default>(&self, call: Call) -> impl Future<Output = Result<T, Status>> + use<T> {
         let request = Request { call: Some(call), ..self.request() };
         let reply = self.while_awaited(request.id, self.ask(request.ask()));
@@ -143,7 +145,8 @@ impl Node {
         self.call(Call::Status(Empty {})).await
     }
 
-    /// Like [`call`](Self::call), but waits while the node is busy. A client does not reopen its stream after such an error.
+    /// Like [`call`](Self::call), but waits while the node is busy. A client does not reopen its stream after such an
+    /// error.
     pub(crate) fn insist<T: Message + Default>(&self, call: Call) -> impl Future<Output = Result<T, Status>> + use<T> {
         self.repeat(Request { call: Some(call), ..self.request() }.ask())
     }
@@ -156,7 +159,8 @@ impl Node {
 
     /// Sends a request at once, and again while the node is busy.
     pub(crate) fn repeat<T: Message + Default>(&self, ask: Ask) -> impl Future<Output = Result<T, Status>> + use<T> {
-        // The pause counts from the attempt, so that requests that were refused together do not wait one after the other.
+        // The pause counts from the attempt, so that requests that were refused together do not wait one after the
+        // other.
         let (node, mut attempt, mut sent) = (self.clone(), self.ask(ask.clone()), Instant::now());
         async move {
             for _ in 0..LOOKS {
@@ -233,57 +237,6 @@ impl Node {
         }
         self.shared.unready.notified().await;
         status(Error::NoLeader)
-    }
-
-    /// Reads all pages of a range. They are from one revision.
-    pub(crate) async fn range(&self, request: &RangeRequest) -> Result<RangeResponse, Status> {
-        self.pass_range(request.encode_to_vec().into()).await
-    }
-
-    /// Like [`range`](Self::range), with the message of a client. The process answers with the first page. The further ones come
-    /// from a copy of the store, which no later compaction changes. Only long ranges queue behind each other.
-    pub(crate) async fn pass_range(&self, message: Bytes) -> Result<RangeResponse, Status> {
-        let mut response: RangeResponse = self.pass(Kind::Range, &message).await?;
-        if response.next.is_empty() {
-            return Ok(response);
-        }
-        let request: RangeRequest = read(message)?;
-        if let Some(whole) = self.short_range(&request).await? {
-            return Ok(whole);
-        }
-        let _place = self.shared.long_ranges.acquire().await;
-        let store = self.copy_of_store().await?;
-        // A compaction can have come between the first page and the copy. Unless the client has named a revision, the newer one
-        // of the copy will do.
-        if request.after(&response).is_some_and(|next| next.revision < store.compacted()) {
-            response = self.page_of(&store, request.clone()).await?;
-        }
-        while let Some(next) = request.after(&response) {
-            request.join(&mut response, self.page_of(&store, next).await?);
-        }
-        request.finish(&mut response);
-        Ok(response)
-    }
-
-    /// Reads a range of a few pages in one step, so its copy of the store lives only for a moment. Returns `None` for a
-    /// longer range.
-    async fn short_range(&self, request: &RangeRequest) -> Result<Option<RangeResponse>, Status> {
-        let _place = self.shared.short_ranges.acquire().await;
-        self.copy_of_store().await?.short_range(request).map_err(status)
-    }
-
-    /// The copy shares its memory with the store.
-    pub(crate) async fn copy_of_store(&self) -> Result<Store, Status> {
-        let store = self.shared.port.look(|member: &Member| member.store().clone()).await;
-        let is_stopping = Stage::Serving < self.shared.stage();
-        store.ok_or_else(|| if is_stopping { Cause::Stopped.into() } else { status(Error::TooManyRequests) })
-    }
-
-    /// Reads the first page of a range in a copy of the store, when it is the turn of this call.
-    pub(crate) async fn page_of(&self, store: &Store, request: RangeRequest) -> Result<RangeResponse, Status> {
-        let _turn = self.shared.paging.lock().await;
-        yield_now().await;
-        answer_of(store, &Call::Range(request))
     }
 
     /// With `physical`, also waits until the memory is free.

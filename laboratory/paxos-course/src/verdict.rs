@@ -1,6 +1,7 @@
 //! Builds and runs the judge with limits, and reads its verdict.
 //!
-//! A verdict depends only on the answer. What a busy or small machine can cause is an error instead, and costs no points.
+//! A verdict depends only on the answer. What a busy or small machine can cause is an error instead, and costs no
+//! points.
 
 mod build;
 
@@ -18,9 +19,7 @@ use anyhow::{Context as _, bail};
 use paxos_quick::output::on_stderr;
 
 pub(super) use self::build::build;
-use super::limits::{
-    End, MEMORY, PROCESSOR, Reader, begin_group, last_lines, read, wait, with_little_memory, with_little_time,
-};
+use super::limits::{End, MEMORY, PROCESSOR, Reader, begin_group, last_lines, limited, read, wait};
 
 /// A program with the code of a student.
 #[derive(Clone, Debug)]
@@ -130,13 +129,13 @@ impl Verdict {
     }
 }
 
-/// Builds a program, and runs it. The conformance suite takes longer to build, so it judges only an answer that has passed
-/// the other checks.
+/// Builds a program, and runs it. The conformance suite takes longer to build, so it judges only an answer that has
+/// passed the other checks.
 ///
 /// # Errors
 ///
-/// If cargo cannot be started, if the crates that the judge needs cannot be downloaded or built, if a limit of the machine
-/// ends the compiler or the judge, or if `stop` was set.
+/// If cargo cannot be started, if the crates that the judge needs cannot be downloaded or built, if a limit of the
+/// machine ends the compiler or the judge, or if `stop` was set.
 pub(super) fn judge(program: &Program) -> anyhow::Result<Verdict> {
     if program.part != Part::Suite {
         return judge_once(program);
@@ -158,14 +157,15 @@ pub(super) fn judge_once(program: &Program) -> anyhow::Result<Verdict> {
         Err(verdict) => return Ok(verdict),
     };
     let Part::Stages { seed } = program.part else { return run(program, &built, &[]) };
-    // Each stage has its own process. So what a node prints or breaks in one stage cannot change the verdict of another.
+    // Each stage has its own process. So what a node prints or breaks in one stage cannot change the verdict of
+    // another.
     judge_stages(|stage, shortens| {
         run(program, &built, &[&seed.to_string(), &stage.to_string(), if shortens { "short" } else { "whole" }])
     })
 }
 
-/// Judges the five stages of lab 13. `judge` gets the number of a stage, and whether to shorten its run. The verdict is that of the first
-/// stage that fails.
+/// Judges the five stages of lab 13. `judge` gets the number of a stage, and whether to shorten its run. The verdict is
+/// that of the first stage that fails.
 fn judge_stages(mut judge: impl FnMut(usize, bool) -> anyhow::Result<Verdict>) -> anyhow::Result<Verdict> {
     let (mut first, mut stages) = (None, Vec::<String>::new());
     for stage in 1..=5 {
@@ -185,7 +185,7 @@ fn judge_stages(mut judge: impl FnMut(usize, bool) -> anyhow::Result<Verdict>) -
 
 /// Runs the program in the file `built`, and reads its verdict.
 fn run(program: &Program, built: &Path, arguments: &[&str]) -> anyhow::Result<Verdict> {
-    let mut command = with_little_time(built);
+    let mut command = limited(built, Some(PROCESSOR));
     command.arg("--report").args(arguments).stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
     // These variables set the size of stacks, and what a panic prints.
     for name in env::vars_os().filter_map(|(name, _)| name.into_string().ok()).filter(|name| name.starts_with("RUST_"))
@@ -195,7 +195,7 @@ fn run(program: &Program, built: &Path, arguments: &[&str]) -> anyhow::Result<Ve
     if program.is_graded {
         begin_group(&mut command);
     }
-    let mut child = with_little_memory(|| command.spawn()).context("cannot start the judge")?;
+    let mut child = command.spawn().context("cannot start the judge")?;
     let secret = secret();
     // The program can have ended already. Then it has no verdict.
     _ = writeln!(child.stdin.take().expect("it is a pipe"), "{secret}");
@@ -284,8 +284,8 @@ pub(super) const NEEDS_FAIL_OVER: &str = "this stage counts only if stage 2 pass
 /// The verdict about stage 4 of a node that fails on a bad network.
 pub(super) const NEEDS_BAD_NETWORK: &str = "this stage counts only if stage 3 passes";
 const NO_CARGO: &str = "the labs need Rust (see https://rustup.rs), but cargo cannot be started";
-/// The times on the clock after which an answer is not judged: for a run of the judge, and to compile the answer of another
-/// person.
+/// The times on the clock after which an answer is not judged: for a run of the judge, and to compile the answer of
+/// another person.
 const RUN: Duration = Duration::from_secs(600);
 const BUILD: Duration = Duration::from_secs(300);
 const FIRST_BUILD: Duration = Duration::from_secs(1800);

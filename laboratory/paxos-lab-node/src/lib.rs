@@ -1,8 +1,8 @@
-//! The log of the labs as a real node. `paxos-node` gives it a disk, TCP connections and timers, as it does for the
-//! key-value store. `cargo paxos lab cluster` starts three such processes with the rules of a student.
+//! Runs the labs' replicated log as a real node. `paxos-node` provides the disk storage, TCP connections and timers, as
+//! it does for the key-value store. `cargo paxos lab cluster` starts three of these processes using a student's rules.
 //!
-//! `service.rs` has the requests of clients, and `examples/lab_node.rs` is the program. `project.rs` and
-//! `examples/project_node.rs` are the same for lab 13.
+//! `service.rs` defines the client requests, and `examples/lab_node.rs` is the executable. `project.rs` and
+//! `examples/project_node.rs` are their counterparts for lab 13.
 
 mod service;
 
@@ -30,12 +30,13 @@ use self::service::Service;
 
 /// Runs a node until the standard input ends. Its data are in a folder in the current directory, such as `n2`.
 ///
-/// The first line of the input has the name of the cluster, the number of this node, and the addresses of all nodes. The
-/// exit code is 1 if a rule has panicked, and 74 if the node cannot use its settings, its disk or its port.
+/// The first line of the input has the name of the cluster, the number of this node, and the addresses of all nodes.
+/// The exit code is 1 if a rule has panicked, and 74 if the node cannot use its settings, its disk or its port.
 pub fn run(rules: impl FnOnce() -> Rules + Send + 'static) -> ! {
     // The machine of a student can be busy, and its disk can be slow.
     let timeouts = Timeouts { election: Duration::from_millis(500)..=Duration::from_secs(1), ..Timeouts::default() };
-    // With an α, the node asks the rules of lab 12 for the voters of each slot. With 3, no client waits for another one.
+    // With an α, the node asks the rules of lab 12 for the voters of each slot. With 3, no client waits for another
+    // one.
     let log = |id, nodes| paxos_lab_log::Node::new(id, Cluster { nodes, first: nodes, alpha: Some(3) }, rules());
     run_service(|id, nodes| Service::new(log(id, nodes)), Box::new(move |timer| Timed::length(timer, &timeouts)))
 }

@@ -13,8 +13,9 @@ use crate::changed::Change;
 
 /// The claims about reads, crashes and changes of members in the replicas that real nodes run.
 ///
-/// A claim about reads has the runs in which a replaced leader gets a read, and then an answer to an earlier one. So it finds
-/// the mutants L12 and L13. A read also makes the leader send a heartbeat, which a follower of Raft answers before its sync.
+/// A claim about reads has the runs in which a replaced leader gets a read, and then an answer to an earlier one. So it
+/// finds the mutants L12 and L13. A read also makes the leader send a heartbeat, which a follower of Raft answers
+/// before its sync.
 #[must_use]
 pub fn shipped() -> Vec<Claim> {
     let (three, crash) = (short(majority(3)), short_crash(majority(3)));
@@ -29,15 +30,15 @@ pub fn shipped() -> Vec<Claim> {
     let claim = |name, setting, protocol, states| Claim::new(name, setting, protocol, states).shipped();
     vec![
         claim("shipped-read-short", three, Protocol::Apart(reads), 50_943)
-            .about("3-node log: 2 leaders, 1 command, 2 reads, nothing from n2 to n1 *"),
+            .about("3-node log: 2 leaders, 1 command, 2 reads, no messages from n2 to n1 *"),
         claim("shipped-crash-short", crash, Multi(one.clone()), 41_570)
             .about("3-node log: 1 leader, 1 command, 1 read, 1 crash *")
             .up_to(15),
         claim("shipped-members-short", three, Answered(1, apart), 41_729)
-            .about("n1 becomes n2, n3: 1 read *")
+            .about("voters change from n1 to n2, n3: 1 read *")
             .up_to(18),
         claim("shipped-raft-read-short", three, RaftApart(raft_reads), 3_350)
-            .about("3-node Raft: 2 leaders, 2 reads, nothing from n2 to n1 *"),
+            .about("3-node Raft: 2 leaders, 2 reads, no messages from n2 to n1 *"),
         claim("shipped-raft-crash-short", crash, Raft(one), 35_916)
             .about("3-node Raft: 1 leader, 1 command, 1 read, 1 crash *")
             .up_to(16),
@@ -46,8 +47,8 @@ pub fn shipped() -> Vec<Claim> {
     ]
 }
 
-/// The change of the node with this ID in a network that loses all messages from n2 to n1. A leader answers with old data only if
-/// it does not hear of its successor, and without these messages, a search of all runs is small.
+/// The change of the node with this ID in a network that loses all messages from n2 to n1. A leader answers with old
+/// data only if it does not hear of its successor, and without these messages, a search of all runs is small.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Apart(pub NodeId);
 

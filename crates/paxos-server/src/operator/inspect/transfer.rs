@@ -19,8 +19,8 @@ use crate::operator::{readiness::Obstacle, survey::bind};
 ///
 /// # Errors
 ///
-/// At once if the protocol of the store has no leader, or if the node is no voter, is down, or is catching up. Also if the node
-/// does not become the leader before the deadline, or if other nodes are [elected instead](Transfers).
+/// At once if the protocol of the store has no leader, or if the node is no voter, is down, or is catching up. Also if
+/// the node does not become the leader before the deadline, or if other nodes are [elected instead](Transfers).
 ///
 /// # Panics
 ///
@@ -72,7 +72,12 @@ pub fn transfer(config: &Config, node: NodeId, deadline: Instant) -> Result<Opti
     }
     let unable = unable.map(|why| format!(". {node} cannot vote now: it {why}")).unwrap_or_default();
     let open = asked
-        .map(|from| format!(". {from} was asked to hand over, so {node} may still be elected"))
+        .map(|from| {
+            format!(
+                ". {from} was asked to hand over, so {node} may still be elected, unless that attempt has already \
+                 failed. After a failed attempt, a leader ignores transfers to {node} for 16 election timeouts"
+            )
+        })
         .unwrap_or_default();
     Err(TransferError::Failed(format!("{node} does not lead: {}{unable}{open}", obstacle(config, node, &inspected))))
 }
@@ -86,8 +91,8 @@ fn no_voter(node: NodeId, now: &Configuration) -> Option<String> {
     }
 }
 
-/// Whether a caller that has `waited` so long gives up after this verdict of the leader. A node that `answers` the caller may
-/// have just started, so it gets some time to connect to the leader.
+/// Whether a caller that has `waited` so long gives up after this verdict of the leader. A node that `answers` the
+/// caller may have just started, so it gets some time to connect to the leader.
 fn is_hopeless(verdict: Verdict, answers: bool, waited: Duration) -> bool {
     match verdict {
         Ok(_) | Err(Obstacle::Unmeasured) => false,
@@ -133,9 +138,9 @@ impl std::error::Error for TransferError {}
 
 /// The ballots whose leaders one caller has asked to hand over.
 ///
-/// A request to hand over has no answer, so the caller repeats it until its node leads. But if another node is elected, the
-/// caller cannot tell a failed election from the work of another caller. Two callers could then undo each other's work until
-/// their deadlines, and each election pauses the clients.
+/// A request to hand over has no answer, so the caller repeats it until its node leads. But if another node is elected,
+/// the caller cannot tell a failed election from the work of another caller. Two callers could then undo each other's
+/// work until their deadlines, and each election pauses the clients.
 #[derive(Clone, Debug, Default)]
 pub struct Transfers(Vec<Option<Ballot>>);
 
@@ -149,7 +154,8 @@ impl Transfers {
     }
 }
 
-/// How many elections a caller may cause. The second one is for a first one that has failed.
+/// How many elections a caller may cause. The second one is for a first one that has failed. If the old leader was
+/// re-elected, it ignores the requests until its backoff ends, so the second attempt needs a deadline beyond that.
 const ELECTIONS: usize = 2;
 /// The pause between a request to change the leader and the next check which node leads.
 const BETWEEN_LOOKS: Duration = Duration::from_millis(200);

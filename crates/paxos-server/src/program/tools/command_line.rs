@@ -41,8 +41,8 @@ pub fn as_called(text: &(impl ToString + ?Sized)) -> String {
     text.to_string().replace("cargo paxos", called())
 }
 
-/// Reads the text with `ansi`, because `Display` removes escape codes. Without optimisation, this would take most of the time
-/// of a short command.
+/// Reads the text with `ansi`, because `Display` removes escape codes. Without optimisation, this would take most of
+/// the time of a short command.
 fn help_as_called(text: &StyledStr) -> String {
     as_called(&text.ansi())
 }
@@ -73,7 +73,8 @@ pub fn any_case<T: FromStr>(text: &str) -> Result<T, T::Err> {
     text.to_ascii_lowercase().parse()
 }
 
-/// Parses one of these names, each of which has a description. clap alone would return the name as the user has typed it.
+/// Parses one of these names, each of which has a description. clap alone would return the name as the user has typed
+/// it.
 pub fn one_of(names: Vec<(&'static str, String)>) -> impl TypedValueParser<Value = String> {
     let values = names.into_iter().map(|(name, about)| PossibleValue::new(name).help(about));
     PossibleValuesParser::new(values).map(|name| name.to_ascii_lowercase())
@@ -95,7 +96,7 @@ pub fn protocols(property: fn(Protocol) -> bool) -> String {
 
 /// The text of a help, and a sentence that names the protocols with a leader.
 pub fn needs_leader(text: &str) -> String {
-    format!("{text}. Only with the protocol {}", protocols(Protocol::has_leader))
+    format!("{text}. Available only with {}", protocols(Protocol::has_leader))
 }
 
 /// A text such as `a, b or c`.
