@@ -80,7 +80,7 @@ where
     pub fn apply(&mut self, choice: &ChoiceOf<P>) {
         let Self { world, quiet, travelled, show_message, show_output, .. } = self;
         world.apply(choice, &mut |happening: Happening<'_, P>| {
-            tell(&happening, quiet, travelled, *show_message, *show_output)
+            tell(&happening, quiet, travelled, *show_message, *show_output);
         });
         assert_eq!(self.world.violated(&self.invariants), None, "no invariant fails in any run");
     }
@@ -112,7 +112,7 @@ where
     pub fn settle(&mut self) {
         let Self { world, quiet, travelled, show_message, show_output, .. } = self;
         world.stabilize(&mut |happening: Happening<'_, P>| {
-            tell(&happening, quiet, travelled, *show_message, *show_output)
+            tell(&happening, quiet, travelled, *show_message, *show_output);
         });
         assert_eq!(self.world.violated(&self.invariants), None, "no invariant fails in any run");
     }
@@ -180,7 +180,7 @@ fn tell<P: Observed>(
             }
         }
         Happening::Dropped(Packet { from, to, message }) => {
-            println!("    {:<8} {from} → {to}  {}", "lost", show_message(message))
+            println!("    {:<8} {from} → {to}  {}", "lost", show_message(message));
         }
         Happening::Told(id, output) => println!("    {:<8} {id} {}", "output", show_output(output)),
         Happening::Crashed(id, _) => println!("    {:<8} {id}", "crash"),
