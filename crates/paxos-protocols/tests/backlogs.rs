@@ -318,6 +318,27 @@ fn a_candidate_asks_for_each_page_once_on_a_long_link() {
     }
 }
 
+/// The retransmissions of one lost page must not make later requests look overdue.
+#[test]
+fn one_lost_page_causes_no_further_duplicates_on_a_long_link() {
+    let count = 400;
+    let mut cluster = Cluster::<multi::Replica<u64>>::new(count, 0);
+    cluster.leave_open(count);
+    cluster.delay = 100;
+    cluster.pages = Some(BTreeMap::new());
+    cluster.loses = Some("from: Slot(23), until");
+    cluster.request(N2, Request::Campaign);
+    let copies = |cluster: &Cluster<_>, slot: u64| -> u32 {
+        let text = format!("from: Slot({slot}), until");
+        let pages = cluster.pages.iter().flatten();
+        pages.filter(|((from, page), _)| *from == N3 && page.contains(&text)).map(|(_, copies)| copies).sum()
+    };
+    cluster.await_within(limit(count), "the loss", |cluster| 0 < copies(cluster, 22));
+    cluster.loses = None;
+    cluster.await_within(limit(count), "the election", has_leader);
+    assert_eq!((100..count).map(|slot| copies(&cluster, slot)).max(), Some(1));
+}
+
 /// n1 as a candidate in its first ballot, driven by hand.
 struct Candidate(multi::Replica<u64>);
 

@@ -44,7 +44,9 @@ struct Wait {
 impl Wait {
     /// Called when the last page of a reply has arrived and the proposer has asked for the rest.
     const fn on_request(&mut self) {
-        *self = Self { elapsed: 0, round_trip: self.elapsed, retransmitted_at: None };
+        // After a retransmission, the reply may belong to any copy of the request, so it doesn't measure a round trip.
+        let round_trip = if self.retransmitted_at.is_some() { self.round_trip } else { self.elapsed };
+        *self = Self { elapsed: 0, round_trip, retransmitted_at: None };
     }
 
     /// An empty reply has arrived. Returns whether to retransmit the request. After one loss another is likely, so the
@@ -110,10 +112,11 @@ impl<V: Value> Replica<V> {
         }
         let wait = election.waits.entry(from).or_default();
         if slot < Slot::END {
-            if has_more_pages {
-                wait.on_request();
-            }
+            // The proposer doesn't ask for more after a duplicate.
             if election.received.insert((from, slot)) {
+                if has_more_pages {
+                    wait.on_request();
+                }
                 if election.stalled == LONGEST_STALL {
                     out.set_timer(Timer::Heartbeat); // the keep-alives had stopped
                 }
