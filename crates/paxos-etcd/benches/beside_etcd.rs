@@ -43,6 +43,9 @@ struct Options {
 
 fn main() -> Result<()> {
     let options = Options::parse();
+    if !options.bench {
+        return Ok(()); // `cargo test --benches` also starts this program
+    }
     let mut rounds = Vec::new();
     for round in 1..=options.rounds {
         eprintln!("round {round} of {}", options.rounds);

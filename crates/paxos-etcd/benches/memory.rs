@@ -10,7 +10,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use anyhow::{Context as _, Result};
+use anyhow::{Context as _, Result, ensure};
 use clap::Parser;
 use paxos_coordination::api::{Done, Empty, Operation, PutRequest, RangeRequest, StatusResponse, TxnRequest};
 use paxos_node::free_addresses;
@@ -43,6 +43,10 @@ struct Options {
 
 fn main() -> Result<()> {
     let options = Options::parse();
+    if !options.bench {
+        return Ok(()); // `cargo test --benches` also starts this program
+    }
+    ensure!(cfg!(target_os = "linux"), "this benchmark needs Linux, which reports the peak memory of a process");
     let runtime = Builder::new_current_thread().enable_all().build()?;
     runtime.block_on(async { time::timeout(Duration::from_secs(900), measure(&options)).await })?
 }

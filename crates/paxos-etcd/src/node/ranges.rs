@@ -48,7 +48,11 @@ impl Node {
     /// longer range.
     async fn short_range(&self, request: &RangeRequest) -> Result<Option<RangeResponse>, Status> {
         let _place = self.shared.short_ranges.acquire().await;
-        self.copy_of_store().await?.short_range(request).map_err(status)
+        let store = self.copy_of_store().await?;
+        // Like a single page, the range takes its turn, so that other calls run between two of them.
+        let _turn = self.shared.paging.lock().await;
+        yield_now().await;
+        store.short_range(request).map_err(status)
     }
 
     /// The copy shares its memory with the store.
