@@ -48,7 +48,9 @@ fn comment(line: &str) -> Option<&str> {
 fn can_be_wrapped(text: &str) -> bool {
     // A table row, a heading, HTML or an image has to stay on one line.
     let is_one_line = text.starts_with(['|', '#', '<']) || text.starts_with("![");
-    !is_one_line && !text.contains("://") && text.contains(' ')
+    // `paxos-problems` writes these lines into the page of exercises.
+    let is_generated = text.starts_with("**Problem ");
+    !is_one_line && !is_generated && !text.contains("://") && text.contains(' ')
 }
 
 const LIMIT: usize = 120;
