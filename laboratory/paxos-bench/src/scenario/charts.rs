@@ -205,13 +205,13 @@ pub(crate) fn own(name: &str, results: &Results) -> Vec<Figure> {
     let [latency, gap, each_region, each_gap] = FURTHER;
     let mut figures = vec![first_own(name, results)];
     if any(|setting| 1 < setting.clients.len()) {
-        figures.insert(0, further(latency, "Latency in the regions", "mean latency of the regions", "mean"));
+        figures.insert(0, further(latency, "Latency in the regions", "mean latency across regions", "mean"));
         figures.extend(of_each_region(&format!("{name}{each_region}"), results));
     } else {
         figures.push(further(latency, "Median latency", "latency, median", "p50"));
     }
     if any(|setting| setting.last_failure().is_some()) {
-        figures.insert(0, further(gap, "Outage", "longest time without an answer", "gap"));
+        figures.insert(0, further(gap, "Outage", "longest time without a reply", "gap"));
         figures.push(of_each_outage(&format!("{name}{each_gap}"), results));
     }
     figures.into_iter().map(|figure| with_warnings(figure, results)).collect()
@@ -241,8 +241,8 @@ fn of_each_region(name: &str, results: &Results) -> Option<Figure> {
 }
 
 fn of_each_outage(name: &str, results: &Results) -> Figure {
-    let x = Axis::new("longest time without an answer", "ms", false);
-    let y = Axis::new("runs with at most this time", "%", false);
+    let x = Axis::new("longest time without a reply", "ms", false);
+    let y = Axis::new("cumulative share of runs", "%", false);
     let curves = steps(&by_rows(results), |runs| distribution(runs, &*statistic("gap")));
     Figure::new(
         name,
@@ -265,7 +265,7 @@ pub(crate) fn starts_at_zero(figure: &mut Figure) {
 fn first_own(name: &str, results: &Results) -> Figure {
     let is_closed = results.points.iter().all(|measured| measured.cell.setting.workload.arrivals == Arrivals::Closed);
     let (title, y, of) = if is_closed {
-        ("Operations per second", Axis::new("operations answered", "1/s", false), "answered")
+        ("Operations per second", Axis::new("throughput", "1/s", false), "answered")
     } else {
         ("Latency", Axis::new("latency, 99th percentile", "ms", true), "p99")
     };
