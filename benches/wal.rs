@@ -23,7 +23,7 @@ use paxos_wal::Wal;
 
 #[derive(Parser)]
 struct Options {
-    /// Fewer rounds, of fewer syncs
+    /// Use fewer rounds and fewer syncs per round
     #[arg(long)]
     quick: bool,
     /// `cargo bench` adds this option, and `cargo test` does not

@@ -121,8 +121,8 @@ pub const ENTRIES: &[Entry] = {
     const OF_BASIC: &str = "paxos_instances::OfBasic as Replica";
     const OF_FAST: &str = "paxos_instances::OfFast as Replica";
     &[
-        entry_of("basic", "Basic Paxos: one decision", Decision, "paxos_basic::Replica", &[]),
-        entry_of("fast", "Fast Paxos: one decision", Decision, "paxos_fast::Replica", &[]),
+        entry_of("basic", "Basic Paxos: single-decree consensus", Decision, "paxos_basic::Replica", &[]),
+        entry_of("fast", "Fast Paxos: single-decree consensus", Decision, "paxos_fast::Replica", &[]),
         entry_of(
             "multi",
             "Multi-Paxos: a replicated log",
@@ -133,21 +133,21 @@ pub const ENTRIES: &[Entry] = {
         entry_of("raft", "Raft: a replicated log", Log, "paxos_raft::Replica", &["leases", "members"]),
         entry_of(
             "cas",
-            "CASPaxos: registers and their clients",
+            "CASPaxos: replicated registers and their clients",
             Registers,
             "paxos_cas::{Edit, Replica}",
             &["acceptors"],
         ),
         entry_of(
             "epaxos",
-            "Egalitarian Paxos: an order only between conflicts",
+            "Egalitarian Paxos: only conflicting commands are ordered",
             Graph,
             "paxos_epaxos::{Note, Replica}",
             &["retain"],
         ),
         entry_of("log-basic", "Basic Paxos for each slot of a log", LogWithoutLeader, OF_BASIC, &[]),
         entry_of("log-fast", "Fast Paxos for each slot of a log", LogWithoutLeader, OF_FAST, &[]),
-        entry_of("small", "Multi-Paxos in one file: the log of the book", Log, "paxos_small::{Reads, Replica}", &[]),
+        entry_of("small", "Multi-Paxos in one file: the book's log", Log, "paxos_small::{Reads, Replica}", &[]),
     ]
 };
 

@@ -20,20 +20,20 @@ use tokio::{runtime::Builder, task::JoinSet, time};
 
 use crate::nodes::{Client, Node, leader, node_command};
 
-/// Compares the speed of paxos-etcd with that of etcd, on this machine
+/// Compare the performance of paxos-etcd and etcd on this machine
 #[derive(Parser)]
 #[command(after_help = "Example:\n  cargo bench -p paxos-etcd --bench beside_etcd -- --rounds 9")]
 struct Options {
-    /// The server of etcd
+    /// The etcd server binary
     #[arg(long, default_value = "etcd")]
     etcd: PathBuf,
-    /// A build of paxos or of paxos-etcd. Repeat the option to compare several builds
+    /// A paxos or paxos-etcd binary. Repeat the option to compare several builds
     #[arg(long, default_value = env!("CARGO_BIN_EXE_paxos-etcd"))]
     program: Vec<PathBuf>,
-    /// The number of turns of each program
+    /// Number of times to measure each program
     #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(u8).range(1..))]
     rounds: u8,
-    /// Measure latencies instead, while each sync takes this many milliseconds longer. Needs strace
+    /// Measure latency instead, delaying each sync by this many milliseconds. Requires strace
     #[arg(long, value_name = "MS")]
     slow_syncs: Option<u16>,
     /// `cargo bench` passes this option.

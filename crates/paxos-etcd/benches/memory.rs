@@ -20,20 +20,20 @@ use tokio::{runtime::Builder, select, task::JoinSet, time};
 
 use crate::nodes::{Client, Node, leader, node_command};
 
-/// Measures the peak memory of three paxos-etcd nodes while a follower rejoins under write load
+/// Measure the peak memory of three paxos-etcd nodes while a follower rejoins under write load
 #[derive(Parser)]
 #[command(after_help = "Example:\n  cargo bench -p paxos-etcd --bench memory -- --store 480 --lists 16")]
 struct Options {
-    /// A build of paxos or of paxos-etcd
+    /// A paxos or paxos-etcd binary
     #[arg(long, default_value = env!("CARGO_BIN_EXE_paxos-etcd"))]
     program: PathBuf,
-    /// The size of the current keys, as the store counts them
+    /// Total size of the current keys, as the store counts it
     #[arg(long, value_name = "MIB", default_value_t = 16, value_parser = clap::value_parser!(u16).range(16..=500))]
     store: u16,
-    /// The size of a value
+    /// Size of each value
     #[arg(long, value_name = "BYTES", default_value_t = 100_000, value_parser = clap::value_parser!(u32).range(..=500_000))]
     value: u32,
-    /// The number of clients that keep listing 16 MiB at the leader while the follower rejoins
+    /// Number of clients that keep listing 16 MiB on the leader while the follower rejoins
     #[arg(long, default_value_t = 0)]
     lists: u8,
     /// `cargo bench` passes this option.

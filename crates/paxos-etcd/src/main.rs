@@ -1,4 +1,4 @@
-//! The program `paxos-etcd`: the subcommands of `paxos etcd`, without the rest of `paxos`.
+//! The `paxos-etcd` binary, which provides the subcommands of `paxos etcd` without the rest of `paxos`.
 
 use std::process::ExitCode;
 

@@ -1,4 +1,4 @@
-//! `cargo paxos`: the quick program. It builds another program when the user runs a command of the laboratory.
+//! The quick program, which `cargo paxos` runs. It builds another program when the user runs a laboratory command.
 
 use std::process::ExitCode;
 

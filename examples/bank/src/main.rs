@@ -57,7 +57,7 @@ enum Program {
     Cluster {
         dir: PathBuf,
     },
-    /// Run one node. `cluster` does this for each of its nodes
+    /// Run a single node, as `cluster` does for each of its nodes
     Node(Box<Node>),
     Deposit {
         dir: PathBuf,

@@ -9,14 +9,14 @@ use paxos_server::{Config, Error, NodeId, Replicated, Start, args::Member};
 
 type Node = State<Replicated<crate::Seats>>;
 
-/// Reserves seats
+/// A web service for seat reservations
 #[derive(clap::Parser)]
 struct Flags {
     id: u8,
     data: PathBuf,
-    /// HOST:PORT for HTTP
+    /// HOST:PORT on which to serve HTTP
     http: String,
-    /// ID=HOST:PORT of the first members, and of this node
+    /// ID=HOST:PORT of each initial member and of this node
     peers: Vec<Member>,
     #[arg(long = "name", alias = "cluster", value_name = "NAME", default_value = "paxos")]
     cluster: String,

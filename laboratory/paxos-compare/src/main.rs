@@ -1,5 +1,5 @@
-//! The program behind `cargo paxos bench`. It contains no other command of the laboratory, so that its first build is
-//! short. It is also the program of the real nodes that it compares.
+//! The program behind `cargo paxos bench`. It omits the other laboratory commands to keep its first build short. The
+//! real nodes in a comparison also run this program.
 
 use std::process::ExitCode;
 

@@ -33,76 +33,76 @@
 //! The table maps each bug to its mutants. Any test suite for Paxos should detect the numbered bugs, and the rest are
 //! other bugs that people make. A test checks that the table lists every mutant and only mutants that exist.
 //!
-//! | the mistake | mutant |
+//! | the bug | mutant |
 //! |---|---|
-//! | 1, 2 an acceptor promises a ballot lower than its promise, or votes in one | A1, A2 |
-//! | 3 a vote does not raise the promise | M2, M2b |
-//! | 4, 5 a promise or a vote is sent before its record is on disk | M1, B1, B2: each of them makes both mistakes |
-//! | 6 recovery restores the promise, but not a vote | L1 |
-//! | 7 the proposer takes the value of the lowest ballot, the most frequent value, or the value of the last promise | M3d, M3, M3c |
-//! | 8 the proposer keeps its own value, although a vote was reported | M3b |
-//! | 9 messages are counted instead of nodes | M9b for promises, M9 for promises and votes |
-//! | 10 half of the nodes is a quorum, or half rounded up, which is wrong for four nodes | M10, M10b; M22 only for promises |
-//! | 11 votes from different ballots are added | M8 |
+//! | 1, 2 an acceptor promises or votes in a ballot lower than the one it has promised | A1, A2 |
+//! | 3 a vote doesn't raise the promise | M2, M2b |
+//! | 4, 5 a promise or a vote is sent before its record is on disk | M1, B1, B2 (each has both bugs) |
+//! | 6 recovery restores the promise but loses a vote | L1 |
+//! | 7 the proposer takes the value with the lowest ballot, the most frequent value, or the value of the last promise to arrive | M3d, M3, M3c |
+//! | 8 the proposer keeps its own value even though a promise reported a vote | M3b |
+//! | 9 messages are counted instead of distinct nodes | M9b for promises, M9 for promises and votes |
+//! | 10 half of the nodes count as a quorum, or half rounded up, which is wrong for four nodes | M10, M10b; M22 for promises only |
+//! | 11 votes from different ballots are added together | M8 |
 //! | 12 two proposers may use the same ballot | M6 |
-//! | 13 a proposer uses a ballot again after a restart | M6b; L8 after it has lost its disk |
-//! | 14 late promises for an older ballot count | M5; L2 in a log |
-//! | 15 the first part of an answer counts as the whole answer | L3 |
-//! | 16 a node discards votes and does not report this | M21 |
-//! | 17 a new leader proposes new commands in gaps of the log | L4 |
-//! | 18 a node applies a command although an earlier slot is missing | M14 |
-//! | 19 a write is acknowledged when its `Accept` is sent | S1 |
-//! | 20 a leader answers reads without a quorum, or a new leader answers them at once | M16, M15 |
-//! | 21 the time of a lease is counted wrongly | L10: a follower does not wait for its end; L11: not after a restart |
-//! | 22 a snapshot does not contain the answers that clients received | S2 |
-//! | 23 a node that catches up takes votes for chosen values | L5, L6 |
-//! | 24 damage in the middle of the log is taken for its end | D1 |
-//! | 25 a failed sync is ignored, or repeated; the directory is not synced; records that a node reads at the start are not written again | D2, D2b; D3; D4 |
-//! | the sizes of the two quorums add up to n, not more | M22 |
-//! | the ballot of a vote is not stored | M4 |
-//! | one vote is taken for a decision | M7 |
-//! | one refusal ends the round | M11 |
-//! | a proposer that is refused tries again at once | M12 |
-//! | a refusal does not raise the next ballot | V2 |
-//! | a leader leads until it is refused, even if no quorum answers | V1 |
-//! | a node that receives heartbeats helps to elect another leader | V3 |
-//! | a node follows every heartbeat, even from a leader whose ballot is too low | L9 |
-//! | the node that the failure detector names is the leader, without promises | M13 |
-//! | a command is acknowledged when its slot is chosen, although the slot may contain another command | M17 |
-//! | a leader whose value was not chosen continues to report chosen slots in its old ballot | L7 |
-//! | with overlapping reads, an old answer confirms a new read, or one confirmation releases all reads | L12, L13 |
-//! | a node that has lost its disk comes back as if it were new | M19 |
-//! | a leader that is replaced reports its proposed commands as not done | S3 |
-//! | Raft: after a restart, a node knows its term, but not its vote | R1 |
-//! | Raft: the first candidate gets the vote, even if its log is behind | R2 |
-//! | Raft: an entry of any term is chosen as soon as a quorum has it | R3: Figure 8 of the paper |
-//! | Raft: a follower does not compare the term of the entry before a new one | R4 |
-//! | Raft: a late message deletes later entries | R5 |
-//! | Raft: a follower applies all that the leader reports as chosen, even entries that differ from the leader's | R6 |
-//! | Raft: the leader answers reads without a quorum | R7 |
-//! | Raft: a new leader answers reads before an entry of its own term is chosen | R8 |
-//! | Raft: an early answer claims entries that are not synced | R9 |
-//! | Raft: a leader changes the members before an entry of its own term is chosen | J1 |
-//! | Raft: a change of members counts only when it is applied | J2 |
-//! | Raft: in the joint phase, the new voters are enough | J3 |
-//! | a change of members counts before it is chosen, or while the last one is not settled | G1, G7 |
-//! | a leader proposes beyond the window, or after its own removal | G2, G5 |
-//! | during a change, a candidate does not wait for the new voters, or for the old ones | G3, G4 |
-//! | a snapshot does not contain the members | G6 |
-//! | the old voters may stop although the new ones lack their slots | G8 |
-//! | old voters confirm a read | G9 |
-//! | Fast Paxos: three quarters of the votes, rounded down, choose a value | F1 |
-//! | Fast Paxos: after a collision, the proposer takes any vote | F2 |
+//! | 13 a proposer reuses a ballot after a restart | M6b; L8 after losing its disk |
+//! | 14 delayed promises for an older ballot are counted | M5; L2 in a log |
+//! | 15 the first page of a promise counts as the whole promise | L3 |
+//! | 16 a node discards votes without saying so in its promises | M21 |
+//! | 17 a new leader proposes new commands in gaps in the log | L4 |
+//! | 18 a node applies a command even though an earlier slot is missing | M14 |
+//! | 19 a write is acknowledged as soon as its `Accept` is sent | S1 |
+//! | 20 a leader serves reads without consulting a quorum, or a new leader serves them immediately | M16, M15 |
+//! | 21 a lease isn't honoured for its full duration | L10: a follower doesn't wait for it to expire; L11: a restarted node doesn't wait |
+//! | 22 a snapshot omits the replies sent to clients | S2 |
+//! | 23 a node that is catching up mistakes votes for chosen values | L5, L6 |
+//! | 24 corruption in the middle of the log is mistaken for the end of the log | D1 |
+//! | 25 a failed sync is ignored or retried; the directory isn't synced; records read at startup aren't rewritten | D2, D2b; D3; D4 |
+//! | the two quorum sizes add up to only n | M22 |
+//! | a vote's ballot isn't stored | M4 |
+//! | a single vote is treated as a decision | M7 |
+//! | a single refusal ends the round | M11 |
+//! | a proposer that is refused retries immediately | M12 |
+//! | the proposer ignores the ballot in a refusal when picking its next one | V2 |
+//! | a leader keeps leading until it is refused, even if no quorum responds | V1 |
+//! | a node that is still receiving heartbeats helps to elect another leader | V3 |
+//! | a node accepts every heartbeat, even from a leader whose ballot is too low | L9 |
+//! | the node picked by the failure detector acts as leader without collecting promises | M13 |
+//! | a command is acknowledged as soon as its slot is chosen, although the slot may hold a different command | M17 |
+//! | a leader whose value wasn't chosen keeps reporting chosen slots in its old ballot | L7 |
+//! | with overlapping reads, an old reply confirms a new read, or one confirmation releases all pending reads | L12, L13 |
+//! | a node that has lost its disk rejoins as if it were new | M19 |
+//! | a deposed leader reports the commands it has proposed as not done | S3 |
+//! | Raft: after a restart, a node remembers its term but not its vote | R1 |
+//! | Raft: a node votes for the first candidate that asks, even if the candidate's log is behind | R2 |
+//! | Raft: an entry from any term is committed as soon as a quorum has stored it | R3: Figure 8 of the paper |
+//! | Raft: a follower appends an entry without checking the term of the previous entry | R4 |
+//! | Raft: a delayed message deletes later entries | R5 |
+//! | Raft: a follower applies everything the leader reports as committed, even entries that differ from the leader's | R6 |
+//! | Raft: the leader serves reads without consulting a quorum | R7 |
+//! | Raft: a new leader serves reads before committing an entry from its own term | R8 |
+//! | Raft: a reply sent during a sync acknowledges entries that aren't on disk yet | R9 |
+//! | Raft: a leader changes the membership before committing an entry from its own term | J1 |
+//! | Raft: a membership change takes effect only once it is applied | J2 |
+//! | Raft: during the joint phase, a quorum of the new voters is enough | J3 |
+//! | a membership change takes effect before it is chosen, or before the previous one is settled | G1, G7 |
+//! | a leader proposes beyond the window, or after it has been removed | G2, G5 |
+//! | during a membership change, a candidate doesn't wait for promises from the new voters, or from the old ones | G3, G4 |
+//! | a snapshot omits the membership | G6 |
+//! | the old voters may shut down before the new ones have their slots | G8 |
+//! | former voters confirm a read | G9 |
+//! | Fast Paxos: the fast quorum is three quarters of the nodes, rounded down | F1 |
+//! | Fast Paxos: after a collision, the proposer adopts an arbitrary vote | F2 |
 //! | CASPaxos: a deleted register is removed when only a quorum has voted for the empty value | C1 |
-//! | CASPaxos: the promise for a register is removed together with the register | C2 |
-//! | CASPaxos: a proposer skips the first phase, although no acceptor has promised its next ballot | C3 |
-//! | EPaxos: a recovery does not know the ballots of the votes, does not validate, or gives up at any `Waiting` | E1, E3, E4 |
-//! | EPaxos: the fast path needs only equal answers of the other nodes | E2 |
-//! | EPaxos: the owner commits, or proposes, before its record is on disk | E5, E6 |
-//! | EPaxos: a late `Validate` overwrites a vote | E7 |
-//! | EPaxos: a node forgets that an executed command, or a no-op, has named a key | E8, E12 |
-//! | EPaxos: a snapshot replaces the state | E9 |
-//! | EPaxos: a cycle is executed by arrival, or an unknown dependency is ignored | E10, E11 |
+//! | CASPaxos: removing a register also removes its promise | C2 |
+//! | CASPaxos: a proposer skips the first phase even though no acceptor has promised its next ballot | C3 |
+//! | EPaxos: recovery doesn't know the ballots of the votes, skips validation, or gives up on any `Waiting` | E1, E3, E4 |
+//! | EPaxos: the fast path requires only that the other nodes' replies match each other | E2 |
+//! | EPaxos: the owner commits or proposes before its own record is on disk | E5, E6 |
+//! | EPaxos: a delayed `Validate` overwrites a vote | E7 |
+//! | EPaxos: a node forgets which key a command used once the command has been executed or has become a no-op | E8, E12 |
+//! | EPaxos: a snapshot replaces the receiver's state | E9 |
+//! | EPaxos: a dependency cycle is executed in order of arrival, or an unknown dependency is ignored | E10, E11 |
 //! | a watcher misses an event when the log is compacted | none: the store has no watchers |
 //!
 //! The coordination service has six more mutants, which affect its client leases, watches and reads. They are defined

@@ -1,5 +1,5 @@
-//! The program behind `cargo paxos play`, `cargo paxos mutants NAME` and `cargo paxos run` for the script of a mutant.
-//! It contains only these commands, so that its first build is short.
+//! The program behind `cargo paxos play`, `cargo paxos mutants NAME` and `cargo paxos run` for a mutant's script. It
+//! contains only these commands to keep its first build short.
 
 use std::process::ExitCode;
 

@@ -1,4 +1,4 @@
-//! The program behind `cargo paxos problems`. It contains only this command, so that its first build is short.
+//! The program behind `cargo paxos problems`. It contains only this command to keep its first build short.
 
 use std::process::ExitCode;
 

@@ -1,4 +1,4 @@
-//! Tests of the complete program `paxos`: the commands of the laboratory, also with real processes.
+//! Tests the laboratory commands of the full `paxos` binary, in some cases with real processes.
 
 mod bench;
 mod generated;

@@ -1,4 +1,4 @@
-//! Tests of the coordination service. They are one program, so that they share the compiled code of a member.
+//! Tests the coordination service. The tests form a single program so that a member's code is compiled only once.
 
 mod member;
 mod restore;

@@ -1,5 +1,5 @@
-//! The port for clients, on one real node: bursts, too many connections, probes and TLS. The modules have failed calls,
-//! backups, long ranges, the size of the store, starts and stops.
+//! Tests the client port of one real node with bursts, too many connections, probes and TLS. The submodules cover
+//! failed calls, backups, long ranges, the store's size, startup and shutdown.
 #![cfg(unix)]
 
 mod backups;

@@ -1,15 +1,16 @@
-//! Three real nodes, clients that speak gRPC, and faults. Afterwards, `paxos-judge` checks all that the clients saw.
-//! `faults.rs` has the nodes, `clients.rs` the work, and `grpc.rs` the connection.
+//! Injects faults into three real nodes that serve gRPC clients, then checks everything the clients saw with
+//! `paxos-judge`. `faults.rs` manages the nodes, `clients.rs` generates the workload, and `grpc.rs` handles the
+//! connection.
 //!
-//! The seed selects the features, as in `paxos torture`. A run has each of its faults at least once, and
-//! continues until it has counted enough progress. For longer runs:
+//! The seed selects the features, as in `paxos torture`. A run injects each of its faults at least once and
+//! continues until it has made enough progress. For longer runs:
 //!
 //! ```text
 //! TORTURE_FIRST=10 TORTURE_SEEDS=5 TORTURE_SECONDS=60 cargo test -p paxos-etcd --test torture -- --nocapture
 //! ```
 //!
-//! This runs the seeds 10 to 14, each with at least a minute of faults. The seed also selects the order of the faults,
-//! but the processes run on a real clock. A run that fails keeps its directory, with the logs of the nodes.
+//! This runs seeds 10 to 14, each with at least a minute of faults. The seed also selects the order of the faults,
+//! but the processes run on a real clock. A failing run keeps its directory, including the nodes' logs.
 
 mod clients;
 mod faults;

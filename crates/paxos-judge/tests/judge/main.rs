@@ -1,5 +1,5 @@
-//! Tests of the judge, with histories whose verdict is known, and with small ones that are also checked by trying all
-//! orders.
+//! Tests the checker on histories with known verdicts, and on small histories that are also checked by trying every
+//! order.
 
 mod brute_force;
 mod format;

@@ -1,4 +1,4 @@
-//! Tests of the public interface: the state machine, the answers of the service, the client, and whole clusters.
+//! Tests the public interface: the state machine, the service's replies, the client and whole clusters.
 
 mod cluster;
 mod custom;

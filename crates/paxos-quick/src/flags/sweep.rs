@@ -85,8 +85,8 @@ pub struct Sweep {
     #[arg(long, value_name = "I/N", value_parser = shard)]
     pub shard: Option<(u64, u64)>,
     /// Run a mutant (a variant with one deliberate bug) instead of the correct protocol: see `cargo paxos mutants`.
-    /// Some are available only in a sweep, including X1 (leases and members), X2 (an overdue lease), X3 (an old copy)
-    /// and X4 to X6 (the host)
+    /// Some are available only in a sweep, including X1 (leases and members), X2 (an overdue lease), X3 (an old copy),
+    /// X4 to X6 (the host), X7 (a delayed election), and X8 and X9 (mixed parts of different snapshots)
     #[arg(long, value_parser = Mutant::of_sweep)]
     pub mutant: Option<Mutant>,
     /// Allow only these kinds of fault, separated by commas, or `none` [default: all that the seed selects]

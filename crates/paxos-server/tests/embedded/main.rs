@@ -1,4 +1,4 @@
-//! Nodes inside this process, used through their handles.
+//! Tests nodes that are embedded in this process, using their handles.
 
 mod backup_files;
 mod backups;

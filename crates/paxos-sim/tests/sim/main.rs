@@ -1,4 +1,5 @@
-//! Tests of worlds and of shortened runs. They are one program, so that they share the compiled code of a world.
+//! Tests worlds and the shortening of runs. The tests form a single program so that a world's code is compiled only
+//! once.
 
 mod minimise;
 mod world;

@@ -1,5 +1,4 @@
-//! Tests of a log through its directory, as it looks after a crash, after disk damage, or after a mistake of an
-//! operator.
+//! Tests the log on directories in the states left by a crash, disk corruption or an operator error.
 
 mod allocation;
 mod checkpoint;

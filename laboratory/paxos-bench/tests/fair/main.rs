@@ -1,4 +1,4 @@
-//! Each protocol gets a fair run, and a row says what has decided it.
+//! Tests that each protocol gets a fair run and that each row reports what determined its result.
 
 mod derived;
 mod figures;

@@ -1,4 +1,5 @@
-//! Input as people write it is read rightly. Other input gets an error or a warning that names its line and its cause.
+//! Tests that hand-written input is parsed correctly, and that other input produces an error or warning giving the line
+//! and the cause.
 
 mod delays;
 mod questions;

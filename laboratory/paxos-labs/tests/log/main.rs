@@ -1,4 +1,4 @@
-//! The verdicts of the labs 7 to 12.
+//! Tests the verdicts for labs 7 to 12.
 //!
 //! `UPDATE_GOLDEN=1 cargo test -p paxos-labs --test log` stores the run of each wrong version, with its verdict as a
 //! comment.

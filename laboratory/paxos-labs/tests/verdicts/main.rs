@@ -1,4 +1,5 @@
-//! Each lab: the starter and every known wrong version fail with the stored sentence, and the solution passes.
+//! Tests that in each lab, the starter code and every known wrong version fail with the stored message, while the
+//! solution passes.
 
 #![expect(unreachable_pub, reason = "students write `pub` too, because the program of a student needs their function")]
 

@@ -1,5 +1,5 @@
-//! The guarantees of this crate to its users: the same data gives the same bytes, texts cannot become markup, and any
-//! data gives a figure.
+//! Tests this crate's guarantees: the same data produces the same bytes, text can't inject markup, and any data
+//! produces a figure.
 
 use std::{env, fs};
 

@@ -1,9 +1,9 @@
-//! Measures the judge with mistakes at which it was not aimed: generated mutants of the two nodes in `tests/nodes`.
+//! Evaluates the grader on bugs that it wasn't designed for, using generated mutants of the two nodes in `tests/nodes`.
 //!
-//! `cargo test -p paxos-project --test generated -- --ignored --nocapture` judges all of them, and prints the rates.
-//! Each mutant must fail a stage, or be in `harmless.txt` with its reason. The name of a mutant puts it into one of two
-//! halves. Tune the search only with the first half, so that the second one measures it. `HALF=1` or `HALF=2` selects
-//! one.
+//! `cargo test -p paxos-project --test generated -- --ignored --nocapture` grades them all and prints the rates. Each
+//! mutant must either fail a stage or be listed in `harmless.txt` with a reason. The mutants are split into two halves
+//! by name. Tune the search only on the first half, so that the second remains an independent measure. Set `HALF=1` or
+//! `HALF=2` to run one half.
 
 #![allow(unreachable_pub, reason = "a test has no interface")]
 

@@ -1,7 +1,7 @@
-//! The judge of the project passes each correct design, and finds each typical mistake in its stage.
+//! Tests that the project's grader passes every correct design and detects each typical bug in the appropriate stage.
 //!
-//! `SEEDS=20 cargo test -p paxos-project -- --nocapture` tries more seeds of a teacher, and prints how soon each
-//! mistake is found.
+//! `SEEDS=20 cargo test -p paxos-project -- --nocapture` tries more teacher seeds and prints how soon each bug is
+//! found.
 
 #![allow(unreachable_pub, reason = "students write `pub`")]
 

@@ -1,4 +1,4 @@
-//! The proofs hold, and they fail where they must.
+//! Tests that the proofs succeed, and that they fail in the cases where they should.
 
 mod command;
 mod disguises;

@@ -1,4 +1,4 @@
-//! A run that was written to a file and replayed is still the same run.
+//! Tests that writing a run to a file and replaying it reproduces the same run.
 
 mod forms;
 mod logs;
