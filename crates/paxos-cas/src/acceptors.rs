@@ -131,9 +131,9 @@ impl<K: Value, R: Value> Acceptors<K, R> {
     // ANCHOR: forget
     /// §3.1, step 2d: "removes the register from each acceptor if it contains the tombstone".
     ///
-    /// The node keeps the promised ballot of the register in `forgotten`, as a promise for all registers that are not
-    /// stored. So a late `Accept` with a lower ballot, from the network or from the cache of a proposer, is refused as
-    /// if the register were still there.
+    /// The node keeps the register's promised ballot in `forgotten`, which acts as a promise for every register that
+    /// isn't stored. A late `Accept` with a lower ballot, whether from the network or from a proposer's cache, is
+    /// therefore refused as if the register were still there.
     pub(crate) fn forget<M, T, O>(&mut self, key: K, ballot: Ballot, out: &mut Effects<M, Record<K, R>, T, O>) {
         let voted = self.of.get(&key).and_then(Acceptor::accepted).map(|vote| vote.ballot);
         if voted != Some(ballot) {

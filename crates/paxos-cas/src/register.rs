@@ -6,14 +6,14 @@ use paxos_messages::Ballot;
 use paxos_process::{NodeId, Value};
 
 // ANCHOR: change
-/// A change that a client requests. In the paper this is the *change function*; here it is data.
+/// A change that a client requests. The paper calls it the *change function*, but here it is represented as data.
 pub trait Change: Value {
     /// The type of the value in a register.
     type State: Value;
 
     /// Returns the new value, given the old one. `None` means that the register is empty.
     ///
-    /// For one request, this can be called several times with different values. Only one of the results counts.
+    /// This may be called several times with different values for one request. Only one of the results takes effect.
     fn apply(&self, value: Option<&Self::State>) -> Option<Self::State>;
 }
 // ANCHOR_END: change

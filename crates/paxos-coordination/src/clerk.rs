@@ -50,16 +50,16 @@ impl Clerk {
     }
 
     // ANCHOR: renew
-    /// Renews a lease. Returns its seconds, which are 0 if it has ended. Returns `None` if the client must ask again.
+    /// Renews a lease. Returns its TTL in seconds, 0 if it has ended, or `None` if the client must retry.
     ///
-    /// The caller has confirmed that this node still led after the request had arrived. So each later leader begins to
-    /// count after the client has sent its request.
+    /// The caller has confirmed that this node was still the leader after the request arrived. Any later leader
+    /// therefore starts timing the lease after the client sent its request.
     pub fn renew(&mut self, id: i64, store: &Store) -> Option<i64> {
-        // There are no deadlines before this leader's `Lead` is applied. Until then, the decision of an earlier leader
-        // can still end the lease.
+        // There are no deadlines until this leader's `Lead` is applied. Before that, an earlier leader's decision can
+        // still end the lease.
         let deadlines = self.deadlines.as_mut()?;
         let Some(lease) = store.lease(id) else { return Some(0) };
-        // After the deadline, this leader has proposed the end of the lease, and cannot take that back.
+        // Once the deadline has passed, this leader has proposed ending the lease and can't withdraw that proposal.
         (0 < deadlines.ticks_left(id)?).then(|| {
             deadlines.begin(id, lease.ttl);
             lease.ttl

@@ -95,9 +95,9 @@ impl Store {
             Call::Free(free) => self.history.free(free.revision.min(self.compacted), FREED_AT_ONCE),
             // ANCHOR: expire
             Call::Lead(leader) => self.leader = leader.max(self.leader.clone()),
-            // A vote for this command can be found and chosen after other leaders have renewed the lease (Lamport,
-            // Paxos Made Simple, §2.2: a proposer must propose the value of the highest vote). So it counts only if no
-            // other leader has begun to measure the time.
+            // A later leader can find a vote for this command and get it chosen after other leaders have renewed the
+            // lease (Lamport, Paxos Made Simple, §2.2: a proposer must propose the value of the highest vote). The
+            // command therefore takes effect only if no other leader has started timing the leases.
             Call::Expire(Expire { leader, id, number }) => {
                 if leader.as_ref() == Some(&self.leader) && self.lease(id).is_some_and(|lease| lease.number == number) {
                     self.revoke(id)?;

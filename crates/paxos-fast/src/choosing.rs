@@ -56,20 +56,20 @@ impl<V: Value> Reports<V> {
     }
 
     // ANCHOR: safe
-    /// The value that must be proposed, when the acceptors that have answered are a quorum. Returns `None` if they have
-    /// not voted: then any value may be proposed.
+    /// Returns the value that must be proposed once a quorum of acceptors has replied. Returns `None` if none of them
+    /// has voted, in which case any value may be proposed.
     ///
     /// This is Figure 2 of the paper. A value may have been chosen in the fast ballot if its voters, together with *all
-    /// acceptors that have not answered*, are a fast quorum. In numbers: there are N acceptors, F of them are a fast
-    /// quorum, and |Q| have answered. The value then has at least |Q| + F - N votes. |Q| includes all answers, even if
-    /// fewer were necessary. There is at most one such value: any two fast quorums and Q share an acceptor, and this
-    /// acceptor has only one vote (§3.1). If there is no such value, each of the reported values is safe.
+    /// acceptors that haven't replied*, form a fast quorum. With N acceptors, a fast quorum size of F and |Q| replies,
+    /// such a value has at least |Q| + F - N votes. |Q| counts all replies, even if fewer would have been enough.
+    /// There is at most one such value, because any two fast quorums and Q share an acceptor, and that acceptor has
+    /// only one vote (§3.1). If there is no such value, any of the reported values is safe.
     #[must_use]
     pub fn safe(&self, quorums: &Quorums) -> Option<&V> {
         let silent = quorums.members().difference(self.heard);
         let may_be_chosen = |voters: NodeSet| quorums.is_fast(voters.union(silent));
         let chosen = self.voters.iter().find(|(_, voters)| may_be_chosen(**voters));
-        // A classic ballot has only one value. In the fast ballot, every value is safe if none can have been chosen.
+        // A classic ballot has only one value. In the fast ballot, any value is safe if none could have been chosen.
         chosen.or_else(|| self.voters.first_key_value()).map(|(value, _)| value)
     }
     // ANCHOR_END: safe

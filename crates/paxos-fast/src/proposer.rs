@@ -101,10 +101,10 @@ impl<V: Value> Proposer<V> {
     }
 
     // ANCHOR: stand_by
-    /// When the coordinator receives the first message of the fast ballot, it opens the next ballot at once, before it
-    /// knows whether this will be necessary. The record shares the sync of the coordinator's own vote, so a recovery
-    /// does not have to wait for the disk. After a restart, the ballot counts as used, and the coordinator does not use
-    /// it again.
+    /// When the coordinator receives the first message of the fast ballot, it immediately opens the next ballot, before
+    /// it knows whether that will be necessary. The record is synced together with the coordinator's own vote, so
+    /// recovery doesn't have to wait for the disk. After a restart, the coordinator treats the ballot as used and never
+    /// uses it again.
     pub(crate) fn stand_by(&mut self, out: &mut Effects<V>) {
         if self.id == self.coordinator() && self.opened.is_none() {
             let ballot = Ballot::above(Some(Ballot::FAST), self.id).expect("there are rounds left");
@@ -136,9 +136,9 @@ impl<V: Value> Proposer<V> {
     }
 
     // ANCHOR: ask
-    /// The fast ballot: a node sends its value directly to the acceptors, not through a coordinator (§3.1). There is no
-    /// phase 1, because no value can have been chosen in a lower ballot. The fast ballot belongs to no proposer. So a
-    /// node may propose in it twice, even with another value after a restart.
+    /// In the fast ballot, a node sends its value directly to the acceptors, bypassing the coordinator (§3.1). There is
+    /// no phase 1, because no value can have been chosen in a lower ballot. The fast ballot doesn't belong to any
+    /// proposer, so a node may propose in it twice, even with a different value after a restart.
     fn ask(&mut self, value: V, out: &mut Effects<V>) {
         self.stage = Stage::Fast;
         out.send(self.quorums.members(), Message::Accept { ballot: Ballot::FAST, value });
@@ -165,9 +165,9 @@ impl<V: Value> Proposer<V> {
     /// Coordinated recovery (§3.2): a vote in the fast ballot also counts as a promise for the next ballot, so phase 1
     /// is not needed.
     ///
-    /// A promise contains two facts: the vote of the acceptor, and that it will not vote in a lower ballot. A vote in
-    /// the fast ballot contains the same facts, because the acceptor votes only once in it, and there is no other
-    /// ballot below the next one. But a vote does not show whether the *coordinator* has already used the next ballot
+    /// A promise reports the acceptor's vote and guarantees that it won't vote in a lower ballot. A vote in the fast
+    /// ballot carries the same information, because the acceptor votes only once in that ballot and there is no other
+    /// ballot below the next one. However, a vote doesn't show whether the *coordinator* already used the next ballot
     /// before a restart: see [`stand_by`](Self::stand_by).
     fn recover(&mut self, from: NodeId, vote: Vote<V>, out: &mut Effects<V>) {
         self.stand_by(out);
@@ -176,7 +176,7 @@ impl<V: Value> Proposer<V> {
         if votes.differ() && self.quorums.is_phase1(votes.heard()) {
             let votes = self.recovery.take().unwrap_or_default();
             if let Some(accept) = self.propose(&votes, out) {
-                // The record of this ballot may not be on disk yet.
+                // This ballot's record may not be on disk yet.
                 out.send_after_sync(self.quorums.members(), accept);
                 out.set_timer(Timer::Retry);
             }

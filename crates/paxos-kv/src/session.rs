@@ -137,7 +137,7 @@ impl Session {
     }
 
     // ANCHOR: once
-    /// Executes an operation, or returns the answer of its first execution.
+    /// Executes an operation or, if it has already been executed, returns the stored response.
     fn once(&mut self, sequence: u64, acknowledged: u64, is_read: bool, run: impl FnOnce() -> Outcome) -> Outcome {
         self.acknowledge(acknowledged);
         let Some(ahead) = sequence.checked_sub(self.acknowledged) else {
@@ -150,7 +150,7 @@ impl Session {
             return answer.into();
         }
         if is_read {
-            return run(); // the answer is not stored, because a repeated read can be executed again
+            return run(); // the response isn't stored, because a retried read can be executed again
         }
         let is_full = MAX_ANSWERS < self.bytes;
         let outcome = if is_full { Outcome::Failed(Failure::TooManyUnderWay) } else { run() };

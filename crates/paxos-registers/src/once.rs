@@ -48,7 +48,7 @@ impl Answers {
     }
 
     // ANCHOR: once
-    /// Executes a write with `run`, or returns the answer of the first execution. The stored answers fit into `room`.
+    /// Executes a write with `run`, or returns its stored response if it is a duplicate. `room` limits what is stored.
     pub(crate) fn once(
         &mut self,
         room: &mut Room,

@@ -22,7 +22,7 @@ pub use history::History;
 pub(crate) use voters::Voters;
 
 // ANCHOR: invariant
-/// A property that all messages and outputs of a run must have.
+/// A property that all messages and outputs in a run must satisfy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Invariant {
     /// Two different values are never chosen in one slot. This checks the votes, not the values that learners have
@@ -39,19 +39,19 @@ pub enum Invariant {
     OneValuePerBallot,
     /// After a value is chosen, every proposal in a higher ballot has this value (P2b of the paper).
     ChosenStaysChosen,
-    /// When an acceptor sends a promise or a vote, the record is already on its disk. It is still there after every
-    /// restart. A vote that old voters may stop also needs the values of their slots on this disk.
+    /// When an acceptor sends a promise or a vote, the record is already on its disk, and it survives every restart.
+    /// A vote to let the old voters stop also requires the values of their slots to be on that disk.
     DurableBeforeVote,
     /// Every node delivers the slots to its application in order and without gaps. A snapshot replaces all slots below
     /// it. No extra rule is needed to make two nodes deliver the same value in a slot: only chosen values are
     /// delivered, and only one value is chosen.
     LogsArePrefixes,
-    /// The answer to a read includes everything that any application had received when the read was requested. So what
-    /// a client has seen is visible to every later read.
+    /// The response to a read reflects everything that any application had received when the read was requested, so
+    /// whatever a client has seen is visible to every later read.
     FreshReads,
-    /// Of two committed commands that conflict, at least one depends on the other.
+    /// If two committed commands conflict, at least one depends on the other.
     Visibility,
-    /// All nodes execute conflicting commands in the same order, so each command has the same answer everywhere.
+    /// All nodes execute conflicting commands in the same order, so each command has the same result on every node.
     SameOrder,
 }
 // ANCHOR_END: invariant

@@ -9,15 +9,15 @@ use crate::{Command, Content, Deps, Effects, Message, Record, Replica, Report};
 
 impl<C: Command> Replica<C> {
     // ANCHOR: pre_accept
-    /// Adds the conflicts that this node knows to those that the owner knew (lines 11–18).
+    /// Adds the conflicts that this node knows about to those that the owner reported (lines 11–18).
     ///
-    /// Any two quorums share a node. Of two conflicting commands, this node sees one first, and adds it to the other
-    /// one.
+    /// Any two quorums share a node. That node sees one of two conflicting commands first and adds it to the
+    /// dependencies of the other.
     pub(crate) fn pre_accept(&mut self, from: NodeId, id: CommandId, command: C, first: Deps, out: &mut Effects<C>) {
         if let Some(promised) = self.instances.promised(id) {
             return out.send(NodeSet::only(from), Message::Refused { id, promised });
         }
-        // A repeated request must get the same answer.
+        // A duplicate request must get the same reply.
         let deps = self.instances.entry(id).answered.clone().unwrap_or_else(|| {
             let mut deps = self.keys.conflicts(&command.access(), |numbers| &numbers.seen);
             deps.merge(&first);
@@ -100,11 +100,11 @@ impl<C: Command> Replica<C> {
     }
 
     // ANCHOR: contradictions
-    /// Looks for conflicting commands that neither depend on `id`, nor are among its first dependencies. Returns
-    /// whether such a command is committed, and those that are not committed yet.
+    /// Looks for conflicting commands that neither depend on `id` nor are among its initial dependencies. Returns
+    /// whether any such command is committed, along with those that aren't committed yet.
     pub(crate) fn contradictions(&self, id: CommandId, (command, first): &(C, Deps)) -> (bool, Vec<CommandId>) {
         let access = command.access();
-        // An executed command does not depend on `id`, because it would have waited for it.
+        // An executed command can't depend on `id`, or it would have waited for `id` to execute.
         let executed = self.keys.conflicts(&access, |numbers| &numbers.executed);
         let (mut is_refuted, mut doubts) = (executed.iter().any(|other| !first.covers(other)), Vec::new());
         for other in self.instances.conflicts(id, &access, &self.instances.known) {

@@ -101,7 +101,7 @@ impl<C: Command> Replica<C> {
     }
 
     // ANCHOR: paths
-    /// Gives a command its ID and its first dependencies (lines 8–10).
+    /// Assigns a command its ID and its initial dependencies (lines 8–10).
     pub(crate) fn begin(&mut self, command: C, out: &mut Effects<C>) {
         let id = self.instances.known.next(self.id);
         let deps = self.keys.conflicts(&command.access(), |numbers| &numbers.seen);
@@ -110,13 +110,13 @@ impl<C: Command> Replica<C> {
             Record::Seen { id, command: command.clone(), first: deps.clone(), answered: Some(deps.clone()) },
             out,
         );
-        // A recovery relies on the owner to know its own command, also after a restart (mutant E6).
+        // Recovery relies on the owner remembering its own command, even after a restart (mutant E6).
         out.send_after_sync(self.others(), Message::PreAccept { id, command, deps: deps.clone() });
         self.enter(id, Ballot::FAST, Stage::PreAccepting(deps.clone()));
         self.pre_accepted(self.id, id, &deps, out);
     }
 
-    /// The first answers decide which path the command takes (lines 19–25).
+    /// The first replies determine which path the command takes (lines 19–25).
     pub(crate) fn pre_accepted(&mut self, from: NodeId, id: CommandId, deps: &Deps, out: &mut Effects<C>) {
         let Some(Attempt { stage: Stage::PreAccepting(union), answered, patience, .. }) = self.attempts.get_mut(&id)
         else {
@@ -125,7 +125,7 @@ impl<C: Command> Replica<C> {
         let Some((command, first)) = &self.instances.open[&id].first else { return };
         answered.insert(from);
         union.merge(deps);
-        // From seven nodes on, a fast quorum is more than a majority. The owner does not wait for it in vain.
+        // With seven or more nodes, a fast quorum is larger than a majority, so the owner avoids waiting in vain.
         let is_late = patience.is_some_and(|patience| patience != Patience::default());
         let may_be_fast = union == first && !is_late && self.quorums.is_fast(self.suspicion.running(self.id));
         let ballot = if union == first && self.quorums.is_fast(*answered) {
@@ -139,7 +139,7 @@ impl<C: Command> Replica<C> {
         self.accept(id, ballot, content, out);
     }
 
-    /// Votes for `content`, and asks the other nodes for their votes. The fast ballot needs no other vote.
+    /// Votes for `content` and asks the other nodes for their votes. In the fast ballot, no other vote is needed.
     pub(crate) fn accept(&mut self, id: CommandId, ballot: Ballot, content: Content<C>, out: &mut Effects<C>) {
         if ballot != Ballot::FAST {
             self.broadcast(ballot, Message::Accept { id, ballot, content: content.clone() }, out);
@@ -148,8 +148,8 @@ impl<C: Command> Replica<C> {
         self.vote(self.id, id, ballot, content, out);
     }
 
-    /// Counts a vote (lines 34–36). The vote of this node arrives when it is on the disk. In the fast ballot it is the
-    /// last one, so the owner cannot forget that it has committed (mutant E5).
+    /// Counts a vote (lines 34–36). This node's own vote arrives once it is on disk. In the fast ballot, that vote is
+    /// the last one, so the owner can't forget that it has committed (mutant E5).
     pub(crate) fn voted(&mut self, from: NodeId, id: CommandId, ballot: Ballot, out: &mut Effects<C>) {
         let Some(attempt) = self.attempts.get_mut(&id) else { return };
         if attempt.ballot != ballot || attempt.stage != Stage::Accepting {

@@ -19,7 +19,7 @@ pub(crate) type Job = (u64, String);
 
 #[derive(Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) enum Command {
-    /// With the current time, so that the oldest job comes first.
+    /// Carries the current time, so that the oldest job comes first.
     Add(Job),
     Claim {
         now: u64,
@@ -47,13 +47,13 @@ impl StateMachine for Jobs {
         None
     }
 
-    /// The next job that is free at this time.
+    /// Returns the next job that can be claimed at time `now`.
     fn read(&self, now: u64) -> Option<Job> {
         self.0.first().filter(|(free_from, _)| *free_from <= now).cloned()
     }
 }
 
-/// The seconds since 1970. Only callers read this clock, never `apply`.
+/// Seconds since the Unix epoch. Only callers read this clock; `apply` never does.
 pub(crate) fn now() -> u64 {
     UNIX_EPOCH.elapsed().unwrap_or_default().as_secs()
 }
@@ -64,7 +64,7 @@ pub(crate) async fn wait_for_job(node: &Replicated<Jobs>) -> Result<Job, Error> 
     loop {
         let (free, mut commands) = node.follow(|jobs| jobs.read(now())).await?;
         if free.is_none() {
-            let _ = timeout(Duration::from_secs(1), commands.next()).await; // a claim expires without a command
+            let _ = timeout(Duration::from_secs(1), commands.next()).await; // no command signals that a claim expired
         } else if let Some(job) = node.apply(Command::Claim { now: now() }).await? {
             return Ok(job);
         }
