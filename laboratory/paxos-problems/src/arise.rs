@@ -30,8 +30,8 @@ pub(crate) fn problem(draw: &mut Draw, protocol: Protocol, number: usize) -> Pro
             Ok(_) | Err(_) => return None,
         };
         let question = format!(
-            "Can three acceptors cast exactly these votes, and no others? Describe a run, or name the rule that forbids \
-             it.\n\n{}",
+            "Can three acceptors cast exactly these votes and no others?\n\
+             Describe a run in which they do, or name the rule that forbids it.\n\n{}",
             text::votes(&table)
         );
         Some(Problem { question, answer, runs })
@@ -119,7 +119,7 @@ fn why_impossible(table: &Cluster, attempts: &[Run]) -> Option<String> {
          promises {last}\nhas already cast its votes in lower ballots, because it would refuse them later."
     );
     if table.protocol == Protocol::Log {
-        text += " Each slot alone is possible, but one majority must fit both.";
+        text += " Each slot is possible on its own, but the same majority must explain both.";
     }
     text += "\n";
     for run in attempts {
@@ -127,7 +127,7 @@ fn why_impossible(table: &Cluster, attempts: &[Run]) -> Option<String> {
         let (quorum, place) = (list(run.quorum()), in_slot(table.protocol, cast.slot));
         let (cause, value) = (text::vote(cause), cast.vote.value);
         text +=
-            &format!("\n- If {quorum} promise {last}, their highest vote{place} is {cause}, which forbids {value}.");
+            &format!("\n- If {quorum} promise {last}, their highest vote{place} is {cause}, which rules out {value}.");
     }
     Some(text)
 }

@@ -35,8 +35,8 @@ pub(crate) fn problem(draw: &mut Draw, protocol: Protocol) -> Problem {
         let answer = story.answer.filter(|_| ballots.iter().all(|(_, values)| !values.is_empty()))?;
         let rows = story.steps.into_iter().zip(1..).map(|(step, number)| vec![format!("{number}"), step]);
         let question = format!(
-            "The table has all steps of a run with three acceptors. Exactly one step breaks a rule. The other steps are \
-             right for what their node has received.\nWhich step is it, and what should have happened?\n\n{}",
+            "The table shows every step of a run with three acceptors. Exactly one step breaks a rule. The others are \
+             correct, given what each node has received.\nWhich step is it, and what should have happened?\n\n{}",
             table(["step", "what happens"], rows)
         );
         Some(Problem { question, answer, runs: Vec::new() })
@@ -100,11 +100,11 @@ impl Story {
                 .extend(own.map(|cast| cast.vote.clone()).filter(|vote| *vote < hidden).max().map(|vote| (slot, vote)));
             let (place, hidden) = (self.in_slot(slot), text::vote(&hidden));
             self.blame(&format!(
-                "A promise must report the acceptor's highest vote{place}. That of {node} is {hidden}."
+                "A promise must report the acceptor's highest vote{place}. For {node}, that is {hidden}."
             ));
         }
         self.cluster.promised.push((node, ballot));
-        self.steps.push(format!("{node} promises {ballot}, and reports {}", self.reported(&report)));
+        self.steps.push(format!("{node} promises {ballot} and reports {}", self.reported(&report)));
         Some((node, report))
     }
 
@@ -117,7 +117,7 @@ impl Story {
             values[slot] = reported.chain([unreported]).find(|value| *value != highest.value).unwrap_or(wanted[slot]);
             let (place, vote, value) = (self.in_slot(slot), text::vote(highest), highest.value);
             self.blame(&format!(
-                "The highest vote that the promises report{place} is {vote}. So the proposer must propose {value}."
+                "The highest vote that the promises report{place} is {vote}, so the proposer must propose {value}."
             ));
         }
         let proposals = self.placed(values.iter().copied().enumerate());

@@ -23,9 +23,10 @@ pub(crate) fn problem(draw: &mut Draw, protocol: Protocol, number: usize) -> Pro
         let run = Run::random(draw, protocol, slots, 35);
         ((0..slots).all(|slot| is_contested(&run, slot)) && is_hard(&run, hard, outcome)).then_some(run)
     });
-    let ask = if protocol == Protocol::Log { "For each slot: is" } else { "Is" };
+    let ask = if protocol == Protocol::Log { "In each slot, is" } else { "Is" };
     let question = format!(
-        "The table has all votes that five acceptors have cast. From now on, only ballots above {} get votes.\n\
+        "The table shows every vote that five acceptors have cast so far.\n\
+         Assume that any further votes will be in ballots higher than {}.\n\
          {ask} a value chosen? If not, which values can still be chosen?\n\n{}",
         run.ballot,
         text::votes(&run.cluster)
@@ -46,16 +47,18 @@ pub(crate) fn problem(draw: &mut Draw, protocol: Protocol, number: usize) -> Pro
         part += " No ballot has three votes.\n";
         for (next, value) in futures.into_iter().zip(&open) {
             let (quorum, cause) = (list(next.quorum()), next.cause(slot).expect("every majority has a vote"));
-            part += &format!("\n- If {quorum} promise, the highest vote is {}: `{}`.", text::vote(cause), name(value));
-            runs.push((name(value), next));
+            let (vote, script) = (text::vote(cause), name(value));
+            part += &format!("\n- If {quorum} promise, their highest vote is {vote}, as in `{script}`.");
+            runs.push((script, next));
         }
         for value in values(&run, slot).into_iter().filter(|value| !open.contains(value)) {
-            part += &format!("\n- Not {value}: {}.", why_lost(&run, slot, value));
+            part += &format!("\n- {value} can't be chosen: {}.", why_lost(&run, slot, value));
         }
-        part += "\n- No new value: every majority reports a vote.";
+        part += "\n- No new value can be chosen, because every majority reports a vote.";
         parts.push(part);
     }
-    Problem { question, answer: format!("{}\n\n`{number}.script` reaches the table.", parts.join("\n\n")), runs }
+    let answer = format!("{}\n\nRunning `{number}.script` produces the votes in the table.", parts.join("\n\n"));
+    Problem { question, answer, runs }
 }
 
 #[derive(Clone, Copy)]
@@ -97,7 +100,7 @@ fn why_lost(run: &Run, slot: usize, value: Value) -> String {
     };
     let higher: NodeSet = reports().filter(|(_, vote)| best < vote.ballot).map(|(node, _)| node).collect();
     assert!(3 <= higher.len(), "a majority can avoid {higher}");
-    format!("every majority contains one of {}, which report other values from above {best}", list(higher))
+    format!("every majority includes one of {}, which voted for other values after {best}", list(higher))
 }
 
 fn why_chosen(run: &Run, slot: usize, value: Value) -> String {

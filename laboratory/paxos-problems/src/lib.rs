@@ -72,7 +72,7 @@ fn files(seed: u64) -> Vec<(String, String)> {
     // With the seed, a student could print the answers. So only their sheet names it.
     let mut questions = format!("# Problems on Paxos\n\nGive a reason for each answer.\n\n{ASSUMPTIONS}");
     let mut answers =
-        format!("# Answers for seed {seed}\n\n`cargo paxos run FILE` replays a script of this directory.\n");
+        format!("# Answers for seed {seed}\n\n`cargo paxos run FILE` replays any script in this directory.\n");
     let mut scripts = Vec::new();
     for number in 1..=COUNT {
         let (title, problem) = problem(seed, number);
@@ -85,7 +85,8 @@ fn files(seed: u64) -> Vec<(String, String)> {
 
 /// The title and the problem with this number. Odd numbers are about one decision, even ones about a log.
 fn problem(seed: u64, number: usize) -> (String, Problem) {
-    let (protocol, about) = if number % 2 == 1 { (Protocol::Basic, "One decision") } else { (Protocol::Log, "A log") };
+    let (protocol, about) =
+        if number % 2 == 1 { (Protocol::Basic, "Basic Paxos") } else { (Protocol::Log, "Multi-Paxos") };
     let draw = &mut Draw::new(seed, number);
     let (title, problem) = match number {
         1 | 2 => ("what is chosen?", chosen::problem(draw, protocol, number)),
@@ -101,9 +102,9 @@ const COUNT: usize = 8;
 
 const ASSUMPTIONS: &str = "\
 - A quorum is a majority of the acceptors. Each ballot has one proposer, and b1.1 < b1.2 < b1.3 and so on.
-- Messages can be lost, late or repeated. Nodes can crash, but keep their promises and votes. A vote also promises its ballot.
+- Messages can be lost, delayed or duplicated. Nodes can crash, but keep their promises and votes. A vote also promises its ballot.
 - A proposer acts on the first majority of promises. Its clients can ask for any value.
-- In a log, one promise covers all slots. The proposer is the leader, and fills holes with no-ops.
+- In a log, one promise covers all slots. The proposer is the leader and fills holes with no-ops.
 ";
 
 #[cfg(test)]

@@ -25,15 +25,15 @@ pub(crate) fn for_one_decision(draw: &mut Draw) -> Problem {
     });
     let all = run.next_ballot(run.cluster.nodes, &[NEW]);
     let mut question = format!(
-        "Five acceptors promise {}, and report these votes. The proposer's client asks for {NEW}.\n\n{}\n\n\
-         What must it propose if the first three promises come from these acceptors?\n",
+        "Five acceptors promise {} and report the votes below. The proposer's client asks for {NEW}.\n\n{}\n\n\
+         Which value must it propose if the first three promises come from the following acceptors?\n",
         all.ballot,
         promises(&all.promises, &["highest vote".to_owned()])
     );
     let mut answers = Vec::new();
     for (case, letter) in cases.iter().zip('a'..) {
         question += &format!("\n- ({letter}) {}", list(case.quorum()));
-        answers.push(format!("- ({letter}) {}", reason(case, 0, "No vote is reported, so the proposer is free.")));
+        answers.push(format!("- ({letter}) {}", reason(case, 0, "No vote is reported, so any value is safe.")));
     }
     Problem { question, answer: answers.join("\n"), runs: Vec::new() }
 }
@@ -52,7 +52,7 @@ pub(crate) fn for_a_log(draw: &mut Draw) -> Problem {
     });
     let slots: Vec<_> = (0..SLOTS).map(|slot| format!("s{slot}")).collect();
     let question = format!(
-        "Three of five acceptors promise {}, and report these votes. Their new leader has learned no slot.\n\
+        "Three of five acceptors promise {} and report the votes below. Their new leader hasn't learned any slots.\n\
          What must it propose in each slot? Which slot does the next command, {NEW}, get?\n\n{}",
         run.ballot,
         promises(&run.promises, &slots)
@@ -68,8 +68,8 @@ pub(crate) fn for_a_log(draw: &mut Draw) -> Problem {
 fn reason(run: &Run, slot: usize, without_vote: &str) -> String {
     let value = run.proposed[slot];
     let Some(cause) = run.cause(slot) else { return format!("**{value}.** {without_vote}") };
-    let more = if is_outnumbered(run, slot) { " The number of votes does not matter." } else { "" };
-    format!("**{value}.** Its vote in {} is the highest.{more}", cause.ballot)
+    let more = if is_outnumbered(run, slot) { " It doesn't matter that another value has more votes." } else { "" };
+    format!("**{value}.** The highest reported vote is the one in {}.{more}", cause.ballot)
 }
 
 /// Whether more promises report another value than the one that is proposed.

@@ -74,7 +74,7 @@ fn problems_differ_and_no_answer_is_worth_guessing() {
     };
     let mistakes = ["must report", "must propose", "must refuse", "must wait"];
     for (numbers, answers, percent) in [
-        (&[1][..], &["have voted for it", "- Not ", "`.\n- If "][..], 20..=65),
+        (&[1][..], &["have voted for it", "can't be chosen", "`.\n- If "][..], 20..=65),
         (&[2], &["No value is chosen in s0", "No value is chosen in s1"], 45..=85),
         (&[3], &["(a) **red", "(b) **green", "(c) **blue", "white"], 5..=45),
         (&[4], &["s0: **no-op", "s2: **no-op", "s3: **white", "s5: **white"], 15..=65),
