@@ -15,7 +15,7 @@ use self::version::Version;
 use crate::{ci::cargo, execute};
 
 /// The commit of the last release.
-pub(crate) const RELEASE: &str = "7cacf162";
+pub(crate) const RELEASE: &str = "364ee5d9";
 
 /// Compares the libraries in `root` with those of `revision`: all of them, or `only` one.
 pub(crate) fn run(root: &Path, revision: &str, only: Option<&str>) -> Result<()> {
