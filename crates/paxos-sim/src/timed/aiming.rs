@@ -155,7 +155,7 @@ impl<S: System + ?Sized> Engine<'_, S> {
 
     pub(super) fn release_held(&mut self) {
         for (packet, bytes) in self.held.take().into_iter().flat_map(|held| held.packets) {
-            self.agenda.enter(self.now, Due::Deliver(packet, bytes));
+            self.deliver_late(self.now, packet, bytes);
         }
     }
 

@@ -88,7 +88,7 @@ impl<S: System + ?Sized> Engine<'_, S> {
         }
     }
 
-    fn is_set(&self, position: usize, timer: <S::Process as Process>::Timer, set: u32) -> bool {
+    pub(super) fn is_set(&self, position: usize, timer: <S::Process as Process>::Timer, set: u32) -> bool {
         let node = &self.nodes[position];
         node.timers.get(&timer) == Some(&set) && self.world.timers(node.id).contains(&timer)
     }
@@ -119,6 +119,9 @@ impl<S: System + ?Sized> Engine<'_, S> {
         let (life, begins) = (node.life, self.cores.begin(self.now));
         self.leaves = begins + node.slowness.0 * steps;
         node.is_busy = true;
+        if 0 < slow {
+            self.extend_fault_until(self.leaves);
+        }
         for left in (0..batch).rev() {
             let Some(job) = self.nodes[position].inbox.pop_front() else { return self.release() };
             self.process(position, job, 0 < left);

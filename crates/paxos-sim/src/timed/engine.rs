@@ -62,6 +62,8 @@ pub struct Engine<'a, S: System + ?Sized> {
     pub(super) returned: Option<(NodeId, Time)>,
     pub(super) held: Option<Held<S::Process>>,
     pub(super) excused: Excused,
+    /// The time of the last event that a fault has delayed, apart from [timers](Machine::late_timers).
+    pub(super) delayed_until: Option<Time>,
     pub(super) mended: Option<(Time, usize)>,
     pub(super) violation: Option<Violation>,
 }
@@ -106,6 +108,7 @@ impl<'a, S: System + ?Sized> Engine<'a, S> {
             rate: Time::from(rng.random_range(1_000 - drift..=1_000 + drift)),
             timers: BTreeMap::new(),
             new_timers: Vec::new(),
+            late_timers: BTreeMap::new(),
             closed: NodeSet::EMPTY,
             has_heard: false,
             silence: Silence::default(),
@@ -144,6 +147,7 @@ impl<'a, S: System + ?Sized> Engine<'a, S> {
             returned: None,
             held: None,
             excused: Excused::default(),
+            delayed_until: None,
             mended: None,
             violation: None,
         };
@@ -372,6 +376,7 @@ impl<'a, S: System + ?Sized> Engine<'a, S> {
     }
 
     pub(super) fn set_timer(&mut self, position: usize, timer: <S::Process as Process>::Timer) {
+        let set = self.nodes[position].timers[&timer];
         let (shortest, longest) = self.lengths(position, timer).into_inner();
         let mut length = self.rng.random_range(nanoseconds(shortest)..=nanoseconds(longest));
         if self.mended.is_none() {
@@ -379,9 +384,9 @@ impl<'a, S: System + ?Sized> Engine<'a, S> {
             if per_mille(&mut self.rng, self.conditions.timers_late) {
                 self.counts.add(Kind::TimerLate);
                 length += heavy_tail(&mut self.rng, 10 * MILLISECOND);
+                self.nodes[position].late_timers.insert(timer, set);
             }
         }
-        let set = self.nodes[position].timers[&timer];
         self.agenda.enter(self.now + length, Due::Fire(position, timer, set));
     }
 

@@ -103,6 +103,9 @@ pub(super) struct Machine<P: Observed> {
     pub(super) timers: BTreeMap<P::Timer, u32>,
     /// The timers that begin at the end of the batch.
     pub(super) new_timers: Vec<P::Timer>,
+    /// For each timer, the last setting that a fault has delayed. The delay matters only while that setting can still
+    /// fire, and most election timers are restarted long before they would.
+    pub(super) late_timers: BTreeMap<P::Timer, u32>,
     /// The nodes whose connections were closed during the batch.
     pub(super) closed: NodeSet,
     /// Whether the batch has messages of other nodes.

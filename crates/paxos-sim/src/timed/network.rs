@@ -123,6 +123,7 @@ impl<S: System + ?Sized> Engine<'_, S> {
                 if per_mille(&mut self.rng, self.conditions.late) {
                     self.counts.add(Kind::Late);
                     arrives += heavy_tail(&mut self.rng, 20 * MILLISECOND);
+                    self.extend_fault_until(arrives);
                 }
             }
             self.agenda.enter(arrives, Due::Deliver(packet, bytes));
@@ -147,7 +148,7 @@ impl<S: System + ?Sized> Engine<'_, S> {
         }
         let blocked = self.blocked[from * self.nodes.len() + to];
         if self.now < blocked {
-            return self.agenda.enter(blocked, Due::Deliver(packet, bytes));
+            return self.deliver_late(blocked, packet, bytes);
         }
         let is_lost = self.links.is_cut(from, to, self.now) || !self.world.is_up(packet.to);
         if !is_lost && self.world.arrives(&packet) {
@@ -157,8 +158,14 @@ impl<S: System + ?Sized> Engine<'_, S> {
             self.lose(&packet);
         } else {
             let later = self.now + exponential(&mut self.rng, 100 * MILLISECOND);
-            self.agenda.enter(later, Due::Deliver(packet, bytes));
+            self.deliver_late(later, packet, bytes);
         }
+    }
+
+    /// Plans the arrival of a message that a fault has held back or duplicated.
+    pub(super) fn deliver_late(&mut self, at: Time, packet: PacketOf<S>, bytes: usize) {
+        self.extend_fault_until(at);
+        self.agenda.enter(at, Due::Deliver(packet, bytes));
     }
 
     /// A node processes a message that has arrived. The network can deliver a copy later.
@@ -172,7 +179,7 @@ impl<S: System + ?Sized> Engine<'_, S> {
         if packet.from != packet.to && self.mended.is_none() && per_mille(&mut self.rng, self.conditions.copies) {
             self.counts.add(Kind::Copied);
             let again = self.now + heavy_tail(&mut self.rng, 10 * MILLISECOND);
-            self.agenda.enter(again, Due::Deliver(packet, bytes));
+            self.deliver_late(again, packet, bytes);
             self.apply(Choice::Duplicate(index));
         } else {
             self.apply(Choice::Deliver(index));

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use super::{
     Aim, Kind, Load, System, Violation,
+    agenda::Time,
     engine::Engine,
     machine::{Excused, Machine},
 };
@@ -32,6 +33,12 @@ impl<S: System + ?Sized> Engine<'_, S> {
         }
     }
 
+    /// Records that a fault has delayed an event until `at`. The fault lasts until then, because the event can still
+    /// disturb the cluster. For example, a late heartbeat from a former leader rightly postpones the next election.
+    pub(super) fn extend_fault_until(&mut self, at: Time) {
+        self.delayed_until = self.delayed_until.max(Some(at));
+    }
+
     /// How many times as long as their settings the timers may be. They rightly adapt to silent nodes and to failed
     /// ballots, but a stall of the disks says nothing about the time after it.
     fn stretch(&self) -> u32 {
@@ -40,7 +47,7 @@ impl<S: System + ?Sized> Engine<'_, S> {
         if self.system.measures_delays() && has_other_faults { 2 << failed_ballots } else { 1 }
     }
 
-    /// Whether a fault lasts now.
+    /// Whether a fault is active now. A fault lasts until everything that it delayed has happened.
     fn has_fault(&self) -> bool {
         let conditions = &self.conditions;
         let is_unreliable = self.mended.is_none() && 0 < conditions.loss + conditions.late + conditions.timers_late;
@@ -54,6 +61,12 @@ impl<S: System + ?Sized> Engine<'_, S> {
             || self.nodes.iter().any(is_hit)
             || self.blocked.iter().any(|until| self.now < *until)
             || !self.world.cut_links().is_empty()
+            || self.delayed_until.is_some_and(|until| self.now <= until)
+            || (0..self.nodes.len()).any(|position| self.has_late_timer(position))
+    }
+
+    fn has_late_timer(&self, position: usize) -> bool {
+        self.nodes[position].late_timers.iter().any(|(timer, set)| self.is_set(position, *timer, *set))
     }
 }
 

@@ -72,6 +72,9 @@ impl<S: System + ?Sized> Engine<'_, S> {
             self.agenda.enter(begin + time, Due::Synced(position, node.life));
             self.take_step(Step::BeginSync(id));
         }
+        if 0 < slow + stall {
+            self.extend_fault_until(begin + time);
+        }
         self.leaves = computes_until;
         computes_until.max(begin + patience.unwrap_or(time))
     }

@@ -2,4 +2,5 @@
 //! once.
 
 mod minimise;
+mod outage;
 mod world;

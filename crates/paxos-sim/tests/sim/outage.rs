@@ -1,0 +1,285 @@
+//! Tests when a timed simulation reports an outage. The cluster never decides anything, so every run must end with such
+//! a report, and the time of the report shows how long the simulator was willing to wait.
+
+use std::{ops::RangeInclusive, time::Duration};
+
+use paxos_messages::{Ballot, Fact, Memory, Observed, Phase, Slot};
+use paxos_process::{EffectsOf, Event, EventOf, NodeId, NodeSet, Process};
+use paxos_quorums::Quorums;
+use paxos_sim::{
+    Disk, Happening, Setting, Watch, World,
+    timed::{Aim, Conditions, Kind, Limits, Load, Run, System, simulate_under},
+};
+
+const N1: NodeId = NodeId(1);
+const N2: NodeId = NodeId(2);
+
+const MS: Duration = Duration::from_millis(1);
+const ELECTION_TIMEOUT: Duration = Duration::from_millis(400);
+/// The limit for an outage without ballots: two election timeouts and the longest gap between requests.
+const LIMIT: Duration = Duration::from_millis(900);
+const FAULTS_END: Duration = Duration::from_millis(500);
+/// The simulator checks for an outage after each event, and the load causes one at this interval.
+const TICK: Duration = Duration::from_millis(5);
+
+#[test]
+fn a_cluster_that_never_decides_has_an_outage() {
+    assert_reported_at(&Cluster::doing([]).run(calm(), 0).0, LIMIT);
+}
+
+#[test]
+fn ordinary_messages_do_not_excuse_an_outage() {
+    let cluster = Cluster::doing((0..30).map(|nth| (100 * nth * MS, N1, Action::Send)));
+    let slow_links = Conditions { latency: vec![vec![nanoseconds(300 * MS); 2]; 2], ..calm() };
+    assert_reported_at(&cluster.run(slow_links, 0).0, LIMIT);
+}
+
+#[test]
+fn a_fault_lasts_until_a_late_message_arrives() {
+    assert_waits_for_last_event(
+        &Cluster::just_before_faults_end([Action::Send]),
+        &Conditions { late: 1_000, ..calm() },
+    );
+}
+
+#[test]
+fn a_fault_lasts_until_a_duplicate_arrives() {
+    let conditions = Conditions { copies: 1_000, ..calm() };
+    assert_waits_for_last_event(&Cluster::just_before_faults_end([Action::Send]), &conditions);
+}
+
+#[test]
+fn a_fault_lasts_until_a_message_from_a_cut_link_arrives() {
+    let cut_while_in_flight = (FAULTS_END - TICK + MS / 10, N1, N2);
+    let cluster = Cluster { cuts: vec![cut_while_in_flight], ..Cluster::just_before_faults_end([Action::Send]) };
+    assert_waits_for_last_event(&cluster, &calm());
+}
+
+#[test]
+fn a_fault_lasts_until_a_late_timer_fires() {
+    let conditions = Conditions { timers_late: 1_000, ..calm() };
+    assert_waits_for_last_event(&Cluster::just_before_faults_end([Action::SetTimer]), &conditions);
+}
+
+#[test]
+fn a_late_timer_that_was_cancelled_or_restarted_does_not_excuse_an_outage() {
+    for action in [Action::CancelTimer, Action::SetTimer] {
+        let cluster = Cluster::doing([(FAULTS_END - TICK, N1, Action::SetTimer), (FAULTS_END + TICK, N1, action)]);
+        for seed in 0..50 {
+            let (run, _) = cluster.run(Conditions { timers_late: 1_000, ..calm() }, seed);
+            assert_reported_at(&run, FAULTS_END + LIMIT);
+        }
+    }
+}
+
+#[test]
+fn a_fault_lasts_until_a_slow_node_finishes_its_batch() {
+    let conditions = Conditions { strikes: vec![(Kind::Slowed, nanoseconds(50 * MS))], ..calm() };
+    assert_waits_for_last_event(&Cluster::just_before_faults_end([Action::Send; 50]), &conditions);
+}
+
+#[test]
+fn a_fault_lasts_until_a_slow_disk_finishes_its_sync() {
+    // This fault slows a disk down first. The faults end before it gets to cut the power.
+    let cluster = Cluster { aims: vec![Aim::PowerCut], ..Cluster::just_before_faults_end([Action::SendAfterSync]) };
+    assert_waits_for_last_event(&cluster, &calm());
+}
+
+#[test]
+fn each_ballot_extends_the_limit_by_a_timeout() {
+    let cluster = Cluster::doing((1..=3).map(|round| (100 * round * MS, N1, Action::Prepare(round.into()))));
+    assert_reported_at(&cluster.run(calm(), 0).0, LIMIT + 3 * ELECTION_TIMEOUT);
+}
+
+/// Checks that the outage is measured from the last message or timer. Delays are random, so this considers only the
+/// seeds that delay this event well beyond the end of the faults.
+#[track_caller]
+fn assert_waits_for_last_event(cluster: &Cluster, conditions: &Conditions) {
+    let runs = (0..50).map(|seed| cluster.run(conditions.clone(), seed));
+    let delayed: Vec<_> = runs.filter(|(_, last_event)| FAULTS_END + 10 * TICK < *last_event).collect();
+
+    assert!(!delayed.is_empty(), "no seed delayed an event for long enough");
+    for (run, last_event) in delayed {
+        assert_reported_at(&run, last_event + LIMIT);
+    }
+}
+
+#[track_caller]
+fn assert_reported_at(run: &Run<Cluster>, expected: Duration) {
+    let violation = run.violation.as_ref().expect("the cluster never decides").to_string();
+    assert!(violation.contains("an outage"), "{violation}");
+    assert!(run.time.abs_diff(expected) <= 2 * TICK, "reported at {:?} instead of {expected:?}: {violation}", run.time);
+}
+
+fn calm() -> Conditions {
+    Conditions { lasting: nanoseconds(FAULTS_END), ..Conditions::calm(2) }
+}
+
+fn nanoseconds(time: Duration) -> u64 {
+    time.as_nanos().try_into().expect("a short time")
+}
+
+/// Two [`Puppet`]s, with a schedule of what they do.
+struct Cluster {
+    schedule: Schedule,
+    cuts: Vec<(Duration, NodeId, NodeId)>,
+    aims: Vec<Aim>,
+}
+
+impl Cluster {
+    fn doing(actions: impl IntoIterator<Item = (Duration, NodeId, Action)>) -> Self {
+        Self { schedule: Schedule(actions.into_iter().collect()), cuts: Vec::new(), aims: Vec::new() }
+    }
+
+    fn just_before_faults_end(actions: impl IntoIterator<Item = Action>) -> Self {
+        Self::doing(actions.into_iter().map(|action| (FAULTS_END - TICK, N1, action)))
+    }
+
+    /// Also returns the last time at which a message arrived or a timer fired.
+    fn run(&self, conditions: Conditions, seed: u64) -> (Run<Self>, Duration) {
+        let mut watch = LastEvent::default();
+        let run = simulate_under(self, conditions, seed, &mut watch);
+        (run, watch.last_event)
+    }
+}
+
+impl System for Cluster {
+    type Process = Puppet;
+    type Load = Schedule;
+
+    fn setting(&self) -> Setting {
+        Setting { disk: Disk::Manual, ..Setting::new(Quorums::majority(NodeSet::first(2)).expect("two nodes")) }
+    }
+
+    fn make(&self, _: NodeId) -> Puppet {
+        Puppet
+    }
+
+    fn clock(&self, (): ()) -> RangeInclusive<Duration> {
+        ELECTION_TIMEOUT..=ELECTION_TIMEOUT
+    }
+
+    fn load(&self, _: u64) -> Schedule {
+        self.schedule.clone()
+    }
+
+    fn limits(&self) -> Limits {
+        Limits { faults: Duration::from_secs(4), healing: Duration::from_secs(30), choices: usize::MAX }
+    }
+
+    fn cuts(&self) -> Vec<(Duration, NodeId, NodeId)> {
+        self.cuts.clone()
+    }
+
+    fn aims(&self) -> &[Aim] {
+        &self.aims
+    }
+
+    fn election_timeout(&self) -> Option<Duration> {
+        Some(ELECTION_TIMEOUT)
+    }
+}
+
+/// The actions that are still to come, each with its time and its node.
+#[derive(Clone)]
+struct Schedule(Vec<(Duration, NodeId, Action)>);
+
+impl Load<Puppet> for Schedule {
+    fn ask(&mut self, now: Duration, _: &World<Puppet>, requests: &mut Vec<(NodeId, Action)>) -> Option<Duration> {
+        requests.extend(self.0.extract_if(.., |(at, ..)| *at <= now).map(|(_, node, action)| (node, action)));
+        Some(now + TICK)
+    }
+
+    fn see(&mut self, _: Duration, _: &Happening<'_, Puppet>) {}
+
+    fn mended(&mut self, _: Duration) {}
+
+    fn has_recovered(&self, _: NodeSet, _: &World<Puppet>) -> bool {
+        false
+    }
+}
+
+#[derive(Default)]
+struct LastEvent {
+    now: Duration,
+    last_event: Duration,
+}
+
+impl Watch<Puppet> for LastEvent {
+    fn see(&mut self, happening: Happening<'_, Puppet>) {
+        if matches!(happening, Happening::Delivered(_) | Happening::Fired(..)) {
+            self.last_event = self.now;
+        }
+    }
+
+    fn at(&mut self, now: Duration) {
+        self.now = now;
+    }
+}
+
+/// A process that does only what its requests tell it to do. All messages go to n2.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+struct Puppet;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+enum Action {
+    Send,
+    SendAfterSync,
+    /// Sends a `Prepare` for this round.
+    Prepare(u64),
+    SetTimer,
+    CancelTimer,
+}
+
+impl Process for Puppet {
+    type Message = Action;
+    type Record = u8;
+    type Timer = ();
+    type Request = Action;
+    type Output = ();
+
+    fn step(&mut self, event: EventOf<Self>, out: &mut EffectsOf<Self>) {
+        let Event::Request(action) = event else { return };
+        match action {
+            Action::Send | Action::Prepare(_) => out.send(NodeSet::only(N2), action),
+            Action::SendAfterSync => {
+                out.persist(0);
+                out.send_after_sync(NodeSet::only(N2), action);
+            }
+            Action::SetTimer => out.set_timer(()),
+            Action::CancelTimer => out.cancel_timer(()),
+        }
+    }
+
+    fn replay(&mut self, _: u8) {}
+
+    fn checkpoint(&self) -> Vec<u8> {
+        Vec::new()
+    }
+}
+
+impl Observed for Puppet {
+    type Decree = String;
+
+    fn said(&self, message: &Action) -> Option<Fact<String>> {
+        let Action::Prepare(round) = *message else { return None };
+        // As in Raft, the ballot doesn't identify its candidate.
+        Some(Fact::Opened { ballot: Ballot { round, node: NodeId(0) } })
+    }
+
+    fn told(&self, (): &()) -> Option<Fact<String>> {
+        None
+    }
+
+    fn wanted(_: &Action) -> Option<String> {
+        None
+    }
+
+    fn memory(&self) -> Memory<String> {
+        Memory { promised: None, promises: Vec::new(), from: Slot(0), votes: Vec::new() }
+    }
+
+    fn phase(_: &Action) -> Phase {
+        Phase::Elect
+    }
+}
