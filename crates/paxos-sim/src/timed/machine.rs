@@ -2,13 +2,13 @@
 //! the next ones.
 
 use std::{
-    collections::{BTreeMap, VecDeque},
+    collections::{BTreeMap, BTreeSet, VecDeque},
     time::Duration,
 };
 
 use paxos_codec::encoded_len;
 use paxos_host::writer::Writer;
-use paxos_messages::{Fact, Observed, Slot};
+use paxos_messages::{Ballot, Fact, Observed, Slot};
 use paxos_process::{NodeId, NodeSet, Pace, Past, Silence};
 use paxos_wal::Image;
 use serde::Serialize;
@@ -144,8 +144,6 @@ pub(super) struct RunningSync {
 #[derive(Clone, Copy, Default)]
 pub(super) struct Excused {
     pub(super) at: Time,
-    /// The number of ballots that were opened until then.
-    pub(super) ballots: u64,
     /// Whether a slot was learned after the end of all faults. From then on, the load may have no more requests.
     pub(super) is_final: bool,
 }
@@ -228,6 +226,9 @@ pub(super) struct NewEvents<P: Observed> {
     pub(super) proposer: Option<NodeId>,
     /// A node that has just opened a ballot.
     pub(super) opener: Option<NodeId>,
+    /// The ballots in which a candidate has asked for promises since the outage was last [`Excused`]. This is a set
+    /// because every `Prepare` reports its ballot as opened, including retransmissions and requests for further pages.
+    pub(super) ballots: BTreeSet<Ballot>,
     /// The highest slot that a node has learned.
     newest: Option<Slot>,
     /// A node that has just learned such a slot as the first one.
@@ -242,6 +243,7 @@ impl<P: Observed<Record: Serialize>> NewEvents<P> {
             are_held: false,
             proposer: None,
             opener: None,
+            ballots: BTreeSet::new(),
             newest: None,
             decider: None,
         }
@@ -292,8 +294,9 @@ impl<P: Observed<Record: Serialize>> NewEvents<P> {
                 }
             }
             Happening::Fact(id, fact) => counts.add(match fact {
-                Fact::Opened { .. } => {
+                Fact::Opened { ballot } => {
                     self.opener = Some(*id);
+                    self.ballots.insert(*ballot);
                     Kind::Opened
                 }
                 Fact::Promised { .. } => Kind::Promised,

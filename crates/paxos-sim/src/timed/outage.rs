@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::{
-    Aim, Kind, Load, System, Violation,
+    Aim, Load, System, Violation,
     agenda::Time,
     engine::Engine,
     machine::{Excused, Machine},
@@ -13,14 +13,14 @@ impl<S: System + ?Sized> Engine<'_, S> {
     /// Call this after each event. `has_decided` is whether a new slot was learned.
     pub(super) fn judge_outage(&mut self, has_decided: bool) {
         let Some(timeout) = self.system.election_timeout().filter(|_| !self.excused.is_final) else { return };
-        let ballots = self.counts.of(Kind::Opened);
         if has_decided || self.has_fault() {
-            self.excused = Excused { at: self.now, ballots, is_final: has_decided && self.mended.is_some() };
+            self.excused = Excused { at: self.now, is_final: has_decided && self.mended.is_some() };
+            self.new.ballots.clear();
             return;
         }
         // A leader needs a timeout to step down, and another node needs one to begin. Each ballot can fail, and cost
         // one more.
-        let timeouts = 2 + u32::try_from(ballots - self.excused.ballots).unwrap_or(u32::MAX - 2);
+        let timeouts = 2 + u32::try_from(self.new.ballots.len()).unwrap_or(u32::MAX - 2);
         let outage = Duration::from_nanos(self.now - self.excused.at);
         if outage < timeout {
             return;

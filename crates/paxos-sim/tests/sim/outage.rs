@@ -91,6 +91,29 @@ fn each_ballot_extends_the_limit_by_a_timeout() {
     assert_reported_at(&cluster.run(calm(), 0).0, LIMIT + 3 * ELECTION_TIMEOUT);
 }
 
+#[test]
+fn a_retransmitted_prepare_does_not_extend_the_limit() {
+    let (run, _) = Cluster::doing((1..=5).map(|nth| (100 * nth * MS, N1, Action::Prepare(1)))).run(calm(), 0);
+    assert_reported_at(&run, LIMIT + ELECTION_TIMEOUT);
+    assert_eq!(run.counts.of(Kind::Opened), 5, "the public counter includes retransmissions");
+}
+
+#[test]
+fn two_candidates_in_one_raft_term_count_as_one_ballot() {
+    let cluster = Cluster::doing([N1, N2].map(|candidate| (100 * MS, candidate, Action::Prepare(1))));
+    assert_reported_at(&cluster.run(calm(), 0).0, LIMIT + ELECTION_TIMEOUT);
+}
+
+#[test]
+fn a_ballot_counts_only_if_it_is_still_in_use_after_the_fault() {
+    let lossy = Conditions { loss: 1, ..calm() };
+    let during = (100 * MS, N1, Action::Prepare(1));
+    let after = (FAULTS_END + 100 * MS, N1, Action::Prepare(1));
+
+    assert_reported_at(&Cluster::doing([during]).run(lossy.clone(), 0).0, FAULTS_END + LIMIT);
+    assert_reported_at(&Cluster::doing([during, after]).run(lossy, 0).0, FAULTS_END + LIMIT + ELECTION_TIMEOUT);
+}
+
 /// Checks that the outage is measured from the last message or timer. Delays are random, so this considers only the
 /// seeds that delay this event well beyond the end of the faults.
 #[track_caller]
