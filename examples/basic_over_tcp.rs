@@ -13,6 +13,7 @@
 //! detect that (rule 8 of the contract). The nodes also trust their network, so they don't authenticate peers, limit
 //! connections or close idle ones. `paxos-node` is a complete driver.
 
+use std::hash::{BuildHasher, RandomState};
 use std::io::{self, ErrorKind, IsTerminal, Read, Seek, Write};
 use std::{collections::BTreeMap, env, fmt, fs::File, net, path::Path, process, sync::Arc, time::Duration};
 
@@ -20,7 +21,6 @@ use paxos_basic::Replica;
 use paxos_messages::single::{Effects, Event, Message, Output, Record, Request, Timer};
 use paxos_process::{NodeId, NodeSet, Outgoing, Process, TimerOp};
 use paxos_quorums::Quorums;
-use rand::{TryRng, rngs::SysRng};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
@@ -28,7 +28,6 @@ use tokio::sync::mpsc::{self, Receiver, Sender};
 use tokio::task::{JoinHandle, JoinSet, spawn_blocking};
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 use tracing::{Instrument, debug, error_span, info, level_filters::LevelFilter, warn};
-use tracing_subscriber::{filter::Targets, prelude::*};
 
 const MEMBERS: NodeSet = NodeSet::first(3);
 const QUEUE_LENGTH: usize = 64;
@@ -77,19 +76,12 @@ fn exit(error: impl fmt::Display) -> ! {
 }
 
 fn start_tracing() -> io::Result<()> {
-    let wanted = env::var_os("RUST_LOG").unwrap_or_default().to_string_lossy().into_owned();
-    let mut filter = Targets::new().with_default(LevelFilter::INFO);
-    // `Targets::from_str` would take a misspelt level for the name of a target and silently log nothing.
-    for part in wanted.split(',').map(str::trim).filter(|part| !part.is_empty()) {
-        let help = |_| invalid(format!("invalid RUST_LOG {wanted:?}: use LEVEL or TARGET=LEVEL, such as debug or off"));
-        filter = match part.split_once('=') {
-            Some((target, level)) => filter.with_target(target, level.parse::<LevelFilter>().map_err(help)?),
-            None => filter.with_default(part.parse::<LevelFilter>().map_err(help)?),
-        };
-    }
+    let wanted = env::var("RUST_LOG").ok().filter(|level| !level.is_empty()).unwrap_or_else(|| "info".into());
+    let level: LevelFilter =
+        wanted.parse().map_err(|error| invalid(format!("invalid RUST_LOG {wanted:?}: {error}")))?;
     let colours = io::stderr().is_terminal() && env::var_os("NO_COLOR").is_none_or(|value| value.is_empty());
-    let log = tracing_subscriber::fmt::layer().with_writer(io::stderr).with_ansi(colours).with_target(false);
-    tracing_subscriber::registry().with(log).with(filter).try_init().map_err(io::Error::other)
+    let log = tracing_subscriber::fmt().with_writer(io::stderr).with_ansi(colours).with_target(false);
+    log.with_max_level(level).try_init().map_err(io::Error::other)
 }
 
 /// The application's side of a running node.
@@ -187,7 +179,7 @@ impl Node {
             }
             event = tokio::select! {
                 Some(Envelope { from, message }) = inbox.recv() => {
-                    trace_received(from, &message);
+                    info!(%from, phase = %message.phase().name(), "received {message}");
                     Event::Receive { from, message }
                 }
                 request = requests.recv() => match request {
@@ -214,7 +206,7 @@ impl Node {
         self.send(out.sends_after_sync)?;
         for operation in out.timers {
             // The delay is random, so that two proposers don't keep interrupting each other.
-            let fraction = f64::from(SysRng.try_next_u32().map_err(io::Error::other)?) / f64::from(u32::MAX);
+            let fraction = RandomState::new().hash_one(()) as f64 / u64::MAX as f64; // each hasher has a random key
             self.retry_at = match operation {
                 TimerOp::Set(Timer::Retry) => Some(Instant::now() + self.backoff.mul_f64(1.0 + fraction)),
                 TimerOp::Cancel(Timer::Retry) => None,
@@ -236,16 +228,6 @@ impl Node {
         }
         Ok(())
     }
-}
-
-fn trace_received(from: NodeId, message: &Message<Value>) {
-    use Message::{Accept, Accepted, Learn, Prepare, Promise, Refused};
-    let ballot = match message {
-        Prepare { ballot } | Promise { ballot, .. } | Refused { ballot, .. } => Some(ballot),
-        Accept { ballot, .. } | Accepted { ballot, .. } => Some(ballot),
-        Learn { .. } => None,
-    };
-    info!(%from, phase = %message.phase().name(), ballot = ballot.map(tracing::field::display), "received {message}");
 }
 
 /// Each peer has its own task and queue, so a dead or slow peer delays only its own messages.
