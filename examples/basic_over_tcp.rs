@@ -25,6 +25,7 @@ use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::mpsc::{self, Receiver, Sender};
+use tokio::sync::oneshot;
 use tokio::task::{JoinHandle, JoinSet, spawn_blocking};
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 use tracing::{Instrument, debug, error_span, info, level_filters::LevelFilter, warn};
@@ -39,6 +40,8 @@ const MAX_BACKOFF: Duration = Duration::from_secs(10);
 pub(crate) type Value = char;
 /// A queue of encoded frames for each peer.
 pub(crate) type Outboxes = BTreeMap<NodeId, Sender<Vec<u8>>>;
+/// A request with its own reply channel, so that a late reply can't be mistaken for the reply to the next request.
+type Call = (Request<Value>, oneshot::Sender<Output<Value>>);
 
 #[tokio::main(flavor = "current_thread")]
 async fn main() -> io::Result<()> {
@@ -86,8 +89,7 @@ fn start_tracing() -> io::Result<()> {
 
 /// The application's side of a running node.
 pub(crate) struct Handle {
-    requests: Sender<Request<Value>>,
-    outputs: mpsc::UnboundedReceiver<Output<Value>>,
+    requests: Sender<Call>,
     task: JoinHandle<()>,
 }
 
@@ -114,21 +116,22 @@ impl Handle {
         let (log, records) = Log::open(directory, id)?;
         let node = Node::new(id, log, records, outboxes);
         let (requests, from_application) = mpsc::channel(QUEUE_LENGTH);
-        let (to_application, outputs) = mpsc::unbounded_channel();
         let task = async move {
             // After a failed write or sync, the replica may hold a promise that the disk doesn't. It must not go on.
-            if let Err(error) = node.run(inbox, from_application, to_application).await {
+            if let Err(error) = node.run(inbox, from_application).await {
                 exit(format!("{id}: {error}"));
             }
             network.shutdown().await;
         };
-        Ok(Self { requests, outputs, task: tokio::spawn(task.in_current_span()) })
+        Ok(Self { requests, task: tokio::spawn(task.in_current_span()) })
     }
 
-    /// Submits a request and waits for the chosen value. `Request::Learn` fails if nothing is chosen yet.
+    /// Submits a request and waits for the chosen value. `Request::Learn` fails if nothing is chosen yet. You can
+    /// stop waiting, for example after a timeout, but the node keeps trying, so an abandoned proposal may be chosen.
     pub(crate) async fn ask(&mut self, request: Request<Value>) -> io::Result<Value> {
-        self.requests.send(request).await.map_err(io::Error::other)?;
-        match self.outputs.recv().await.ok_or(ErrorKind::BrokenPipe)? {
+        let (reply, output) = oneshot::channel();
+        self.requests.send((request, reply)).await.map_err(io::Error::other)?;
+        match output.await.map_err(io::Error::other)? {
             Output::Learned(value) => Ok(value),
             nothing @ Output::NothingChosen { .. } => Err(io::Error::other(nothing.to_string())),
         }
@@ -165,27 +168,27 @@ impl Node {
     }
 
     /// Handles one event at a time, until the application closes `requests`.
-    async fn run(
-        mut self,
-        mut inbox: Receiver<Envelope>,
-        mut requests: Receiver<Request<Value>>,
-        outputs: mpsc::UnboundedSender<Output<Value>>,
-    ) -> io::Result<()> {
+    async fn run(mut self, mut inbox: Receiver<Envelope>, mut requests: Receiver<Call>) -> io::Result<()> {
         let mut event = Event::Start;
+        let mut caller: Option<oneshot::Sender<_>> = None;
         loop {
             for output in self.step(event).await? {
                 info!("{output}");
-                let _ = outputs.send(output); // fails only if the application is stopping this node
+                if let Some(caller) = caller.take() {
+                    let _ = caller.send(output); // fails only if the caller has stopped waiting
+                }
             }
             event = tokio::select! {
                 Some(Envelope { from, message }) = inbox.recv() => {
                     info!(%from, phase = %message.phase().name(), "received {message}");
                     Event::Receive { from, message }
                 }
-                request = requests.recv() => match request {
-                    Some(request) => Event::Request(request),
-                    None => return Ok(()),
-                },
+                call = requests.recv() => {
+                    let Some((request, reply)) = call else { return Ok(()) };
+                    // Any earlier caller has given up. The replica merges the requests, and its output answers both.
+                    caller = Some(reply);
+                    Event::Request(request)
+                }
                 () = sleep_until(self.retry_at.unwrap_or_else(Instant::now)), if self.retry_at.is_some() => {
                     info!("no decision yet, retrying with a higher ballot");
                     self.retry_at = None;

@@ -4,7 +4,18 @@
 #[expect(dead_code, reason = "`run.rs` tests the main function")]
 mod example;
 
-use std::{collections::BTreeMap, fs, io::ErrorKind, net, path::Path, sync::Arc, time::Duration};
+use std::{
+    collections::BTreeMap,
+    fs,
+    future::poll_fn,
+    io::ErrorKind,
+    net,
+    path::Path,
+    pin::pin,
+    sync::Arc,
+    task::{Context, Poll, Waker},
+    time::Duration,
+};
 
 use example::{Envelope, HEADER, Handle, Log, MAX_PAYLOAD, Node, Value, checksum, decode, encode, payload_length};
 use paxos_messages::{
@@ -174,11 +185,59 @@ async fn the_timer_retries_an_unanswered_ballot() {
     }
 }
 
+#[tokio::test]
+async fn a_request_never_gets_the_reply_to_an_abandoned_one() {
+    for request in [Request::Learn, Request::Propose('B')] {
+        let cluster = Cluster::bind();
+        let (mut n1, mut n2) = (cluster.start(N1), cluster.start(N2));
+        soon(abandon_when_woken(n1.ask(Request::Learn))).await; // the unread reply says that nothing is chosen
+
+        assert_eq!(soon(n2.ask(Request::Propose('A'))).await.unwrap(), 'A');
+        assert_eq!(soon(n1.ask(request)).await.unwrap(), 'A');
+        tokio::try_join!(n1.stop(), n2.stop()).unwrap();
+    }
+}
+
+#[tokio::test]
+async fn a_request_takes_over_from_an_unfinished_one() {
+    for (abandoned, next) in [
+        (Request::Learn, Request::Propose('A')),
+        (Request::Propose('A'), Request::Learn),
+        (Request::Propose('A'), Request::Propose('B')),
+    ] {
+        let cluster = Cluster::bind();
+        let (mut n1, n2) = (cluster.start(N1), cluster.start(N2));
+        abandon(n1.ask(abandoned));
+        assert_eq!(soon(n1.ask(next)).await.unwrap(), 'A');
+        tokio::try_join!(n1.stop(), n2.stop()).unwrap();
+    }
+}
+
 /// Turns a hang into a failure. No passing test waits for it.
 const PATIENCE: Duration = Duration::from_secs(60);
 
 async fn soon<T>(future: impl Future<Output = T>) -> T {
     timeout(PATIENCE, future).await.expect("no hang")
+}
+
+/// Submits a request and gives up on it before the node has run.
+fn abandon(request: impl Future) {
+    assert!(pin!(request).poll(&mut Context::from_waker(Waker::noop())).is_pending());
+}
+
+/// Submits a request and gives up on it when its reply arrives, without reading the reply.
+async fn abandon_when_woken(request: impl Future) {
+    let mut request = pin!(request);
+    let mut is_submitted = false;
+    poll_fn(|context| {
+        if is_submitted {
+            return Poll::Ready(());
+        }
+        assert!(request.as_mut().poll(context).is_pending());
+        is_submitted = true;
+        Poll::Pending
+    })
+    .await;
 }
 
 struct Cluster {
