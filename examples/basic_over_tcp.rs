@@ -10,8 +10,8 @@
 //! on stderr shows each message with its phase and ballot (`b2.1` is round 2 of node `n1`) and differs from run to run.
 //!
 //! Never restart a node whose file is lost or is an old copy: it would break its promises, and this driver doesn't
-//! detect that (rule 8 of the contract). The nodes also trust their network, so they don't authenticate peers, limit
-//! connections or close idle ones. `paxos-node` is a complete driver.
+//! detect that (rule 8 of the contract). The nodes also trust their network, so they don't authenticate peers or
+//! limit connections. `paxos-node` is a complete driver.
 
 use std::hash::{BuildHasher, RandomState};
 use std::io::{self, ErrorKind, IsTerminal, Read, Seek, Write};
@@ -22,7 +22,7 @@ use paxos_messages::single::{Effects, Event, Message, Output, Record, Request, T
 use paxos_process::{NodeId, NodeSet, Outgoing, Process, TimerOp};
 use paxos_quorums::Quorums;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::mpsc::{self, Receiver, Sender};
 use tokio::sync::oneshot;
@@ -32,7 +32,7 @@ use tracing::{Instrument, debug, error_span, info, level_filters::LevelFilter, w
 
 const MEMBERS: NodeSet = NodeSet::first(3);
 const QUEUE_LENGTH: usize = 64;
-const SEND_TIMEOUT: Duration = Duration::from_secs(1);
+const CONNECTION_TIMEOUT: Duration = Duration::from_secs(5);
 const FIRST_BACKOFF: Duration = Duration::from_millis(100);
 const MAX_BACKOFF: Duration = Duration::from_secs(10);
 
@@ -63,7 +63,6 @@ async fn main() -> io::Result<()> {
     println!("All three nodes have learned the same value.");
 
     println!("n2 restarts from its file, which holds its promises and votes but not the result. It proposes C.");
-    println!("Replies on its old connections are lost, so the log may show warnings until its retry timer fires.");
     n2.stop().await?;
     let mut n2 = start(NodeId(2))?;
     assert_eq!(n2.ask(Request::Propose('C')).await?, chosen);
@@ -234,28 +233,19 @@ impl Node {
 }
 
 /// Each peer has its own task and queue, so a dead or slow peer delays only its own messages.
+///
+/// Each message has its own connection, which is affordable for a single decision. A reused connection would lose
+/// messages after the peer restarts. After a partition, it would stall until TCP retransmits, which can take minutes.
 async fn write_to_peer(address: net::SocketAddr, mut frames: Receiver<Vec<u8>>) {
-    let mut connection = None;
     while let Some(frame) = frames.recv().await {
-        // The stream is put back only after a complete write, so no frame ever follows half a frame.
-        let write = async {
-            let mut stream = match connection.take() {
-                Some(stream) => stream,
-                None => TcpStream::connect(address).await?,
-            };
-            stream.set_nodelay(true)?;
-            stream.write_all(&frame).await?;
-            io::Result::Ok(stream)
-        };
-        match timeout(SEND_TIMEOUT, write).await.unwrap_or_else(|elapsed| Err(elapsed.into())) {
-            Ok(stream) => connection = Some(stream),
-            Err(error) => warn!(%address, %error, "lost a message, will reconnect for the next one"),
+        let write = async { TcpStream::connect(address).await?.write_all(&frame).await };
+        if let Err(error) = timeout(CONNECTION_TIMEOUT, write).await.unwrap_or_else(|elapsed| Err(elapsed.into())) {
+            warn!(%address, %error, "cannot send a message");
         }
     }
 }
 
 async fn listen(listener: TcpListener, inbox: Sender<Envelope>) {
-    let mut readers = JoinSet::new();
     loop {
         match listener.accept().await {
             Ok((stream, address)) => {
@@ -264,29 +254,26 @@ async fn listen(listener: TcpListener, inbox: Sender<Envelope>) {
                     ErrorKind::InvalidData => warn!(%address, %error, "dropping the connection"),
                     _ => debug!(%address, %error, "connection closed"),
                 };
-                readers.spawn(async move { reader.await.unwrap_or_else(report) }.in_current_span());
+                tokio::spawn(async move { reader.await.unwrap_or_else(report) }.in_current_span());
             }
             Err(error) => {
                 warn!(%error, "cannot accept a connection");
                 sleep(FIRST_BACKOFF).await; // the process may be out of file descriptors
             }
         }
-        while readers.try_join_next().is_some() {} // frees the readers that have ended
     }
 }
 
-async fn read_from_peer(mut stream: TcpStream, inbox: Sender<Envelope>) -> io::Result<()> {
-    loop {
-        let mut header = [0; HEADER];
-        stream.read_exact(&mut header).await?;
-        let mut payload = vec![0; payload_length(&header)?];
-        stream.read_exact(&mut payload).await?;
-        let envelope: Envelope = decode(&header, &payload)?;
-        if !MEMBERS.contains(envelope.from) {
-            return Err(invalid(format!("{} is not a member", envelope.from)));
-        }
-        inbox.send(envelope).await.map_err(io::Error::other)?;
+pub(crate) async fn read_from_peer(mut stream: impl AsyncRead + Unpin, inbox: Sender<Envelope>) -> io::Result<()> {
+    let mut header = [0; HEADER];
+    timeout(CONNECTION_TIMEOUT, stream.read_exact(&mut header)).await??; // the sender may have been cut off
+    let mut payload = vec![0; payload_length(&header)?];
+    timeout(CONNECTION_TIMEOUT, stream.read_exact(&mut payload)).await??;
+    let envelope: Envelope = decode(&header, &payload)?;
+    if !MEMBERS.contains(envelope.from) {
+        return Err(invalid(format!("{} is not a member", envelope.from)));
     }
+    inbox.send(envelope).await.map_err(io::Error::other)
 }
 
 /// A node's append-only file of records, one frame each.

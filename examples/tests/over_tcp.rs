@@ -17,7 +17,7 @@ use std::{
     time::Duration,
 };
 
-use example::{Envelope, HEADER, Handle, Log, MAX_PAYLOAD, Node, Value, checksum, decode, encode, payload_length};
+use example::{Envelope, HEADER, Handle, Log, MAX_PAYLOAD, Node, Value, checksum, decode, encode, read_from_peer};
 use paxos_messages::{
     Ballot, Phase, Vote,
     single::{Event, Message, Record, Request, Timer},
@@ -134,7 +134,7 @@ async fn a_full_queue_does_not_block_the_node() {
 }
 
 #[tokio::test]
-async fn a_bad_frame_closes_only_its_own_connection() {
+async fn a_bad_frame_is_rejected_and_the_node_keeps_running() {
     let cluster = Cluster::bind();
     let (mut n1, n2) = (cluster.start(N1), cluster.start(N2)); // n3 never replies
     let envelope = |from| encode(&Envelope { from, message: prepare(1) }).unwrap();
@@ -152,6 +152,10 @@ async fn a_bad_frame_closes_only_its_own_connection() {
         ("unknown sender", envelope(NodeId(4))),
         ("impossible sender", envelope(NodeId(200))),
     ] {
+        let (inbox, mut received) = mpsc::channel(1);
+        assert_eq!(read_from_peer(&bytes[..], inbox).await.expect_err(fault).kind(), ErrorKind::InvalidData, "{fault}");
+        assert!(received.try_recv().is_err(), "{fault}");
+
         let mut stream = TcpStream::connect(cluster.addresses[&N1]).await.unwrap();
         stream.write_all(&bytes).await.unwrap();
         let closed = timeout(PATIENCE, stream.read_u8()).await.expect(fault).expect_err(fault).kind();
@@ -162,21 +166,19 @@ async fn a_bad_frame_closes_only_its_own_connection() {
     tokio::try_join!(n1.stop(), n2.stop()).unwrap();
 }
 
+/// To its sender, a connection that a partition has stalled looks like one that is open but never read.
 #[tokio::test]
-async fn the_timer_retries_an_unanswered_ballot() {
+async fn the_timer_retries_an_unanswered_ballot_on_a_new_connection() {
     let cluster = Cluster::bind();
     let n2 = cluster.listeners[&N2].try_clone().unwrap();
     n2.set_nonblocking(true).unwrap();
     let listen_as_n2 = async {
-        let (mut stream, _) = TcpListener::from_std(n2).unwrap().accept().await.unwrap();
-        for round in 1..=2 {
-            let mut header = [0; HEADER];
-            stream.read_exact(&mut header).await.unwrap();
-            let mut payload = vec![0; payload_length(&header).unwrap()];
-            stream.read_exact(&mut payload).await.unwrap();
-            let envelope: Envelope = decode(&header, &payload).unwrap();
-            assert_eq!(envelope.message, Message::Prepare { ballot: Ballot { round, node: N1 } });
-        }
+        let n2 = TcpListener::from_std(n2).unwrap();
+        let _stalled = n2.accept().await.unwrap();
+        let (retry, _) = n2.accept().await.unwrap();
+        let (inbox, mut received) = mpsc::channel(1);
+        read_from_peer(retry, inbox).await.unwrap();
+        assert_eq!(received.try_recv().unwrap().message, Message::Prepare { ballot: Ballot { round: 2, node: N1 } });
     };
     let mut n1 = cluster.start(N1);
     tokio::select! {

@@ -41,6 +41,7 @@ fn rust_log_controls_the_log_of_basic_over_tcp() {
         let parts = ["node{id=n", "received Prepare b", "phase=elect"];
         let has_message = log.lines().any(|line| parts.iter().all(|part| line.contains(part)));
         assert_eq!((has_message, log.contains(" DEBUG ")), (has_info, has_debug), "RUST_LOG={filter}:\n{log}");
+        assert!(!log.contains(" WARN "), "an ordinary run has nothing to warn about:\n{log}");
         assert!(filter != "off" || !log.contains("node{"), "{log}");
     }
     for filter in ["degub", "basic_over_tcp=debug"] {
