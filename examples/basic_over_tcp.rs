@@ -93,7 +93,7 @@ pub(crate) struct Handle {
 }
 
 impl Handle {
-    /// Recovers a node from its file, blocking on the disk, and spawns its tasks.
+    /// Recovers a node from its file, blocking on the disk, and spawns its tasks. Every member needs an address.
     pub(crate) fn start(
         id: NodeId,
         directory: &Path,
@@ -101,13 +101,17 @@ impl Handle {
         addresses: &BTreeMap<NodeId, net::SocketAddr>,
     ) -> io::Result<Self> {
         let _span = error_span!("node", %id).entered(); // at the highest level, so that warnings also name their node
+        if !MEMBERS.contains(id) {
+            return Err(invalid(format!("{id} is not a member")));
+        }
         let (mut network, mut outboxes) = (JoinSet::new(), Outboxes::new());
         let (to_inbox, inbox) = mpsc::channel(QUEUE_LENGTH);
         let listener = listener.try_clone()?;
         listener.set_nonblocking(true)?;
         network.spawn(listen(TcpListener::from_std(listener)?, to_inbox).in_current_span());
         // A node is also its own peer, so its own vote waits for the disk like any other.
-        for (&peer, &address) in addresses {
+        for peer in MEMBERS.iter() {
+            let address = *addresses.get(&peer).ok_or_else(|| invalid(format!("the address list omits {peer}")))?;
             let (outbox, frames) = mpsc::channel(QUEUE_LENGTH);
             network.spawn(write_to_peer(address, frames).in_current_span());
             outboxes.insert(peer, outbox);

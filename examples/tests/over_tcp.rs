@@ -215,6 +215,24 @@ async fn a_request_takes_over_from_an_unfinished_one() {
     }
 }
 
+#[tokio::test]
+async fn a_node_starts_only_as_a_member_that_has_the_address_of_every_member() {
+    let cluster = Cluster::bind();
+    let error = |id, addresses: &_| {
+        let started = Handle::start(id, cluster.directory.path(), &cluster.listeners[&N1], addresses);
+        started.err().expect("the node must not start").to_string()
+    };
+    for missing in [N1, N2, N3] {
+        let mut addresses = cluster.addresses.clone();
+        addresses.remove(&missing);
+        assert_eq!(error(N1, &addresses), format!("the address list omits {missing}"));
+    }
+    for id in [NodeId(0), NodeId(4), NodeId(200)] {
+        assert_eq!(error(id, &cluster.addresses), format!("{id} is not a member"));
+    }
+    assert_eq!(fs::read_dir(&cluster.directory).unwrap().count(), 0, "a failed start must not create a file");
+}
+
 /// Turns a hang into a failure. No passing test waits for it.
 const PATIENCE: Duration = Duration::from_secs(60);
 
