@@ -17,10 +17,9 @@ use std::hash::{BuildHasher, RandomState};
 use std::io::{self, ErrorKind, IsTerminal, Read, Seek, Write};
 use std::{collections::BTreeMap, env, fmt, fs::File, net, path::Path, process, sync::Arc, time::Duration};
 
-use paxos_basic::Replica;
-use paxos_messages::single::{Effects, Event, Message, Output, Record, Request, Timer};
-use paxos_process::{NodeId, NodeSet, Outgoing, Process, TimerOp};
-use paxos_quorums::Quorums;
+use paxos_basic::messages::single::{Effects, Event, Message, Output, Record, Request, Timer};
+use paxos_basic::process::{NodeId, NodeSet, Outgoing, Process, TimerOp};
+use paxos_basic::{Replica, messages::Ballot, messages::Vote, quorums::Quorums};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
@@ -36,8 +35,8 @@ const CONNECTION_TIMEOUT: Duration = Duration::from_secs(5);
 const FIRST_BACKOFF: Duration = Duration::from_millis(100);
 const MAX_BACKOFF: Duration = Duration::from_secs(10);
 
-/// What the nodes agree on. If you use a larger type, every message that carries it must fit in `MAX_PAYLOAD`.
-pub(crate) type Value = char;
+/// What the nodes agree on. `ask` rejects a value unless every message that carries it fits in `MAX_PAYLOAD`.
+pub(crate) type Value = String;
 /// A queue of encoded frames for each peer.
 pub(crate) type Outboxes = BTreeMap<NodeId, Sender<Vec<u8>>>;
 /// A request with its own reply channel, so that a late reply can't be mistaken for the reply to the next request.
@@ -57,15 +56,15 @@ async fn main() -> io::Result<()> {
     let (mut n1, mut n2, mut n3) = (start(NodeId(1))?, start(NodeId(2))?, start(NodeId(3))?);
 
     println!("n1 proposes A and n2 proposes B at the same time. Either value can win.");
-    let (chosen, at_n2) = tokio::try_join!(n1.ask(Request::Propose('A')), n2.ask(Request::Propose('B')))?;
+    let (chosen, at_n2) = tokio::try_join!(n1.ask(Request::Propose("A".into())), n2.ask(Request::Propose("B".into())))?;
     let at_n3 = n3.ask(Request::Learn).await?; // a `Learn` message can be lost, so n3 asks instead of waiting
-    assert_eq!([at_n2, at_n3], [chosen; 2]);
+    assert_eq!([&at_n2, &at_n3], [&chosen; 2]);
     println!("All three nodes have learned the same value.");
 
     println!("n2 restarts from its file, which holds its promises and votes but not the result. It proposes C.");
     n2.stop().await?;
     let mut n2 = start(NodeId(2))?;
-    assert_eq!(n2.ask(Request::Propose('C')).await?, chosen);
+    assert_eq!(n2.ask(Request::Propose("C".into())).await?, chosen);
     println!("n2 learns the first value again: a chosen value never changes.");
 
     tokio::try_join!(n1.stop(), n2.stop(), n3.stop())?;
@@ -132,6 +131,9 @@ impl Handle {
     /// Submits a request and waits for the chosen value. `Request::Learn` fails if nothing is chosen yet. You can
     /// stop waiting, for example after a timeout, but the node keeps trying, so an abandoned proposal may be chosen.
     pub(crate) async fn ask(&mut self, request: Request<Value>) -> io::Result<Value> {
+        if let Some(value) = request.wanted() {
+            check_encoding(value).map_err(|error| invalid(format!("cannot propose this value: {error}")))?;
+        }
         let (reply, output) = oneshot::channel();
         self.requests.send((request, reply)).await.map_err(io::Error::other)?;
         match output.await.map_err(io::Error::other)? {
@@ -152,6 +154,15 @@ impl Handle {
 pub(crate) struct Envelope {
     pub(crate) from: NodeId,
     pub(crate) message: Message<Value>,
+}
+
+/// Once a value has a vote, later ballots must be able to report it. Of all messages and records, that `Promise` is the
+/// largest. Decoding it too catches types that bincode can write but not read.
+fn check_encoding(value: Value) -> io::Result<()> {
+    let ballot = Ballot { round: u64::MAX, node: NodeId(1) }; // every ID takes one byte
+    let message = Message::Promise { ballot, accepted: Some(Vote { ballot, value }) };
+    let frame = encode(&Envelope { from: ballot.node, message })?;
+    decode::<Envelope>(frame.first_chunk().expect("a frame starts with a header"), &frame[HEADER..]).map(drop)
 }
 
 pub(crate) struct Node {
@@ -338,7 +349,7 @@ fn format() -> impl bincode::config::Config {
 pub(crate) fn encode(value: &impl Serialize) -> io::Result<Vec<u8>> {
     let payload = bincode::serde::encode_to_vec(value, format()).map_err(invalid)?;
     if payload.len() > MAX_PAYLOAD {
-        return Err(invalid(format!("a payload of {} bytes is too long", payload.len())));
+        return Err(invalid(format!("a payload of {} bytes exceeds the limit of {MAX_PAYLOAD}", payload.len())));
     }
     let length = (payload.len() as u32).to_le_bytes();
     Ok([&length[..], &checksum(&length), &checksum(&payload), &payload].concat())

@@ -81,13 +81,13 @@ fn a_flipped_bit_is_never_taken_for_a_torn_record() {
 #[tokio::test]
 async fn a_promise_and_a_vote_survive_a_restart() {
     let directory = tempdir().unwrap();
-    let accept = Message::Accept { ballot: ballot(5), value: 'A' };
+    let accept = Message::Accept { ballot: ballot(5), value: "A".into() };
     let refused = Message::Refused { ballot: ballot(4), promised: ballot(5), phase: Phase::Elect };
-    let vote = Vote { ballot: ballot(5), value: 'A' };
+    let vote = Vote { ballot: ballot(5), value: "A".into() };
     for (message, reply) in [
         (prepare(5), Message::Promise { ballot: ballot(5), accepted: None }),
         (prepare(4), refused),
-        (accept, Message::Accepted { ballot: ballot(5), value: 'A' }),
+        (accept, Message::Accepted { ballot: ballot(5), value: "A".into() }),
         (prepare(6), Message::Promise { ballot: ballot(6), accepted: Some(vote) }),
     ] {
         let (mut node, mut sent) = restart(directory.path());
@@ -114,8 +114,8 @@ async fn nothing_is_sent_with(file: fs::File) {
     let file = Arc::new(file);
     for event in [
         Event::Receive { from: N2, message: prepare(1) },
-        Event::Receive { from: N2, message: Message::Accept { ballot: ballot(1), value: 'A' } },
-        Event::Request(Request::Propose('A')),
+        Event::Receive { from: N2, message: Message::Accept { ballot: ballot(1), value: "A".into() } },
+        Event::Request(Request::Propose("A".into())),
     ] {
         let (mut node, mut sent) = node_with(Log(Arc::clone(&file)), Vec::new());
         assert!(node.step(event.clone()).await.is_err(), "{event:?} hid the disk error");
@@ -127,7 +127,7 @@ async fn nothing_is_sent_with(file: fs::File) {
 async fn a_full_queue_does_not_block_the_node() {
     let directory = tempdir().unwrap();
     let (mut node, _never_read) = restart(directory.path());
-    soon(node.step(Event::Request(Request::Propose('A')))).await.unwrap();
+    soon(node.step(Event::Request(Request::Propose("A".into())))).await.unwrap();
     for _ in 0..3 {
         soon(node.step(Event::Timeout(Timer::Retry))).await.unwrap();
     }
@@ -162,7 +162,7 @@ async fn a_bad_frame_is_rejected_and_the_node_keeps_running() {
         let expected = [ErrorKind::UnexpectedEof, ErrorKind::ConnectionReset, ErrorKind::ConnectionAborted];
         assert!(expected.contains(&closed), "{fault}: {closed}");
     }
-    assert_eq!(soon(n1.ask(Request::Propose('A'))).await.unwrap(), 'A');
+    assert_eq!(soon(n1.ask(Request::Propose("A".into()))).await.unwrap(), "A");
     tokio::try_join!(n1.stop(), n2.stop()).unwrap();
 }
 
@@ -182,20 +182,20 @@ async fn the_timer_retries_an_unanswered_ballot_on_a_new_connection() {
     };
     let mut n1 = cluster.start(N1);
     tokio::select! {
-        answer = n1.ask(Request::Propose('A')) => panic!("{answer:?} without a quorum"),
+        answer = n1.ask(Request::Propose("A".into())) => panic!("{answer:?} without a quorum"),
         () = soon(listen_as_n2) => n1.stop().await.unwrap(),
     }
 }
 
 #[tokio::test]
 async fn a_request_never_gets_the_reply_to_an_abandoned_one() {
-    for request in [Request::Learn, Request::Propose('B')] {
+    for request in [Request::Learn, Request::Propose("B".into())] {
         let cluster = Cluster::bind();
         let (mut n1, mut n2) = (cluster.start(N1), cluster.start(N2));
         soon(abandon_when_woken(n1.ask(Request::Learn))).await; // the unread reply says that nothing is chosen
 
-        assert_eq!(soon(n2.ask(Request::Propose('A'))).await.unwrap(), 'A');
-        assert_eq!(soon(n1.ask(request)).await.unwrap(), 'A');
+        assert_eq!(soon(n2.ask(Request::Propose("A".into()))).await.unwrap(), "A");
+        assert_eq!(soon(n1.ask(request)).await.unwrap(), "A");
         tokio::try_join!(n1.stop(), n2.stop()).unwrap();
     }
 }
@@ -203,14 +203,14 @@ async fn a_request_never_gets_the_reply_to_an_abandoned_one() {
 #[tokio::test]
 async fn a_request_takes_over_from_an_unfinished_one() {
     for (abandoned, next) in [
-        (Request::Learn, Request::Propose('A')),
-        (Request::Propose('A'), Request::Learn),
-        (Request::Propose('A'), Request::Propose('B')),
+        (Request::Learn, Request::Propose("A".into())),
+        (Request::Propose("A".into()), Request::Learn),
+        (Request::Propose("A".into()), Request::Propose("B".into())),
     ] {
         let cluster = Cluster::bind();
         let (mut n1, n2) = (cluster.start(N1), cluster.start(N2));
         abandon(n1.ask(abandoned));
-        assert_eq!(soon(n1.ask(next)).await.unwrap(), 'A');
+        assert_eq!(soon(n1.ask(next)).await.unwrap(), "A");
         tokio::try_join!(n1.stop(), n2.stop()).unwrap();
     }
 }
@@ -231,6 +231,39 @@ async fn a_node_starts_only_as_a_member_that_has_the_address_of_every_member() {
         assert_eq!(error(id, &cluster.addresses), format!("{id} is not a member"));
     }
     assert_eq!(fs::read_dir(&cluster.directory).unwrap().count(), 0, "a failed start must not create a file");
+}
+
+#[tokio::test]
+async fn a_value_is_proposed_only_if_every_message_and_record_can_hold_it() {
+    let longest = (0..=MAX_PAYLOAD).rfind(|length| fits_everywhere(&"x".repeat(*length))).unwrap();
+    let cluster = Cluster::bind();
+    let (mut n1, n2) = (cluster.start(N1), cluster.start(N2));
+    for length in longest + 1..=MAX_PAYLOAD + 1 {
+        let error = soon(n1.ask(Request::Propose("x".repeat(length)))).await.unwrap_err();
+        assert!(error.to_string().starts_with("cannot propose this value: a payload of"), "{length}: {error}");
+    }
+
+    let value = "x".repeat(longest);
+    assert_eq!(soon(n1.ask(Request::Propose(value.clone()))).await.unwrap(), value);
+    tokio::try_join!(n1.stop(), n2.stop()).unwrap();
+
+    // After a restart, the value can only come from the files, by way of a `Promise`.
+    let (mut n1, n2) = (cluster.start(N1), cluster.start(N2));
+    assert_eq!(soon(n1.ask(Request::Learn)).await.unwrap(), value);
+    tokio::try_join!(n1.stop(), n2.stop()).unwrap();
+}
+
+fn fits_everywhere(value: &str) -> bool {
+    let ballot = ballot(u64::MAX);
+    let vote = Vote { ballot, value: value.to_owned() };
+    let messages = [
+        Message::Promise { ballot, accepted: Some(vote.clone()) },
+        Message::Accept { ballot, value: value.into() },
+        Message::Accepted { ballot, value: value.into() },
+        Message::Learn { value: value.into() },
+    ];
+    messages.into_iter().all(|message| encode(&Envelope { from: N3, message }).is_ok())
+        && encode(&Record::Accepted(vote)).is_ok()
 }
 
 /// Turns a hang into a failure. No passing test waits for it.
@@ -290,7 +323,7 @@ fn restart(directory: &Path) -> (Node, Receiver<Vec<u8>>) {
 }
 
 fn records() -> [Record<Value>; 3] {
-    let vote = Vote { ballot: ballot(1), value: 'A' };
+    let vote = Vote { ballot: ballot(1), value: "A".into() };
     [Record::Promised(ballot(1)), Record::Accepted(vote), Record::Promised(ballot(2))]
 }
 
