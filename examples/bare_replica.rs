@@ -1,6 +1,17 @@
 //! Runs three bare replicas, each with its own file. One of them goes down for a while, restarts, and catches up from a
 //! snapshot. `docs/src/bare-replica.md` walks through this program. In a real deployment, the nodes would be three
 //! separate programs with sockets and a real clock.
+//!
+//! A copy of this file needs these crates. `URL` is this repository, and `COMMIT` is the hash of a commit.
+//!
+//! ```toml
+//! [dependencies]
+//! paxos-codec = { git = "URL", rev = "COMMIT" }
+//! paxos-multi = { git = "URL", rev = "COMMIT", features = ["serde"] }
+//! paxos-wal = { git = "URL", rev = "COMMIT" }
+//! serde = "1" # its default `std` feature is needed to encode the `HashMap`
+//! tempfile = "3"
+//! ```
 
 use std::{collections::HashMap, error::Error, path::Path, time::Duration};
 

@@ -10,6 +10,18 @@
 //!
 //! To see why an acceptor needs a disk, remove its `replay` call in `Node::start`. n1 then learns blue while n3 learns
 //! green.
+//!
+//! A copy of this file needs these crates. `URL` is this repository, and `COMMIT` is the hash of a commit.
+//!
+//! ```toml
+//! [dependencies]
+//! paxos-acceptor = { git = "URL", rev = "COMMIT" }
+//! paxos-learner = { git = "URL", rev = "COMMIT" }
+//! paxos-messages = { git = "URL", rev = "COMMIT" }
+//! paxos-process = { git = "URL", rev = "COMMIT" }
+//! paxos-proposer = { git = "URL", rev = "COMMIT" }
+//! paxos-quorums = { git = "URL", rev = "COMMIT" }
+//! ```
 
 use std::collections::{BTreeMap, VecDeque};
 

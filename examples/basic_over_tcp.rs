@@ -12,6 +12,20 @@
 //! Never restart a node whose file is lost or is an old copy: it would break its promises, and this driver doesn't
 //! detect that (rule 8 of the contract). The nodes also trust their network, so they don't authenticate peers or
 //! limit connections. `paxos-node` is a complete driver.
+//!
+//! bincode can't handle a `Value` that uses `serde(flatten)` or `serde(tag)`. A copy of this file needs these crates:
+//!
+//! ```toml
+//! [dependencies]
+//! paxos-basic = { git = "URL", rev = "COMMIT", features = ["serde"] } # this repository, and the hash of a commit
+//! bincode = { version = "=2.0.1", default-features = false, features = ["alloc", "serde"] } # 3.0.0 doesn't compile
+//! crc32fast = "1"
+//! serde = { version = "1", features = ["derive"] }
+//! tempfile = "3"
+//! tokio = { version = "1", features = ["io-util", "macros", "net", "rt", "sync", "time"] }
+//! tracing = "0.1"
+//! tracing-subscriber = "0.3"
+//! ```
 
 use std::hash::{BuildHasher, RandomState};
 use std::io::{self, ErrorKind, IsTerminal, Read, Seek, Write};
@@ -247,10 +261,9 @@ impl Node {
     }
 }
 
-/// Each peer has its own task and queue, so a dead or slow peer delays only its own messages.
-///
-/// Each message has its own connection, which is affordable for a single decision. A reused connection would lose
-/// messages after the peer restarts. After a partition, it would stall until TCP retransmits, which can take minutes.
+/// Each peer has its own task and queue, so a dead or slow peer delays only its own messages. Each message gets a new
+/// connection, which is affordable for a single decision. An old connection would lose messages once the peer has
+/// restarted. After a partition, it would also stall until TCP retransmits, which can take minutes.
 async fn write_to_peer(address: net::SocketAddr, mut frames: Receiver<Vec<u8>>) {
     while let Some(frame) = frames.recv().await {
         let write = async { TcpStream::connect(address).await?.write_all(&frame).await };

@@ -10,6 +10,18 @@
 //!
 //! Unlike in `paxos-multi`, a leader here never checks that a quorum is still replying. If it can send but not receive,
 //! its heartbeats keep the other nodes from replacing it.
+//!
+//! A copy of this file needs these crates. `URL` is this repository, and `COMMIT` is the hash of a commit.
+//!
+//! ```toml
+//! [dependencies]
+//! paxos-acceptor = { git = "URL", rev = "COMMIT" }
+//! paxos-learner = { git = "URL", rev = "COMMIT" }
+//! paxos-messages = { git = "URL", rev = "COMMIT" }
+//! paxos-process = { git = "URL", rev = "COMMIT" }
+//! paxos-proposer = { git = "URL", rev = "COMMIT" }
+//! paxos-quorums = { git = "URL", rev = "COMMIT" }
+//! ```
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 

@@ -4,6 +4,24 @@
 //! ```text
 //! cargo run --example roles_apart
 //! ```
+//!
+//! To run a copy of this file, put `examples/src/network.rs` next to it, and replace `use examples::Network;` with
+//! `mod network; use network::Network;`. The copy needs these crates. `URL` is this repository, and `COMMIT` is the
+//! hash of a commit.
+//!
+//! ```toml
+//! [dependencies]
+//! paxos-acceptor = { git = "URL", rev = "COMMIT" }
+//! paxos-learner = { git = "URL", rev = "COMMIT" }
+//! paxos-messages = { git = "URL", rev = "COMMIT" }
+//! paxos-process = { git = "URL", rev = "COMMIT" }
+//! paxos-proposer = { git = "URL", rev = "COMMIT" }
+//! paxos-quorums = { git = "URL", rev = "COMMIT" }
+//! # Only `network.rs` needs these.
+//! paxos-leader = { git = "URL", rev = "COMMIT" }
+//! rand = "0.10"
+//! rand_chacha = "0.10"
+//! ```
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -2,12 +2,14 @@
 //!
 //! Each program is checked with this repository as a git dependency, and runs with the packages that would be
 //! published. Its dependencies are the lines that the README and the book show, and so is its code. The test also runs
-//! the first example of every published crate, with the lines in front of the example.
+//! the first example of every published crate, with the lines in front of the example, and a copy of every example
+//! that readers are invited to copy, with the dependencies in its opening comment.
 //!
-//! The test uses the last commit, not the files of the work tree. Cargo must already have downloaded the packages of
-//! other projects that the workspace needs. It downloads those of the web service itself.
+//! That long test uses the last commit, not the files of the work tree. Cargo must already have downloaded the packages
+//! of other projects that the workspace needs. It downloads those of the web service and the copied examples itself.
 
 use std::{
+    collections::BTreeSet,
     env,
     fmt::Write as _,
     fs,
@@ -37,6 +39,9 @@ fn others_can_import_these_crates() {
         run(&mut from_git.cargo(name, "check"));
     }
     run(from_git.cargo("seats", "clippy").args(["--all-targets", "--", "-D", "warnings"]));
+    for example in examples_to_copy(&repository) {
+        from_git.run_copy(&example);
+    }
 
     let folder = place.path().join("published");
     let crates = publish(&repository, &folder);
@@ -47,6 +52,73 @@ fn others_can_import_these_crates() {
     for name in crates {
         published.run_first_example(&name);
     }
+}
+
+/// Only the long test finds a wrong version or a missing feature, but a missing crate can be found without a build.
+#[test]
+fn each_example_to_copy_lists_the_crates_that_it_uses() {
+    let manifest = fs::read_to_string(Path::new(ROOT).join("Cargo.toml")).unwrap();
+    let mut known = dependency_names(manifest.split_once("[workspace.dependencies]").unwrap().1);
+    known.insert("examples"); // a copy can't import the examples' own library
+
+    for example in examples_to_copy(Path::new(ROOT)) {
+        let listed = dependency_names(example.dependencies.strip_prefix("[dependencies]").unwrap());
+        let is_used = |krate: &&str| example.files.iter().any(|(_, source)| uses_crate(source, krate));
+        let missing: Vec<_> = known.difference(&listed).copied().filter(is_used).collect();
+        assert!(missing.is_empty(), "add {} to the opening comment of {}", missing.join(", "), example.name);
+    }
+}
+
+/// An example as a reader would copy it into a new package.
+struct Example {
+    name: String,
+    dependencies: String,
+    /// The path in the new package and the content of each source file.
+    files: Vec<(&'static str, String)>,
+}
+
+/// The starting points in `examples/README.md` and the two nodes that are built from roles. Standalone packages are
+/// left out, because readers copy their manifests too.
+fn examples_to_copy(repository: &Path) -> Vec<Example> {
+    let read = |path: &str| fs::read_to_string(repository.join("examples").join(path));
+    let readme = read("README.md").unwrap();
+    let (_, section) = readme.split_once("## Starting points for your own program").unwrap();
+    let rows = section.lines().filter_map(|line| line.strip_prefix("| [`")?.split_once('`'));
+    let mut names: Vec<_> = rows.map(|(name, _)| name).collect();
+    assert!(!names.is_empty(), "examples/README.md has no table of starting points");
+    names.retain(|name| !read(&format!("{name}/Cargo.toml")).is_ok_and(|manifest| manifest.contains("[workspace]")));
+    names.extend(["basic_from_roles", "multi_from_roles"]);
+
+    let copy = |name: &str| {
+        let paths = [format!("{name}.rs"), format!("{name}/main.rs"), format!("{name}/src/main.rs")];
+        let source = paths.iter().find_map(|path| read(path).ok()).expect(name);
+        let comment = opening_comment(&source);
+        let (_, dependencies) = blocks(&comment)
+            .find(|(kind, code)| *kind == "toml" && code.starts_with("[dependencies]"))
+            .unwrap_or_else(|| panic!("the opening comment of {name} needs a `[dependencies]` block"));
+
+        // This follows the instructions in the opening comment of `roles_apart`.
+        let main = source.replace("\nuse examples::Network;", "\nmod network; use network::Network;");
+        let network = (main != source).then(|| ("src/network.rs", read("src/network.rs").unwrap()));
+        let files = [("src/main.rs", main)].into_iter().chain(network).collect();
+        Example { name: name.to_owned(), dependencies: dependencies.to_owned(), files }
+    };
+    names.into_iter().map(copy).collect()
+}
+
+/// The keys of a manifest's table, given the text after its heading.
+fn dependency_names(table: &str) -> BTreeSet<&str> {
+    let lines = table.lines().take_while(|line| !line.starts_with('[')).filter(|line| !line.starts_with('#'));
+    lines.filter_map(|line| Some(line.split_once(" = ")?.0)).collect()
+}
+
+/// Whether a path starts with the crate's name, outside comments and the tests at the end of the file.
+fn uses_crate(source: &str, krate: &str) -> bool {
+    let prefix = format!("{}::", krate.replace('-', "_"));
+    let lines = source.lines().take_while(|line| *line != "#[cfg(test)]");
+    let code = lines.map(|line| line.split_once("//").map_or(line, |(code, _)| code));
+    let mut paths = code.flat_map(|code| code.split(|c: char| !c.is_alphanumeric() && c != '_' && c != ':'));
+    paths.any(|path| path.starts_with(&prefix))
 }
 
 /// Makes the packages that would be published, and lets cargo find them for all programs in `folder`. Returns their
@@ -141,6 +213,15 @@ impl Outside<'_> {
         run(self.cargo(&name, "test").arg("--doc"));
     }
 
+    /// Runs the copy of an example. One that needs arguments is only type-checked.
+    fn run_copy(&self, example: &Example) {
+        let name = format!("copy-of-{}", example.name);
+        let files: Vec<_> = example.files.iter().map(|(path, text)| (*path, text.as_str())).collect();
+        self.create(&name, &example.dependencies, &files);
+        let has_arguments = example.dependencies.contains("\nclap = ");
+        run(&mut self.cargo(&name, if has_arguments { "check" } else { "run" }));
+    }
+
     /// Creates a package with these dependencies, which are written as in the documentation.
     fn create(&self, name: &str, dependencies: &str, files: &[(&str, &str)]) {
         let dependencies = dependencies.replace("git = \"URL\", rev = \"COMMIT\"", &self.source);
@@ -178,8 +259,11 @@ fn start_store(cluster: &Path) -> Guard {
 
 /// The documentation of a crate, which is the beginning of its `lib.rs`.
 fn documentation(krate: &Path) -> String {
-    let text = fs::read_to_string(krate.join("src/lib.rs")).unwrap();
-    let lines = text.lines().map_while(|line| line.strip_prefix("//!"));
+    opening_comment(&fs::read_to_string(krate.join("src/lib.rs")).unwrap())
+}
+
+fn opening_comment(source: &str) -> String {
+    let lines = source.lines().map_while(|line| line.strip_prefix("//!"));
     lines.map(|line| format!("{}\n", line.strip_prefix(' ').unwrap_or(line))).collect()
 }
 

@@ -6,6 +6,16 @@
 //! cargo run -p bank -- transfer here ann bob 30
 //! cargo run -p bank -- balance here ann
 //! ```
+//!
+//! A copy of this file needs these crates. `URL` is this repository, and `COMMIT` is the hash of a commit.
+//!
+//! ```toml
+//! [dependencies]
+//! paxos-server = { git = "URL", rev = "COMMIT" }
+//! anyhow = "1"
+//! clap = { version = "4", features = ["derive"] }
+//! serde = { version = "1", features = ["derive"] }
+//! ```
 
 use std::{collections::BTreeMap, path::PathBuf, process::ExitCode};
 

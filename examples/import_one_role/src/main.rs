@@ -15,6 +15,13 @@
 //!
 //! To see why the order matters, remove the `sync_data` call and imagine a power failure right after that line. The
 //! book's "Crash recovery" chapter explains what can go wrong.
+//!
+//! A copy of this file needs this crate. `URL` is this repository, and `COMMIT` is the hash of a commit.
+//!
+//! ```toml
+//! [dependencies]
+//! paxos-acceptor = { git = "URL", rev = "COMMIT" }
+//! ```
 
 use std::{
     error::Error,
