@@ -1,8 +1,7 @@
 //! Runs three Basic Paxos nodes over loopback TCP, with tokio, serde, bincode and tracing.
 //!
 //! ```text
-//! cargo run --example basic_over_tcp
-//! RUST_LOG=debug cargo run --example basic_over_tcp
+//! cargo run --example basic_over_tcp   # set RUST_LOG=debug for more detail
 //! ```
 //!
 //! `Replica` is a proposer, an acceptor and a learner, composed as in `basic_from_roles.rs`. It does no I/O. This file
@@ -10,10 +9,9 @@
 //! on stderr shows each message with its phase and ballot (`b2.1` is round 2 of node `n1`) and differs from run to run.
 //!
 //! Never restart a node whose file is lost or is an old copy: it would break its promises, and this driver doesn't
-//! detect that (rule 8 of the contract). The nodes also trust their network, so they don't authenticate peers or
-//! limit connections. `paxos-node` is a complete driver.
-//!
-//! bincode can't handle a `Value` that uses `serde(flatten)` or `serde(tag)`. A copy of this file needs these crates:
+//! detect that (rule 8 of the contract). The nodes also trust their network, so they don't authenticate peers or limit
+//! connections. `paxos-node` is a complete driver. If you change `Value`, avoid `serde(flatten)` and `serde(tag)`,
+//! which bincode can't handle. A copy of this file needs these crates:
 //!
 //! ```toml
 //! [dependencies]
@@ -36,12 +34,12 @@ use paxos_basic::process::{NodeId, NodeSet, Outgoing, Process, TimerOp};
 use paxos_basic::{Replica, messages::Ballot, messages::Vote, quorums::Quorums};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWriteExt};
-use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::mpsc::{self, Receiver, Sender};
-use tokio::sync::oneshot;
 use tokio::task::{JoinHandle, JoinSet, spawn_blocking};
 use tokio::time::{Instant, sleep, sleep_until, timeout};
+use tokio::{net::TcpListener, net::TcpStream, sync::oneshot};
 use tracing::{Instrument, debug, error_span, info, level_filters::LevelFilter, warn};
+use tracing_subscriber::{filter::Targets, prelude::*};
 
 const MEMBERS: NodeSet = NodeSet::first(3);
 const QUEUE_LENGTH: usize = 64;
@@ -58,7 +56,7 @@ type Call = (Request<Value>, oneshot::Sender<Output<Value>>);
 
 #[tokio::main(flavor = "current_thread")]
 async fn main() -> io::Result<()> {
-    start_tracing().unwrap_or_else(|error| exit(error));
+    start_tracing();
     let directory = tempfile::tempdir()?;
     // The listeners stay open, so that no other program can take a node's port while it restarts.
     let (mut listeners, mut addresses) = (BTreeMap::new(), BTreeMap::new());
@@ -90,13 +88,16 @@ fn exit(error: impl fmt::Display) -> ! {
     process::exit(1)
 }
 
-fn start_tracing() -> io::Result<()> {
-    let wanted = env::var("RUST_LOG").ok().filter(|level| !level.is_empty()).unwrap_or_else(|| "info".into());
-    let level: LevelFilter =
-        wanted.parse().map_err(|error| invalid(format!("invalid RUST_LOG {wanted:?}: {error}")))?;
+fn start_tracing() {
+    let mut filter = Targets::new().with_default(LevelFilter::INFO);
+    for part in env::var("RUST_LOG").unwrap_or_default().split(',').map(str::trim).filter(|part| !part.is_empty()) {
+        let (target, level) = part.split_once('=').unwrap_or(("", part)); // "" matches every target
+        let reject = |error| exit(format!("invalid RUST_LOG {part:?}: {error}"));
+        filter = filter.with_target(target, level.parse::<LevelFilter>().unwrap_or_else(reject));
+    }
     let colours = io::stderr().is_terminal() && env::var_os("NO_COLOR").is_none_or(|value| value.is_empty());
-    let log = tracing_subscriber::fmt().with_writer(io::stderr).with_ansi(colours).with_target(false);
-    log.with_max_level(level).try_init().map_err(io::Error::other)
+    let log = tracing_subscriber::fmt::layer().with_writer(io::stderr).with_ansi(colours).with_target(false);
+    tracing_subscriber::registry().with(log).with(filter).init();
 }
 
 /// The application's side of a running node.
@@ -119,9 +120,8 @@ impl Handle {
         }
         let (mut network, mut outboxes) = (JoinSet::new(), Outboxes::new());
         let (to_inbox, inbox) = mpsc::channel(QUEUE_LENGTH);
-        let listener = listener.try_clone()?;
         listener.set_nonblocking(true)?;
-        network.spawn(listen(TcpListener::from_std(listener)?, to_inbox).in_current_span());
+        network.spawn(listen(TcpListener::from_std(listener.try_clone()?)?, to_inbox).in_current_span());
         // A node is also its own peer, so its own vote waits for the disk like any other.
         for peer in MEMBERS.iter() {
             let address = *addresses.get(&peer).ok_or_else(|| invalid(format!("the address list omits {peer}")))?;

@@ -33,9 +33,13 @@ fn rust_log_controls_the_log_of_basic_over_tcp() {
         let output = example("basic_over_tcp").env("RUST_LOG", filter).output().expect("the program can be started");
         (output.status.success(), String::from_utf8_lossy(&output.stderr).into_owned())
     };
-    for (filter, has_info, has_debug) in
-        [("", true, false), ("debug", true, true), ("warn", false, false), ("off", false, false)]
-    {
+    for (filter, has_info, has_debug) in [
+        ("", true, false),
+        ("debug", true, true),
+        ("off,basic_over_tcp=debug", true, true),
+        ("warn", false, false),
+        ("off", false, false),
+    ] {
         let (succeeded, log) = run_with(filter);
         assert!(succeeded && !log.contains('\x1b'), "RUST_LOG={filter}:\n{log}");
         let parts = ["node{id=n", "received Prepare b", "phase=elect"];
@@ -44,7 +48,7 @@ fn rust_log_controls_the_log_of_basic_over_tcp() {
         assert!(!log.contains(" WARN "), "an ordinary run has nothing to warn about:\n{log}");
         assert!(filter != "off" || !log.contains("node{"), "{log}");
     }
-    for filter in ["degub", "basic_over_tcp=debug"] {
+    for filter in ["degub", "basic_over_tcp=loud"] {
         let (succeeded, log) = run_with(filter);
         assert!(!succeeded && log.contains(&format!("error: invalid RUST_LOG {filter:?}")), "{log}");
     }
