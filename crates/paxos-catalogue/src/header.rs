@@ -81,12 +81,30 @@ pub fn options_for(protocol: &str, tuning: Tuning) -> impl Iterator<Item = (Stri
 /// The switches that the processes of a protocol have.
 fn switches(protocol: &str) -> &'static [&'static str] {
     match protocol {
-        "multi" => &["receipts", "short_waits", "measured", "catch_up_first", "backs_off", "asks_again"],
-        "kv" => &["receipts", "short_waits", "measured", "shrinking", "catch_up_first", "backs_off", "asks_again"],
-        "raft" => &["receipts", "early_answers", "short_waits", "catch_up_first", "backs_off"],
-        "kv-raft" => {
-            &["receipts", "early_answers", "short_waits", "measured", "shrinking", "catch_up_first", "backs_off"]
+        "multi" => {
+            &["receipts", "short_waits", "measured", "catch_up_first", "backs_off", "asks_again", "detects_loss"]
         }
+        "kv" => &[
+            "receipts",
+            "short_waits",
+            "measured",
+            "shrinking",
+            "catch_up_first",
+            "backs_off",
+            "asks_again",
+            "detects_loss",
+        ],
+        "raft" => &["receipts", "early_answers", "short_waits", "catch_up_first", "backs_off", "detects_loss"],
+        "kv-raft" => &[
+            "receipts",
+            "early_answers",
+            "short_waits",
+            "measured",
+            "shrinking",
+            "catch_up_first",
+            "backs_off",
+            "detects_loss",
+        ],
         "kv-basic" | "kv-fast" => &["short_waits", "shrinking"],
         "epaxos" | "kv-epaxos" => &["short_waits"],
         _ => &[],

@@ -85,7 +85,8 @@
 //! The learner doesn't start fetching by itself. Call [`fetch`](multi::Learner::fetch) when
 //! [`is_behind`](multi::Learner::is_behind) returns true. The learner then requests one *page* of values after another
 //! until it has caught up. Because messages can be lost, also call [`fetch_again`](multi::Learner::fetch_again) at
-//! regular intervals.
+//! regular intervals, and create the learner [`with_loss_detection`](multi::Learner::with_loss_detection). Without that
+//! option, every lost value stalls the transfer until a timeout, and the timeouts keep growing.
 //!
 //! # Heartbeats
 //!

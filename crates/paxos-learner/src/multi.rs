@@ -15,6 +15,8 @@ mod held;
 mod log;
 mod members;
 mod peers;
+mod requests;
+mod selective;
 mod transfers;
 mod votes;
 
@@ -33,15 +35,17 @@ use self::{
     log::Log,
     open_slots::{NO_BALLOT, OpenSlots},
     peers::Peers,
+    requests::Requests,
 };
 
 /// A Multi-Paxos learner, which holds the chosen values in slot order and the votes for later slots.
 ///
 /// # Essential methods
 ///
-/// Besides `step`, `replay` and `checkpoint` from [`Process`], a node needs six methods:
+/// Besides `step`, `replay` and `checkpoint` from [`Process`], a node needs seven methods:
 ///
-/// - [`new`](Self::new) creates the learner.
+/// - [`new`](Self::new) creates the learner, and [`with_loss_detection`](Self::with_loss_detection) prepares it for a
+///   real network.
 /// - [`learned`](Self::learned) and [`chosen`](Self::chosen) expose the log to the proposer and for use in heartbeats.
 /// - [`fetch_again`](Self::fetch_again) requests missing values. Call it at regular intervals.
 /// - [`note_chosen_below`](Self::note_chosen_below) tells a new leader's learner which values it is missing.
@@ -83,6 +87,9 @@ pub struct Learner<V> {
     fetching: Option<Fetching>,
     #[cfg_attr(feature = "serde", serde(skip))]
     peers: Peers,
+    /// Replaces `fetching` in a learner that detects loss.
+    #[cfg_attr(feature = "serde", serde(skip))]
+    requests: Requests,
 }
 
 impl<V: Value> Learner<V> {
@@ -101,6 +108,7 @@ impl<V: Value> Learner<V> {
             goal: Slot(0),
             fetching: None,
             peers: Peers::NONE,
+            requests: Requests::new(false),
         }
     }
 
@@ -194,6 +202,7 @@ impl<V: Value> Learner<V> {
                 self.learned_by_all(everywhere);
             }
             Message::Learn { slot, value } => {
+                self.note_value(from, slot);
                 self.learn_chosen(slot, value, out);
                 self.turn_page(from, out);
             }

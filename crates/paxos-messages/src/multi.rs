@@ -19,6 +19,7 @@ mod display;
 mod heartbeat;
 mod incoming;
 mod observed;
+mod outstanding;
 mod patience;
 mod proposals;
 mod refusal;
@@ -29,6 +30,7 @@ use paxos_process::{BulkId, NodeId};
 pub use self::{
     heartbeat::Heartbeat,
     incoming::{Incoming, PART, PARTS, SnapshotPart},
+    outstanding::Outstanding,
     patience::Patience,
     proposals::Proposals,
     refusal::Refusal,
@@ -147,11 +149,11 @@ pub enum Message<V> {
     /// "I am missing the chosen values from slot `from` on." The reply is a page of `Learn` messages or, if the
     /// receiver no longer has that slot in its log, parts of its snapshot.
     Fetch {
-        /// The first slot that the sender has not learned.
+        /// The first slot that the sender requests.
         from: Slot,
-        /// What the sender already has, so that the reply can omit it:
+        /// What the reply can omit:
         ///
-        /// - `(slot, 0)`: the chosen value of this later slot. The reply stops before that slot.
+        /// - `(slot, 0)`: this later slot, which the sender has or requests separately. The reply stops before it.
         /// - `(upto, bytes)`: the first `bytes` bytes of the snapshot up to this slot. The reply resumes after them.
         partial: Option<(Slot, u64)>,
     },

@@ -28,6 +28,9 @@ pub struct Tuning {
     pub backs_off: bool,
     /// A Multi-Paxos candidate requests the lost pages of a long promise again instead of starting a new election.
     pub asks_again: bool,
+    /// A node promptly retries a value, vote or snapshot part that a later one has overtaken, and backs off only while
+    /// nothing arrives: see [`Outstanding`](crate::multi::Outstanding). In Raft, this applies only to snapshots.
+    pub detects_loss: bool,
 }
 
 impl Tuning {
@@ -41,6 +44,7 @@ impl Tuning {
         catch_up_first: false,
         backs_off: false,
         asks_again: false,
+        detects_loss: false,
     };
 
     /// The optimisations that a real node enables. Later versions may add more.
@@ -53,6 +57,7 @@ impl Tuning {
         catch_up_first: true,
         backs_off: true,
         asks_again: true,
+        detects_loss: true,
     };
 
     /// Enables the options with these [names](Self::names), ignoring unknown names.
@@ -70,9 +75,18 @@ impl Tuning {
         self.switches().map(|(name, is_on)| is_on.then_some(name)).into_iter().flatten()
     }
 
-    const fn switches(&mut self) -> [(&'static str, &mut bool); 8] {
-        let Self { receipts, early_answers, short_waits, measured, shrinking, catch_up_first, backs_off, asks_again } =
-            self;
+    const fn switches(&mut self) -> [(&'static str, &mut bool); 9] {
+        let Self {
+            receipts,
+            early_answers,
+            short_waits,
+            measured,
+            shrinking,
+            catch_up_first,
+            backs_off,
+            asks_again,
+            detects_loss,
+        } = self;
         [
             ("receipts", receipts),
             ("early_answers", early_answers),
@@ -82,6 +96,7 @@ impl Tuning {
             ("catch_up_first", catch_up_first),
             ("backs_off", backs_off),
             ("asks_again", asks_again),
+            ("detects_loss", detects_loss),
         ]
     }
 }

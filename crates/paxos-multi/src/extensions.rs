@@ -20,6 +20,16 @@ impl<V: Value> Replica<V> {
         !self.abstains() && self.may_lead() && self.may_open()
     }
 
+    /// Called when this node has voted for a proposal, which shows that `proposer` is alive.
+    #[inline(always)]
+    pub(crate) fn notify_voted_for(&mut self, proposer: NodeId, out: &mut Effects<V>) {
+        self.detector.voted_for(proposer, out);
+        // On a slow link, a new leader's first heartbeat waits behind all the values that it re-proposes.
+        if self.detects_loss() && proposer != self.id && self.detector.leader() != Some(proposer) {
+            self.detector.election_goes_on(out);
+        }
+    }
+
     /// Called when an acceptor has voted in this ballot, in slot `first` and possibly in the following slots.
     #[inline(always)]
     pub(crate) fn notify_vote(&mut self, from: NodeId, ballot: Ballot, first: Slot) {

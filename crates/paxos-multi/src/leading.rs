@@ -181,7 +181,8 @@ impl<V: Value> Replica<V> {
     /// quorum, or if it is waiting for values that no running node sends.
     pub(crate) fn step_down_if_stuck(&mut self, out: &mut Effects<V>) {
         self.handover.on_election_timeout(self.learner.learned());
-        let lacks_values = !self.serves && !self.progress.has_progressed(self.learner.progress());
+        let is_stalled = !self.serves && !self.progress.has_progressed(self.learner.progress());
+        let lacks_values = is_stalled && !self.only_awaits_votes();
         if !self.detector.has_quorum(out) || lacks_values {
             self.step_down(out);
         }

@@ -47,7 +47,7 @@
 //! | `joined.rs` | batching commands that arrive together into one message and one record |
 //! | `replica/long_election.rs` | keeping an election alive when pages of a long promise are lost: [`Tuning::asks_again`] |
 //! | `replica/near.rs` | which nodes are eligible for a leadership transfer: [`Replica::measured`] |
-//! | `replica/repeats.rs` | not retransmitting values that are still queued on a saturated link: [`Replica::with_receipts`] |
+//! | `replica/repeats.rs` | not retransmitting values that are still queued on a saturated link ([`Replica::with_receipts`]), and promptly retransmitting lost ones ([`Tuning::detects_loss`]) |
 //! | `replica/thrifty.rs` | sending proposals to a quorum instead of to all nodes: [`Replica::thrifty`] |
 //! | `replica/change.rs` | membership changes: [`Replica::changeable`] |
 //! | `replica/recovery.rs` | recovering a node that has lost its disk: [`Recovery`] |

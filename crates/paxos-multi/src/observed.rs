@@ -15,7 +15,7 @@ impl<V: Value> Observed for Replica<V> {
 
     fn said(&self, message: &Message<V>) -> Option<Fact<Entry<V>>> {
         match message {
-            // A keep-alive in a long election isn't progress, so the simulator must not let it excuse an outage.
+            // A keep-alive in a long election asks for no slots, so it doesn't count as opening a ballot.
             Message::Prepare { from: Slot::END, .. } if self.asks_again() => None,
             Message::Prepare { ballot, .. } => Some(Fact::Opened { ballot: *ballot }),
             // A reply with several pages is a single promise, which the checkers see in full when its last page is

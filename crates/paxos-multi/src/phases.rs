@@ -172,7 +172,7 @@ impl<V: Value> Replica<V> {
     ) {
         self.step_down_if_outbid(out);
         if voted {
-            self.detector.voted_for(from, out);
+            self.notify_voted_for(from, out);
         }
         if voted || self.abstains() {
             keep(&mut self.learner);

@@ -15,7 +15,9 @@ impl<V: Value> Tunable for Replica<V> {
         self.near = if tuning.measured { Near::Measured } else { Near::Guessed };
         self.handover = Handover::new(tuning.catch_up_first).backing_off(tuning.backs_off);
         self.long_election = LongElection::new(tuning.asks_again);
-        self.with_receipts(tuning.receipts).with_overlapping_reads(tuning.short_waits)
+        self.with_receipts(tuning.receipts)
+            .with_loss_detection(tuning.detects_loss)
+            .with_overlapping_reads(tuning.short_waits)
     }
 }
 
@@ -38,6 +40,7 @@ impl<V: Value> Replica<V> {
         tuning.catch_up_first = self.handover.is_on();
         tuning.backs_off = self.handover.backs_off();
         tuning.asks_again = self.long_election.is_on();
+        tuning.detects_loss = self.detects_loss();
         tuning
     }
 }

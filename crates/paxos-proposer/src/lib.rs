@@ -22,8 +22,10 @@
 //! the next page of a long reply.
 //!
 //! For the single-decree proposer, also set and cancel the `timers`. When `Retry` fires, pass it to `step`, and the
-//! proposer opens a higher ballot. For the Multi-Paxos proposer, pass the `Heartbeat` timer to `step` at regular
-//! intervals, so that the leader retransmits proposals that don't have enough votes yet.
+//! proposer opens a higher ballot. For the Multi-Paxos proposer, call
+//! [`retransmit_lost`](multi::Proposer::retransmit_lost) at regular intervals, so that the leader retransmits proposals
+//! that don't have enough votes yet. Passing the `Heartbeat` timer to `step` does that too, but without knowing the
+//! votes, which makes it very slow on a lossy network.
 //!
 //! # Heartbeats
 //!

@@ -33,10 +33,11 @@ use self::{election::Election, lead::Lead, voters::Voters};
 ///
 /// # Essential methods
 ///
-/// Besides `step`, `replay` and `checkpoint` from [`Process`], a node needs six methods:
+/// Besides `step`, `replay` and `checkpoint` from [`Process`], a node needs seven methods:
 ///
 /// - [`new`](Self::new) creates the proposer.
 /// - [`learned`](Self::learned) tells the proposer what the learner has learned. Call it after each step.
+/// - [`retransmit_lost`](Self::retransmit_lost) repairs lost proposals. Call it at regular intervals.
 /// - [`leads`](Self::leads) tells you whether the node must send [heartbeats](crate#heartbeats).
 /// - [`known_chosen`](Self::known_chosen) returns the slot up to which a new leader must fetch values.
 /// - [`is_electing`](Self::is_electing) and [`ask_again`](Self::ask_again) allow a

@@ -18,17 +18,27 @@ impl<V: Value> Replica<V> {
 
     /// Sends the next parts of a snapshot: see [`Log::send_parts`](crate::Log::send_parts).
     pub(crate) fn send_parts(
-        &self,
+        &mut self,
         to: NodeSet,
         partial: Option<(Slot, u64)>,
         out: &mut Effects<V>,
     ) -> Option<(Slot, u64)> {
-        let (term, members) = (self.term, &self.members);
-        let message = |last, part: SnapshotPart| match members.for_snapshot(part.upto) {
+        let (upto, offset) =
+            self.log.send_parts_as(to, partial, |last, part| self.install_snapshot(last, part), out)?;
+        let (_, first) = self.log.part(upto, offset)?;
+        for node in to.iter() {
+            self.gaps().on_sent(node, &first);
+        }
+        Some((upto, offset))
+    }
+
+    /// The message that carries `part`. `last` is the term of the snapshot's last entry.
+    pub(crate) fn install_snapshot(&self, last: Term, part: SnapshotPart) -> Message<V> {
+        let term = self.term;
+        match self.members.for_snapshot(part.upto) {
             Some(members) => Message::InstallSnapshotAndMembers { term, last, part, members },
             None => Message::InstallSnapshot { term, last, part },
-        };
-        self.log.send_parts_as(to, partial, message, out)
+        }
     }
 
     /// The records of the log for a checkpoint. A snapshot that is still arriving gets its members with its last part.
@@ -52,8 +62,13 @@ impl<V: Value> Replica<V> {
         self.follow(from, out);
         let (to, term, upto) = (NodeSet::only(from), self.term, part.upto);
         self.forget_foreign_parts();
-        if self.chosen < upto && self.can_read(members.as_ref()) && self.take(last, &part, members.as_ref()) {
-            out.persist(record_of(last, part, members));
+        if self.chosen < upto && self.can_read(members.as_ref()) {
+            self.keep_early_part(from, &part, out);
+            let mut next = Some(part);
+            while let Some(part) = next.filter(|part| self.take(last, part, members.as_ref())) {
+                out.persist(record_of(last, part, members.clone()));
+                next = self.take_early_part();
+            }
             if self.chosen == upto {
                 self.log.tell(out);
             }
@@ -63,8 +78,12 @@ impl<V: Value> Replica<V> {
             let round = 0;
             return out.send_after_sync(to, Message::Appended { term, matched: self.chosen, round });
         }
-        let bytes = self.log.partial().filter(|(of, _)| *of == upto).map_or(0, |(_, bytes)| bytes);
-        out.send_after_sync(to, Message::Received { term, upto, bytes });
+        out.send_after_sync(to, Message::Received { term, upto, bytes: self.received_bytes(upto) });
+    }
+
+    /// The number of bytes before the first gap in the snapshot up to slot `upto`.
+    pub(crate) fn received_bytes(&self, upto: Slot) -> u64 {
+        self.log.partial().filter(|(of, _)| *of == upto).map_or(0, |(_, bytes)| bytes)
     }
 
     /// The same, for a part that carries members.
@@ -76,6 +95,7 @@ impl<V: Value> Replica<V> {
     /// A follower has received this many bytes of a snapshot.
     pub(crate) fn on_received(&mut self, from: NodeId, upto: Slot, bytes: u64, out: &mut Effects<V>) {
         self.log.read_snapshot(upto);
+        self.gaps().on_received(from, upto, bytes);
         if self.leading().is_some_and(|leading| leading.advance_snapshot(from, upto, bytes)) {
             self.supply(from, out);
         }

@@ -67,7 +67,7 @@ impl<V: Value> Replica<V> {
     // ANCHOR: tick
     /// The leader sends a heartbeat, and repeats the messages that may have been lost.
     pub(crate) fn on_heartbeat_timeout(&mut self, out: &mut Effects<V>) {
-        let Some(overdue) = self.find_lost_messages() else { return };
+        let Some(overdue) = self.find_lost_messages(out) else { return };
         self.reads.tick(out);
         self.confirm_leadership(out);
         overdue.iter().for_each(|node| self.supply(node, out));

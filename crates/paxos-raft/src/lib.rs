@@ -60,6 +60,7 @@
 //! | `replica/bookmark.rs` | knowing which entries are chosen after a restart, without a leader: [`Replica::with_bookmark`] |
 //! | `replica/repeats.rs` | not retransmitting entries that are still queued on a saturated link: [`Replica::with_receipts`] |
 //! | `replica/origin.rs` | keeping the parts of two snapshots from being mixed: [`Replica::with_equal_snapshots`] |
+//! | `replica/snapshot_gaps.rs` | retransmitting only the lost parts of a snapshot: [`Tuning::detects_loss`] |
 //! | `replica/early.rs` | replying to heartbeats while the disk syncs: [`Replica::with_early_answers`] |
 //! | `joined.rs` | batching commands that arrive together into one message and one record |
 //! | `transfer.rs` | leadership transfer |

@@ -194,6 +194,15 @@ impl<V: Value> Log<V> {
         Some((end, offset))
     }
 
+    /// The part that starts at byte `offset` of the snapshot up to slot `upto`, and the snapshot's last term. Returns
+    /// `None` if the log no longer has that snapshot.
+    pub(crate) fn part(&self, upto: Slot, offset: u64) -> Option<(Term, SnapshotPart)> {
+        // `select` returns an older snapshot only to a node that already has some of it.
+        let (position, state, _) = self.snapshots.select(Some((upto, 1)))?;
+        let part = SnapshotPart::cut(position.end, state, offset, PART).next()?;
+        (position.end == upto).then_some((position.term, part))
+    }
+
     /// Sends parts of the newest snapshot from byte `offset` on, if there is a snapshot.
     #[deprecated = "use `send_parts`"]
     pub fn send_snapshot(&self, to: NodeSet, term: Term, offset: u64, out: &mut Effects<V>) {

@@ -133,6 +133,9 @@ pub enum Message<V> {
         round: u64,
     },
     /// "Before slot `refused`, I have a different entry, or none." The consistency check of §5.3 has failed.
+    ///
+    /// During a snapshot transfer, a `Behind` that refuses slot 0 reports a part that has arrived beyond a gap. The
+    /// number of that part is in `hint.end`.
     Behind {
         /// The term of the leader.
         term: Term,

@@ -287,6 +287,7 @@ impl<V: Value> Replica<V> {
         if leading.go_back(from, refused, self.log.meet(hint)) {
             self.supply(from, out);
         }
+        self.gaps().on_behind(from, refused, hint);
         self.notify_answer(from, round, out);
     }
     // ANCHOR_END: behind

@@ -157,6 +157,27 @@ impl Leading {
         }
     }
 
+    /// The followers that are receiving a snapshot.
+    pub(crate) fn snapshot_receivers(&self) -> NodeSet {
+        self.followers.keys().copied().filter(|node| self.snapshot_received_by(*node).is_some()).collect()
+    }
+
+    /// The slot of the snapshot that `node` is receiving, and the number of bytes that it has acknowledged.
+    pub(crate) fn snapshot_received_by(&self, node: NodeId) -> Option<(Slot, u64)> {
+        match self.followers.get(&node)?.state {
+            ProgressState::Snapshot { upto, bytes, .. } => Some((upto, bytes)),
+            ProgressState::Probe | ProgressState::Replicate => None,
+        }
+    }
+
+    /// Treats all parts of a snapshot that `node` hasn't acknowledged as lost.
+    pub(crate) fn rewind_snapshot(&mut self, node: NodeId) {
+        if let Some(Follower { state: ProgressState::Snapshot { bytes, sent, .. }, .. }) = self.followers.get_mut(&node)
+        {
+            *sent = *bytes;
+        }
+    }
+
     /// The followers that have not confirmed everything that they were sent.
     pub(crate) fn awaited(&self) -> NodeSet {
         let waits = |it: &Follower| it.state != ProgressState::Replicate || it.matched < it.next;

@@ -7,6 +7,7 @@ pub(crate) mod early;
 pub(crate) mod leases;
 pub(crate) mod origin;
 mod repeats;
+pub(crate) mod snapshot_gaps;
 
 use alloc::vec::Vec;
 
@@ -55,6 +56,8 @@ pub struct Replica<V> {
     pub(crate) origin: origin::Origin,
     #[cfg_attr(feature = "serde", serde(skip))]
     pub(crate) handover: Handover,
+    #[cfg_attr(feature = "serde", serde(skip))]
+    pub(crate) snapshot_gaps: snapshot_gaps::SnapshotGaps,
 }
 
 /// The role of a node in its term (Figure 4).
@@ -98,6 +101,7 @@ impl<V: Value> Replica<V> {
             stable: early::Stable::OFF,
             origin: origin::Origin::NONE,
             handover: Handover::new(false),
+            snapshot_gaps: snapshot_gaps::SnapshotGaps::new(false),
         }
     }
 

@@ -5,11 +5,12 @@ use paxos_messages::{Tunable, Tuning};
 use paxos_process::{NodeId, Value};
 use paxos_quorums::Quorums;
 
-use crate::{Options, Replica};
+use crate::{Options, Replica, replica::snapshot_gaps::SnapshotGaps};
 
 impl<V: Value> Tunable for Replica<V> {
     fn tuned(mut self, tuning: Tuning) -> Self {
         self.handover = Handover::new(tuning.catch_up_first).backing_off(tuning.backs_off);
+        self.snapshot_gaps = SnapshotGaps::new(tuning.detects_loss);
         self.with_receipts(tuning.receipts)
             .with_early_answers(tuning.early_answers)
             .with_overlapping_reads(tuning.short_waits)

@@ -60,6 +60,8 @@ impl<V: Value> Replica<V> {
         } else if either() {
             any(|are_equal: bool| self.learner = self.learner.clone().with_equal_snapshots(are_equal));
         } else if either() {
+            any(|is_on: bool| self.learner = self.learner.clone().with_loss_detection(is_on));
+        } else if either() {
             any(|slot: Slot| self.learner.learned_by_all(slot));
         } else if either() {
             any(|slot: Slot| self.learner.note_chosen_below(slot));

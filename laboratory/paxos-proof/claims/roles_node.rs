@@ -60,6 +60,8 @@ impl<V: Value> Replica<V> {
         } else if either() {
             self.proposer.again(|_| any(|voters: NodeSet| voters), out);
         } else if either() {
+            self.proposer.retransmit_lost(|_| any(|voters: NodeSet| voters), out);
+        } else if either() {
             any(|commands: Slots<V>| self.proposer.propose_all(commands.into_iter().map(|(_, it)| it), out));
         } else if either() {
             // A learner can share the disk.

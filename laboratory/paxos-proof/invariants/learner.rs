@@ -55,6 +55,12 @@ fn AdvanceIsAllowed() -> bool {
     true
 }
 
+/// This only saves time.
+#[before(Learner::send_requests)]
+fn RequestsAreAllowed() -> bool {
+    true
+}
+
 // ---- Loops ----
 
 fn crosses(tallies: Slots<Tally>, s: Slot, slot: Slot) -> bool {

@@ -1,4 +1,5 @@
-//! Catching up: fetches missing values from other nodes, one page at a time.
+//! Catching up: fetches missing values from other nodes, one page at a time. A learner that detects loss uses
+//! `selective.rs` instead.
 
 use paxos_messages::{
     Slot,
@@ -37,6 +38,9 @@ impl<V: Value> Learner<V> {
     /// The node may already know some later values, for example from proposals that it has received since it came back.
     /// It therefore asks only for the values before the first one that it knows.
     pub fn fetch(&mut self, whom: NodeSet, out: &mut Effects<V>) {
+        if self.requests.is_on {
+            return self.fetch_selectively(whom, out);
+        }
         let patience = self.fetching.take().map_or_else(Patience::default, |page| page.patience);
         if self.is_behind() && !whom.is_empty() {
             if self.log.is_foreign_to(whom) {
@@ -70,12 +74,15 @@ impl<V: Value> Learner<V> {
     /// Whether the reply to a [`fetch`](Self::fetch) is still incomplete.
     #[must_use]
     pub const fn is_fetching(&self) -> bool {
-        self.fetching.is_some()
+        self.fetching.is_some() || !self.requests.source.is_empty()
     }
 
     /// Asks the nodes in `whom` for missing values, unless the rest of a reply may still be on its way (see
     /// [`Patience`]). Call this at regular intervals.
     pub fn fetch_again(&mut self, whom: NodeSet, out: &mut Effects<V>) {
+        if self.requests.is_on {
+            return self.retry_lost(whom, out);
+        }
         let progress = self.progress();
         let is_lost = self.fetching.as_mut().is_none_or(|page| {
             let before = core::mem::replace(&mut page.progress, progress);
@@ -91,6 +98,9 @@ impl<V: Value> Learner<V> {
     /// Asks `from` for the next page before the earlier ones have fully arrived, so that the link is never idle. Ends
     /// the transfer once no values are missing.
     pub fn turn_page(&mut self, from: NodeId, out: &mut Effects<V>) {
+        if self.requests.is_on {
+            return self.on_reply(from, out);
+        }
         let Some(page) = self.fetching else { return };
         let ((learned, bytes), whom) = (self.progress(), NodeSet::only(from));
         if self.is_behind() && self.log.is_foreign_to(whom) {
@@ -115,7 +125,7 @@ impl<V: Value> Learner<V> {
         &mut self,
         from: NodeId,
         part: SnapshotPart,
-        record: impl FnOnce(SnapshotPart) -> Record<V>,
+        record: impl Fn(SnapshotPart) -> Record<V>,
         out: &mut Effects<V>,
     ) {
         if part.offset == 0 && !Incoming::new().take(&part) {
@@ -134,6 +144,9 @@ impl<V: Value> Learner<V> {
         }
         if self.log.is_foreign_to(sender) {
             return;
+        }
+        if self.requests.is_on {
+            return self.on_part(from, part, record, out);
         }
         self.snapshot(part, record, out);
         self.log.transfers.set_sender(self.log.partial().map(|_| from));

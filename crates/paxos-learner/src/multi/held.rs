@@ -6,7 +6,7 @@ use paxos_messages::Slot;
 #[derive(Clone, Copy)]
 pub(super) enum Held {
     Nothing,
-    /// The chosen value of this later slot. The reply stops just before it.
+    /// The chosen value of this later slot, or a separate request for it. The reply stops just before it.
     Value(Slot),
     /// The first `bytes` bytes of the snapshot that covers all slots below `upto`. The reply resumes after them.
     Snapshot {

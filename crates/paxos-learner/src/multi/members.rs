@@ -31,7 +31,7 @@ impl<V: Value> Learner<V> {
     /// Handles a [`Message::SnapshotAndMembers`] as [`receive`](Self::receive) does, but also stores the membership in
     /// the record.
     pub fn receive_snapshot(&mut self, from: NodeId, part: SnapshotPart, members: Bytes, out: &mut Effects<V>) {
-        self.receive_part(from, part, |part| Record::SnapshotAndMembers(part, members), out);
+        self.receive_part(from, part, |part| Record::SnapshotAndMembers(part, members.clone()), out);
     }
 }
 

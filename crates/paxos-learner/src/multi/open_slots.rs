@@ -192,6 +192,12 @@ impl OpenSlots {
         self.tallies.iter().find(is_chosen).map(|(slot, _)| slot)
     }
 
+    /// Whether the value of `slot` is known to be chosen.
+    pub(super) fn is_chosen(&self, slot: Slot) -> bool {
+        let Some((_, tally)) = self.tallies.at_or_before(slot) else { return false };
+        slot < tally.end && (tally.chosen || slot < Self::marked(self.mark, tally))
+    }
+
     /// Removes all slots below `slot`, after the node has received a snapshot that covers them.
     pub(super) fn forget_below(&mut self, slot: Slot) {
         self.cut(slot);

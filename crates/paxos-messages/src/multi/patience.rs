@@ -44,6 +44,15 @@ impl Patience {
 }
 // ANCHOR_END: patience
 
+impl Patience {
+    pub(super) const NEW: Self = Self { silent: 0, limit: 0, is_repeated: false };
+
+    /// Forgets the backoff, so that the next retry follows `limit` intervals without progress.
+    pub(super) fn reset_to(&mut self, limit: u32) {
+        *self = Self { limit: limit.min(LONGEST), ..Self::NEW };
+    }
+}
+
 /// The maximum number of intervals between two requests.
 const LONGEST: u32 = 64;
 

@@ -7,6 +7,10 @@
 //! of each acceptor, which sends an empty reply. If the reply to such a *keep-alive* overtakes the pages that were
 //! requested before it, they are probably lost, and the candidate asks that acceptor again. Asking on a timer instead
 //! would flood a link that is merely slow.
+//!
+//! Some transports let small messages overtake large ones, so that a keep-alive overtakes pages that are only queued.
+//! With [`Tuning::detects_loss`](paxos_messages::Tuning), the candidate therefore also waits until that acceptor's
+//! pages have stopped arriving, and backs off while they don't resume.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use core::hash::{Hash, Hasher};
@@ -30,7 +34,7 @@ pub(crate) struct LongElection {
 }
 
 /// The wait for one acceptor's pages, in heartbeat intervals.
-#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 struct Wait {
     /// The time since the latest request, or since its first retransmission.
     elapsed: u32,
@@ -39,6 +43,12 @@ struct Wait {
     round_trip: u32,
     /// The value of `elapsed` at the latest retransmission of this request.
     retransmitted_at: Option<u32>,
+    /// The time since the latest page, even a duplicate. Without loss detection, it stays 0.
+    silence: u32,
+    /// With loss detection, the candidate asks again only once `silence` exceeds this.
+    timeout: u32,
+    /// Whether the latest page was the last of its reply, and no request has followed it.
+    is_idle: bool,
 }
 
 impl Wait {
@@ -46,11 +56,25 @@ impl Wait {
     const fn on_request(&mut self) {
         // After a retransmission, the reply may belong to any copy of the request, so it doesn't measure a round trip.
         let round_trip = if self.retransmitted_at.is_some() { self.round_trip } else { self.elapsed };
-        *self = Self { elapsed: 0, round_trip, retransmitted_at: None };
+        *self = Self { elapsed: 0, round_trip, retransmitted_at: None, is_idle: false, ..*self };
+    }
+
+    /// Called when any page has arrived. On a slow link, the next page takes about as long as this one did. On a fast
+    /// link, the pages of a reply arrive together, which ends the backoff after a loss.
+    const fn on_page(&mut self, until: Until) {
+        self.is_idle = !matches!(until, Until::Next(_));
+        self.timeout = self.silence.saturating_mul(2);
+        self.silence = 0;
+    }
+
+    /// Whether the acceptor's pages have stopped arriving. Keep-alives are small and may overtake them in a queue.
+    fn is_silent(&self) -> bool {
+        // Unless the link is fast and the reply has ended, only a whole interval without a page counts.
+        (self.is_idle && self.timeout == 0) || self.timeout.max(1) < self.silence
     }
 
     /// An empty reply has arrived. Returns whether to retransmit the request. After one loss another is likely, so the
-    /// candidate then retransmits at most once per interval, without waiting for a whole round trip each time.
+    /// candidate doesn't wait for a whole round trip again, but it retransmits at most once per interval.
     fn on_empty_reply(&mut self) -> bool {
         if self.elapsed <= self.retransmitted_at.unwrap_or(self.round_trip) {
             return false;
@@ -59,6 +83,8 @@ impl Wait {
             self.elapsed = 0;
         }
         self.retransmitted_at = Some(self.elapsed);
+        self.timeout = self.silence.saturating_mul(2);
+        self.is_idle = false;
         true
     }
 }
@@ -103,15 +129,21 @@ impl<V: Value> Replica<V> {
         if self.proposer.opened() != Some(ballot) {
             return;
         }
+        let detects_loss = self.detects_loss();
+        // On a slow link, even the first reply can outlast the election timeout.
+        let is_long = has_more_pages || detects_loss && until != Until::End;
         let election = &mut self.long_election;
         if election.received.is_empty() {
-            if !has_more_pages {
+            if !is_long {
                 return;
             }
             out.set_timer(Timer::Heartbeat);
         }
         let wait = election.waits.entry(from).or_default();
         if slot < Slot::END {
+            if detects_loss {
+                wait.on_page(until);
+            }
             // The proposer doesn't ask for more after a duplicate.
             if election.received.insert((from, slot)) {
                 if has_more_pages {
@@ -124,7 +156,7 @@ impl<V: Value> Replica<V> {
             }
         } else if self.proposer.promised_by().contains(from) {
             return;
-        } else if wait.on_empty_reply() {
+        } else if (!detects_loss || wait.is_silent()) && wait.on_empty_reply() {
             let mut requests = Effects::new();
             self.proposer.ask_again(&mut requests);
             out.sends_after_sync.extend(requests.sends_after_sync.into_iter().filter(|it| it.to.contains(from)));
@@ -140,8 +172,11 @@ impl<V: Value> Replica<V> {
             && let Some(ballot) = self.proposer.opened()
         {
             let acceptors = self.proposer.voters().members();
+            let detects_loss = self.detects_loss();
             for acceptor in acceptors.iter() {
-                self.long_election.waits.entry(acceptor).or_default().elapsed += 1;
+                let wait = self.long_election.waits.entry(acceptor).or_default();
+                wait.elapsed += 1;
+                wait.silence += u32::from(detects_loss);
             }
             self.long_election.stalled += 1;
             out.send_after_sync(acceptors, Message::Prepare { ballot, from: Slot::END });
@@ -155,6 +190,16 @@ impl Hash for LongElection {
     fn hash<H: Hasher>(&self, state: &mut H) {
         if !self.received.is_empty() {
             (&self.received, &self.waits, self.stalled).hash(state);
+        }
+    }
+}
+
+/// Omits the fields for loss detection while they are unused, for the same reason.
+impl Hash for Wait {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        (self.elapsed, self.round_trip, self.retransmitted_at).hash(state);
+        if 0 < self.silence || 0 < self.timeout || self.is_idle {
+            (self.silence, self.timeout, self.is_idle).hash(state);
         }
     }
 }

@@ -19,10 +19,13 @@ pub(crate) struct InFlight {
     pages: Receipts,
     /// For each node, the first slot after the last page sent to it.
     page_ends: BTreeMap<NodeId, Slot>,
+    /// See [`Tuning::detects_loss`](paxos_messages::Tuning::detects_loss).
+    detects_loss: bool,
 }
 
 impl InFlight {
-    pub(crate) const NONE: Self = Self { proposals: Receipts::OFF, pages: Receipts::OFF, page_ends: BTreeMap::new() };
+    pub(crate) const NONE: Self =
+        Self { proposals: Receipts::OFF, pages: Receipts::OFF, page_ends: BTreeMap::new(), detects_loss: false };
 }
 
 impl<V: Value> Replica<V> {
@@ -32,12 +35,27 @@ impl<V: Value> Replica<V> {
     #[must_use]
     pub fn with_receipts(mut self, receipts: bool) -> Self {
         let receipts = if receipts { Receipts::ON } else { Receipts::OFF };
-        self.in_flight = InFlight { proposals: receipts.clone(), pages: receipts, page_ends: BTreeMap::new() };
+        self.in_flight =
+            InFlight { proposals: receipts.clone(), pages: receipts, page_ends: BTreeMap::new(), ..self.in_flight };
         self
     }
 
     pub(crate) const fn has_receipts(&self) -> bool {
         self.in_flight.proposals.are_on()
+    }
+
+    pub(crate) fn with_loss_detection(mut self, is_on: bool) -> Self {
+        self.in_flight.detects_loss = is_on;
+        Self { learner: self.learner.with_loss_detection(is_on), ..self }
+    }
+
+    pub(crate) const fn detects_loss(&self) -> bool {
+        self.in_flight.detects_loss
+    }
+
+    /// Whether all that holds up this leader is a proposal of its own. Retransmitting it is faster than a new election.
+    pub(crate) fn only_awaits_votes(&self) -> bool {
+        self.detects_loss() && !self.learner.is_behind() && self.proposer.proposed(self.learner.learned()).is_some()
     }
 
     /// Call this before each regular heartbeat. For the proposer, a heartbeat interval ends only when a quorum has
@@ -46,13 +64,18 @@ impl<V: Value> Replica<V> {
     pub(crate) fn repeat_lost_proposals(&mut self, out: &mut Effects<V>) {
         let (ballot, quorums, others) = (self.proposer.leads(), self.proposer.voters().first, self.others());
         let has_proposals = self.proposer.proposed(self.learner.learned()).is_some();
-        let InFlight { proposals: receipts, pages, .. } = &mut self.in_flight;
+        let InFlight { proposals: receipts, pages, detects_loss, .. } = &mut self.in_flight;
         let is_idle = self.serves && !has_proposals && pages.missing().is_empty();
         let (missing, sent) = (receipts.missing(), out.sends.len());
         if quorums.is_phase2(quorums.members().difference(missing)) {
             // If a thrifty leader has selected a node that is slow or down, only the other nodes need the proposals.
             let served = self.proposer.selected().filter(|selected| !selected.intersection(missing).is_empty());
-            self.proposer.again(|slot| self.learner.voters(slot, ballot).union(served.unwrap_or(NodeSet::EMPTY)), out);
+            let voted = |slot| self.learner.voters(slot, ballot).union(served.unwrap_or(NodeSet::EMPTY));
+            if *detects_loss {
+                self.proposer.retransmit_lost(voted, out);
+            } else {
+                self.proposer.again(voted, out);
+            }
             if !is_idle || sent < out.sends.len() {
                 receipts.ask(others, self.reads.round());
             }
@@ -67,9 +90,18 @@ impl<V: Value> Replica<V> {
     pub(crate) fn may_send_page(&mut self, to: NodeId, first: Slot, partial: Option<(Slot, u64)>) -> bool {
         let gets_heartbeats = self.proposer.leads().is_some() && self.others().contains(to);
         let needs_snapshot = first < self.learner.first();
-        if !self.has_receipts() || !gets_heartbeats || needs_snapshot {
+        // A learner that detects loss asks for exactly what it lacks, and retries only what has been overtaken. But
+        // each of its requests for slots that a snapshot has replaced would start that snapshot again.
+        let needs_receipt = match partial {
+            _ if !self.detects_loss() => !needs_snapshot,
+            Some((_, 0)) => needs_snapshot,
+            Some(_) => false,
+            None => true,
+        };
+        if !self.has_receipts() || !gets_heartbeats || !needs_receipt {
             return true;
         }
+        let end = if needs_snapshot { self.learner.first() } else { self.learner.page_end(first, partial) };
         let InFlight { pages, page_ends, .. } = &mut self.in_flight;
         // A node that has lost its disk doesn't reply to heartbeats, so its receipt would never arrive.
         let is_awaited = self.detector.is_alive(to) && pages.missing().contains(to);
@@ -77,7 +109,7 @@ impl<V: Value> Replica<V> {
             return false;
         }
         pages.ask(NodeSet::only(to), self.reads.round());
-        page_ends.insert(to, self.learner.page_end(first, partial));
+        page_ends.insert(to, end);
         true
     }
 

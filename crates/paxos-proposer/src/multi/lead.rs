@@ -2,9 +2,10 @@
 
 use paxos_messages::{
     Ballot, SharedSlots, Slot, Slots, Vote,
-    multi::{Effects, Entry, Message, Output, Patience, Proposals, Refusal},
+    multi::{Effects, Entry, Message, Output, Outstanding, Patience, Proposals, Refusal},
 };
 use paxos_process::{NodeSet, Value};
+use paxos_quorums::Quorums;
 
 use super::{Proposer, Stage};
 
@@ -29,6 +30,9 @@ pub(super) struct Lead<V> {
     patience: Patience,
     /// Acceptors that the leader doesn't ask to vote, because the others form a quorum and are responding.
     pub(super) spared: NodeSet,
+    /// The slots that lacked a quorum at the last call of [`Proposer::retransmit_lost`].
+    #[cfg_attr(feature = "serde", serde(skip))]
+    outstanding: Outstanding,
 }
 
 /// The parameters that all of a leader's proposals share: the ballot, the log's progress and the recipients.
@@ -68,6 +72,7 @@ impl<V: Value> Lead<V> {
             progress: chosen,
             patience: Patience::default(),
             spared: NodeSet::EMPTY,
+            outstanding: Outstanding::new(),
         }
     }
 
@@ -183,6 +188,40 @@ impl<V: Value> Lead<V> {
         self.stale = self.next;
     }
     // ANCHOR_END: again
+
+    /// Retransmits the proposals that still lack a quorum and appear to be lost (see [`Outstanding`]). An acceptor that
+    /// has missed a chosen value fetches it later.
+    fn retransmit_lost(
+        &mut self,
+        quorums: &Quorums,
+        voted: impl Fn(Slot) -> NodeSet,
+        terms: &Terms,
+        out: &mut Effects<V>,
+    ) {
+        let Terms { ballot, chosen, to, .. } = *terms;
+        self.outstanding.arrived_below(chosen.0);
+        for (slot, _) in self.proposed.iter() {
+            if quorums.is_phase2(voted(slot)) {
+                self.outstanding.arrived(slot.0);
+            }
+        }
+        self.outstanding.tick();
+
+        // The newest proposals are added after the tick, because they haven't waited for a whole interval yet.
+        for (slot, _) in self.proposed.iter() {
+            if !self.outstanding.contains(slot.0) && !quorums.is_phase2(voted(slot)) {
+                self.outstanding.sent(slot.0);
+            }
+        }
+        self.stale = self.next;
+
+        while let Some(number) = self.outstanding.pop_due() {
+            let slot = Slot(number);
+            if let Some(Vote { value, .. }) = self.proposed.get(slot) {
+                out.send(to.difference(voted(slot)), Message::Accept { ballot, slot, value: value.clone(), chosen });
+            }
+        }
+    }
 }
 
 /// The methods for phase 2.
@@ -270,6 +309,19 @@ impl<V: Value> Proposer<V> {
         if let (Some(terms), Stage::Leading(lead)) = (self.terms(), &mut self.stage) {
             let repeat = lead.ask_all_in_silence();
             lead.again(repeat, voted, &terms, out);
+        }
+    }
+
+    /// Like [`again`](Self::again), but uses the votes to tell lost proposals from delayed ones, which keeps a leader
+    /// fast on a lossy network. Call this at each `Heartbeat` timeout **instead of** passing the timeout to `step`.
+    /// `voted` must return the votes that the local learner has counted, from `Learner::voters`.
+    pub fn retransmit_lost(&mut self, voted: impl Fn(Slot) -> NodeSet, out: &mut Effects<V>) {
+        if let (Some(terms), Stage::Leading(lead)) = (self.terms(), &mut self.stage) {
+            match lead.ask_all_in_silence() {
+                Repeat::All => lead.again(Repeat::All, voted, &terms, out),
+                // A leader proposes only in the slots of the first set of voters: see `set_voters`.
+                Repeat::Overdue => lead.retransmit_lost(&self.voters.quorums.first, voted, &terms, out),
+            }
         }
     }
 

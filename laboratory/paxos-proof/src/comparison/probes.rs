@@ -127,6 +127,10 @@ impl<V: Value> Probe<V> {
         self.a = self.slots.get(self.a).map_or(self.limit, |value| *value);
     }
 
+    pub(super) fn search_in_slots(&mut self) {
+        self.pair = self.slots.at_or_before(self.a).map(|(slot, value)| (slot, *value));
+    }
+
     pub(super) fn changes_of_slots(&mut self) {
         self.slots.insert(self.a, self.b);
         self.slots.forget_below(self.b);

@@ -57,6 +57,7 @@ const CONFUSED: &[(&str, &str)] = &[
     ("_|=_", "_&=_"),
     ("Slots.first()", "Slots.last()"),
     ("Slots.first_mut()", "Slots.last_mut()"),
+    ("Slots.at_or_before(_)", "Slots.last()"),
     ("Slots.at_or_before_mut(_)", "Slots.last_mut()"),
     ("Slots.pop_first()", "Slots.first()"),
     ("Slots.from(_)", "Slots.iter()"),
@@ -152,9 +153,9 @@ fn samples() -> Vec<Sample> {
     }
     let calls = calls!(
         numbers highest_numbers any_numbers truths options options_that_change sets maps range_of_pairs ranges iterators
-        beginnings parts_of_an_iterator ends_of_slots changes_of_slots references_into_slots loop_over_references
-        loop_over_one_slot new_collections ends_of_shared_slots changes_of_shared_slots lists stand_ins new_proposals
-        chains_and_patterns loops_and_local_variables;
+        beginnings parts_of_an_iterator ends_of_slots search_in_slots changes_of_slots references_into_slots
+        loop_over_references loop_over_one_slot new_collections ends_of_shared_slots changes_of_shared_slots lists
+        stand_ins new_proposals chains_and_patterns loops_and_local_variables;
         moves loop_with_numbers
     );
     let mut samples = Vec::new();

@@ -157,6 +157,7 @@ pub(crate) const ROLES: Protocol = Protocol {
         MESSAGES,
         REFUSAL,
         PATIENCE,
+        OUTSTANDING,
         EVENT,
         PROPOSALS,
         code("laboratory/paxos-proof/claims/roles_node.rs", &["Replica"]),
@@ -186,8 +187,10 @@ pub(crate) const LEARNER: Protocol = Protocol {
         code("crates/paxos-learner/src/multi/members.rs", &[]),
         code("crates/paxos-learner/src/multi/open_slots.rs", &["OpenSlots"]),
         code("crates/paxos-learner/src/multi/peers.rs", &["Peers"]),
+        code("crates/paxos-learner/src/multi/selective.rs", &[]),
         code("crates/paxos-learner/src/multi/tally.rs", &["Tally"]),
         code("crates/paxos-learner/src/multi/votes.rs", &[]),
+        opaque(types("crates/paxos-learner/src/multi/requests.rs", &["Requests"])),
         opaque(code("crates/paxos-learner/src/multi/transfers.rs", &["Transfers"])),
         opaque(types("crates/paxos-messages/src/multi/incoming.rs", &["Incoming"])),
         BALLOT,
@@ -218,6 +221,7 @@ pub(crate) const MESSAGES: File =
     types("crates/paxos-messages/src/multi.rs", &["Entry", "Message", "Until", "Record", "Timer", "Request", "Output"]);
 pub(crate) const REFUSAL: File = types("crates/paxos-messages/src/multi/refusal.rs", &["Refusal"]);
 pub(crate) const PATIENCE: File = opaque(types("crates/paxos-messages/src/multi/patience.rs", &["Patience"]));
+pub(crate) const OUTSTANDING: File = opaque(types("crates/paxos-messages/src/multi/outstanding.rs", &["Outstanding"]));
 pub(crate) const PROPOSALS: File = code("laboratory/paxos-proof/claims/proposals.rs", &["Proposals"]);
 pub(crate) const SNAPSHOTS: File = code("laboratory/paxos-proof/claims/snapshots.rs", &["Snapshots"]);
 const EVENT: File = types("crates/paxos-process/src/lib.rs", &["Event"]);

@@ -22,6 +22,7 @@ pub(super) const RULES: &[(&str, Rule)] = &[
     ("Slots.last()", |machine, call| last(machine, &call.map()?.pairs()?)),
     ("Slots.first_mut()", |machine, call| lent(machine, call, first, call.map()?)),
     ("Slots.last_mut()", |machine, call| lent(machine, call, last, call.map()?)),
+    ("Slots.at_or_before(_)", at_or_before),
     ("Slots.at_or_before_mut(_)", at_or_before_mut),
     ("Slots.range_mut(_)", range_mut),
     ("Slots.pop_first()", pop_first),
@@ -65,6 +66,11 @@ fn lent(
     let Some((is_some, slot)) = select(machine, &part.keys()?)?.content()? else { return Ok(Value::none()) };
     let value = machine.lend(call.place()?.then(Step::Key(slot.clone().into())))?;
     Ok(Value::some_if(is_some, Value::tuple(vec![slot, value])))
+}
+
+fn at_or_before(machine: &mut Machine<'_>, call: &Call<'_>) -> Outcome<Value> {
+    let slot = call.data(machine, 1)?;
+    last(machine, &call.map()?.filter(|row| Ok(slot.less(&row.key)?.not()))?.pairs()?)
 }
 
 fn at_or_before_mut(machine: &mut Machine<'_>, call: &Call<'_>) -> Outcome<Value> {

@@ -1,0 +1,243 @@
+//! The bookkeeping for `selective.rs`: what a learner has requested, and what it requests next.
+//!
+//! The learner fetches numbered *items*. These are slots or, while it receives a snapshot, the snapshot's parts.
+
+use alloc::collections::{BTreeMap, BTreeSet};
+use core::hash::{Hash, Hasher};
+
+use paxos_messages::{
+    Slot,
+    multi::{Outstanding, PART, PARTS, SnapshotPart},
+};
+use paxos_process::NodeSet;
+
+use super::{PAGE, held::Held};
+
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Requests {
+    /// Whether the learner detects loss. If not, the other fields are unused.
+    pub(super) is_on: bool,
+    /// The nodes that the learner is asking.
+    pub(super) source: NodeSet,
+    /// For how many more intervals the learner assumes that the leader's proposals are queued on a slow link.
+    lagging: u8,
+    /// The snapshot whose parts are the items, or `None` if the items are slots.
+    layout: Option<Layout>,
+    /// The first item that hasn't been considered for a request yet.
+    next: u64,
+    outstanding: Outstanding,
+    /// The items to request in this step.
+    unsent: BTreeSet<u64>,
+    /// The parts that have arrived before an earlier one, by offset.
+    early: BTreeMap<u64, SnapshotPart>,
+}
+
+/// How a snapshot is divided into parts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+struct Layout {
+    upto: Slot,
+    total: u64,
+    /// The length of the short first part (see `transfers.rs`), or 0. Item `n` starts at byte `shift + n * PART`.
+    shift: u64,
+}
+
+impl Requests {
+    pub(super) const fn new(is_on: bool) -> Self {
+        Self {
+            is_on,
+            source: NodeSet::EMPTY,
+            lagging: 0,
+            layout: None,
+            next: 0,
+            outstanding: Outstanding::new(),
+            unsent: BTreeSet::new(),
+            early: BTreeMap::new(),
+        }
+    }
+
+    /// Forgets all requests.
+    pub(super) fn clear(&mut self) {
+        *self = Self { source: self.source, lagging: self.lagging, ..Self::new(self.is_on) };
+    }
+
+    /// Called when a proposal for `slot` arrives. It is late if the slots below `goal`, which another node has reported
+    /// as chosen, include it.
+    #[inline]
+    pub(super) fn on_proposal(&mut self, slot: Slot, goal: Slot) {
+        if self.is_on && slot < goal {
+            self.lagging = LAGGING_INTERVALS;
+        }
+    }
+
+    /// Whether proposals have recently arrived late, so that the next ones are probably delayed rather than lost.
+    pub(super) const fn are_proposals_late(&self) -> bool {
+        0 < self.lagging
+    }
+
+    /// Whether any requested item hasn't arrived yet.
+    pub(super) fn is_waiting(&self) -> bool {
+        !self.outstanding.is_empty()
+    }
+
+    /// Catches up with the learner's log, which ends at `learned`. `partial` and `total` describe the snapshot that the
+    /// learner is receiving, if any.
+    pub(super) fn follow(&mut self, learned: Slot, partial: Option<(Slot, u64)>, total: u64) {
+        let layout = partial.map(|(upto, bytes)| Layout { upto, total, shift: bytes % PART_BYTES });
+        let needed = partial.map_or(learned.0, |(_, bytes)| bytes / PART_BYTES);
+
+        // If the item that the learner needs next has supposedly arrived, the transfer has restarted.
+        let has_restarted = needed < self.next && !self.outstanding.contains(needed);
+        if layout != self.layout || has_restarted {
+            self.clear();
+            self.layout = layout;
+        }
+
+        self.outstanding.arrived_below(needed);
+        self.next = self.next.max(needed);
+    }
+
+    /// Records that the value of `slot` has arrived.
+    pub(super) fn on_value(&mut self, slot: Slot) {
+        if self.layout.is_none() && self.outstanding.contains(slot.0) {
+            self.outstanding.arrived(slot.0);
+        } else if self.is_waiting() {
+            self.outstanding.heard();
+        }
+    }
+
+    /// Keeps `part` if it was requested, until [`take_part`](Self::take_part) asks for it.
+    pub(super) fn on_part(&mut self, part: &SnapshotPart) {
+        let layout = Layout { upto: part.upto, total: part.total, shift: part.offset % PART_BYTES };
+        let item = part.offset / PART_BYTES;
+        if self.layout == Some(layout) && self.outstanding.contains(item) {
+            self.outstanding.arrived(item);
+            self.early.insert(part.offset, part.clone());
+        }
+        self.outstanding.heard();
+    }
+
+    /// Removes and returns the part that starts at byte `offset`, if it has arrived.
+    pub(super) fn take_part(&mut self, offset: u64) -> Option<SnapshotPart> {
+        self.early.remove(&offset)
+    }
+
+    /// Discards the parts that have arrived early, because they may belong to a different copy of the snapshot.
+    pub(super) fn forget_parts(&mut self) {
+        if !self.early.is_empty() {
+            self.clear();
+        }
+    }
+
+    /// Records that the rest of a snapshot's first page is on its way, in reply to a request for slots.
+    pub(super) fn expect_first_page(&mut self) {
+        let Some(layout) = self.layout else { return };
+        while self.next < layout.parts().min(PARTS as u64) {
+            self.outstanding.sent(self.next);
+            self.next += 1;
+        }
+    }
+
+    /// See [`Outstanding::tick`].
+    pub(super) fn tick(&mut self) -> bool {
+        self.lagging = self.lagging.saturating_sub(1);
+        self.outstanding.tick()
+    }
+
+    /// Requests all outstanding items again.
+    pub(super) fn retry_all(&mut self) {
+        self.outstanding.retry_all();
+    }
+
+    /// Returns the next slot below `goal` that the learner may [`add`](Self::add) to its requests. It keeps at most a
+    /// page of slots in flight, not counting those that appear to be lost.
+    pub(super) fn next_slot(&mut self, goal: Slot) -> Option<Slot> {
+        let in_flight = self.outstanding.in_flight() as u64;
+        let added = self.unsent.len() as u64;
+        let has_room =
+            in_flight + BATCH <= PAGE && in_flight + added < PAGE && self.outstanding.items().len() <= MAX_MISSING;
+        if self.layout.is_some() || !has_room || goal.0 <= self.next {
+            return None;
+        }
+
+        self.next += 1;
+        Some(Slot(self.next - 1))
+    }
+
+    /// Adds a missing slot to this step's requests.
+    pub(super) fn add(&mut self, slot: Slot) {
+        self.unsent.insert(slot.0);
+    }
+
+    /// Returns the fields of the next `Fetch` to send, and records its items as sent.
+    pub(super) fn next_fetch(&mut self, learned: Slot) -> Option<(Slot, Option<(Slot, u64)>)> {
+        while let Some(item) = self.outstanding.pop_due() {
+            self.unsent.insert(item);
+        }
+
+        if let Some(layout) = self.layout {
+            let bytes = layout.shift + self.next_page_of_parts(layout)? * PART_BYTES;
+            return Some((learned, Held::Snapshot { upto: layout.upto, bytes }.to_field()));
+        }
+
+        let first = *self.unsent.first()?;
+        let is_only_request = self.outstanding.is_empty();
+        let mut end = first;
+        while self.unsent.remove(&end) {
+            self.outstanding.sent(end);
+            end += 1;
+        }
+
+        // If no later slot is known or requested, the reply may as well include values that were chosen meanwhile.
+        let held = if is_only_request && end == self.next { Held::Nothing } else { Held::Value(Slot(end)) };
+        Some((Slot(first), held.to_field()))
+    }
+
+    /// Returns the first part of the next page to request. A request for parts has no end, so its reply is always a
+    /// whole page, which may include parts that have already arrived.
+    fn next_page_of_parts(&mut self, layout: Layout) -> Option<u64> {
+        let has_room = self.outstanding.items().len() + PARTS <= PARTS_IN_FLIGHT && self.next < layout.parts();
+        let first = match self.unsent.first() {
+            Some(lost) => *lost,
+            None if has_room => self.next,
+            None => return None,
+        };
+
+        let end = layout.parts().min(first + PARTS as u64);
+        for item in first..end {
+            self.unsent.remove(&item);
+            if self.next <= item || self.outstanding.contains(item) {
+                self.outstanding.sent(item);
+            }
+        }
+        self.next = self.next.max(end);
+        Some(first)
+    }
+}
+
+impl Layout {
+    /// The number of items.
+    const fn parts(self) -> u64 {
+        (self.total - self.shift).div_ceil(PART_BYTES)
+    }
+}
+
+/// Hashes nothing unless the learner is fetching, because saved searches contain hashes of learners.
+impl Hash for Requests {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        if *self != Self::new(self.is_on) {
+            (self.source, self.lagging, self.layout, self.next, &self.outstanding, &self.early).hash(state);
+        }
+    }
+}
+
+/// The learner waits until it has room for this many slots before it requests more. With several requests in flight, a
+/// lost one is overtaken by the next instead of causing a timeout.
+const BATCH: u64 = PAGE / 4;
+/// The learner requests no further slots while more than this many are outstanding, including the overtaken ones.
+const MAX_MISSING: usize = 3 * PAGE as usize;
+/// With the default timeouts, a follower that gets no proposal for this many heartbeats has waited for a whole election
+/// timeout.
+const LAGGING_INTERVALS: u8 = 8;
+const PART_BYTES: u64 = PART as u64;
+/// The maximum number of snapshot parts that have been requested but haven't arrived.
+const PARTS_IN_FLIGHT: usize = 4 * PARTS;

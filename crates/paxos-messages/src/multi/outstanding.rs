@@ -1,0 +1,271 @@
+//! Tells a lossy link from a slow one.
+
+use alloc::collections::BTreeMap;
+use core::hash::{Hash, Hasher};
+
+use super::Patience;
+
+/// The numbered items, such as slots or parts of a snapshot, that a node is waiting for. It decides which of them to
+/// retry: see [`Tuning::detects_loss`](crate::Tuning::detects_loss).
+///
+/// A slow link delays the items but delivers them roughly in order, whereas a lossy link leaves gaps. So there are two
+/// cases, as in TCP's RACK algorithm (RFC 8985):
+///
+/// - **An item is overtaken** by one that was sent later. It is probably lost, so the node retries it promptly.
+/// - **Nothing arrives.** The items may still be queued, and copies would only lengthen the queue. The node backs off
+///   (see [`Patience`]) and retries only the first and the last item, along with any that have been overtaken before. If
+///   all items were lost, the last one now overtakes the others.
+///
+/// Items must first be sent in the order of their numbers. A protocol has no clock, so the node calls
+/// [`tick`](Self::tick) at regular intervals.
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Outstanding {
+    items: BTreeMap<u64, Item>,
+    /// The number after the highest item that has been sent.
+    sent_end: u64,
+    /// The number after the highest item that has arrived.
+    arrived_end: u64,
+    /// The value of `arrived_end` at the last tick.
+    arrived_before: u64,
+    /// The number of intervals that a recent item took to arrive.
+    round_trip: u32,
+    /// Whether anything has arrived since the last tick, even a duplicate.
+    has_heard: bool,
+    /// The item that was second in line at the last timeout.
+    runner_up: Option<u64>,
+    patience: Patience,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+struct Item {
+    /// The number of ticks since the latest copy was sent.
+    age: u32,
+    /// The first item that was sent only after the latest copy of this one. Karn's algorithm (RFC 6298) explains why
+    /// other items can't overtake it: a reply doesn't say which copy of a retried item it belongs to.
+    successor: u64,
+    is_retried: bool,
+    is_due: bool,
+}
+
+impl Outstanding {
+    /// Creates a value that isn't waiting for any items.
+    #[must_use]
+    pub const fn new() -> Self {
+        Self {
+            items: BTreeMap::new(),
+            sent_end: 0,
+            arrived_end: 0,
+            arrived_before: 0,
+            round_trip: 0,
+            has_heard: false,
+            runner_up: None,
+            patience: Patience::NEW,
+        }
+    }
+
+    /// The items that have been sent but haven't arrived, in ascending order.
+    pub fn items(&self) -> impl ExactSizeIterator<Item = u64> {
+        self.items.keys().copied()
+    }
+
+    /// The number of outstanding items that no later item has overtaken.
+    #[must_use]
+    pub fn in_flight(&self) -> usize {
+        self.items.range(self.arrived_end..).count()
+    }
+
+    /// Whether all items that were sent have arrived.
+    #[must_use]
+    pub fn is_empty(&self) -> bool {
+        self.items.is_empty()
+    }
+
+    /// Whether `item` has been sent but hasn't arrived.
+    #[must_use]
+    pub fn contains(&self, item: u64) -> bool {
+        self.items.contains_key(&item)
+    }
+
+    /// Records that `item`, or a request for it, has been sent.
+    pub fn sent(&mut self, item: u64) {
+        self.sent_end = self.sent_end.max(item.saturating_add(1));
+
+        let is_retried = self.contains(item);
+        let successor = if is_retried { self.sent_end } else { item.saturating_add(1) };
+        self.items.insert(item, Item { age: 0, successor, is_retried, is_due: false });
+    }
+
+    /// Records that `item` has arrived. Reporting the same item again has no effect.
+    pub fn arrived(&mut self, item: u64) {
+        let end = item.saturating_add(1);
+        self.has_heard |= self.arrived_end < end;
+        self.arrived_end = self.arrived_end.max(end);
+        self.sent_end = self.sent_end.max(end);
+
+        let Some(Item { age, is_retried, .. }) = self.items.remove(&item) else { return };
+        self.has_heard = true;
+
+        // The reply to a retried item may belong to an earlier copy, so its age is only a lower bound.
+        self.round_trip = if is_retried { self.round_trip.max(age) } else { age };
+
+        // Items are being lost, so earlier silences don't show that the link is slow.
+        let has_overtaken = self.items().next().is_some_and(|first| first < item);
+        if has_overtaken || end < self.arrived_end {
+            self.patience.reset_to(self.round_trip.saturating_add(1));
+        }
+    }
+
+    /// Records that all items below `end` have arrived or are no longer needed.
+    pub fn arrived_below(&mut self, end: u64) {
+        while let Some((&first, _)) = self.items.range(..end).next() {
+            self.arrived(first);
+        }
+    }
+
+    /// Records that a reply has arrived, even if it brought nothing new. A link that delivers duplicates isn't silent.
+    pub const fn heard(&mut self) {
+        self.has_heard = true;
+    }
+
+    /// Records that another interval has passed, and selects the items that [`pop_due`](Self::pop_due) returns. Returns
+    /// whether the other node has been silent for too long.
+    pub fn tick(&mut self) -> bool {
+        if self.items.is_empty() {
+            *self = Self::new();
+            return false;
+        }
+
+        let is_timeout = self.patience.is_over(self.has_heard);
+        let first = self.items.keys().next().copied();
+        let last = self.items.keys().next_back().copied();
+
+        // The other node may lack the last item, which then can't overtake anything. If the previous timeout has
+        // recovered only the first item, the others aren't on their way either.
+        let are_all_lost = is_timeout && first == self.runner_up;
+        if is_timeout {
+            self.runner_up = self.items.keys().nth(1).copied();
+        }
+
+        for (number, item) in &mut self.items {
+            // An overtaken item gets one more interval, in case the network has only reordered it.
+            let is_overtaken = item.successor < self.arrived_before;
+            let is_probe = is_timeout && ([first, last].contains(&Some(*number)) || *number < self.arrived_end);
+            item.is_due |= is_overtaken || is_probe || are_all_lost;
+            item.age = item.age.saturating_add(1);
+        }
+
+        self.arrived_before = self.arrived_end;
+        self.has_heard = false;
+        is_timeout
+    }
+
+    /// Makes all items due, for example because the node now asks a different peer.
+    pub fn retry_all(&mut self) {
+        for item in self.items.values_mut() {
+            item.is_due = true;
+        }
+    }
+
+    /// Returns the lowest item that must be retried now, and records it as [`sent`](Self::sent).
+    pub fn pop_due(&mut self) -> Option<u64> {
+        let (&number, _) = self.items.iter().find(|(_, item)| item.is_due)?;
+        self.sent(number);
+        Some(number)
+    }
+}
+
+/// Hashes nothing while no item is outstanding, because saved searches contain hashes of the roles.
+impl Hash for Outstanding {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        if *self != Self::new() {
+            let Self { items, sent_end, arrived_end, arrived_before, round_trip, has_heard, runner_up, patience } =
+                self;
+            (items, sent_end, arrived_end, arrived_before, round_trip, has_heard, runner_up, patience).hash(state);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use alloc::vec::Vec;
+
+    use super::*;
+
+    fn waiting_for(count: u64) -> Outstanding {
+        let mut outstanding = Outstanding::new();
+        (0..count).for_each(|item| outstanding.sent(item));
+        outstanding
+    }
+
+    /// Lets an interval pass, and returns the items to retry.
+    fn tick(outstanding: &mut Outstanding) -> Vec<u64> {
+        outstanding.tick();
+        core::iter::from_fn(|| outstanding.pop_due()).collect()
+    }
+
+    /// The number of intervals until the next retry.
+    fn wait(outstanding: &mut Outstanding) -> usize {
+        (1..=200).find(|_| !tick(outstanding).is_empty()).expect("a retry")
+    }
+
+    #[test]
+    fn an_overtaken_item_is_retried_once_after_one_interval_of_grace() {
+        let mut outstanding = waiting_for(10);
+        let retried = [2, 3, 4, 5].map(|item| {
+            outstanding.arrived(item);
+            if item == 3 {
+                outstanding.arrived(1); // it was only reordered
+            }
+            tick(&mut outstanding)
+        });
+        assert_eq!(retried, [&[][..], &[0], &[], &[]], "items 3 to 5 were sent before the copy of item 0");
+
+        (6..10).for_each(|item| outstanding.arrived(item));
+        outstanding.sent(10);
+        outstanding.arrived(10);
+        assert_eq!(tick(&mut outstanding), []);
+        outstanding.heard();
+        assert_eq!(tick(&mut outstanding), [0], "item 10 has overtaken the copy");
+    }
+
+    #[test]
+    fn silence_retries_only_both_ends_and_less_and_less_often() {
+        let mut outstanding = waiting_for(10);
+        assert_eq!(tick(&mut outstanding), [0, 9]);
+        assert_eq!([(); 4].map(|()| wait(&mut outstanding)), [1, 2, 4, 8]);
+    }
+
+    #[test]
+    fn only_evidence_of_loss_ends_the_backoff() {
+        for (item, is_evidence) in [(0, false), (9, true)] {
+            let mut outstanding = waiting_for(10);
+            for _ in 0..5 {
+                wait(&mut outstanding);
+            }
+            outstanding.arrived(item);
+            wait(&mut outstanding);
+            assert_eq!(wait(&mut outstanding) < 8, is_evidence, "item {item}");
+        }
+    }
+
+    /// Each item takes five intervals, and item 0 is lost.
+    #[test]
+    fn a_loss_does_not_make_a_slow_link_look_fast() {
+        let mut outstanding = waiting_for(20);
+        let mut retried = Vec::new();
+        for item in 1..19 {
+            retried.push((0..5).map(|_| tick(&mut outstanding).len()).sum::<usize>());
+            outstanding.arrived(item);
+        }
+        assert_eq!(retried[2..], [0; 16]);
+    }
+
+    #[test]
+    fn all_items_are_retried_if_a_timeout_recovers_only_the_first() {
+        let mut outstanding = waiting_for(5);
+        assert_eq!(tick(&mut outstanding), [0, 4]);
+        outstanding.arrived(0);
+        let retried = (0..10).map(|_| tick(&mut outstanding)).find(|items| !items.is_empty());
+        assert_eq!(retried.unwrap(), [1, 2, 3, 4]);
+    }
+}
