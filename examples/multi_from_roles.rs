@@ -97,7 +97,7 @@ impl Node {
         let quorums = Quorums::majority(NodeSet::first(3)).expect("three nodes have majorities");
         let (window, retain) = (8, 0); // how many slots may be in flight, and how many are kept after a snapshot
         let proposer = Proposer::new(id, quorums, window);
-        let learner = Learner::new(quorums, retain);
+        let learner = Learner::new(quorums, retain).with_loss_detection(true);
         Self {
             proposer,
             acceptor: Acceptor::new(),
@@ -112,7 +112,9 @@ impl Node {
         let promised_before = self.acceptor.promised();
 
         // Each role ignores the events that are not meant for it.
-        self.proposer.step(event.clone(), out); // requests, the timer, Promise, Refused
+        if event != Event::Timeout(Timer::Heartbeat) {
+            self.proposer.step(event.clone(), out); // requests, Promise, Refused; `lead` handles the timer
+        }
         self.acceptor.step(event.clone(), out); // Prepare, Accept
         self.learner.step(event.clone(), out); // Accept, Accepted, Heartbeat, Fetch, Learn
 
@@ -148,7 +150,7 @@ impl Node {
                 if self.proposer.opened() < Some(ballot) {
                     self.proposer.stop(); // otherwise a candidate that has lost would keep asking for pages
                 }
-                self.learner.fetch(NodeSet::only(from), out); // does nothing unless values are missing
+                self.learner.fetch_again(NodeSet::only(from), out); // does nothing unless values are missing
                 out.set_timer(Timer::Election);
             }
             // An election can take many round trips, and a new ballot would start again from the first page. So the
@@ -179,13 +181,16 @@ impl Node {
         let Some(ballot) = self.proposer.leads() else { return };
         let (followers, chosen) = (NodeSet::first(3).without(ballot.node), self.learner.learned());
 
+        // The learner's votes show which proposals have been overtaken, and so are probably lost.
+        self.proposer.retransmit_lost(|slot| self.learner.voters(slot, Some(ballot)), out);
+
         // None of the roles sends heartbeats. Without them, the followers would never learn the last command.
         out.send(followers, Message::Heartbeat { ballot, chosen, round: 0, everywhere: Slot(0) });
 
         // After `forget_below`, a promise only reports that a slot is chosen. A new leader stalls until it has the
         // value.
         self.learner.note_chosen_below(self.proposer.known_chosen());
-        self.learner.fetch(followers, out);
+        self.learner.fetch_again(followers, out);
 
         // The only node that has the value may have failed. In that case the others still have their votes, and a new
         // election will find them.

@@ -62,7 +62,7 @@ impl Node {
     pub(crate) fn new(id: NodeId) -> Self {
         let quorums = Quorums::majority(ACCEPTORS).expect("three nodes have majorities");
         let (learners, window, retain) = (PROPOSERS.union(REPLICAS), 8, 0);
-        let learner = Learner::new(quorums, retain).with_peers(learners);
+        let learner = Learner::new(quorums, retain).with_peers(learners).with_loss_detection(true);
         if ACCEPTORS.contains(id) {
             Self::Acceptor(Acceptor::new())
         } else if PROPOSERS.contains(id) {
@@ -88,7 +88,7 @@ fn learn(learner: &mut Learner<Command>, event: &Event<Command>, out: &mut Effec
     match *event {
         Event::Start => learner.tell(out),
         Event::Receive { from, message: Message::Heartbeat { ballot, round, .. } } => {
-            learner.fetch(NodeSet::only(from), out); // does nothing unless values are missing
+            learner.fetch_again(NodeSet::only(from), out); // does nothing unless values are missing
             let report = Message::Alive { ballot, round, learned: learner.learned() };
             out.send_after_sync(NodeSet::only(from), report); // the acceptors will rely on it
         }
@@ -99,7 +99,9 @@ fn learn(learner: &mut Learner<Command>, event: &Event<Command>, out: &mut Effec
 impl Leader {
     fn step(&mut self, event: Event<Command>, out: &mut Effects<Command>) {
         let opened_before = self.proposer.opened();
-        self.proposer.step(event.clone(), out);
+        if event != Event::Timeout(Timer::Heartbeat) {
+            self.proposer.step(event.clone(), out); // `lead` handles the timer
+        }
         learn(&mut self.learner, &event, out);
         self.proposer.learned(self.learner.learned(), |slot| self.learner.chosen(slot), out);
         match event {
@@ -158,13 +160,10 @@ impl Leader {
 
         // An acceptor doesn't vote in slots that it has forgotten, so a leader that is behind must fetch them from the
         // replicas.
-        self.learner.fetch(REPLICAS, out);
+        self.learner.fetch_again(REPLICAS, out);
 
-        // A leader normally backs off when it retransmits, which is too slow for a backlog on a lossy network. While it
-        // spares a node, it retransmits overdue proposals at every heartbeat. The spared proposer fetches the values.
-        if !self.proposer.has_room() {
-            self.proposer.spare(PROPOSERS.without(ballot.node));
-        }
+        // The learner's votes show which proposals have been overtaken, and so are probably lost.
+        self.proposer.retransmit_lost(|slot| self.learner.voters(slot, Some(ballot)), out);
     }
 }
 
