@@ -1,18 +1,18 @@
 //! Work that takes many round trips must survive the timers that fire meanwhile: an election with many open slots,
 //! catching up, a snapshot transfer and the recovery of a lost disk. The round trip is 40 ms and a fifth of the
-//! messages are lost, unless a test says otherwise.
+//! messages are lost, unless a test says otherwise. `recovery.rs` bounds the time and traffic on many kinds of link.
 
-use std::{
-    collections::{BTreeMap, VecDeque},
-    convert::Infallible,
-    time::Duration,
-};
+mod cluster;
+mod recovery;
+mod transfers;
+
+use std::collections::BTreeMap;
 
 use paxos_protocols::{
-    leader::{Driver, Io},
+    leader::Driver,
     messages::{
         Fact, Observed, Slot, Tunable, Tuning,
-        multi::{Effects, Entry, Event, Message, Output, PART, Request, Timer, Until},
+        multi::{Effects, Event, Message, PART, Request, Timer, Until},
     },
     multi::{self, Options},
     process::{NodeId, NodeSet, Process, TimerOp},
@@ -20,185 +20,12 @@ use paxos_protocols::{
     raft,
 };
 
-const N1: NodeId = NodeId(1);
-const N2: NodeId = NodeId(2);
-const N3: NodeId = NodeId(3);
-/// The time that a message takes, in milliseconds like all times here.
-const DELAY: u64 = 20;
-const SEEDS: u64 = 5;
+use self::cluster::{Cluster, DELAY, Log, N1, N2, N3};
 
-trait Log: Process<Timer = Timer, Request = Request<u64>, Output = Output<u64>> + Sized {
-    fn create(id: NodeId, window: u64) -> Self;
-}
+const SEEDS: u64 = 5;
 
 fn quorums() -> Quorums {
     Quorums::majority(NodeSet::first(3)).unwrap()
-}
-
-impl Log for multi::Replica<u64> {
-    fn create(id: NodeId, window: u64) -> Self {
-        Self::new(id, quorums(), Options { window, ..Options::default() }).tuned(Tuning::SHIPPED)
-    }
-}
-
-impl Log for raft::Replica<u64> {
-    fn create(id: NodeId, window: u64) -> Self {
-        Self::new(id, quorums(), Options { window, ..Options::default() }).tuned(Tuning::SHIPPED)
-    }
-}
-
-impl Log for paxos_small::Replica<u64> {
-    fn create(id: NodeId, _: u64) -> Self {
-        Self::new(id, quorums())
-    }
-}
-
-struct Machine<P: Log> {
-    records: Vec<P::Record>,
-    outbox: Vec<(NodeId, P::Message)>,
-    /// The command that the node has delivered most recently, or `u64::MAX` after a snapshot.
-    delivered: u64,
-}
-
-impl<P: Log> Io<P> for Machine<P> {
-    type Error = Infallible;
-
-    fn send(&mut self, to: NodeId, message: &P::Message) {
-        self.outbox.push((to, message.clone()));
-    }
-
-    fn append(&mut self, record: &P::Record) -> Result<(), Infallible> {
-        self.records.push(record.clone());
-        Ok(())
-    }
-
-    fn sync(&mut self) -> Result<(), Infallible> {
-        Ok(())
-    }
-}
-
-/// The messages from one node to another, each with the time of its arrival.
-type Link<M> = VecDeque<(u64, M)>;
-
-struct Cluster<P: Log> {
-    now: u64,
-    window: u64,
-    running: BTreeMap<NodeId, Driver<P>>,
-    machines: BTreeMap<NodeId, Machine<P>>,
-    links: BTreeMap<(NodeId, NodeId), Link<P::Message>>,
-    loss_percent: u64,
-    random: u64,
-    /// The messages of n3 that contain this text never arrive.
-    loses: Option<&'static str>,
-    /// How long a message with a command occupies its link.
-    per_command: u64,
-    delay: u64,
-    /// If present, counts how often each page with a command was sent, by its sender and its text.
-    pages: Option<BTreeMap<(NodeId, String), u32>>,
-}
-
-impl<P: Log> Cluster<P> {
-    /// n1 leads, and no message is lost yet.
-    fn new(window: u64, seed: u64) -> Self {
-        let machine = |id| (id, Machine { records: Vec::new(), outbox: Vec::new(), delivered: 0 });
-        let mut cluster = Self {
-            now: 0,
-            window,
-            running: BTreeMap::new(),
-            machines: [N1, N2, N3].map(machine).into(),
-            links: BTreeMap::new(),
-            loss_percent: 0,
-            random: seed,
-            loses: None,
-            per_command: 0,
-            delay: DELAY,
-            pages: None,
-        };
-        [N1, N2, N3].into_iter().for_each(|id| cluster.start(id));
-        cluster.request(N1, Request::Campaign);
-        cluster.run(500 + 37 * seed);
-        cluster
-    }
-
-    fn start(&mut self, id: NodeId) {
-        let machine = self.machines.get_mut(&id).unwrap();
-        machine.delivered = 0;
-        self.running.insert(id, Driver::new(id, P::create(id, self.window), machine.records.clone()));
-    }
-
-    fn request(&mut self, id: NodeId, request: Request<u64>) {
-        self.running.get_mut(&id).expect("the node runs").request(request);
-    }
-
-    /// n1 proposes the commands from 1 to `count`.
-    fn propose(&mut self, count: u64) {
-        (1..=count).for_each(|command| self.request(N1, Request::Propose(command)));
-    }
-
-    /// n1 fails after n2 and n3 have voted for `count` commands, and before anyone knows that they are chosen.
-    fn leave_open(&mut self, count: u64) {
-        self.propose(count);
-        self.run(1);
-        self.running.remove(&N1);
-        self.run(DELAY);
-    }
-
-    fn run(&mut self, time: u64) {
-        for _ in 0..time {
-            self.now += 1;
-            for ((from, to), link) in &mut self.links {
-                while link.front().is_some_and(|(arrival, _)| *arrival <= self.now) {
-                    let (_, message) = link.pop_front().unwrap();
-                    self.running.entry(*to).and_modify(|node| node.receive(*from, message));
-                }
-            }
-            [N1, N2, N3].into_iter().for_each(|id| self.tick(id));
-        }
-    }
-
-    fn tick(&mut self, id: NodeId) {
-        let Some(node) = self.running.get_mut(&id) else { return };
-        let machine = self.machines.get_mut(&id).unwrap();
-        let Ok(outputs) = node.tick(Duration::from_millis(self.now), machine);
-        for output in outputs {
-            match output {
-                Output::Chosen { value: Entry::Command(command), .. } => machine.delivered = command,
-                Output::Installed { .. } => machine.delivered = u64::MAX,
-                _ => {}
-            }
-        }
-        for (to, message) in machine.outbox.drain(..) {
-            self.random = self.random.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
-            if (self.random >> 33) % 100 < self.loss_percent {
-                continue;
-            }
-            if self.loses.is_some_and(|text| id == N3 && format!("{message:?}").contains(text)) {
-                continue;
-            }
-            if let Some(pages) = &mut self.pages {
-                let text = format!("{message:?}");
-                if text.starts_with("Promise") && text.contains("Command") {
-                    *pages.entry((id, text)).or_default() += 1;
-                }
-            }
-            let link = self.links.entry((id, to)).or_default();
-            let mut arrival = link.back().map_or(0, |(last, _)| *last).max(self.now + self.delay);
-            if 0 < self.per_command && format!("{message:?}").contains("Command") {
-                arrival += self.per_command;
-            }
-            link.push_back((arrival, message));
-        }
-    }
-
-    /// Panics unless `is_done` holds within `limit`.
-    fn await_within(&mut self, limit: u64, what: &str, is_done: impl Fn(&Self) -> bool) {
-        let start = self.now;
-        while !is_done(self) {
-            assert!(self.now - start < limit, "{what}: not done after {limit} ms");
-            self.run(1);
-        }
-        println!("{what}: {} ms", self.now - start);
-    }
 }
 
 /// Time for a few failed elections, and one round trip for each slot or snapshot part.
@@ -218,7 +45,7 @@ fn completes_open_slots<P: Log>(count: u64) {
         if seed % 2 == 1 {
             [N2, N3].into_iter().for_each(|id| cluster.start(id));
         }
-        cluster.loss_percent = 20;
+        cluster.link.loss_percent = 20;
         let what = format!("{count} open slots, seed {seed}");
         cluster.await_within(limit(count), &what, |cluster| cluster.machines[&N2].delivered == count);
     }
@@ -259,7 +86,7 @@ fn multi_paxos_elects_a_leader_with_many_open_slots() {
     for seed in 0..SEEDS {
         let mut cluster = Cluster::new(count, seed);
         cluster.leave_open(count);
-        cluster.loss_percent = 20;
+        cluster.link.loss_percent = 20;
         cluster.await_within(limit(count), &format!("election, seed {seed}"), has_leader);
     }
 }
@@ -298,8 +125,20 @@ fn a_candidate_does_not_flood_a_slow_link() {
     for seed in 0..SEEDS {
         let mut cluster = Cluster::<multi::Replica<u64>>::new(count, seed);
         cluster.leave_open(count);
-        cluster.per_command = per_command;
+        cluster.link.per_large = per_command;
         cluster.await_within(10_000 + 2 * count * per_command, &format!("slow link, seed {seed}"), has_leader);
+    }
+}
+
+/// The promise consists of a single reply, which takes several election timeouts to arrive.
+#[test]
+fn a_short_promise_arrives_on_a_slow_link() {
+    for seed in 0..SEEDS {
+        let mut cluster = Cluster::<multi::Replica<u64>>::new(64, seed);
+        cluster.leave_open(7);
+        cluster.link.per_large = 150;
+        cluster.link.small_first = true;
+        cluster.await_within(3_000, &format!("short promise, seed {seed}"), has_leader);
     }
 }
 
@@ -311,7 +150,7 @@ fn a_candidate_asks_for_each_page_once_on_a_long_link() {
     for seed in 0..SEEDS {
         let mut cluster = Cluster::<multi::Replica<u64>>::new(count, seed);
         cluster.leave_open(count);
-        cluster.delay = 100;
+        cluster.link.delay = 100;
         cluster.pages = Some(BTreeMap::new());
         cluster.await_within(limit(count), &format!("long link, seed {seed}"), has_leader);
         assert_eq!(cluster.pages.unwrap().into_values().max(), Some(1), "seed {seed}");
@@ -324,7 +163,7 @@ fn one_lost_page_causes_no_further_duplicates_on_a_long_link() {
     let count = 400;
     let mut cluster = Cluster::<multi::Replica<u64>>::new(count, 0);
     cluster.leave_open(count);
-    cluster.delay = 100;
+    cluster.link.delay = 100;
     cluster.pages = Some(BTreeMap::new());
     cluster.loses = Some("from: Slot(23), until");
     cluster.request(N2, Request::Campaign);
@@ -345,7 +184,7 @@ struct Candidate(multi::Replica<u64>);
 impl Candidate {
     /// The first page from n2 has arrived, and shows that the election is long.
     fn new() -> Self {
-        let mut candidate = Self(Log::create(N1, 64));
+        let mut candidate = Self(Log::create(N1, quorums(), 64, Tuning::SHIPPED));
         candidate.step(Event::Request(Request::Campaign));
         candidate.page(N2, Slot(0), Until::Ask(Slot(1)));
         candidate
@@ -368,6 +207,9 @@ impl Candidate {
 fn a_candidate_asks_again_only_the_acceptor_whose_page_is_overdue() {
     let mut candidate = Candidate::new();
     candidate.step(Event::Timeout(Timer::Heartbeat));
+    assert_eq!(candidate.page(N2, Slot::END, Until::End).sends_after_sync, [], "n2's last page arrived only just now");
+
+    candidate.step(Event::Timeout(Timer::Heartbeat));
     let out = candidate.page(N2, Slot::END, Until::End);
     let asked: Vec<_> = out.sends_after_sync.iter().map(|request| request.to).collect();
     assert_eq!(asked, [NodeSet::only(N2)]);
@@ -382,7 +224,7 @@ fn a_late_page_revives_a_stalled_election() {
     assert!(sets_timer(candidate.step(Event::Timeout(Timer::Heartbeat))));
 }
 
-/// The simulator tolerates a longer outage for each ballot that it sees opened.
+/// Otherwise a run's counts and its trace would show an election at every heartbeat.
 #[test]
 fn a_keep_alive_does_not_count_as_opening_a_ballot() {
     let mut candidate = Candidate::new();
@@ -412,7 +254,7 @@ fn multi_paxos_recovers_a_lost_disk_with_many_open_slots() {
         let options = Options { window: count, ..Options::default() };
         let empty = multi::Replica::without_memory(N1, quorums(), options, 7).tuned(Tuning::SHIPPED);
         cluster.running.insert(N1, Driver::new(N1, empty, []));
-        cluster.loss_percent = 20;
+        cluster.link.loss_percent = 20;
         let votes_again =
             |cluster: &Cluster<multi::Replica<u64>>| !cluster.running[&N1].process().acceptor().is_recovering();
         cluster.await_within(limit(count), &format!("lost disk, seed {seed}"), votes_again);
