@@ -279,7 +279,8 @@ impl Detector {
     /// Raft calls this when the node votes. Multi-Paxos calls it when another node asks for the next page of a promise,
     /// but not for an initial `Prepare`, whose sender may never be elected and would keep all other nodes from trying.
     /// A duplicate `Prepare` is indistinguishable from a request for the next page, so it also restarts the timer, but
-    /// it does no other harm.
+    /// it does no other harm. With loss detection, Multi-Paxos also calls this when it votes for the proposal of a new
+    /// leader whose first heartbeat hasn't arrived yet.
     pub fn election_goes_on<M, R, O>(&mut self, out: &mut Effects<M, R, Timer, O>) {
         out.set_timer(Timer::Election);
         // Late replies to this node's own `Probe` must not start an election now. A follower that merely suspects its

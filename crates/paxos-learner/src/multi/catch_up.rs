@@ -37,6 +37,9 @@ impl<V: Value> Learner<V> {
     ///
     /// The node may already know some later values, for example from proposals that it has received since it came back.
     /// It therefore asks only for the values before the first one that it knows.
+    ///
+    /// With [loss detection](Self::with_loss_detection), a learner that is already waiting for one of these nodes
+    /// treats this call like [`fetch_again`](Self::fetch_again), so don't repeat it more often than that.
     pub fn fetch(&mut self, whom: NodeSet, out: &mut Effects<V>) {
         if self.requests.is_on {
             return self.fetch_selectively(whom, out);

@@ -9,7 +9,7 @@ use paxos_messages::{
     Slot,
     multi::{Outstanding, PART, PARTS, SnapshotPart},
 };
-use paxos_process::NodeSet;
+use paxos_process::{NodeId, NodeSet};
 
 use super::{PAGE, held::Held};
 
@@ -19,8 +19,8 @@ pub(super) struct Requests {
     pub(super) is_on: bool,
     /// The nodes that the learner is asking.
     pub(super) source: NodeSet,
-    /// For how many more intervals the learner assumes that the leader's proposals are queued on a slow link.
-    lagging: u8,
+    /// A leader whose proposals appear to be queued on a slow link, and for how many more intervals to assume so.
+    lagging: Option<(NodeId, u8)>,
     /// The snapshot whose parts are the items, or `None` if the items are slots.
     layout: Option<Layout>,
     /// The first item that hasn't been considered for a request yet.
@@ -46,7 +46,7 @@ impl Requests {
         Self {
             is_on,
             source: NodeSet::EMPTY,
-            lagging: 0,
+            lagging: None,
             layout: None,
             next: 0,
             outstanding: Outstanding::new(),
@@ -60,18 +60,18 @@ impl Requests {
         *self = Self { source: self.source, lagging: self.lagging, ..Self::new(self.is_on) };
     }
 
-    /// Called when a proposal for `slot` arrives. It is late if the slots below `goal`, which another node has reported
-    /// as chosen, include it.
+    /// Called when `leader`'s proposal for `slot` arrives. It is late if the slots below `goal`, which another node
+    /// has reported as chosen, include it.
     #[inline]
-    pub(super) fn on_proposal(&mut self, slot: Slot, goal: Slot) {
+    pub(super) fn on_proposal(&mut self, leader: NodeId, slot: Slot, goal: Slot) {
         if self.is_on && slot < goal {
-            self.lagging = LAGGING_INTERVALS;
+            self.lagging = Some((leader, LAGGING_INTERVALS));
         }
     }
 
-    /// Whether proposals have recently arrived late, so that the next ones are probably delayed rather than lost.
-    pub(super) const fn are_proposals_late(&self) -> bool {
-        0 < self.lagging
+    /// Whether the source's proposals have recently arrived late, so that its next ones are probably just delayed.
+    pub(super) fn are_proposals_late(&self) -> bool {
+        self.lagging.is_some_and(|(leader, _)| self.source.contains(leader))
     }
 
     /// Whether any requested item hasn't arrived yet.
@@ -139,7 +139,10 @@ impl Requests {
 
     /// See [`Outstanding::tick`].
     pub(super) fn tick(&mut self) -> bool {
-        self.lagging = self.lagging.saturating_sub(1);
+        self.lagging = match self.lagging {
+            Some((leader, intervals)) if 1 < intervals => Some((leader, intervals - 1)),
+            Some(_) | None => None,
+        };
         self.outstanding.tick()
     }
 
@@ -195,10 +198,10 @@ impl Requests {
     /// Returns the first part of the next page to request. A request for parts has no end, so its reply is always a
     /// whole page, which may include parts that have already arrived.
     fn next_page_of_parts(&mut self, layout: Layout) -> Option<u64> {
-        let has_room = self.outstanding.items().len() + PARTS <= PARTS_IN_FLIGHT && self.next < layout.parts();
+        let has_room = self.outstanding.items().len() + PARTS <= PARTS_IN_FLIGHT && self.early.len() < MAX_EARLY_PARTS;
         let first = match self.unsent.first() {
             Some(lost) => *lost,
-            None if has_room => self.next,
+            None if has_room && self.next < layout.parts() => self.next,
             None => return None,
         };
 
@@ -235,9 +238,10 @@ impl Hash for Requests {
 const BATCH: u64 = PAGE / 4;
 /// The learner requests no further slots while more than this many are outstanding, including the overtaken ones.
 const MAX_MISSING: usize = 3 * PAGE as usize;
-/// With the default timeouts, a follower that gets no proposal for this many heartbeats has waited for a whole election
-/// timeout.
+/// With the default timeouts, this many heartbeat intervals are about one election timeout.
 const LAGGING_INTERVALS: u8 = 8;
 const PART_BYTES: u64 = PART as u64;
 /// The maximum number of snapshot parts that have been requested but haven't arrived.
 const PARTS_IN_FLIGHT: usize = 4 * PARTS;
+/// The learner requests no further parts while this many wait behind a gap, because it writes them all in one step.
+const MAX_EARLY_PARTS: usize = 4 * PARTS_IN_FLIGHT;

@@ -2,6 +2,7 @@
 
 mod catching_up;
 mod joined;
+mod selective;
 
 use alloc::{collections::VecDeque, vec, vec::Vec};
 

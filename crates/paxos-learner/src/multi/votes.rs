@@ -15,7 +15,7 @@ impl<V: Value> Learner<V> {
     /// Adds a proposal. If `voted` is true, the acceptor on this node has already recorded the value in its vote.
     pub fn proposal(&mut self, slot: Slot, ballot: Ballot, value: Entry<V>, voted: bool) {
         if self.is_open(slot) {
-            self.requests.on_proposal(slot, self.goal);
+            self.requests.on_proposal(ballot.node, slot, self.goal);
             let mut is_needed = false;
             self.open.proposals(slot..slot.next(), ballot, voted, &self.quorums, |_| is_needed = true);
             if is_needed {
@@ -28,7 +28,7 @@ impl<V: Value> Learner<V> {
     /// Adds a batch of proposals for consecutive slots.
     pub fn proposals(&mut self, proposals: &Proposals<V>, voted: bool) {
         let slots = self.still_open(proposals.slots());
-        self.requests.on_proposal(slots.start, self.goal);
+        self.requests.on_proposal(proposals.ballot().node, slots.start, self.goal.min(slots.end));
         let values = &mut self.proposed;
         self.open.proposals(slots, proposals.ballot(), voted, &self.quorums, |slots| {
             values.insert_part(slots, proposals.slots().start, proposals.votes());

@@ -1,6 +1,6 @@
 //! Tells a lossy link from a slow one.
 
-use alloc::collections::BTreeMap;
+use alloc::collections::{BTreeMap, BTreeSet};
 use core::hash::{Hash, Hasher};
 
 use super::Patience;
@@ -14,13 +14,16 @@ use super::Patience;
 /// - **An item is overtaken** by one that was sent later. It is probably lost, so the node retries it promptly.
 /// - **Nothing arrives.** The items may still be queued, and copies would only lengthen the queue. The node backs off
 ///   (see [`Patience`]) and retries only the first and the last item, along with any that have been overtaken before. If
-///   all items were lost, the last one now overtakes the others.
+///   all items were lost, the last one now overtakes the others. If only the first one arrives, the next timeout
+///   retries a limited number of items from the front.
 ///
 /// Items must first be sent in the order of their numbers. A protocol has no clock, so the node calls
 /// [`tick`](Self::tick) at regular intervals.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Outstanding {
     items: BTreeMap<u64, Item>,
+    /// The items that must be retried now.
+    due: BTreeSet<u64>,
     /// The number after the highest item that has been sent.
     sent_end: u64,
     /// The number after the highest item that has arrived.
@@ -44,7 +47,6 @@ struct Item {
     /// other items can't overtake it: a reply doesn't say which copy of a retried item it belongs to.
     successor: u64,
     is_retried: bool,
-    is_due: bool,
 }
 
 impl Outstanding {
@@ -53,6 +55,7 @@ impl Outstanding {
     pub const fn new() -> Self {
         Self {
             items: BTreeMap::new(),
+            due: BTreeSet::new(),
             sent_end: 0,
             arrived_end: 0,
             arrived_before: 0,
@@ -92,7 +95,8 @@ impl Outstanding {
 
         let is_retried = self.contains(item);
         let successor = if is_retried { self.sent_end } else { item.saturating_add(1) };
-        self.items.insert(item, Item { age: 0, successor, is_retried, is_due: false });
+        self.items.insert(item, Item { age: 0, successor, is_retried });
+        self.due.remove(&item);
     }
 
     /// Records that `item` has arrived. Reporting the same item again has no effect.
@@ -103,6 +107,7 @@ impl Outstanding {
         self.sent_end = self.sent_end.max(end);
 
         let Some(Item { age, is_retried, .. }) = self.items.remove(&item) else { return };
+        self.due.remove(&item);
         self.has_heard = true;
 
         // The reply to a retried item may belong to an earlier copy, so its age is only a lower bound.
@@ -140,8 +145,10 @@ impl Outstanding {
         let last = self.items.keys().next_back().copied();
 
         // The other node may lack the last item, which then can't overtake anything. If the previous timeout has
-        // recovered only the first item, the others aren't on their way either.
-        let are_all_lost = is_timeout && first == self.runner_up;
+        // recovered only the first item, the next ones probably aren't on their way either.
+        if is_timeout && first == self.runner_up {
+            self.due.extend(self.items.keys().take(MAX_BLIND_RETRIES));
+        }
         if is_timeout {
             self.runner_up = self.items.keys().nth(1).copied();
         }
@@ -150,7 +157,9 @@ impl Outstanding {
             // An overtaken item gets one more interval, in case the network has only reordered it.
             let is_overtaken = item.successor < self.arrived_before;
             let is_probe = is_timeout && ([first, last].contains(&Some(*number)) || *number < self.arrived_end);
-            item.is_due |= is_overtaken || is_probe || are_all_lost;
+            if is_overtaken || is_probe {
+                self.due.insert(*number);
+            }
             item.age = item.age.saturating_add(1);
         }
 
@@ -161,26 +170,26 @@ impl Outstanding {
 
     /// Makes all items due, for example because the node now asks a different peer.
     pub fn retry_all(&mut self) {
-        for item in self.items.values_mut() {
-            item.is_due = true;
-        }
+        self.due.extend(self.items.keys());
     }
 
     /// Returns the lowest item that must be retried now, and records it as [`sent`](Self::sent).
     pub fn pop_due(&mut self) -> Option<u64> {
-        let (&number, _) = self.items.iter().find(|(_, item)| item.is_due)?;
+        let number = self.due.pop_first()?;
         self.sent(number);
         Some(number)
     }
 }
 
+/// The most items that a timeout retries without evidence that they are lost.
+const MAX_BLIND_RETRIES: usize = 32;
+
 /// Hashes nothing while no item is outstanding, because saved searches contain hashes of the roles.
 impl Hash for Outstanding {
     fn hash<H: Hasher>(&self, state: &mut H) {
         if *self != Self::new() {
-            let Self { items, sent_end, arrived_end, arrived_before, round_trip, has_heard, runner_up, patience } =
-                self;
-            (items, sent_end, arrived_end, arrived_before, round_trip, has_heard, runner_up, patience).hash(state);
+            (&self.items, &self.due, self.sent_end, self.arrived_end, self.arrived_before).hash(state);
+            (self.round_trip, self.has_heard, self.runner_up, self.patience).hash(state);
         }
     }
 }
@@ -261,11 +270,11 @@ mod tests {
     }
 
     #[test]
-    fn all_items_are_retried_if_a_timeout_recovers_only_the_first() {
-        let mut outstanding = waiting_for(5);
-        assert_eq!(tick(&mut outstanding), [0, 4]);
+    fn the_next_items_are_retried_if_a_timeout_recovers_only_the_first() {
+        let mut outstanding = waiting_for(100);
+        assert_eq!(tick(&mut outstanding), [0, 99]);
         outstanding.arrived(0);
         let retried = (0..10).map(|_| tick(&mut outstanding)).find(|items| !items.is_empty());
-        assert_eq!(retried.unwrap(), [1, 2, 3, 4]);
+        assert_eq!(retried.unwrap(), (1..=32).chain([99]).collect::<Vec<_>>());
     }
 }

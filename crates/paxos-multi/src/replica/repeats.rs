@@ -90,8 +90,9 @@ impl<V: Value> Replica<V> {
     pub(crate) fn may_send_page(&mut self, to: NodeId, first: Slot, partial: Option<(Slot, u64)>) -> bool {
         let gets_heartbeats = self.proposer.leads().is_some() && self.others().contains(to);
         let needs_snapshot = first < self.learner.first();
-        // A learner that detects loss asks for exactly what it lacks, and retries only what has been overtaken. But
-        // each of its requests for slots that a snapshot has replaced would start that snapshot again.
+        // A learner that detects loss asks for exact ranges and limits its own retries, which a missing receipt would
+        // only delay. A request doesn't show whether its sender does, so this node assumes the same option as its own.
+        // However, each request for slots that a snapshot has replaced would start that snapshot again.
         let needs_receipt = match partial {
             _ if !self.detects_loss() => !needs_snapshot,
             Some((_, 0)) => needs_snapshot,

@@ -199,9 +199,12 @@ impl<V: Value> Lead<V> {
         out: &mut Effects<V>,
     ) {
         let Terms { ballot, chosen, to, .. } = *terms;
+        // If the first slot has a quorum but isn't learned, the local learner has missed the proposal itself.
+        let is_complete = |slot| slot != chosen && quorums.is_phase2(voted(slot));
+
         self.outstanding.arrived_below(chosen.0);
         for (slot, _) in self.proposed.iter() {
-            if quorums.is_phase2(voted(slot)) {
+            if is_complete(slot) {
                 self.outstanding.arrived(slot.0);
             }
         }
@@ -209,7 +212,7 @@ impl<V: Value> Lead<V> {
 
         // The newest proposals are added after the tick, because they haven't waited for a whole interval yet.
         for (slot, _) in self.proposed.iter() {
-            if !self.outstanding.contains(slot.0) && !quorums.is_phase2(voted(slot)) {
+            if !self.outstanding.contains(slot.0) && !is_complete(slot) {
                 self.outstanding.sent(slot.0);
             }
         }
@@ -217,8 +220,11 @@ impl<V: Value> Lead<V> {
 
         while let Some(number) = self.outstanding.pop_due() {
             let slot = Slot(number);
-            if let Some(Vote { value, .. }) = self.proposed.get(slot) {
-                out.send(to.difference(voted(slot)), Message::Accept { ballot, slot, value: value.clone(), chosen });
+            let missing = to.difference(voted(slot));
+            if let Some(Vote { value, .. }) = self.proposed.get(slot)
+                && !missing.is_empty()
+            {
+                out.send(missing, Message::Accept { ballot, slot, value: value.clone(), chosen });
             }
         }
     }

@@ -178,6 +178,30 @@ fn one_lost_page_causes_no_further_duplicates_on_a_long_link() {
     assert_eq!((100..count).map(|slot| copies(&cluster, slot)).max(), Some(1));
 }
 
+/// A driver may send a node's own messages over the network, and lose them there. The other nodes' votes then form a
+/// quorum, but the leader's learner doesn't know the value.
+#[test]
+fn a_leader_retransmits_a_proposal_that_only_it_has_missed() {
+    let mut cluster = Cluster::<multi::Replica<u64>>::new(64, 0);
+    let mut leader = cluster.running.remove(&N1).unwrap().process().clone();
+    let ballot = leader.leads().unwrap();
+
+    let mut out = Effects::new();
+    leader.step(Event::Request(Request::Propose(7)), &mut out);
+    for from in [N2, N3] {
+        leader.step(Event::Receive { from, message: Message::Accepted { ballot, slot: Slot(0) } }, &mut out);
+    }
+
+    let mut out = Effects::new();
+    for round in 100..103 {
+        leader.step(Event::Timeout(Timer::Heartbeat), &mut out);
+        let message = Message::Alive { ballot, round, learned: Slot(0) };
+        leader.step(Event::Receive { from: N2, message }, &mut out);
+    }
+    let retransmission = out.sends.iter().find(|sent| matches!(sent.message, Message::Accept { .. }));
+    assert_eq!(retransmission.map(|sent| sent.to), Some(NodeSet::only(N1)));
+}
+
 /// n1 as a candidate in its first ballot, driven by hand.
 struct Candidate(multi::Replica<u64>);
 
