@@ -1,11 +1,14 @@
 //! A leader retransmits values that were lost, but not values that are still queued on a saturated link. It uses
 //! [`Receipts`] to tell them apart.
 
-use alloc::collections::BTreeMap;
+use alloc::{collections::BTreeMap, vec::Vec};
 use core::hash::{Hash, Hasher};
 
 use paxos_leader::Receipts;
-use paxos_messages::{Slot, multi::Effects};
+use paxos_messages::{
+    Slot,
+    multi::{Effects, PART, PARTS},
+};
 use paxos_process::{NodeId, NodeSet, Value};
 
 use crate::Replica;
@@ -21,11 +24,29 @@ pub(crate) struct InFlight {
     page_ends: BTreeMap<NodeId, Slot>,
     /// See [`Tuning::detects_loss`](paxos_messages::Tuning::detects_loss).
     detects_loss: bool,
+    /// With loss detection, this replaces `page_ends`: for each node, the replies to `Fetch` that have no receipt yet.
+    replies: BTreeMap<NodeId, Vec<Reply>>,
+}
+
+/// A range of slots, or of a snapshot's bytes, that a leader has sent.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+struct Reply {
+    /// The slot of the snapshot, or `None` for a range of slots.
+    snapshot: Option<Slot>,
+    start: u64,
+    end: u64,
+    /// The round of the last heartbeat before this reply.
+    round: u64,
 }
 
 impl InFlight {
-    pub(crate) const NONE: Self =
-        Self { proposals: Receipts::OFF, pages: Receipts::OFF, page_ends: BTreeMap::new(), detects_loss: false };
+    pub(crate) const NONE: Self = Self {
+        proposals: Receipts::OFF,
+        pages: Receipts::OFF,
+        page_ends: BTreeMap::new(),
+        detects_loss: false,
+        replies: BTreeMap::new(),
+    };
 }
 
 impl<V: Value> Replica<V> {
@@ -35,8 +56,8 @@ impl<V: Value> Replica<V> {
     #[must_use]
     pub fn with_receipts(mut self, receipts: bool) -> Self {
         let receipts = if receipts { Receipts::ON } else { Receipts::OFF };
-        self.in_flight =
-            InFlight { proposals: receipts.clone(), pages: receipts, page_ends: BTreeMap::new(), ..self.in_flight };
+        self.in_flight.proposals = receipts.clone();
+        self.in_flight.pages = receipts;
         self
     }
 
@@ -89,20 +110,15 @@ impl<V: Value> Replica<V> {
     /// reply is still waiting there, so the leader resends the same values only after it has a receipt.
     pub(crate) fn may_send_page(&mut self, to: NodeId, first: Slot, partial: Option<(Slot, u64)>) -> bool {
         let gets_heartbeats = self.proposer.leads().is_some() && self.others().contains(to);
-        let needs_snapshot = first < self.learner.first();
-        // A learner that detects loss asks for exact ranges and limits its own retries, which a missing receipt would
-        // only delay. A request doesn't show whether its sender does, so this node assumes the same option as its own.
-        // However, each request for slots that a snapshot has replaced would start that snapshot again.
-        let needs_receipt = match partial {
-            _ if !self.detects_loss() => !needs_snapshot,
-            Some((_, 0)) => needs_snapshot,
-            Some(_) => false,
-            None => true,
-        };
-        if !self.has_receipts() || !gets_heartbeats || !needs_receipt {
+        if !self.has_receipts() || !gets_heartbeats {
             return true;
         }
-        let end = if needs_snapshot { self.learner.first() } else { self.learner.page_end(first, partial) };
+        if self.detects_loss() {
+            return self.may_send_range(to, first, partial);
+        }
+        if first < self.learner.first() {
+            return true; // the node needs a snapshot
+        }
         let InFlight { pages, page_ends, .. } = &mut self.in_flight;
         // A node that has lost its disk doesn't reply to heartbeats, so its receipt would never arrive.
         let is_awaited = self.detector.is_alive(to) && pages.missing().contains(to);
@@ -110,7 +126,31 @@ impl<V: Value> Replica<V> {
             return false;
         }
         pages.ask(NodeSet::only(to), self.reads.round());
-        page_ends.insert(to, end);
+        page_ends.insert(to, self.learner.page_end(first, partial));
+        true
+    }
+
+    /// Like `may_send_page`, but tracks each reply separately, including those with parts of a snapshot. A learner that
+    /// detects loss retries an early gap while later pages are still on their way, and must not have to wait for them.
+    fn may_send_range(&mut self, to: NodeId, first: Slot, partial: Option<(Slot, u64)>) -> bool {
+        if !self.detector.is_alive(to) {
+            return true; // its receipt may never arrive
+        }
+
+        let (snapshot, start, end) = match partial {
+            _ if self.learner.first() <= first => (None, first.0, self.learner.page_end(first, partial).0),
+            Some((upto, bytes)) if 0 < bytes => (Some(upto), bytes, bytes.saturating_add((PART * PARTS) as u64)),
+            // A request for any slot that the snapshot has replaced gets the snapshot's beginning.
+            Some(_) | None => (None, 0, self.learner.first().0),
+        };
+        let replies = self.in_flight.replies.entry(to).or_default();
+        if replies.iter().any(|reply| reply.snapshot == snapshot && reply.start <= start && start < reply.end) {
+            return false;
+        }
+
+        let round = self.reads.round();
+        replies.push(Reply { snapshot, start, end, round });
+        self.in_flight.pages.ask(NodeSet::only(to), round);
         true
     }
 
@@ -118,11 +158,15 @@ impl<V: Value> Replica<V> {
     pub(crate) fn note_receipt(&mut self, from: NodeId, round: u64) {
         self.in_flight.proposals.answer(from, round);
         self.in_flight.pages.answer(from, round);
+        if let Some(replies) = self.in_flight.replies.get_mut(&from) {
+            replies.retain(|reply| round <= reply.round);
+        }
     }
 
     /// Called when `node` has lost its disk. It won't reply to heartbeats until it has fetched the values.
     pub(crate) fn expect_no_receipt(&mut self, node: NodeId) {
         self.in_flight.page_ends.remove(&node);
+        self.in_flight.replies.remove(&node);
     }
 }
 
@@ -131,6 +175,9 @@ impl Hash for InFlight {
     fn hash<H: Hasher>(&self, state: &mut H) {
         if self.proposals.are_on() {
             (&self.proposals, &self.pages, &self.page_ends).hash(state);
+        }
+        if !self.replies.is_empty() {
+            self.replies.hash(state);
         }
     }
 }
