@@ -171,8 +171,9 @@ impl Requests {
         self.unsent.insert(slot.0);
     }
 
-    /// Returns the fields of the next `Fetch` to send, and records its items as sent.
-    pub(super) fn next_fetch(&mut self, learned: Slot) -> Option<(Slot, Option<(Slot, u64)>)> {
+    /// Returns the fields of the next `Fetch` to send, and records its items as sent. `was_idle` is true if no items
+    /// were outstanding before this step.
+    pub(super) fn next_fetch(&mut self, learned: Slot, was_idle: bool) -> Option<(Slot, Option<(Slot, u64)>)> {
         while let Some(item) = self.outstanding.pop_due() {
             self.unsent.insert(item);
         }
@@ -183,15 +184,14 @@ impl Requests {
         }
 
         let first = *self.unsent.first()?;
-        let is_only_request = self.outstanding.is_empty();
         let mut end = first;
         while self.unsent.remove(&end) {
             self.outstanding.sent(end);
             end += 1;
         }
 
-        // If no later slot is known or requested, the reply may as well include values that were chosen meanwhile.
-        let held = if is_only_request && end == self.next { Held::Nothing } else { Held::Value(Slot(end)) };
+        // The last of a transfer's first requests may as well include the values that have been chosen meanwhile.
+        let held = if was_idle && end == self.next { Held::Nothing } else { Held::Value(Slot(end)) };
         Some((Slot(first), held.to_field()))
     }
 

@@ -118,13 +118,14 @@ impl<V: Value> Learner<V> {
         let end = if self.requests.are_proposals_late() { self.goal.min(self.proposed.end()) } else { self.goal };
 
         self.follow_log();
+        let was_idle = !self.requests.is_waiting();
         while let Some(slot) = self.requests.next_slot(end) {
             if !self.open.is_chosen(slot) {
                 self.requests.add(slot);
             }
         }
 
-        while let Some((from, partial)) = self.requests.next_fetch(self.learned()) {
+        while let Some((from, partial)) = self.requests.next_fetch(self.learned(), was_idle) {
             out.send(self.requests.source, Message::Fetch { from, partial });
         }
     }

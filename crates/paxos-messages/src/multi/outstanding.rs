@@ -13,8 +13,8 @@ use super::Patience;
 ///
 /// - **An item is overtaken** by one that was sent later. It is probably lost, so the node retries it promptly.
 /// - **Nothing arrives.** The items may still be queued, and copies would only lengthen the queue. The node backs off
-///   (see [`Patience`]) and retries only the first and the last item, along with any that have been overtaken before. If
-///   all items were lost, the last one now overtakes the others. If only the first one arrives, the next timeout
+///   (see [`Patience`]) and retries only the first and the last item, along with any that have been overtaken before.
+///   If all items were lost, the last one now overtakes the others. If only the first one arrives, the next timeout
 ///   retries a limited number of items from the front.
 ///
 /// Items must first be sent in the order of their numbers. A protocol has no clock, so the node calls

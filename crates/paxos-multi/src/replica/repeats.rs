@@ -133,10 +133,6 @@ impl<V: Value> Replica<V> {
     /// Like `may_send_page`, but tracks each reply separately, including those with parts of a snapshot. A learner that
     /// detects loss retries an early gap while later pages are still on their way, and must not have to wait for them.
     fn may_send_range(&mut self, to: NodeId, first: Slot, partial: Option<(Slot, u64)>) -> bool {
-        if !self.detector.is_alive(to) {
-            return true; // its receipt may never arrive
-        }
-
         let (snapshot, start, end) = match partial {
             _ if self.learner.first() <= first => (None, first.0, self.learner.page_end(first, partial).0),
             Some((upto, bytes)) if 0 < bytes => (Some(upto), bytes, bytes.saturating_add((PART * PARTS) as u64)),
@@ -144,10 +140,15 @@ impl<V: Value> Replica<V> {
             Some(_) | None => (None, 0, self.learner.first().0),
         };
         let replies = self.in_flight.replies.entry(to).or_default();
-        if replies.iter().any(|reply| reply.snapshot == snapshot && reply.start <= start && start < reply.end) {
+        let is_sent =
+            replies.iter().any(|reply| reply.snapshot == snapshot && reply.start <= start && start < reply.end);
+        if is_sent && self.detector.is_alive(to) {
             return false;
         }
 
+        if replies.len() == MAX_REPLIES {
+            replies.remove(0);
+        }
         let round = self.reads.round();
         replies.push(Reply { snapshot, start, end, round });
         self.in_flight.pages.ask(NodeSet::only(to), round);
@@ -169,6 +170,9 @@ impl<V: Value> Replica<V> {
         self.in_flight.replies.remove(&node);
     }
 }
+
+/// The most replies that a leader remembers for one node. After losing its disk, a node fetches but sends no receipts.
+const MAX_REPLIES: usize = 256;
 
 /// Hashes nothing if receipts are disabled, for the same reason as the hash of [`Receipts`].
 impl Hash for InFlight {

@@ -31,10 +31,10 @@ pub fn shipped() -> Vec<Claim> {
     vec![
         claim("shipped-read-short", three, Protocol::Apart(reads), 50_943)
             .about("3-node log: 2 leaders, 1 command, 2 reads, no messages from n2 to n1 *"),
-        claim("shipped-crash-short", crash, Multi(one.clone()), 41_570)
+        claim("shipped-crash-short", crash, Multi(one.clone()), 41_574)
             .about("3-node log: 1 leader, 1 command, 1 read, 1 crash *")
             .up_to(15),
-        claim("shipped-members-short", three, Answered(1, apart), 41_729)
+        claim("shipped-members-short", three, Answered(1, apart), 49_923)
             .about("voters change from n1 to n2, n3: 1 read *")
             .up_to(18),
         claim("shipped-raft-read-short", three, RaftApart(raft_reads), 3_350)

@@ -73,6 +73,19 @@ fn early_parts_of_one_sender_are_not_joined_to_those_of_another() {
     assert!(told(&learner) == [Output::Installed { upto: Slot(5), state: vec![2; total as usize].into() }]);
 }
 
+/// A duplicate of the first part makes the learner discard the others, so it must request them again.
+#[test]
+fn a_transfer_that_restarts_requests_all_parts_again() {
+    let total = 1 + 100 * PART as u64;
+    let first = Message::Snapshot(part(Slot(5), total, 0, &[7]));
+    let mut learner = detecting();
+    receive(&mut learner, LEADER, first.clone());
+    receive(&mut learner, LEADER, Message::Snapshot(part(Slot(5), total, 1, &[7; PART])));
+
+    let out = receive(&mut learner, LEADER, first);
+    assert_eq!(out.sends[0].message, Message::Fetch { from: Slot(0), partial: Some((Slot(5), 1)) });
+}
+
 #[test]
 fn parts_that_arrive_in_reverse_order_are_recorded_in_order() {
     let state = Bytes::from((0..5 * PART).map(|index| (index % 251) as u8).collect::<Vec<_>>());
