@@ -244,7 +244,7 @@ fn interrupted_transfer<P: Log>(equal_snapshots: bool) -> (u8, u8) {
     for _ in 0..3 {
         let upto = cluster.ten_commands();
         for id in [N1, N2] {
-            cluster.node(id).request(Request::Compact { upto, state: vec![id.0; 20 * PART].into() });
+            cluster.node(id).request(Request::Compact { upto, state: vec![id.0; 100 * PART].into() });
         }
     }
     cluster.start(N3, false);
@@ -255,7 +255,7 @@ fn interrupted_transfer<P: Log>(equal_snapshots: bool) -> (u8, u8) {
     }));
     cluster.running.remove(&N1);
     let installed = |(id, output)| match output {
-        Output::Installed { state, .. } if id == N3 => Some((state.as_slice()[0], state.as_slice()[20 * PART - 1])),
+        Output::Installed { state, .. } if id == N3 => Some((state.as_slice()[0], state.as_slice()[100 * PART - 1])),
         _ => None,
     };
     let live = cluster.run(5_000).into_iter().find_map(installed).expect("n3 installs a snapshot");

@@ -103,7 +103,7 @@ fn the_host_holds_and_few_seeds_pass_a_limit_of_the_manual() {
     }
 }
 
-/// The first of these seeds in which `mutant` fails.
+/// The first seed in which `mutant` fails.
 fn kill(mutant: Undone) -> (Combination, Violation) {
     kill_in(mutant.protocol(), &mutant.to_string())
 }
@@ -111,8 +111,9 @@ fn kill(mutant: Undone) -> (Combination, Violation) {
 fn kill_in(protocol: &str, mutant: &str) -> (Combination, Violation) {
     let plan = Plan { protocol: Some(protocol.to_owned()), mutant: Some(mutant.to_owned()), ..Plan::default() };
     let fails = |run: Combination| run.run(Wanted::default()).violation.map(|violation| (run, violation));
-    let (run, violation) =
-        seeds(Some(protocol)).map(|seed| plan.draw(seed)).find_map(fails).expect("the mutant survives");
+    // X1 needs a rare coincidence, and any change to the timing of a protocol changes the seeds in which it occurs.
+    let seeds = if mutant == "X1" { 0..5_000 } else { seeds(Some(protocol)) };
+    let (run, violation) = seeds.map(|seed| plan.draw(seed)).find_map(fails).expect("the mutant survives");
     println!("{mutant}, seed {}: {violation}\n{run}", run.seed);
     (run, violation)
 }

@@ -39,7 +39,7 @@ const ROWS: [Row; 11] = [
     row("reordering", Link { jitter: 20, ..PERFECT }, 1.5, 500, 1.5),
     row("reordering, 5% loss", Link { jitter: 20, loss_percent: 5, ..PERFECT }, 1.5, 2_000, 2.0),
     row("slow", SLOW, 1.2, 500, 1.5),
-    row("slow, 5% loss", Link { loss_percent: 5, ..SLOW }, 1.5, 4_000, 2.0),
+    row("slow, 5% loss", Link { loss_percent: 5, ..SLOW }, 1.5, 2_000, 2.0),
     row("slow, small messages first", Link { small_first: true, ..SLOW }, 1.2, 500, 1.5),
     row("very slow", VERY_SLOW, 1.3, 500, 1.5),
     row("very slow, small messages first", Link { small_first: true, ..VERY_SLOW }, 1.2, 500, 1.5),
@@ -50,17 +50,20 @@ struct Column {
     name: &'static str,
     /// The number of large messages that have to cross one link after another.
     in_sequence: u64,
+    /// How many more there may be if messages are lost.
+    after_loss: u64,
     run: fn(&Trial) -> Cost,
 }
 
 const COLUMNS: [Column; 6] = [
-    Column { name: "catch-up", in_sequence: BACKLOG, run: catch_up },
-    Column { name: "snapshot", in_sequence: PARTS, run: snapshot::<Multi> },
-    Column { name: "Raft snapshot", in_sequence: PARTS, run: snapshot::<Raft> },
-    Column { name: "election", in_sequence: 2 * WINDOW, run: election },
-    Column { name: "load", in_sequence: COMMANDS, run: load },
-    // The old leader's queue, the promises, and the new leader's proposals.
-    Column { name: "failover", in_sequence: 3 * WINDOW, run: failover },
+    Column { name: "catch-up", in_sequence: BACKLOG, after_loss: 0, run: catch_up },
+    Column { name: "snapshot", in_sequence: PARTS, after_loss: 0, run: snapshot::<Multi> },
+    Column { name: "Raft snapshot", in_sequence: PARTS, after_loss: 0, run: snapshot::<Raft> },
+    Column { name: "election", in_sequence: 2 * WINDOW, after_loss: 0, run: election },
+    Column { name: "load", in_sequence: COMMANDS, after_loss: 0, run: load },
+    // The old leader's queue, the promises, and the new leader's proposals. The load saturates a slow link, so a
+    // follower with a gap falls several windows behind. The election must report and re-propose all of those slots.
+    Column { name: "failover", in_sequence: 3 * WINDOW, after_loss: 8 * WINDOW, run: failover },
 ];
 
 const SEEDS: u64 = 3;
@@ -197,7 +200,8 @@ fn cell(row: &Row, column: &Column, perfect: &[(usize, Cost)], failures: &mut Ve
     let mut highest_ratio = 0.0_f64;
     for &(nodes, perfect) in perfect {
         // Even without loss, the messages have to wait for each other on a slow link.
-        let ideal = perfect.time + column.in_sequence * row.link.per_large;
+        let in_sequence = column.in_sequence + if 0 < row.link.loss_percent { column.after_loss } else { 0 };
+        let ideal = perfect.time + in_sequence * row.link.per_large;
         let limit = (row.time_factor * ideal as f64) as u64 + row.slack;
         let Cost { time, traffic } = worst(column, nodes, row.link, limit);
         let ratio = traffic as f64 / perfect.traffic as f64;
