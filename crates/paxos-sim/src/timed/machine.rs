@@ -146,6 +146,8 @@ pub(super) struct Excused {
     pub(super) at: Time,
     /// Whether a slot was learned after the end of all faults. From then on, the load may have no more requests.
     pub(super) is_final: bool,
+    /// The largest factor by which the nodes have lengthened their timers since then.
+    pub(super) stretch: u32,
 }
 
 /// The messages to a leader that [`Aim::HeldAnswers`] holds back, with their sizes.

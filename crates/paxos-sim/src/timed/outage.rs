@@ -14,7 +14,7 @@ impl<S: System + ?Sized> Engine<'_, S> {
     pub(super) fn judge_outage(&mut self, has_decided: bool) {
         let Some(timeout) = self.system.election_timeout().filter(|_| !self.excused.is_final) else { return };
         if has_decided || self.has_fault() {
-            self.excused = Excused { at: self.now, is_final: has_decided && self.mended.is_some() };
+            self.excused = Excused { at: self.now, stretch: 0, is_final: has_decided && self.mended.is_some() };
             self.new.ballots.clear();
             return;
         }
@@ -25,7 +25,9 @@ impl<S: System + ?Sized> Engine<'_, S> {
         if outage < timeout {
             return;
         }
-        let allowed = timeout * timeouts * self.stretch() + BETWEEN_REQUESTS;
+        // A successful election ends the backoff, but the time that the long timers have already taken still counts.
+        self.excused.stretch = self.excused.stretch.max(self.stretch());
+        let allowed = timeout * timeouts * self.excused.stretch + BETWEEN_REQUESTS;
         if allowed < outage && self.violation.is_none() {
             let (since, allowed) = (Duration::from_nanos(self.excused.at).as_millis(), allowed.as_millis());
             let what = format!("an outage: no fault and no decision since {since} ms, for more than {allowed} ms");
