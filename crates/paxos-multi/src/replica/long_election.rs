@@ -130,11 +130,9 @@ impl<V: Value> Replica<V> {
             return;
         }
         let detects_loss = self.detects_loss();
-        // On a slow link, even the first reply can outlast the election timeout.
-        let is_long = has_more_pages || detects_loss && until != Until::End;
         let election = &mut self.long_election;
         if election.received.is_empty() {
-            if !is_long {
+            if !has_more_pages {
                 return;
             }
             out.set_timer(Timer::Heartbeat);

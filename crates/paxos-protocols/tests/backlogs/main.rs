@@ -130,18 +130,6 @@ fn a_candidate_does_not_flood_a_slow_link() {
     }
 }
 
-/// The promise consists of a single reply, which takes several election timeouts to arrive.
-#[test]
-fn a_short_promise_arrives_on_a_slow_link() {
-    for seed in 0..SEEDS {
-        let mut cluster = Cluster::<multi::Replica<u64>>::new(64, seed);
-        cluster.leave_open(7);
-        cluster.link.per_large = 150;
-        cluster.link.small_first = true;
-        cluster.await_within(3_000, &format!("short promise, seed {seed}"), has_leader);
-    }
-}
-
 /// The round trip of 200 ms spans five heartbeat intervals, so several keep-alives are always in flight. Nothing is
 /// lost.
 #[test]
