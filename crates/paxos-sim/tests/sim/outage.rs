@@ -4,7 +4,7 @@
 use std::{ops::RangeInclusive, time::Duration};
 
 use paxos_messages::{Ballot, Fact, Memory, Observed, Phase, Slot};
-use paxos_process::{EffectsOf, Event, EventOf, NodeId, NodeSet, Process};
+use paxos_process::{EffectsOf, Event, EventOf, NodeId, NodeSet, Process, Wait};
 use paxos_quorums::Quorums;
 use paxos_sim::{
     Disk, Happening, Setting, Watch, World,
@@ -114,6 +114,15 @@ fn a_ballot_counts_only_if_it_is_still_in_use_after_the_fault() {
     assert_reported_at(&Cluster::doing([during, after]).run(lossy, 0).0, FAULTS_END + LIMIT + ELECTION_TIMEOUT);
 }
 
+/// Timers that adapt may take twice their setting, and twice as long again after each failed ballot.
+#[test]
+fn the_end_of_a_backoff_does_not_shorten_the_limit() {
+    let failed_ballot = (100 * MS, N1, Action::SetTimer);
+    let election = (1_000 * MS, N1, Action::Lead);
+    let cluster = Cluster { adapts_timers: true, ..Cluster::doing([failed_ballot, election]) };
+    assert_reported_at(&cluster.run(calm(), 0).0, LIMIT + 6 * ELECTION_TIMEOUT);
+}
+
 /// Checks that the outage is measured from the last message or timer. Delays are random, so this considers only the
 /// seeds that delay this event well beyond the end of the faults.
 #[track_caller]
@@ -147,11 +156,17 @@ struct Cluster {
     schedule: Schedule,
     cuts: Vec<(Duration, NodeId, NodeId)>,
     aims: Vec<Aim>,
+    adapts_timers: bool,
 }
 
 impl Cluster {
     fn doing(actions: impl IntoIterator<Item = (Duration, NodeId, Action)>) -> Self {
-        Self { schedule: Schedule(actions.into_iter().collect()), cuts: Vec::new(), aims: Vec::new() }
+        Self {
+            schedule: Schedule(actions.into_iter().collect()),
+            cuts: Vec::new(),
+            aims: Vec::new(),
+            adapts_timers: false,
+        }
     }
 
     fn just_before_faults_end(actions: impl IntoIterator<Item = Action>) -> Self {
@@ -175,7 +190,7 @@ impl System for Cluster {
     }
 
     fn make(&self, _: NodeId) -> Puppet {
-        Puppet
+        Puppet { leads: false }
     }
 
     fn clock(&self, (): ()) -> RangeInclusive<Duration> {
@@ -196,6 +211,10 @@ impl System for Cluster {
 
     fn aims(&self) -> &[Aim] {
         &self.aims
+    }
+
+    fn measures_delays(&self) -> bool {
+        self.adapts_timers
     }
 
     fn election_timeout(&self) -> Option<Duration> {
@@ -242,7 +261,9 @@ impl Watch<Puppet> for LastEvent {
 
 /// A process that does only what its requests tell it to do. All messages go to n2.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-struct Puppet;
+struct Puppet {
+    leads: bool,
+}
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 enum Action {
@@ -252,6 +273,8 @@ enum Action {
     Prepare(u64),
     SetTimer,
     CancelTimer,
+    /// Sets the timer as a leader does, which ends the backoff.
+    Lead,
 }
 
 impl Process for Puppet {
@@ -271,7 +294,15 @@ impl Process for Puppet {
             }
             Action::SetTimer => out.set_timer(()),
             Action::CancelTimer => out.cancel_timer(()),
+            Action::Lead => {
+                self.leads = true;
+                out.set_timer(());
+            }
         }
+    }
+
+    fn wait(&self, (): ()) -> Option<Wait> {
+        Some(if self.leads { Wait::Contact } else { Wait::Ballot })
     }
 
     fn replay(&mut self, _: u8) {}
