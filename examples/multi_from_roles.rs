@@ -97,6 +97,7 @@ impl Node {
         let quorums = Quorums::majority(NodeSet::first(3)).expect("three nodes have majorities");
         let (window, retain) = (8, 0); // how many slots may be in flight, and how many are kept after a snapshot
         let proposer = Proposer::new(id, quorums, window);
+        // Without loss detection, every lost value would stall the learner until a timeout.
         let learner = Learner::new(quorums, retain).with_loss_detection(true);
         Self {
             proposer,

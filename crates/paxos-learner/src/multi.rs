@@ -42,12 +42,13 @@ use self::{
 ///
 /// # Essential methods
 ///
-/// Besides `step`, `replay` and `checkpoint` from [`Process`], a node needs seven methods:
+/// Besides `step`, `replay` and `checkpoint` from [`Process`], a node needs eight methods:
 ///
 /// - [`new`](Self::new) creates the learner, and [`with_loss_detection`](Self::with_loss_detection) prepares it for a
 ///   real network.
 /// - [`learned`](Self::learned) and [`chosen`](Self::chosen) expose the log to the proposer and for use in heartbeats.
 /// - [`fetch_again`](Self::fetch_again) requests missing values. Call it at regular intervals.
+/// - [`voters`](Self::voters) supplies the votes that `Proposer::retransmit_lost` needs.
 /// - [`note_chosen_below`](Self::note_chosen_below) tells a new leader's learner which values it is missing.
 /// - [`tell`](Self::tell) redelivers the log to the application after a restart.
 ///
@@ -66,7 +67,7 @@ use self::{
 ///   [`progress`](Self::progress), [`with_equal_snapshots`](Self::with_equal_snapshots),
 ///   [`has_equal_snapshots`](Self::has_equal_snapshots).
 /// - **Log compaction**: [`first`](Self::first), [`learned_by_all`](Self::learned_by_all).
-/// - **Reducing the leader's work**: [`voters`](Self::voters), [`is_chosen_in`](Self::is_chosen_in).
+/// - **Reducing the leader's work**: [`is_chosen_in`](Self::is_chosen_in).
 /// - **Membership changes**: [`set_voters`](Self::set_voters), [`receive`](Self::receive),
 ///   [`answer_fetch`](Self::answer_fetch), [`receive_snapshot`](Self::receive_snapshot).
 /// - **Inspection**: [`learned_in`](Self::learned_in).

@@ -9,9 +9,9 @@
 //!   Simple*, §3).
 //! - It pipelines its proposals, working on as many slots concurrently as its *window* allows.
 //!
-//! `Request::Campaign` starts an election, `Request::Propose` proposes a command, and `Timer::Heartbeat` retransmits
-//! proposals that don't have enough votes yet. The [crate documentation](crate#messages-for-a-log) describes the
-//! messages.
+//! `Request::Campaign` starts an election, and `Request::Propose` proposes a command, or is refused while the window is
+//! full. [`Proposer::retransmit_lost`] retransmits proposals that don't have enough votes yet. The
+//! [crate documentation](crate#messages-for-a-log) describes the messages.
 
 mod election;
 
