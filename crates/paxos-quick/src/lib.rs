@@ -117,7 +117,7 @@ impl Laboratory {
 }
 
 fn elsewhere() -> anyhow::Result<ExitCode> {
-    anyhow::bail!("this program does not contain this command: use `cargo paxos`")
+    anyhow::bail!("this binary was built without this command\nhelp: run the command with `cargo paxos`")
 }
 
 /// Runs the command on the command line of this process. `--help` explains the exit codes.

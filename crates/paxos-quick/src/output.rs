@@ -63,7 +63,11 @@ impl Directory {
     ///
     /// If the directory is not empty.
     pub fn check(named: &Path, option: &str) -> anyhow::Result<()> {
-        ensure!(is_empty(named), "{} is not empty: use a new directory for {option}", named.display());
+        ensure!(
+            is_empty(named),
+            "{} is not empty\nhelp: specify a new or empty directory with {option}",
+            named.display()
+        );
         Ok(())
     }
 

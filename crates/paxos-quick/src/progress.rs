@@ -23,7 +23,7 @@ const INTERRUPTED: i32 = 128 + 2;
 /// If `doing` or `things` contains a brace.
 #[must_use]
 pub fn bar(doing: &str, things: &str, many: u64, quiet: bool) -> ProgressBar {
-    let style = format!("{doing} {{bar:30}} {{pos}}/{{len}} {things}, {{per_sec}}, {{eta}} to go{{msg}}");
+    let style = format!("{doing} {{bar:30}} {{pos}}/{{len}} {things}, {{per_sec}}, {{eta}} remaining{{msg}}");
     styled_bar(&style, many, quiet)
 }
 
@@ -59,6 +59,6 @@ pub fn stop_on_interrupt() -> anyhow::Result<Arc<AtomicBool>> {
             exit(INTERRUPTED);
         }
     };
-    ctrlc::set_handler(interrupted).context("cannot listen for Ctrl-C")?;
+    ctrlc::set_handler(interrupted).context("cannot install a handler for Ctrl-C")?;
     Ok(stop)
 }

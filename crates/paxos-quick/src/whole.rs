@@ -52,8 +52,8 @@ pub fn replay(run: &Run, text: &str) -> anyhow::Result<ExitCode> {
     if run.file.is_file() {
         return self::run(&SMALL);
     }
-    let mut copy = tempfile::NamedTempFile::new().context("cannot copy the script")?;
-    copy.write_all(text.as_bytes()).context("cannot copy the script")?;
+    let mut copy = tempfile::NamedTempFile::new().context("cannot create a temporary file for the script")?;
+    copy.write_all(text.as_bytes()).context("cannot copy the script to a temporary file")?;
     let mut command = Command::new(build(&SMALL)?);
     let is_script = |argument: &OsString| *argument == run.file;
     command.args(env::args_os().skip(1).map(|it| if is_script(&it) { copy.path().into() } else { it }));
@@ -63,7 +63,7 @@ pub fn replay(run: &Run, text: &str) -> anyhow::Result<ExitCode> {
 /// Starts another program, waits until it ends, and returns its exit code. At Ctrl-C, both programs receive the signal.
 /// This one ignores it, and the other one decides what to do.
 pub(crate) fn wait_for(mut command: Command) -> anyhow::Result<ExitCode> {
-    ctrlc::set_handler(|| {}).context("cannot listen for Ctrl-C")?;
+    ctrlc::set_handler(|| {}).context("cannot install a handler for Ctrl-C")?;
     let status = command.status().with_context(|| format!("cannot start {}", command.get_program().display()))?;
     let code = status.code().and_then(|code| u8::try_from(code).ok());
     Ok(code.map_or(ExitCode::FAILURE, ExitCode::from))
@@ -72,8 +72,10 @@ pub(crate) fn wait_for(mut command: Command) -> anyhow::Result<ExitCode> {
 /// Builds the program with cargo, and returns its path. Cargo shows its progress, and does nothing if the program is up
 /// to date.
 pub(crate) fn build(program: &Program) -> anyhow::Result<PathBuf> {
-    let root =
-        workspace::root().context("this command needs the sources of this program: run `cargo paxos` in a clone")?;
+    let root = workspace::root().context(
+        "cannot find the source code that this command is built from\n\
+         help: run `cargo paxos` in a clone of the repository",
+    )?;
     let is_built = env::current_exe().ok().and_then(|this| Some(this.parent()?.parent()?.join(program.path)));
     if !is_built.is_some_and(|program| program.with_extension(env::consts::EXE_EXTENSION).exists()) {
         on_stderr(program.first_use);
@@ -86,12 +88,12 @@ pub(crate) fn build(program: &Program) -> anyhow::Result<PathBuf> {
     }
     build.args(program.options).env("PAXOS_WITHOUT_COMMIT", "1"); // see `version.rs`
     build.arg("--message-format=json-render-diagnostics").stdin(Stdio::null()).stderr(Stdio::inherit());
-    let built = build.output().with_context(|| format!("cannot start cargo, which builds {}", program.package))?;
+    let built = build.output().with_context(|| format!("cannot start cargo to build {}", program.package))?;
     if !built.status.success() {
-        bail!("cannot build {}: see the messages of cargo above", program.package);
+        bail!("cannot build {}: see cargo's errors above", program.package);
     }
     let program = executable(&String::from_utf8_lossy(&built.stdout));
-    program.context("cargo has built the program, but it did not report where it is")
+    program.context("cargo built the program but did not report its path")
 }
 
 /// A program that is built when it is first used.

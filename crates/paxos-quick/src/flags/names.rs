@@ -49,7 +49,8 @@ impl FromStr for Mutant {
 
     fn from_str(text: &str) -> Result<Self, String> {
         if let Ok((name, _)) = find("undone", text) {
-            return Err(format!("only a sweep has {name}: `{} sweep --mutant {name} --seeds 0..1000`", called()));
+            let command = format!("{} sweep --mutant {name} --seeds 0..1000", called());
+            return Err(format!("the mutant {name} is available only in sweeps\nhelp: run `{command}`"));
         }
         let (name, protocol) = find("mutant", text)?;
         Ok(Self { name, protocol })
@@ -64,7 +65,7 @@ pub(super) fn check_protocol(mutant: Option<Mutant>, protocol: &str) -> Result<(
             let (its, paxos) = (other.protocol, called());
             let see =
                 if find("undone", other.name).is_ok() { "sweep --help".to_owned() } else { format!("mutants {other}") };
-            Err(format!("{other} is a mutant of protocol {its}: see `{paxos} {see}`"))
+            Err(format!("{other} is a mutant of protocol {its}, not {protocol}\nhelp: see `{paxos} {see}`"))
         }
     }
 }
