@@ -46,6 +46,8 @@ pub struct Outcome {
 }
 
 /// The name for the number of runs that have ended at a limit of the manual.
+///
+/// Don't reword it: `paxos merge` looks up this key in the files that `paxos sweep --out` has saved.
 pub const BEYOND_A_LIMIT: &str = "runs beyond a limit of the manual";
 
 /// The cluster for which the operator has set up a node. Only the judge knows this: all clusters have the same name and

@@ -46,6 +46,8 @@ pub struct Outcome {
 }
 
 /// The name for the number of histories that were too hard to check.
+///
+/// Don't reword it: `paxos merge` looks up this key in the files that `paxos sweep --out` has saved.
 pub const UNDECIDED: &str = "histories too hard to judge";
 
 /// The names for the counts of the clients of a store.

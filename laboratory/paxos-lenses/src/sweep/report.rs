@@ -315,6 +315,15 @@ mod tests {
         assert_eq!([1, 2].map(|runs| ended_early(runs).exit_code()), [ExitCode::SUCCESS, UNDECIDED.into()]);
     }
 
+    /// If one of these keys changed, `merge` would report that an undecided sweep in an existing file has passed.
+    #[test]
+    fn the_keys_in_saved_reports_still_decide_the_verdict() {
+        for key in ["histories too hard to judge", "runs beyond a limit of the manual"] {
+            let saved = Report { counts: [(key.to_owned(), 2)].into(), ..report((0, 2)) };
+            assert_eq!(saved.exit_code(), ExitCode::from(UNDECIDED), "{key}");
+        }
+    }
+
     #[test]
     fn parts_of_different_sweeps_are_refused() {
         let part = report((10, 20));
