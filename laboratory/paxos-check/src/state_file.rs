@@ -214,7 +214,8 @@ fn refused(path: &Path, what: &str) -> io::Error {
     io::Error::other(format!("{} {what}", path.display()))
 }
 
-/// A description of the search, with one property in each line.
+/// A description of the search, with one property in each line. A resumed search compares it with the description in
+/// its file, so rewording it would make saved files unusable.
 pub(crate) fn text<P: Checkable>(
     model: &str,
     initial: &World<P>,

@@ -27,6 +27,21 @@ fn model() -> (Basic, Bounds<Request<char>>) {
     (World::new(setting, |id| Replica::new(id, quorums)), Bounds::requests(requests))
 }
 
+/// A resumed search compares this text with the one in its file.
+#[test]
+fn the_description_of_a_search_keeps_its_wording() {
+    let directory = tempfile::tempdir().expect("a temporary directory");
+    let file = directory.path().join("states");
+    let invariants = vec![Invariant::Agreement, Invariant::Validity];
+    search(&file, &Limits { depth: 1, invariants, ..Limits::default() }).expect("a new file");
+
+    let bytes = fs::read(&file).expect("the file");
+    let text = String::from_utf8_lossy(&bytes);
+    for part in ["model basic\nsetting ", "\nbounds ", "\ninvariants Agreement Validity\nworld ", "\nbatches of "] {
+        assert!(text.contains(part), "{part:?} is missing from {text:?}");
+    }
+}
+
 /// The path of a new file in its own temporary directory.
 fn new_file() -> (TempDir, PathBuf) {
     let directory = tempfile::tempdir().expect("a temporary directory");

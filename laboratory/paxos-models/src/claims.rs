@@ -146,6 +146,7 @@ impl Claim {
         let (search, options) = (Search { setting: self.setting, limits, file, tell }, multi::Options::default());
         let log = |id, quorums| multi::Replica::new(id, quorums, options).tuned(self.tuning);
         let raft = |id, quorums| raft::Replica::new(id, quorums, options).tuned(self.tuning);
+        // A state file stores the name of its model and a resumed search compares it, so these names must not change.
         match &self.protocol {
             Protocol::Basic(bounds) => search.run("basic", bounds, paxos::basic::Replica::new),
             Protocol::Fast(bounds) => search.run("fast", bounds, paxos::fast::Replica::new),

@@ -270,6 +270,10 @@ pub(super) fn select(text: &str, messages: &[String]) -> Option<usize> {
 }
 
 /// Collects the lines below a command.
+///
+/// These lines are a file format, so their wording must not change. The parser recognises them by their first words.
+/// [`golden`](crate::golden) and the tests that `paxos trace --format test` generates compare them byte for byte with
+/// scripts that users have saved.
 struct EventLines<P: Scriptable> {
     text: String,
     /// Whether to write the messages that arrive. This is not needed if the command names them.

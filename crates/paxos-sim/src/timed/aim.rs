@@ -41,7 +41,8 @@ impl Aim {
         self.names()[0]
     }
 
-    /// The name in reports.
+    /// The name in reports. It is also a key in their JSON, by which `paxos merge` adds up saved results, so it must
+    /// not change.
     #[must_use]
     pub const fn name(self) -> &'static str {
         self.names()[1]

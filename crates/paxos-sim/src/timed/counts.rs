@@ -17,7 +17,8 @@ macro_rules! kinds {
             /// All kinds: first the faults and their consequences, then the normal events.
             pub const ALL: [Self; [$(Self::$kind),*].len()] = [$(Self::$kind),*];
 
-            /// The name in reports.
+            /// The name in reports. It is also a key in their JSON, by which `paxos merge` adds up saved results, so
+            /// it must not change.
             #[must_use]
             pub const fn name(self) -> &'static str {
                 match self { $(Self::$kind => $name,)* }

@@ -1,7 +1,7 @@
 //! The small claims hold, with exactly the expected number of states, and the book shows the same numbers.
 //! `cargo paxos check claims` also checks the larger claims.
 
-use std::fs;
+use std::{collections::BTreeSet, fs, path::Path, process};
 
 use paxos::members::Changeable as _;
 use paxos_check::{Limits, Verdict, check};
@@ -20,6 +20,24 @@ use crate::is_full;
 
 /// The maximum number of states of a claim that is searched without `PAXOS_FULL`.
 const SMALL: usize = 60_000;
+
+/// A search can only resume from a state file that has the same model name.
+#[test]
+fn the_models_keep_their_names_in_state_files() {
+    let file = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("model-{}.states", process::id()));
+    let mut names = BTreeSet::new();
+    for claim in claims::all() {
+        claim.check(Some(&file), &Limits { states: 1, ..Limits::default() }, &mut |_| {}).expect("a new file");
+        let bytes = fs::read(&file).expect("the file");
+        fs::remove_file(&file).expect("the file");
+        // The description follows 16 bytes of binary header.
+        names.extend(String::from_utf8_lossy(&bytes[16..]).lines().next().map(str::to_owned));
+    }
+    let expected = "basic; cas; epaxos; fast; late expiry; log of basic; log of fast; multi; multi, apart; multi, \
+                    changing; multi, changing, answered; multi, quiet; multi, quiet, thrifty; raft; raft, apart; raft, \
+                    changing; small";
+    assert_eq!(names, expected.split("; ").map(|name| format!("model {name}")).collect::<BTreeSet<_>>());
+}
 
 #[test]
 fn the_small_claims_hold_with_their_number_of_states() {

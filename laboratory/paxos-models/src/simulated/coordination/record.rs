@@ -57,6 +57,7 @@ impl Record {
         (self.revision() - rng.random_range(0..8)).max(1)
     }
 
+    /// `name` becomes a JSON key in the saved results of a sweep, so it must not change.
     pub(super) fn count(&mut self, name: &'static str, number: usize) {
         *self.tally.entry(name).or_default() += number as u64;
     }

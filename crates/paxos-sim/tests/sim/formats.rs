@@ -1,0 +1,80 @@
+//! Texts that saved files contain. They are spelled out here so that `UPDATE_GOLDEN` can't rewrite them.
+
+use paxos_basic::Replica;
+use paxos_sim::{
+    Script, World,
+    timed::{Aim, Kind},
+};
+
+/// Generated tests and golden scripts compare every byte, including the plural in `1 unsynced records`.
+#[test]
+fn the_result_lines_of_a_saved_script_are_reproduced_exactly() {
+    let saved = "\
+protocol basic
+nodes 3
+request n1 propose a
+    disk     n1 writes Round b1.1
+sync n1
+    disk     n1 synced
+    elect    n1 → n1 n2 n3  Prepare b1.1
+drop n1 n1 Prepare
+    lost     n1 → n1  Prepare b1.1
+deliver
+    elect    n2 ← n1  Prepare b1.1
+    disk     n2 writes Promised b1.1
+    elect    n3 ← n1  Prepare b1.1
+    disk     n3 writes Promised b1.1
+crash n2
+    crash    n2 forgets 1 unsynced records
+restart n2
+    restart  n2 remembers no promise
+crash n3 keeping 1
+    crash    n3 forgets 0 unsynced records
+restart n3
+    restart  n3 remembers promise b1.1
+cut n1 n2
+    cut      n1 → n2
+heal n1 n2
+    heal     n1 → n2
+";
+    let script = Script::parse(saved).expect("a valid script");
+    let world = World::new(script.header.setting(), |id| Replica::<String>::new(id, script.header.quorums));
+    assert_eq!(script.replay(world, &mut ()).expect("every command is possible").text, saved);
+}
+
+#[test]
+fn the_lines_that_released_versions_print_after_a_script_are_skipped() {
+    let printed = [
+        "    output   n1 learned a",
+        "    violates Agreement",
+        "    crash    n1 loses its disk",
+        "    restart  n1 remembers promise b1.1, vote a in b1.1",
+        " n1      n2      n3",
+        " ✗       │       │            n1 crashes and loses 1 unsynced records",
+        "held: every invariant, after every command",
+    ];
+    for line in printed {
+        let script = Script::parse(&format!("protocol basic\nnodes 3\n{line}\n")).expect(line);
+        assert!(!script.has_commands(), "{line}");
+    }
+}
+
+/// `paxos sim kv` and `paxos sweep` use these names as JSON keys.
+#[test]
+fn the_counters_keep_their_names() {
+    assert_eq!(
+        Kind::ALL.map(Kind::name).join("; "),
+        "messages lost; messages twice; messages very late; one node cut off; one direction cut; two sides; two \
+         sides and a bridge; a chain; a ring; flapping links; clogged links; swizzle-clogs; pauses; slow nodes; \
+         clocks that drift; timers late; crashes; crashes between effects; all crashed at once; restart loops; \
+         failed syncs; full disks; unsynced records kept; torn writes; zero-filled tails; holes in a write; flipped \
+         bits; misdirected blocks; logs cut to nothing; logs cut short; logs refused; disks replaced; recoveries; \
+         checkpoints; ballots opened; promises; proposals; votes; values learned; snapshots taken over; reads \
+         answered"
+    );
+    assert_eq!(
+        Aim::ALL.iter().map(|aim| aim.name()).collect::<Vec<_>>().join("; "),
+        "returns behind a partition; leaders stalled; pauses of several nodes; old copies; power cuts during a \
+         sync; answers held across an election; stalls of disks"
+    );
+}
