@@ -54,12 +54,16 @@ impl fmt::Display for DecodeError {
             Self::Truncated => write!(f, "the payload ends before the value is complete"),
             Self::ClaimsTooMuch => write!(f, "the payload contains a length above the limit of {MAX_PAYLOAD} bytes"),
             Self::Trailing { unread } => write!(f, "the payload has {unread} more bytes after the value"),
-            Self::Malformed(reason) => write!(f, "the payload is not a valid value of the expected type: {reason}"),
+            Self::Malformed(reason) => write!(f, "the payload is not a valid {EXPECTED_TYPE}: {reason}"),
         }
     }
 }
 
 impl Error for DecodeError {}
+
+/// These words must not change. A node that can't decode a request sends this error to the client, and released
+/// versions of `paxos backup` look for them to recognise a node that is too old to send a backup.
+const EXPECTED_TYPE: &str = "value of the expected type";
 
 /// Why a stream cannot be read any further. The beginning of the next frame is unknown, so close the connection and
 /// open a new one.

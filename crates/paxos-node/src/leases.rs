@@ -196,6 +196,12 @@ mod tests {
         open(directory.path(), wait, Duration::ZERO).reported(own).membership
     }
 
+    /// Peers of other versions parse this text in the handshake.
+    #[test]
+    fn the_waiting_time_is_reported_in_the_words_that_peers_expect() {
+        assert_eq!(membership(200 * MS), "2 of 3, with leases and --election from 200ms");
+    }
+
     #[test]
     fn a_lease_is_as_short_as_the_shortest_waiting_time() {
         let directory = tempfile::tempdir().unwrap();

@@ -149,4 +149,5 @@ pub(crate) fn free_space(_path: &Path) -> Option<u64> {
     None
 }
 
+/// The start of the lock file. This text must not change, because every version finds the note right after it.
 pub(crate) const USED: &[u8] = b"This directory holds a write-ahead log: its node has made promises.\n";

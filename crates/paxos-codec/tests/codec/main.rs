@@ -209,3 +209,10 @@ fn long_values_have_the_same_format_without_the_limit() {
     encode(&Word::Text("blue".into()), &mut short).unwrap();
     assert_eq!(encode_long(&Word::Text("blue".into())), Ok(short));
 }
+
+/// Released versions of `paxos backup` look for these words.
+#[test]
+fn an_unknown_variant_is_reported_in_the_words_that_old_clients_expect() {
+    let error = decode::<Word>(&99_u32.to_le_bytes()).unwrap_err().to_string();
+    assert!(error.contains("value of the expected type"), "{error}");
+}

@@ -204,3 +204,19 @@ impl From<ReadError> for ClientError {
 
 /// The maximum length of the reason that the other end gives for a refusal, in characters. The rest is dropped.
 const REASON: usize = 400;
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::link::tls::failure;
+
+    /// Other versions send and compare these texts, so the test spells them out instead of sharing the constants.
+    #[test]
+    fn refusals_keep_the_words_that_other_versions_compare() {
+        let mismatch = |reason: &str| ClientError::Refused(reason.into()).mismatch();
+        assert_eq!(ReadError::from(failure("why")).in_handshake().to_string(), "TLS: why");
+        assert_eq!(mismatch("TLS: why"), Some(Mismatch::Tls));
+        assert_eq!(mismatch("the caller wants cluster \"other\""), Some(Mismatch::Name));
+        assert_eq!(mismatch("the caller does not have the cluster key"), None);
+    }
+}

@@ -229,7 +229,8 @@ impl Hello {
                 Ok(Self { fields: Some(fields), ..hello })
             }
             Some(version) => Err(ReadError::Wrong(format!(
-                "the caller uses version {version} of the protocol, but this node uses {VERSION}"
+                "the caller uses {}, but this node uses version {VERSION}",
+                version_words(version)
             ))),
         }
     }
@@ -315,7 +316,13 @@ fn with_fields<T: DeserializeOwned>(mut payload: &[u8]) -> Result<(T, Fields), R
 
 /// Whether a node refuses a call because it does not understand [`VERSION`]. All earlier versions use these words.
 pub(crate) fn is_older(refusal: &str) -> bool {
-    refusal.contains(&format!("version {VERSION} of the protocol"))
+    refusal.contains(&version_words(VERSION))
+}
+
+/// How a refusal names the caller's version. These words must not change, because nodes and clients of other versions
+/// look for them to decide whether to retry with an older handshake.
+fn version_words(version: u16) -> String {
+    format!("version {version} of the protocol")
 }
 
 /// The version of the protocol on a connection. The header of each frame has its own version.
@@ -381,5 +388,11 @@ mod tests {
     fn the_refusal_of_an_older_node_is_recognized() {
         assert!(is_older("it speaks version 8 of the protocol, this node speaks 7"));
         assert!(!is_older("n3 expects n1, but this is n4"));
+    }
+
+    #[test]
+    fn a_newer_caller_is_refused_in_the_words_that_it_expects() {
+        let refusal = Hello::read(&9_u16.to_le_bytes()).unwrap_err().to_string();
+        assert!(refusal.contains("version 9 of the protocol"), "{refusal}");
     }
 }

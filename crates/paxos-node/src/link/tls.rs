@@ -277,6 +277,8 @@ pub(crate) fn is_about_tls(reason: &str) -> bool {
     reason.starts_with(PREFIX)
 }
 
+/// The start of every TLS error. It must not change, because nodes and clients of other versions look for it in a
+/// refusal, for example to decide whether `--allow-plaintext` lets them retry without TLS.
 const PREFIX: &str = "TLS: ";
 /// The minimum time between two checks of the same refused files.
 const CHECK_AGAIN: Duration = Duration::from_secs(1);

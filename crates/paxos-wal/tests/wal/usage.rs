@@ -58,7 +58,8 @@ fn the_lock_file_begins_with_its_explanation() {
     let disk = Disk::with(&[b"one"]);
     let text = || fs::read(disk.path("lock")).unwrap();
     let whole = text();
-    assert!(whole.starts_with(b"This directory holds a write-ahead log"), "{whole:?}");
+    let explanation = b"This directory holds a write-ahead log: its node has made promises.\nbelow ";
+    assert!(whole.starts_with(explanation), "{whole:?}");
     let zeros = [vec![0; USED as usize], whole[USED as usize..].to_vec()].concat();
     fs::write(disk.path("lock"), &zeros).unwrap();
     disk.check(&[b"one"], None);
