@@ -334,11 +334,12 @@ fn hash(of: impl Hash) -> String {
 /// The beginning of the manifest of a student's package.
 const MANIFEST: &str = include_str!("manifest.toml");
 
-/// The beginning of the file with the alias `cargo paxos`.
+/// The start of the file with the alias `cargo paxos`. [`Folder::update`] replaces a student's existing file only if it
+/// starts with this text, so the wording must not change.
 const ALIAS: &str = "# `paxos lab` writes this file.\n[alias]\n";
 /// The rest of the alias.
 const QUICK: &str = r#""--profile", "quick", "--package", "paxos-quick", "--""#;
-/// The line of this manifest that no other one has.
+/// The line by which [`is_own`] recognises the manifest in a student's existing folder. It must not change.
 const PACKAGE: &str = "name = \"paxos-labs-answers\"";
 /// The file that marks a folder of `paxos lab`.
 const MARK: &str = ".paxos-labs";
@@ -370,6 +371,12 @@ mod tests {
         }
         assert_eq!(fs::read_to_string(old.join("promise-2-passed.rs")).expect("a copy of the first one"), "first");
         assert!(!old.join("promise-3-passed.rs").exists());
+    }
+
+    #[test]
+    fn the_texts_that_identify_existing_files_do_not_change() {
+        assert_eq!(ALIAS, "# `paxos lab` writes this file.\n[alias]\n");
+        assert_eq!([PACKAGE, MARK], ["name = \"paxos-labs-answers\"", ".paxos-labs"]);
     }
 
     #[test]

@@ -232,6 +232,7 @@ fn is_copied(course: &Course, answer: &str) -> bool {
     }
     let (solution, starter) = (code(course.solution), code(course.starter));
     let is_long = LONG <= solution.iter().filter(|line| !starter.contains(line)).count();
+    // Submissions can contain a solution that an earlier version printed, so the titles must not change.
     let title = course.solution.lines().next().unwrap_or_default();
     code(answer) == solution && (is_long || answer.contains(title))
 }
@@ -252,5 +253,13 @@ mod tests {
         let copied = |lab: usize, answer: &str| is_copied(&all[lab], answer);
         assert!(copied(0, all[0].solution) && copied(5, &code(5)));
         assert!(!copied(0, &code(0)) && !copied(0, all[0].starter));
+    }
+
+    #[test]
+    fn solutions_keep_the_titles_that_identify_their_copies() {
+        for course in course::all().iter().filter(|course| !course.is_project) {
+            let title = format!("//! The solution of lab {}.", course.number);
+            assert_eq!(course.solution.lines().next(), Some(title.as_str()));
+        }
     }
 }

@@ -56,6 +56,7 @@ impl fmt::Display for Message {
     }
 }
 
+/// A recorded run (`paxos-run/1`) stores these texts, and its replay compares them, so the wording must not change.
 impl fmt::Display for Output {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
@@ -66,6 +67,27 @@ impl fmt::Display for Output {
             Self::Begins { slot } => write!(f, "has a snapshot of all slots below {slot}"),
             Self::OtherChange { possible: Some(change) } => write!(f, "refuses all changes except `{change}`"),
             Self::OtherChange { possible: None } => f.write_str("refuses the change: it needs `option members`"),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn outputs_keep_the_wording_that_recorded_runs_contain() {
+        let (command, text) = (Numbered { client: 'A', number: 1, letter: 'x' }, || "x".to_owned());
+        let possible = "members 1: n2, window 1".parse().ok();
+        for (output, recorded) in [
+            (Output::Answer { command, text: text() }, "answers A1:x with \"x\""),
+            (Output::Read { read: 2, text: text() }, "answers read 2 with \"x\""),
+            (Output::Restored { text: text() }, "goes on from a snapshot with \"x\""),
+            (Output::Begins { slot: Slot(3) }, "has a snapshot of all slots below s3"),
+            (Output::OtherChange { possible }, "refuses all changes except `members 1: n2, window 1`"),
+            (Output::OtherChange { possible: None }, "refuses the change: it needs `option members`"),
+        ] {
+            assert_eq!(output.to_string(), recorded);
         }
     }
 }

@@ -31,7 +31,7 @@ impl Mistake {
     pub fn about(&self) -> String {
         let comment = self.script.lines().map_while(|line| line.strip_prefix('#')).map(str::trim);
         let comment = comment.collect::<Vec<_>>().join("\n");
-        comment.split("\n\nA shortest run that violates ").next().unwrap_or_default().to_string()
+        comment.split(FOUND_BY_CHECKER).next().unwrap_or_default().to_string()
     }
 
     /// The wrong rule, and the explanation, each as one line.
@@ -49,6 +49,10 @@ impl Mistake {
     }
 }
 
+/// The start of the paragraph that the model checker adds to a script. `paxos-mutants` writes it to the stored scripts,
+/// and [`Mistake::about`] looks for it, so the wording must not change.
+const FOUND_BY_CHECKER: &str = "\n\nA shortest run that violates ";
+
 macro_rules! mistakes {
     ($($name:ident)*) => {
         $(
@@ -65,4 +69,15 @@ mistakes! {
     A1 A2 M1 M2 M2b M3 M3b M3c M3d M4 M5 M6 M6b M7 M8 M9 M9b M10 M10b M22 B1 B2 F1 F2 C1 C2 C3 M13 M14 M15 M16 M17
     M19 M21 L1 L2 L3 L4 L5 L6 L7 L8 L9 R1 R2 R3 R4 R5 R6 R7 R8 S1 S2 S3 D1 D2 D2b D3 D4 L10 L11 L12 L13 R9 M11 M12 V1 V2 V3
     G1 G2 G3 G4 G5 G6 G7 G8 G9 J1 J2 J3 E1 E2 E3 E4 E5 E6 E7 E8 E9 E10 E11 E12
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_paragraph_of_the_checker_is_not_part_of_the_explanation() {
+        let script = "# X1: a rule.\n#\n# A reason.\n#\n# A shortest run that violates Agreement.\nprotocol basic\n";
+        assert_eq!(Mistake { name: "X1", script }.about(), "X1: a rule.\n\nA reason.");
+    }
 }
