@@ -79,6 +79,7 @@ impl Roles {
     }
 }
 
+// This text is a format: logs and snapshots store it, and nodes of other versions parse it.
 impl fmt::Display for Roles {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let nodes = |nodes: NodeSet| nodes.iter().map(|node| node.0.to_string()).collect::<Vec<_>>().join("+");

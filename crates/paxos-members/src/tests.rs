@@ -7,7 +7,7 @@ use alloc::{
 use paxos_messages::Slot;
 use paxos_process::{NodeId, NodeSet};
 
-use crate::{Change, Commands, Configuration, Goal, Members, Membership, Objection, Report};
+use crate::{Change, Commands, Configuration, Goal, Members, Membership, Objection, Report, Roles};
 
 fn configuration(text: &str) -> Configuration {
     text.parse().unwrap()
@@ -31,6 +31,16 @@ fn texts_are_read_as_they_are_written() {
     {
         assert!(format!("members 1: {rest}").parse::<Change>().is_err(), "{rest}");
     }
+}
+
+/// Logs and snapshots store these texts, and nodes of other versions parse them.
+#[test]
+fn settlements_and_roles_keep_their_stored_form() {
+    assert_eq!(Change::Settle(Slot(70)).to_string(), "settled below s70");
+    let note = "roles/vote=4+6/stay=5/calls=9c01e7d2+01aa03f8";
+    let roles = Roles::of(&format!("members 2: n1, learners n4 n5 n6, n0 at {note}").parse().unwrap());
+    assert_eq!([4, 5, 7].map(|node| roles.should_vote(NodeId(node))), [Some(true), Some(false), None]);
+    assert_eq!(roles.to_string(), note);
 }
 
 #[test]

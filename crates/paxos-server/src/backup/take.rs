@@ -233,7 +233,8 @@ pub(super) fn source(cluster: &str, node: NodeId, words: &str) -> Result<Summary
     })
 }
 
-/// All versions have these words in their reason when they close a connection because they cannot decode a request.
+/// Released nodes put these words, which come from `paxos-codec`, in their reason when they close a connection because
+/// they cannot decode a request. They are part of the protocol, so never reword them.
 const UNKNOWN_REQUEST: &str = "value of the expected type";
 /// The pause between two searches for the leader.
 const PAUSE: Duration = Duration::from_millis(100);
@@ -252,6 +253,7 @@ mod tests {
         };
         let unknown = decode::<Ask>(&encode_long(&WireAsk::from(Question::Backup)).unwrap()).unwrap_err();
         assert!(is_old(&unknown.to_string()));
+        assert!(is_old("value of the expected type"), "released nodes send exactly these words");
         assert!(!is_old("the client has sent nothing for 5s"));
         assert!(!is_old("the client has not read its responses for 30s"));
     }
