@@ -73,6 +73,22 @@ fn no_mutant_needs_a_long_search() {
     }
 }
 
+/// Users' scripts read these values. The text output rewords them in `src/mutants/words.rs`.
+#[test]
+fn json_results_keep_their_wording() {
+    for (name, layer, outcome, by) in [
+        ("M2", "unit", "dies", "a_vote_raises_the_promise"),
+        ("M2", "script", "dies", "violates Agreement, line 67; 0 of 7 stories"),
+        ("M7", "checker", "dies", "3 choices"),
+        ("S1", "checker", "blind", "the invariants do not check the answers to clients"),
+    ] {
+        let output = mutants(&format!("{name} --layer {layer} --json"));
+        let json: Value = serde_json::from_str(&output).expect("the output is JSON");
+        assert_eq!(json["layers"][layer]["outcome"], outcome, "{name} {layer}");
+        assert_eq!(json["layers"][layer]["by"], by, "{name} {layer}");
+    }
+}
+
 #[test]
 fn full_searches_find_the_runs_that_are_replayed() {
     let replayed = mutants("M7");

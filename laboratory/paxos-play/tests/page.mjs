@@ -10,7 +10,7 @@ import { createInterface } from "node:readline";
 import { after, before, test } from "node:test";
 import { pathToFileURL } from "node:url";
 
-import { inAddress } from "../page/address.js";
+import { address, inAddress } from "../page/address.js";
 import { LESSONS, commandsOf, scriptOf } from "../page/lessons.js";
 import { CLUSTERS } from "../page/living.js";
 import { open, start, translator, withoutFeatures, withoutRecentCss } from "./browser.mjs";
@@ -1009,6 +1009,21 @@ for (const dark of [false, true]) {
     assert.ok(await page.value(`document.getElementById("ring").clientHeight > 200`));
   }, { dark });
 }
+
+test("browsers keep finished lessons under these names, so a lesson with a new title needs `storedAs`", () => {
+  assert.deepEqual(LESSONS.map(({ title, storedAs = title }) => storedAs), [
+    "A value is chosen", "The proposer crashes", "The highest ballot", "Two proposers block each other", "A crash before the sync",
+    "Break a wrong acceptor", "A new leader finishes old work", "A collision in Fast Paxos", "One election, three commands",
+    "A promise covers unused slots", "Fill the log", "My vote is not the result", "Sent twice", "The leader that does not know",
+    "Who votes in this slot?", "How long is the service down?", "A timeout shorter than a round trip", "Two sides, two leaders",
+  ]);
+});
+
+test("saved links keep their format", () => {
+  const link = "#1:%23%201%20lines%0Async%0A";
+  assert.equal(address("sync\n", 1), link);
+  assert.deepEqual(inAddress(link), { script: "sync\n", at: 1, damage: null });
+});
 
 testPage("lesson 1 stays finished for a student who finished it under its earlier title", FIRST, async (page) => {
   await page.value(`localStorage.setItem("paxos-lessons", '["A value is chosen"]')`);

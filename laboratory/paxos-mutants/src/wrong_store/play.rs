@@ -57,7 +57,8 @@ pub fn store_texts(script: &str) -> Option<(Vec<&str>, Vec<&str>)> {
     is_about_a_disk.then(|| (head.into_iter().filter(|line| !line.is_empty()).collect(), commands))
 }
 
-/// Whether a replay has written this line below a command. No command begins with one of these words.
+/// Whether a replay has written this line below a command. No command begins with one of these words. Saved scripts
+/// contain such lines, so words can be added to this list but never removed.
 fn is_result(line: &str) -> bool {
     let results = ["writes", "says", "its", "ends:", "the", "does", "remembers", "violates"];
     line.split_whitespace().next().is_some_and(|word| results.contains(&word))
@@ -160,4 +161,25 @@ pub(crate) fn simulate_store(wrong: Option<Mutant>, mut seeds: Range<u64>) -> Op
             store.forgets()
         })
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::store_texts;
+
+    #[test]
+    fn the_results_in_a_saved_script_are_not_commands() {
+        let results = [
+            "writes Promised b1.2",
+            "says Promise b1.2",
+            "its sync fails",
+            "ends: its disk has failed",
+            "the log is 0 records",
+            "does not start: its log is damaged",
+            "remembers nothing, no vote",
+            "violates DurableBeforeVote",
+        ];
+        let script = format!("protocol store\nprepare 1\n    {}\n", results.join("\n    "));
+        assert_eq!(store_texts(&script), Some((vec!["protocol store"], vec!["prepare 1"])));
+    }
 }
