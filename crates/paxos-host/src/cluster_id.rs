@@ -145,3 +145,16 @@ pub const FILE: &str = "cluster-id";
 const HEADING: &str = "paxos-cluster-id/1";
 /// Maximum number of marks, so that they fit into a hello.
 const MARKS: usize = 12;
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_file_has_its_released_format() {
+        let id = ClusterId::common(NodeSet::first(2), [0xab; 8]);
+        let text = "paxos-cluster-id/1\nn1 abababababababab\nn2 abababababababab\n";
+        assert_eq!(id.text(), text);
+        assert_eq!(ClusterId::parse(text), Some(id));
+    }
+}

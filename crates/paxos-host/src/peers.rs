@@ -36,4 +36,4 @@ pub use handshake::{Handshake, Statement};
 pub use identity::{Identity, OTHER_NAME, WITH_LEASES, without_leases};
 pub use known::{Known, OWN_PEERS_ONLY};
 pub use outcome::{Notice, Unmet};
-pub use pasts::{Entries, Pasts, Testimony};
+pub use pasts::{Entries, OLD_COPY, Pasts, Testimony};

@@ -271,10 +271,14 @@ fn update<A: Address>(known: &mut Option<A>, address: Option<A>) {
     }
 }
 
-/// The refusal for a removed node. This node compares the text, so it cannot change.
+/// The refusal for a removed node.
 fn removal(node: NodeId) -> String {
-    format!("{node} was removed from the cluster")
+    format!("{node} {REMOVED}")
 }
+
+/// The words after the name of a removed node. Released nodes compare the whole refusal to learn that they were
+/// removed, so it cannot change.
+const REMOVED: &str = "was removed from the cluster";
 
 /// A peer that knows the address of this node calls within this time. So if the address was not
 /// [confirmed](Presence::is_confirmed) in a hello, and the peer has not called this long after the confirmation,

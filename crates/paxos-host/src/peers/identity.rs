@@ -18,7 +18,8 @@ pub struct Identity<'a> {
     pub protocol: &'a str,
 }
 
-/// The refusal of a caller that wants another cluster begins with these words, in all versions.
+/// The refusal of a caller that wants another cluster begins with these words. Released clients look for them, so they
+/// cannot change.
 pub const OTHER_NAME: &str = "the caller wants cluster";
 
 impl Identity<'_> {

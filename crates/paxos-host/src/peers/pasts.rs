@@ -174,8 +174,8 @@ impl Pasts {
             format!("If {node} has never voted with this copy, start it with the whole directory that it used last")
         };
         self.old_copy.get_or_insert(format!(
-            "{node} has an old copy of its data: {witness} knows that {node} has stored {missing}, but this is missing. \
-             With this copy, an acknowledged write could be lost. {other}"
+            "{node} {OLD_COPY}: {witness} knows that {node} has stored {missing}, but this is missing. With this \
+             copy, an acknowledged write could be lost. {other}"
         ))
     }
 
@@ -224,6 +224,10 @@ impl Peer {
 fn with_entry(past: Past, entry: Option<(u64, u64)>) -> Past {
     entry.map_or(past, |(term, slot)| past.merge(Past::entry(term, slot)))
 }
+
+/// The words after the name of a node with an old copy. `has_old_copy` in `paxos-server` looks for them in the logs of
+/// all versions, so they cannot change.
+pub const OLD_COPY: &str = "has an old copy of its data";
 
 #[cfg(test)]
 mod tests;

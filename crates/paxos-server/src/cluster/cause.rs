@@ -51,4 +51,17 @@ mod tests {
             assert_eq!(Cause::in_line(&line), expected, "{line}");
         }
     }
+
+    #[test]
+    fn released_nodes_are_understood_by_their_cause_or_their_words() {
+        for (expected, cause, message) in [
+            (Cause::PortTaken, "port-taken", "cannot listen on 127.0.0.1:7001: Address already in use"),
+            (Cause::NoRecovery, "no-recovery", "If the data is lost, this node must stay down permanently"),
+            (Cause::OldCopy, "old-copy", "n3 has an old copy of its data: the node must stay down permanently"),
+            (Cause::Disagreement, "disagreement", "The directory n3 may have the only copy of acknowledged writes"),
+        ] {
+            assert_eq!(Cause::in_line(&json!({ "cause": cause })), expected);
+            assert_eq!(Cause::in_line(&json!({ "message": message })), expected);
+        }
+    }
 }

@@ -266,10 +266,12 @@ fn write_private(file: &Path, text: &str) -> io::Result<()> {
 pub const MAX_NODES: u8 = 15;
 const LOCK: &str = "lock";
 const UNFINISHED: &str = "unfinished";
-/// The content of the file `unfinished`.
+/// The content of the file `unfinished`. It is compared with the files that released versions have left behind, so it
+/// cannot change.
 const MARK: &str =
     "A cluster is being founded here. If it is not finished, `paxos cluster` removes it and begins anew.\n";
-/// Its content during a restore. An empty cluster must not take the place of the restored one.
+/// Its content during a restore, which cannot change either. An empty cluster must not take the place of the restored
+/// one.
 const RESTORING: &str = "A backup is being restored here. If it is not finished, repeat `paxos restore`.\n";
 
 #[cfg(test)]
@@ -330,6 +332,20 @@ mod tests {
             fs::write(directory.join(KEY), "mine").unwrap();
         };
         assert!(created(empty_beside_a_key).is_err());
+    }
+
+    #[test]
+    fn the_marks_of_released_versions_are_recognised() {
+        let founding =
+            "A cluster is being founded here. If it is not finished, `paxos cluster` removes it and begins anew.\n";
+        let restoring = "A backup is being restored here. If it is not finished, repeat `paxos restore`.\n";
+        for (mark, is_replaced) in [(founding, true), (restoring, false)] {
+            let directory = tempfile::tempdir().unwrap();
+            fs::write(directory.path().join("unfinished"), mark).unwrap();
+            fs::write(directory.path().join(KEY), "incomplete").unwrap();
+            assert!(LocalCluster::lock(directory.path()).is_ok(), "{mark}");
+            assert_eq!(create(directory.path(), Protocol::Multi, 3).is_ok(), is_replaced, "{mark}");
+        }
     }
 
     #[test]

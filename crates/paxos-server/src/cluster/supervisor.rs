@@ -16,11 +16,15 @@ use std::{
 };
 
 use anyhow::Context;
+use paxos_host::peers::OLD_COPY;
 use paxos_process::NodeId;
 use serde_json::Value;
 
 use super::{ChildProcess, LocalCluster, Nodes};
-use crate::os::ending::on_request;
+use crate::os::{
+    cause::{CANNOT_LISTEN, MUST_STAY_DOWN},
+    ending::on_request,
+};
 
 /// An event of the processes.
 pub enum Event {
@@ -267,17 +271,17 @@ impl<N: Nodes> Supervisor<N> {
 /// Whether the last words of a node up to 0.5.0 mean [`PortTaken`](super::Cause::PortTaken). [`LocalCluster::cause`]
 /// works with all versions.
 pub fn is_port_taken(last_words: &str) -> bool {
-    last_words.contains("cannot listen on")
+    last_words.contains(CANNOT_LISTEN)
 }
 
 /// The same for [`NoRecovery`](super::Cause::NoRecovery).
 pub fn must_stay_down(last_words: &str) -> bool {
-    last_words.contains("must stay down permanently")
+    last_words.contains(MUST_STAY_DOWN)
 }
 
 /// The same for [`OldCopy`](super::Cause::OldCopy).
 pub fn has_old_copy(last_words: &str) -> bool {
-    last_words.contains("has an old copy of its data")
+    last_words.contains(OLD_COPY)
 }
 
 /// How long nodes may take to stop.

@@ -88,8 +88,10 @@ fn advice(node: NodeId, data: &Path, protocol: Protocol, machine: Option<&str>) 
     )
 }
 
-/// The names with which the protocols begin the message of such a panic.
+/// The names with which the protocols begin the message of such a panic. The marks of released nodes begin with them
+/// too, so they cannot change.
 const INVARIANTS: [&str; 2] = ["Agreement", "Election Safety"];
+/// Released tools, and callers of [`has_disagreed`], look for these words, so they cannot change.
 const ONLY_COPY: &str = "may have the only copy of acknowledged writes";
 
 #[cfg(test)]

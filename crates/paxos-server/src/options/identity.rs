@@ -32,5 +32,30 @@ pub fn program_of(machine: Option<&str>) -> &'static str {
     }
 }
 
-/// The name of the state machine of the coordination service.
+/// The name of the state machine of the coordination service. It is a part of the identity, so it cannot change.
 pub(crate) const COORDINATION: &str = "etcd/1";
+
+#[cfg(test)]
+mod tests {
+    use paxos_process::NodeSet;
+    use paxos_quorums::Rule;
+
+    use super::*;
+
+    /// A node compares these texts with its log on disk, and with the handshakes of its peers.
+    #[test]
+    fn an_identity_has_the_words_of_released_versions() {
+        let released = ["paxos-log/1", "raft-log/1", "basic-log/1", "fast-log/1", "cas-registers/1", "epaxos-keys/1"];
+        assert_eq!(Protocol::ALL.map(|protocol| words_with(protocol, None)), released);
+        assert_eq!(words_with(Protocol::Multi, Some(COORDINATION)), "paxos-log/1 etcd/1");
+        for (rule, nodes, released) in [
+            ("majority", 3, "{n1,n2,n3} 2 of 3"),
+            ("flexible:3,2", 4, "{n1,n2,n3,n4} phase 1: 3, phase 2: 2 of 4"),
+            ("grid:2", 4, "{n1,n2,n3,n4} grid of 2 columns of 4"),
+            ("fast", 5, "{n1,n2,n3,n4,n5} 3 of 5, fast 4"),
+        ] {
+            let quorums = rule.parse::<Rule>().unwrap().of(NodeSet::first(nodes)).unwrap();
+            assert_eq!(identity("", NodeId(1), "", &quorums).membership, released);
+        }
+    }
+}

@@ -4,6 +4,8 @@ use std::{error::Error, fmt, io, net::SocketAddr};
 
 use paxos_node::{OldCopy, StoreError, WalError};
 
+use crate::os::cause::CANNOT_LISTEN;
+
 /// Why a node does not start, or has ended. The variant is for your program. Its text is for the operator.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
@@ -38,7 +40,7 @@ pub enum NodeError {
 
 impl NodeError {
     pub(crate) fn listen(address: SocketAddr, error: &io::Error) -> Self {
-        Self::Listen(error.kind(), format!("cannot listen on {address}: {error}"))
+        Self::Listen(error.kind(), format!("{CANNOT_LISTEN} {address}: {error}"))
     }
 
     /// The error of a server beside the node, such as that of the metrics.

@@ -22,3 +22,10 @@ pub enum Cause {
     #[serde(other)]
     Other,
 }
+
+/// Words in the error of [`Cause::PortTaken`]. Released tools, and callers of `is_port_taken`, look for them in the
+/// last words of a node, so they cannot change.
+pub(crate) const CANNOT_LISTEN: &str = "cannot listen on";
+
+/// The same for [`Cause::NoRecovery`] and `must_stay_down`.
+pub(crate) const MUST_STAY_DOWN: &str = "must stay down permanently";

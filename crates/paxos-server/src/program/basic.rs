@@ -168,3 +168,14 @@ const MUST_STAY_DOWN: &str = "It could vote again, and another value could be ch
 /// Fast Paxos.
 pub(crate) const PROTOCOL: &str = "basic-paxos/1";
 const FAST: &str = "fast-paxos/1";
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// A node compares these texts with its log on disk, and with the handshakes of its peers.
+    #[test]
+    fn the_protocols_keep_their_released_names() {
+        assert_eq!([PROTOCOL, FAST], ["basic-paxos/1", "fast-paxos/1"]);
+    }
+}

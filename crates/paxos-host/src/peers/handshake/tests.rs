@@ -67,6 +67,33 @@ fn an_unknown_node_must_name_a_usable_address() {
     }
 }
 
+#[test]
+fn refusals_have_the_words_that_released_versions_compare() {
+    let [mut node, mut peer] = cluster(10);
+    let why = Node::new(1, Origin::NewCluster, 30).refusal_by(&mut peer);
+    assert!(why.starts_with("n1 has other data than before"), "{why}");
+    peer.roster.change([], NodeSet::only(N1));
+    assert_eq!(node.refusal_by(&mut peer), "n1 was removed from the cluster");
+    node.identity.cluster = "other";
+    let why = node.refusal_by(&mut peer);
+    assert!(why.starts_with("the caller wants cluster"), "{why}");
+}
+
+#[test]
+fn the_words_of_released_versions_are_recognised() {
+    let [mut node, mut peer] = cluster(10);
+    node.identity.membership = "2 of 2, with leases and --election from 200ms";
+    assert_eq!(node.call(&mut peer), Ok(()));
+    node.handshake().refused(N2, "n1 was removed from the cluster");
+    assert!(node.roster.is_removed());
+
+    let mut emptied = Node::new(1, Origin::NewCluster, 30);
+    assert_eq!(peer.call(&mut emptied), Err(Unmet::TooEarly));
+    emptied.handshake().refused(N2, "n1 has other data than before: it was started as a new member");
+    peer.refusal_by(&mut emptied);
+    assert!(emptied.known.lost().is_some());
+}
+
 #[derive(Debug)]
 struct Node {
     identity: Identity<'static>,
