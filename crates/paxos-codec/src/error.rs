@@ -50,10 +50,11 @@ pub enum DecodeError {
 impl fmt::Display for DecodeError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::TooLong { length } => write!(f, "the payload has {length} bytes, but the limit is {MAX_PAYLOAD}"),
+            Self::TooLong { length } => write!(f, "the payload is {length} bytes long, but the limit is {MAX_PAYLOAD}"),
             Self::Truncated => write!(f, "the payload ends before the value is complete"),
             Self::ClaimsTooMuch => write!(f, "the payload contains a length above the limit of {MAX_PAYLOAD} bytes"),
-            Self::Trailing { unread } => write!(f, "the payload has {unread} more bytes after the value"),
+            Self::Trailing { unread: 1 } => write!(f, "the payload has 1 extra byte after the value"),
+            Self::Trailing { unread } => write!(f, "the payload has {unread} extra bytes after the value"),
             Self::Malformed(reason) => write!(f, "the payload is not a valid {EXPECTED_TYPE}: {reason}"),
         }
     }
@@ -93,13 +94,15 @@ pub enum FrameError {
 impl fmt::Display for FrameError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::NotAFrame => write!(f, "the next bytes are not a frame"),
-            Self::Version { found } => write!(f, "frames have the unsupported version {found}"),
-            Self::HeaderChecksum => write!(f, "the header of a frame does not match its checksum"),
-            Self::TooLong { length, longest } => {
-                write!(f, "a frame has a length of {length} bytes, but the limit is {longest}")
+            Self::NotAFrame => {
+                write!(f, "the data received is not a frame, so the other side may use another protocol")
             }
-            Self::PayloadChecksum => write!(f, "the payload of a frame does not match its checksum"),
+            Self::Version { found } => write!(f, "unsupported frame format version {found}"),
+            Self::HeaderChecksum => write!(f, "a frame's header does not match its checksum"),
+            Self::TooLong { length, longest } => {
+                write!(f, "a frame is {length} bytes long, but the limit is {longest}")
+            }
+            Self::PayloadChecksum => write!(f, "a frame's payload does not match its checksum"),
         }
     }
 }

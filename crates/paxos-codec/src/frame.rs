@@ -147,7 +147,7 @@ struct Header {
 
 impl Header {
     fn of(payload: &[u8]) -> Self {
-        assert!(payload.len() <= MAX_PAYLOAD, "`encode` enforces the limit");
+        assert!(payload.len() <= MAX_PAYLOAD, "a frame's payload must not be longer than MAX_PAYLOAD");
         Self { length: payload.len() as u32, payload_checksum: crc32fast::hash(payload) }
     }
 

@@ -131,7 +131,10 @@ impl Drop for Directory {
     /// moment.
     fn drop(&mut self) {
         if let Err(error) = self.lock.unlock() {
-            tracing::warn!(file = %self.lock_path.display(), %error, "cannot unlock: the lock ends with the process");
+            tracing::warn!(
+                file = %self.lock_path.display(), %error,
+                "cannot unlock the file. The lock will be released when the process exits"
+            );
         }
     }
 }

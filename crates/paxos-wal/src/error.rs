@@ -106,14 +106,20 @@ impl fmt::Display for WalError {
                 write!(f, "{} is corrupt at byte {offset}: {damage}. {WARNING}", file.display())
             }
             Self::Missing { file } => {
-                write!(f, "{} is missing, but its directory shows that it existed. {WARNING}", file.display())
+                write!(f, "{} is missing, although its directory used to contain a log. {WARNING}", file.display())
             }
             Self::Version { file, found } => {
-                write!(f, "{} has format {found}, which this version cannot read", file.display())
+                write!(f, "{} uses log format {found}, which this version of the program cannot read", file.display())
             }
-            Self::RecordTooLong { length } => write!(f, "the record has {length} bytes, but the limit is {MAX_RECORD}"),
+            Self::RecordTooLong { length } => {
+                write!(f, "the record is {length} bytes long, but the limit is {MAX_RECORD}")
+            }
             Self::Poisoned { file } => {
-                write!(f, "a write to {} has failed and must not be repeated: restart the process", file.display())
+                write!(
+                    f,
+                    "an earlier write to {} failed and cannot be retried safely. Restart the process",
+                    file.display()
+                )
             }
             Self::Io { action, path, error } => write!(f, "cannot {action} {}: {error}", path.display()),
         }
@@ -133,15 +139,19 @@ impl fmt::Display for Damage {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::NotALog => write!(f, "the file is not a log"),
-            Self::FileHeader => write!(f, "the header of the file is incomplete or does not match its checksum"),
+            Self::FileHeader => write!(f, "the file header is incomplete or does not match its checksum"),
             Self::FirstNumber { found } => {
-                write!(f, "the first record has number {found}, which is too high for any log")
+                write!(f, "the first record's sequence number, {found}, is too high for any log")
             }
-            Self::RecordHeader => write!(f, "the header of a record does not match its checksum"),
+            Self::RecordHeader => write!(f, "a record's header does not match its checksum"),
             Self::Sequence { expected, found } => write!(f, "expected record {expected}, but found record {found}"),
-            Self::Payload => write!(f, "the content of a record does not match its checksum"),
+            Self::Payload => write!(f, "a record's contents do not match its checksum"),
             Self::CutShort { expected, found } => {
-                write!(f, "the log ends before record {found}, but it contained all records up to {}", expected - 1)
+                write!(
+                    f,
+                    "the log ends before record {found}, but it used to contain every record up to {}",
+                    expected - 1
+                )
             }
         }
     }
@@ -153,4 +163,4 @@ pub(crate) fn io_error(action: &'static str, path: &Path, error: io::Error) -> W
 
 /// The programs of a protocol add what its operator can do, because this differs between the protocols.
 const WARNING: &str =
-    "This node may have lost a vote, so it must not start with this log, or with an older or shorter one.";
+    "This node may have lost a vote, so it must not run with a damaged, older or shorter copy of its log.";

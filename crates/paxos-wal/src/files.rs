@@ -38,7 +38,7 @@ pub fn dangling_link(path: &Path) -> Option<String> {
     let link = path.ancestors().find(|above| above.is_symlink() && !above.exists())?;
     let (link, target) = (link.display(), fs::read_link(link).ok()?);
     let target = target.display();
-    Some(format!("{link} is a link to {target}, which does not exist. If {target} is on another disk, mount this disk"))
+    Some(format!("{link} is a link to {target}, which does not exist. If {target} is on another disk, mount that disk"))
 }
 
 /// Options to create a file that only its owner can read. The permissions of an existing file do not change.

@@ -47,7 +47,10 @@ impl NewLog {
         let is_reserved = reserve(&self.log.file, bytes).map_err(|error| io_error("write", &self.path, error))?;
         let needed = if is_reserved { LEFT_FREE } else { bytes + LEFT_FREE };
         if free_space(&self.path).is_some_and(|free| free < needed) {
-            let full = io::Error::new(ErrorKind::StorageFull, "the current logs need the rest of the disk");
+            let full = io::Error::new(
+                ErrorKind::StorageFull,
+                "not enough free space, because the rest of the disk is reserved for the logs in use",
+            );
             return Err(io_error("write", &self.path, full));
         }
         Ok(())
@@ -139,7 +142,7 @@ impl LogFile {
         // The file of an interrupted checkpoint may occupy the space that is needed here.
         let clear = || {
             if let Err(error) = directory.remove_new_log() {
-                tracing::warn!(%error, "an unfinished copy of the log stays on the disk");
+                tracing::warn!(%error, "cannot remove an unfinished copy of the log, so it stays on the disk");
             }
         };
         clear();

@@ -65,7 +65,7 @@ impl Note {
 fn format(next_sequence: u64) -> [u8; LENGTH] {
     let mut bytes = [b'\n'; LENGTH];
     let checksum = crc32fast::hash(&next_sequence.to_le_bytes());
-    write!(&mut bytes[..LENGTH - 1], "below {next_sequence:020} {checksum:08x}").expect("the text has this length");
+    write!(&mut bytes[..LENGTH - 1], "below {next_sequence:020} {checksum:08x}").expect("a note has a fixed length");
     bytes
 }
 

@@ -84,7 +84,10 @@ impl Wal {
         };
         if let Some(torn) = read.torn {
             let file = directory.log.display();
-            tracing::warn!(%file, torn.offset, torn.bytes, "removed a torn tail, which was never synced");
+            tracing::warn!(
+                %file, torn.offset, torn.bytes,
+                "removed a torn tail from the log: the last write was incomplete and had not been synced"
+            );
         }
         directory.mark_as_used()?;
         directory.note(log.next_sequence)?;
@@ -181,7 +184,10 @@ impl Wal {
     pub fn abandon(&self, new: NewLog) {
         drop(new);
         if let Err(error) = self.directory.remove_new_log() {
-            tracing::warn!(%error, "an unfinished checkpoint stays on the disk until the log is opened again");
+            tracing::warn!(
+                %error,
+                "cannot remove an unfinished checkpoint. It stays on the disk until the log is reopened"
+            );
         }
     }
 
@@ -197,10 +203,13 @@ impl Wal {
     /// If `new` is not the last new log that was begun.
     pub fn replace_by(&mut self, mut new: NewLog) -> Result<(), WalError> {
         self.check_usable()?;
-        assert!(new.first_sequence == self.newest, "another new log was begun after this one");
+        assert!(
+            new.first_sequence == self.newest,
+            "only the log from the latest call to `begin_new` can replace the current one"
+        );
         self.poisoned = true;
         new.sync()?;
-        assert!(self.log.next_sequence <= new.log.next_sequence, "sequence numbers only grow");
+        assert!(self.log.next_sequence <= new.log.next_sequence, "sequence numbers must never decrease");
         self.directory.put_new_log_in_place()?;
         let old = mem::replace(&mut self.log, new.log);
         // To free a large file takes longer than a write may wait. If no thread can be started, the file is closed

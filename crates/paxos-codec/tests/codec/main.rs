@@ -178,9 +178,10 @@ fn every_changed_byte_is_refused() {
 fn errors_say_what_happened() {
     let check = |error: &dyn std::error::Error, expected: &str| assert_eq!(error.to_string(), expected);
     check(&EncodeError::TooLong, "the value is too long: expected at most 1048576 bytes");
-    check(&DecodeError::Trailing { unread: 2 }, "the payload has 2 more bytes after the value");
+    check(&DecodeError::Trailing { unread: 2 }, "the payload has 2 extra bytes after the value");
+    check(&DecodeError::Trailing { unread: 1 }, "the payload has 1 extra byte after the value");
     let error = FrameError::TooLong { length: 9_999_999, longest: 1_048_576 };
-    check(&error, "a frame has a length of 9999999 bytes, but the limit is 1048576");
+    check(&error, "a frame is 9999999 bytes long, but the limit is 1048576");
 }
 
 proptest! {

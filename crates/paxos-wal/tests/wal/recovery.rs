@@ -234,7 +234,7 @@ fn the_error_names_the_position_and_warns() {
     disk.set_log(&log);
     let message = Wal::open(disk.dir()).unwrap_err().to_string();
     let last = boundaries(&RECORDS)[3];
-    let begin = format!("{} is corrupt at byte {last}: the content of a record", disk.path("wal").display());
+    let begin = format!("{} is corrupt at byte {last}: a record's contents", disk.path("wal").display());
     assert!(message.starts_with(&begin), "{message}");
-    assert!(message.ends_with("it must not start with this log, or with an older or shorter one."), "{message}");
+    assert!(message.ends_with("it must not run with a damaged, older or shorter copy of its log."), "{message}");
 }

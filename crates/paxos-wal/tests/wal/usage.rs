@@ -75,7 +75,7 @@ fn the_longest_record_fits_and_one_byte_more_does_not() {
     let longest = vec![7; MAX_RECORD];
     let too_long = vec![7; MAX_RECORD + 1];
     let error = wal.append(&too_long).unwrap_err();
-    assert_eq!(error.to_string(), "the record has 16777217 bytes, but the limit is 16777216");
+    assert_eq!(error.to_string(), "the record is 16777217 bytes long, but the limit is 16777216");
     append_all(&mut wal, &[&longest, b"and the log goes on"]);
     wal.sync().unwrap();
     drop(wal);
