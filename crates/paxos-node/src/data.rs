@@ -177,8 +177,8 @@ pub fn expect_data(directory: impl AsRef<Path>, node: NodeId) -> Result<(), Stri
     }
     let link = dangling_link(directory).map(|explanation| format!(" ({explanation})")).unwrap_or_default();
     Err(format!(
-        "{node} finds no data in {}{link}, but was started with --expect-data. If the data is on another disk, mount this \
-         disk. If the data is lost, or if the node is new, start the node once without --expect-data",
+        "{node} was started with --expect-data, but found no data in {}{link}. If the data is on another disk, mount \
+         that disk. If the data is lost, or if the node is new, start the node once without --expect-data",
         directory.display()
     ))
 }
@@ -207,7 +207,11 @@ pub fn known_nodes(directory: impl AsRef<Path>, node: NodeId, origin: Origin) ->
         Ok(known) => Ok(Some(known)),
         Err(error) if error.kind() == io::ErrorKind::InvalidData => Err(error),
         Err(error) => {
-            warn!(target: "paxos::node", %node, %error, "running without a data ID: it cannot be stored");
+            warn!(
+                target: "paxos::node", %node, %error,
+                "cannot read or store this node's data ID. Running without one, so a wrong data directory won't be \
+                 detected"
+            );
             Ok(None)
         }
     }

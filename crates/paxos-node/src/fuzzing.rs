@@ -75,7 +75,7 @@ pub fn heard_by_client<R: DeserializeOwned>(key: Option<&Key>, bytes: &[u8], pie
     received(async |heard| {
         let mut channel = Channel::new(join(Input { bytes, piece }, sink()));
         let (node, _) = channel.call(&caller).await?;
-        assert!(node.0 < NodeId::LIMIT, "an invalid node number is never decoded");
+        assert!(node.0 < NodeId::LIMIT, "decoding must reject an invalid node ID");
         heard.admitted = true;
         count_values::<Answer<R>>(&mut channel, heard).await
     })

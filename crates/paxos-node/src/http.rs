@@ -189,7 +189,8 @@ fn serve(mut connection: &TcpStream, longest: usize, answer: &impl Fn(&Request<'
             let request = Request { connection: Some(connection), ..request };
             // An assertion in a node can fail, for example in a mutant.
             let response = catch_unwind(AssertUnwindSafe(|| answer(&request)));
-            let failed = |_| Response::text("500 Internal Server Error", "The request has failed.\n");
+            let failed =
+                |_| Response::text("500 Internal Server Error", "The server failed while handling this request.\n");
             (response.unwrap_or_else(failed), request.method != "HEAD")
         }
         Err(refused) => (Response::text(refused, format!("{refused}\n")), true),

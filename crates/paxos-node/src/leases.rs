@@ -112,10 +112,16 @@ impl Leases {
     pub(crate) async fn earlier_have_ended(&self, node: NodeId) {
         let Some((end, file)) = &self.0.earlier else { return };
         let wait_ms = end.saturating_duration_since(Instant::now()).as_millis() as u64;
-        info!(target: "paxos::node", %node, wait_ms, "waits until the leases that it may have confirmed have ended");
+        info!(
+            target: "paxos::node", %node, wait_ms,
+            "waiting for any leases that this node confirmed before its restart to expire"
+        );
         tokio::time::sleep_until((*end).into()).await;
         if let Err(error) = store(file, self.0.wait) {
-            warn!(file = %file.display(), %error, "the time without leases cannot be stored: the next start is as slow");
+            warn!(
+                file = %file.display(), %error,
+                "cannot store the new lease duration, so the next start will have to wait again"
+            );
         }
     }
 
@@ -155,8 +161,8 @@ fn read(file: &Path) -> io::Result<Option<Duration>> {
         Err(error) => error.to_string(),
     };
     let text = format!(
-        "cannot read {}: {problem}. This file says how long the node has promised to respect a lease. Keep the node down for \
-         the longest --election that it has had, and then remove only this file",
+        "cannot read {}: {problem}. This file records how long the node promised to respect a lease. Keep the node \
+         stopped for the longest --election timeout that it has ever used, then remove only this file",
         file.display()
     );
     Err(io::Error::new(io::ErrorKind::InvalidData, text))

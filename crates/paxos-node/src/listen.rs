@@ -111,7 +111,7 @@ impl Listener {
                 Err(error) => {
                     // Most likely, no file descriptors are left. Another attempt at once would fail too.
                     if let Some(untold) = self.log_limit.next(Instant::now()) {
-                        warn!(node = %self.own.identity.node, %error, untold, "a connection cannot be accepted");
+                        warn!(node = %self.own.identity.node, %error, untold, "cannot accept a connection");
                     }
                     sleep(PAUSE).await;
                 }
@@ -124,7 +124,7 @@ impl Listener {
         let stats = &self.own.stats;
         let connection = self.connections.fetch_add(1, Ordering::Relaxed);
         let evicted = self.enter(connection);
-        let crowded = "closed to make room for newer connections: the handshake was not finished";
+        let crowded = "the handshake hadn't finished, and the node needed room for newer connections";
         let accepted = select! {
             accepted = self.accept(stream) => accepted,
             _ = evicted => Err(ReadError::Wrong(crowded.into())),
@@ -160,8 +160,8 @@ impl Listener {
                     self.log_limit.next(now)
                 };
                 match untold {
-                    Some(untold) => warn!(%node, %from, %error, untold, "a connection is closed"),
-                    None => debug!(%node, %from, %error, "a connection is closed"),
+                    Some(untold) => warn!(%node, %from, %error, untold, "closed an incoming connection"),
+                    None => debug!(%node, %from, %error, "closed an incoming connection"),
                 }
             }
         }
@@ -174,7 +174,7 @@ impl Listener {
         if self.own.key.as_ref().and_then(Key::tls).is_some()
             && self.log_limit.once(from.ip(), String::new(), Instant::now()).is_some()
         {
-            info!(target: "paxos::link", node = %self.own.identity.node, %from, "a caller without TLS is accepted");
+            info!(target: "paxos::link", node = %self.own.identity.node, %from, "accepted a caller without TLS");
         }
     }
 
@@ -194,7 +194,7 @@ impl Listener {
     async fn accept(&self, stream: TcpStream) -> Result<(Admitted, Channel<Stream>), ReadError> {
         stream.set_nodelay(true)?;
         let deadline = (Instant::now() + HANDSHAKE).into();
-        let late = |_| ReadError::Wrong(format!("the handshake was not finished within {HANDSHAKE:?}"));
+        let late = |_| ReadError::Wrong(format!("the handshake did not finish within {HANDSHAKE:?}"));
         let (stream, rights) =
             timeout_at(deadline, Stream::accept(stream, self.own.key.as_ref())).await.map_err(late)??;
         let mut channel = Channel::new(stream);
@@ -267,7 +267,10 @@ impl Listener {
                 }
                 if 0 < dropped {
                     stats.lock().dropped += dropped;
-                    debug!(%node, from = %peer, count = dropped, "messages are dropped: the process is too slow");
+                    debug!(
+                        %node, from = %peer, count = dropped,
+                        "dropped incoming messages because this node can't keep up"
+                    );
                 }
                 inbound.read_from(&mut reader).await?;
             }
@@ -306,13 +309,13 @@ impl Listener {
                     } else {
                         out.push(&(Past::NONE, pong))
                     };
-                    pushed.expect("a pong is short");
+                    pushed.expect("a pong fits into a frame");
                     out.write_to(writer).await?; // a past must not share its frame
                 }
             }
             let proved = self.own.pasts.lock().proved();
             if is_read && std::mem::replace(&mut reported, proved) != proved {
-                out.push(&proved).expect("a past is short");
+                out.push(&proved).expect("a `Past` fits into a frame");
             }
             out.write_to(writer).await?;
         }

@@ -49,7 +49,7 @@ impl<P: Process, A: Answers<P>> Local<P, A> {
     /// If `batch_limit` is 0, because no event would ever be handled.
     #[must_use]
     pub fn new(inbox: Inbox<P, A>, clock: Clock<P::Timer>, answers: A, batch_limit: usize) -> Self {
-        assert!(batch_limit > 0, "a batch holds at least one event");
+        assert!(batch_limit > 0, "`batch_limit` must be at least 1");
         let (arrived, own, taken, pending) = (VecDeque::new(), Vec::new(), Vec::new(), PendingRequests::new());
         let (looked, stopping, closed, has_heard, network) = (None, false, NodeSet::EMPTY, false, None);
         Self {

@@ -42,15 +42,19 @@ impl Counts {
             ("paxos_log_records_total", "Records appended to the log.", &self.records),
             ("paxos_log_appended_bytes_total", "Bytes appended to the log.", &self.bytes_appended),
             ("paxos_log_bytes", "Size of the log in bytes.", &self.log_bytes),
-            ("paxos_syncs_total", "Syncs of the log, except in checkpoints.", &self.syncs),
-            ("paxos_sync_seconds_total", "Time spent in these syncs.", &sync_time),
-            ("paxos_longest_sync_seconds", "Longest of these syncs since the node started.", &longest_sync),
-            ("paxos_checkpoints_total", "Replacements of the log by a shorter one.", &self.checkpoints),
+            ("paxos_syncs_total", "Syncs of the log, excluding those in checkpoints.", &self.syncs),
+            ("paxos_sync_seconds_total", "Time spent syncing the log, excluding checkpoints.", &sync_time),
+            (
+                "paxos_longest_sync_seconds",
+                "Longest sync of the log since the node started, excluding checkpoints.",
+                &longest_sync,
+            ),
+            ("paxos_checkpoints_total", "Checkpoints, which replace the log with a shorter one.", &self.checkpoints),
             ("paxos_checkpoint_seconds_total", "Time spent in checkpoints, including syncs.", &checkpoint_time),
             ("paxos_clients", "Connected clients.", &self.clients),
             (
                 "paxos_strangers_refused_total",
-                "Connections refused before the handshake was finished.",
+                "Connections rejected before the end of the handshake.",
                 &self.strangers_refused,
             ),
         ];
@@ -66,12 +70,12 @@ impl Counts {
         for (name, what, value) in [
             (
                 "paxos_certificate_expiry_timestamp_seconds",
-                "When the first certificate ends that all callers of this node need.",
+                "Earliest expiry time of the certificates that all callers of this node need.",
                 expiry,
             ),
             (
                 "paxos_certificate_renewal_refused",
-                "Whether the files of TLS have changed, but the earlier ones stay in use.",
+                "Whether the node has rejected changed TLS files and is still using the old ones.",
                 self.has_refused_renewal.into(),
             ),
             ("paxos_plaintext_connections", "Open incoming connections without TLS.", self.plaintext_open),
@@ -142,7 +146,7 @@ impl MetricsServer {
                 Ok(()) => Response::text("200 OK", "ready\n"),
                 Err(why) => Response::text("503 Service Unavailable", format!("{why}\n")),
             },
-            ("GET" | "HEAD", _) => Response::text("404 Not Found", "Not found: use /metrics or /ready.\n"),
+            ("GET" | "HEAD", _) => Response::text("404 Not Found", "Not found. Use /metrics or /ready.\n"),
             _ => Response {
                 headers: "Allow: GET, HEAD\r\n",
                 ..Response::text("405 Method Not Allowed", "Only GET and HEAD requests are allowed.\n")

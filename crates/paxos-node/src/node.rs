@@ -296,8 +296,8 @@ impl fmt::Display for NodeError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Disk(error) if error.is::<OldCopy>() => error.fmt(f),
-            Self::Disk(error) => write!(f, "stable storage has failed, so the node has stopped: {error}"),
-            Self::Panicked(what) => write!(f, "the node has stopped, because continuing could do more harm: {what}"),
+            Self::Disk(error) => write!(f, "the node stopped because its storage failed: {error}"),
+            Self::Panicked(what) => write!(f, "the node stopped because continuing could do more harm: {what}"),
         }
     }
 }
@@ -318,7 +318,7 @@ fn with_disk_thread(
 ) -> Driven {
     thread::scope(|scope| {
         let thread = DiskThread::start(id, scope, work, wake);
-        run(&thread.map_err(|error| format!("cannot start the thread for the disk: {error}"))?)
+        run(&thread.map_err(|error| format!("cannot start the disk thread: {error}"))?)
     })
 }
 

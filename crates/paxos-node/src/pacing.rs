@@ -45,7 +45,7 @@ impl Pacing {
             let needed = if 1 < failed_ballots { *length.start() } else { delay.timeout() };
             self.warn(wait, delay, failed_ballots, needed, now);
         } else if std::mem::take(&mut self.is_slow) {
-            info!(target: "paxos::timer", node = %self.node, "the timers have their usual lengths again");
+            info!(target: "paxos::timer", node = %self.node, "the timeouts are back to their configured values");
         }
         length
     }
@@ -58,16 +58,14 @@ impl Pacing {
         (self.warned, self.is_slow) = (Some((now, needed)), true);
         let ms = (needed.as_millis() * 5 / 4).next_multiple_of(100);
         let (timeout, option) = match wait {
-            Wait::Decision => {
-                ("time for a request", format!("--heartbeat {ms}ms --election {}ms..{}ms", 5 * ms, 10 * ms))
-            }
+            Wait::Decision => ("request timeout", format!("--heartbeat {ms}ms --election {}ms..{}ms", 5 * ms, 10 * ms)),
             _ => ("election timeout", format!("--election {ms}ms..{}ms", 2 * ms)),
         };
         let (round_trip_ms, sync_ms) = (delay.round_trip.as_millis() as u64, delay.sync.as_millis() as u64);
         warn!(
             target: "paxos::timer", node = %self.node, round_trip_ms, sync_ms, failed_ballots,
-            "the {timeout} is too short for the links and disks of a quorum, so this node waits longer. If they are always \
-             this slow, start all nodes with {option}"
+            "the {timeout} is too short for a quorum's network and disk latency, so this node is waiting longer. If \
+             the latency is always this high, start all nodes with {option}"
         );
     }
 }

@@ -52,7 +52,7 @@ pub fn free_addresses(nodes: NodeSet) -> io::Result<BTreeMap<NodeId, SocketAddr>
     let free = listeners.filter(|bound| !bound.as_ref().is_err_and(is_taken));
     let held = free.take(nodes.len()).collect::<io::Result<Vec<_>>>()?;
     if held.len() < nodes.len() {
-        return Err(io::Error::new(ErrorKind::AddrInUse, "too few ports are free on 127.0.0.1"));
+        return Err(io::Error::new(ErrorKind::AddrInUse, "there aren't enough free ports on 127.0.0.1"));
     }
     nodes.iter().zip(&held).map(|(node, listener)| Ok((node, listener.local_addr()?))).collect()
 }

@@ -169,7 +169,7 @@ impl<Q: Serialize, O: DeserializeOwned> Client<Q, O> {
     /// Sends a request, and returns its ID.
     fn send(&mut self, request: &Q, deadline: Instant) -> Result<u64, ClientError> {
         if self.is_broken {
-            let why = "an earlier request was sent only in part, so the connection is closed";
+            let why = "the connection was closed because an earlier request was only partly sent";
             return Err(ClientError::Unsent(why.into()));
         }
         left(deadline)?;

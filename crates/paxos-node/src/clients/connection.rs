@@ -338,7 +338,7 @@ fn lost(kind: io::ErrorKind, why: &str) -> ClientError {
     ClientError::Lost(io::Error::new(kind, why))
 }
 
-const NO_RUNTIME: &str = "the runtime of the connection has ended";
+const NO_RUNTIME: &str = "the connection's async runtime has shut down";
 /// Maximum number of open requests. A node accepts the same number from one client. But the node also counts requests
 /// whose caller has stopped waiting, so it can still refuse a request.
 const IN_FLIGHT: usize = OPEN_REQUESTS;

@@ -87,7 +87,7 @@ impl<R: Serialize> PendingRequests<R> {
 
     /// Refuses the request of an operator, because only clients may send it.
     pub(crate) fn refuse(&mut self, connection: u64, id: u64) {
-        self.send(connection, Answer::Refused(id, "operators can only ask about the node itself".into()));
+        self.send(connection, Answer::Refused(id, "an operator connection can only ask about the node itself".into()));
     }
 
     /// Returns the token for a request of a client. If too many requests are waiting, or their total size is too large,

@@ -156,7 +156,7 @@ impl<Q: DeserializeOwned, R: Serialize> Serving<'_, Q, R> {
         let mut refused = Vec::new();
         requests.retain(|&ClientRequest { id, bytes, .. }| {
             if MAX_REQUEST < bytes - ID {
-                let reason = format!("the request has {} bytes, but the limit is {MAX_REQUEST}", bytes - ID);
+                let reason = format!("the request is {} bytes long, but the limit is {MAX_REQUEST}", bytes - ID);
                 refused.push(Answer::Refused(id, reason));
             } else if most <= writer.open_requests {
                 refused.push(Answer::Busy(id));
@@ -224,7 +224,7 @@ impl<R: Serialize> AnswerWriter<R> {
         // ends, and the client knows that the outcome is unknown.
         self.out
             .push(answer)
-            .map_err(|error| ReadError::Wrong(format!("an answer cannot be sent ({error}), so the outcome is unknown")))
+            .map_err(|error| ReadError::Wrong(format!("cannot send a response ({error}), so the outcome is unknown")))
     }
 }
 

@@ -49,7 +49,7 @@ impl<'d, D: Disk<R, Error: Into<E>>, R, E> Desk<'d, D, R, E> {
 
     /// Waits while the other thread works.
     pub(super) fn lock(&self) -> MutexGuard<'_, OnDesk<'d, D, R, E>> {
-        self.0.lock().expect("a panic of the disk ends the loop")
+        self.0.lock().expect("the lock is never poisoned, because a panic in the disk stops the node")
     }
 }
 

@@ -181,7 +181,8 @@ impl<'a, 'd, P: Process, D: Disk<P::Record, Error: Into<E>>, E> Writer<'a, 'd, P
         if let Some(time) = advice.warning {
             warn!(
                 target: "paxos::node", node = %self.id, sync_ms = time.as_millis() as u64, unsynced_bytes = self.rules.unstable_bytes(),
-                "the disk is too slow, or hangs. If this goes on, the node answers nothing until the disk has synced"
+                "the disk is very slow or has hung. If this continues, the node will stop responding until the sync \
+                 completes"
             );
         }
         if advice.hand_over {

@@ -172,7 +172,7 @@ impl Address {
     fn or_known(&self, found: io::Result<Vec<SocketAddr>>) -> io::Result<Vec<SocketAddr>> {
         found.or_else(|error| {
             let known = self.known.lock().expect("the lock is never poisoned").clone();
-            let why = || io::Error::new(error.kind(), format!("cannot resolve the name in {self}: {error}"));
+            let why = || io::Error::new(error.kind(), format!("cannot resolve the host name in {self}: {error}"));
             if known.is_empty() { Err(why()) } else { Ok(known) }
         })
     }

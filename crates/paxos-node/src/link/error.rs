@@ -39,7 +39,7 @@ impl ReadError {
             Self::Closed => Self::Io(io::ErrorKind::ConnectionAborted.into()),
             Self::Io(_) | Self::RefusedByPeer(_) => self,
             Self::Wrong(ref what) if is_about_tls(what) => self,
-            Self::Wrong(what) => Self::Wrong(format!("invalid answer to the handshake: {what}")),
+            Self::Wrong(what) => Self::Wrong(format!("invalid reply in the handshake: {what}")),
         }
     }
 }
@@ -170,13 +170,13 @@ impl fmt::Display for ClientError {
             Self::Refused(reason) => write!(f, "rejected: {reason}"),
             Self::Busy => f.write_str("the node is busy; try again"),
             Self::Withheld => {
-                f.write_str("the node has dropped the answer, because too many of its answers are unread")
+                f.write_str("the node dropped its response because too many responses were waiting to be read")
             }
             Self::Unsent(reason) => write!(f, "the request was not sent: {reason}"),
-            Self::TimedOut => f.write_str("no answer in time"),
-            Self::Dismissed(reason) => write!(f, "the node has closed the connection: {reason}"),
+            Self::TimedOut => f.write_str("timed out waiting for a response"),
+            Self::Dismissed(reason) => write!(f, "the node closed the connection: {reason}"),
             Self::Lost(error) => write!(f, "the connection was lost: {error}"),
-            Self::Misunderstood(what) => write!(f, "the node has sent an invalid answer: {what}"),
+            Self::Misunderstood(what) => write!(f, "the node sent an invalid response: {what}"),
         }
     }
 }

@@ -200,7 +200,7 @@ impl Inbound {
                 let before = payload.len();
                 let value = decode_first(&mut payload)?;
                 if before == payload.len() {
-                    return Err(ReadError::Wrong("a value has no bytes".into()));
+                    return Err(ReadError::Wrong("a frame contains a value of zero length".into()));
                 }
                 each(value, before - payload.len());
             }

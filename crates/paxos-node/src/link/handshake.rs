@@ -201,7 +201,7 @@ impl Caller {
                 let proof = framed(&secret.proof(Side::Caller)).map_err(|error| error.to_string())?;
                 (secret.seals(Side::Caller, &nonce), Some(proof), Some(secret))
             }
-            (Some(_), None) | (None, Some(_)) => return Err("only one side has a cluster key".into()),
+            (Some(_), None) | (None, Some(_)) => return Err("only one side of the connection has a cluster key".into()),
         };
         let has_proof = self.knows_admission_proof && fields.as_ref().is_some_and(Fields::knows_admission_proof);
         Ok(Reached { node, fields, outgoing, incoming, proof, proving: secret.filter(|_| has_proof) })
@@ -224,7 +224,7 @@ fn read_admission(payload: &[u8], secret: Option<&Secret>) -> Result<Admission, 
     let Some(secret) = secret else { return Ok(decode(payload)?) };
     match decode::<(Admission, Proof)>(payload) {
         Ok((admission, proof)) if secret.proves_admission(&admission, &proof) => Ok(admission),
-        _ => Err(ReadError::Wrong("it has no proof of the cluster key".into())),
+        _ => Err(ReadError::Wrong("it doesn't prove that the sender has the cluster key".into())),
     }
 }
 
@@ -278,7 +278,7 @@ mod tests {
     fn a_caller_with_a_key_refuses_a_node_without_one() {
         let caller = Caller::new("ours", Some(&key()), Role::Client, None).unwrap();
         let without_key = Challenge { node: NodeId(1), keyed: None, fields: None };
-        assert_eq!(caller.check(Ok(without_key)).err().unwrap(), "only one side has a cluster key");
+        assert_eq!(caller.check(Ok(without_key)).err().unwrap(), "only one side of the connection has a cluster key");
     }
 
     #[test]

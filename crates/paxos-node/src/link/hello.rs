@@ -127,7 +127,7 @@ impl Fields {
         let whole = |bytes| Ok(decode::<Testimony>(bytes)?.with_entries(entries?));
         let field: Result<_, paxos_codec::DecodeError> =
             self.0.get(&TESTIMONY).map(Vec::as_slice).map(whole).transpose();
-        field.map_err(|error| format!("invalid past: {error}"))
+        field.map_err(|error| format!("invalid history in the handshake: {error}"))
     }
 
     fn presence(&self) -> Option<Presence> {

@@ -76,7 +76,8 @@ impl Key {
         let read = paxos_text::read_file(file, LONGEST_FILE);
         let key = read.and_then(|text| {
             if text.contains("-----BEGIN") {
-                let advice = "it is a PEM file. --key is the cluster key, and the private key of TLS is --key-file";
+                let advice =
+                    "it is a PEM file, but --key expects the cluster key. To specify a TLS private key, use --key-file";
                 return Err(io::Error::new(io::ErrorKind::InvalidData, advice));
             }
             text.parse().map_err(|error| io::Error::new(io::ErrorKind::InvalidData, error))
@@ -161,7 +162,8 @@ impl Key {
 
     /// HMAC-SHA256 with this key.
     pub(crate) fn mac(&self) -> Hmac<Sha256> {
-        Hmac::new_from_slice(&self.secret.expect("only a secret is proved")).expect("HMAC takes a key of any length")
+        Hmac::new_from_slice(&self.secret.expect("only a key with a secret is used for authentication"))
+            .expect("HMAC takes a key of any length")
     }
 }
 

@@ -80,8 +80,8 @@ impl Queues {
     fn add_encoded(&mut self, to: NodeSet, encoded: Result<(), EncodeError>, bulk: Option<BulkId>) {
         match encoded {
             Ok(()) if self.encoded.len() <= MAX_VALUES => {}
-            Ok(()) => return warn!(%to, bytes = self.encoded.len(), "a message is too long to send"),
-            Err(error) => return warn!(%to, %error, "a message cannot be sent"),
+            Ok(()) => return warn!(%to, bytes = self.encoded.len(), "dropped a message that is too long to send"),
+            Err(error) => return warn!(%to, %error, "dropped a message that cannot be encoded"),
         }
         for peer in to {
             match self.queues.get(&peer) {
@@ -186,7 +186,10 @@ impl Queue {
         }
         drop(stats);
         if 0 < dropped {
-            debug!(peer = %self.peer, messages = dropped, "messages are dropped: the peer is away or too slow");
+            debug!(
+                peer = %self.peer, messages = dropped,
+                "dropped messages because the peer is unreachable or too slow"
+            );
         }
     }
 }

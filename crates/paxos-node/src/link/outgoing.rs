@@ -116,7 +116,7 @@ impl Link {
                     };
                     let Err(error) = select! {
                         end = self.send(channel, &queue) => end,
-                        Some(()) = missed => Err(ReadError::Wrong("the peer needs the new address of this node".into())),
+                        Some(()) = missed => Err(ReadError::Wrong("the peer needs this node's new address".into())),
                     };
                     queue.connected(false);
                     queue.knows_joined.store(false, Relaxed); // it can return with an earlier version
@@ -128,10 +128,16 @@ impl Link {
                     }
                 }
                 Err(ReadError::Wrong(reason)) if logged.is_new_reason(&reason) => {
-                    warn!(target: "paxos::link", node = %id, to = %peer, %address, ?reason, "refused by the peer");
+                    warn!(
+                        target: "paxos::link", node = %id, to = %peer, %address, ?reason,
+                        "the handshake with the peer failed"
+                    );
                 }
                 Err(ReadError::Wrong(reason)) => {
-                    debug!(target: "paxos::link", node = %id, to = %peer, ?reason, "refused by the peer again");
+                    debug!(
+                        target: "paxos::link", node = %id, to = %peer, ?reason,
+                        "the handshake with the peer failed again"
+                    );
                 }
                 Err(error) if logged.is_first_failure() => {
                     info!(target: "paxos::link", node = %id, to = %peer, %address, %error, "not connected yet");
@@ -156,7 +162,7 @@ impl Link {
             Err(ReadError::Wrong(second)) if is_about_tls(&second) => Err(ReadError::Wrong(reason)),
             other => other.inspect(|_| {
                 let (node, to) = (self.own.identity.node, self.peer);
-                warn!(target: "paxos::link", %node, %to, ?reason, "this link is not encrypted");
+                warn!(target: "paxos::link", %node, %to, ?reason, "TLS failed, so this link is not encrypted");
             }),
         }
     }
@@ -171,7 +177,10 @@ impl Link {
 
     async fn connect_with(&self, key: Option<&Key>) -> Result<(Channel<Stream>, bool), ReadError> {
         if !self.own.read(|handshake| handshake.may_call(self.peer)) {
-            return Err(io::Error::other("this new node first calls the peers that answer the leader").into());
+            return Err(io::Error::other(
+                "postponed, because a new node first connects to the peers that respond to the leader",
+            )
+            .into());
         }
         let Some(roster) = self.own.roster.as_ref().filter(|roster| roster.snapshot().knows(self.peer)) else {
             return self.connect_at(&self.address, key).await;
@@ -187,7 +196,7 @@ impl Link {
                 Err(failure) => failed = Some(failure),
             }
         }
-        Err(failed.unwrap_or_else(|| io::Error::other("the peer has no known address").into()))
+        Err(failed.unwrap_or_else(|| io::Error::other("the peer's address is unknown").into()))
     }
 
     async fn connect_at(&self, name: &Address, key: Option<&Key>) -> Result<(Channel<Stream>, bool), ReadError> {
@@ -235,7 +244,7 @@ impl Link {
         // A connection to a free port of the same machine can connect to itself, if the system selects this port for
         // the caller too (TCP simultaneous open). That is not a peer.
         if stream.local_addr()? == stream.peer_addr()? {
-            return Err(io::Error::new(io::ErrorKind::ConnectionRefused, "connected to itself").into());
+            return Err(io::Error::new(io::ErrorKind::ConnectionRefused, "the socket connected to itself").into());
         }
         stream.set_nodelay(true)?;
         #[cfg(any(target_os = "android", target_os = "linux"))]
@@ -253,7 +262,7 @@ impl Link {
             other => other?,
         };
         if node != self.peer {
-            return Err(ReadError::Wrong(format!("expected {}, but found {node}", self.peer)));
+            return Err(ReadError::Wrong(format!("expected {} at this address, but found {node}", self.peer)));
         }
         Ok((channel, fields))
     }
@@ -280,10 +289,10 @@ impl Link {
         };
         select! {
             end = writing => end,
-            () = self.until_tls_works(), if lacks_tls => Err(ReadError::Wrong("the link can use TLS now".into())),
+            () = self.until_tls_works(), if lacks_tls => Err(ReadError::Wrong("reconnecting to switch to TLS".into())),
             end = self.receive_heartbeats(&mut reader, inbound, &pings) => end,
             never = pings.run(|| queue.wake()) => match never {},
-            () = self.own.parted(self.peer) => Err(ReadError::Wrong("the members have changed".into())),
+            () = self.own.parted(self.peer) => Err(ReadError::Wrong("the cluster's membership has changed".into())),
         }
     }
 
@@ -298,7 +307,8 @@ impl Link {
         loop {
             while let Some(mut payload) = inbound.payload()? {
                 if !payload.is_empty() {
-                    let wrong = |_| ReadError::Wrong("the peer sent a message on a connection for heartbeats".into());
+                    let wrong =
+                        |_| ReadError::Wrong("the peer sent an unexpected message in place of a heartbeat".into());
                     self.own.pasts.heard(self.peer, decode_first(&mut payload).map_err(wrong)?);
                     if payload.is_empty() {
                         continue;
@@ -311,7 +321,7 @@ impl Link {
                 }
             }
             let silent =
-                |_| io::Error::new(io::ErrorKind::TimedOut, format!("nothing received for {:?}", self.silence));
+                |_| io::Error::new(io::ErrorKind::TimedOut, format!("the peer sent nothing for {:?}", self.silence));
             timeout(self.silence, inbound.read_from(reader)).await.map_err(silent)??;
         }
     }

@@ -117,20 +117,25 @@ fn log(node: NodeId, notice: Notice) {
     match notice {
         Notice::CallerWaits(peer) => info!(
             target: "paxos::link", %node, from = %peer,
-            "a caller waits until this new node has reached a peer. If all its peers were replaced, name a current \
-             member in --peers, and start it with an empty directory and --join"
+            "a caller has to wait until this new node has reached one of its own peers. If all of those peers have \
+             been replaced, list a current member in --peers and restart this node with --join and an empty directory. \
+             A Raft node that has lost its data can't rejoin, and must be replaced"
         ),
         Notice::MayBeSecondCluster(peer) => warn!(
             target: "paxos::link", %node, from = %peer,
-            "this node has created a new cluster, but a caller knows earlier data of it. If it has lost its disk, \
-             it may now run a second cluster: stop it, move the whole directory away, add a current member to --peers, \
-             and start it with --join, and without --new-cluster"
+            "this node created a new cluster, but a caller remembers that it used to have other data. If it lost its \
+             disk, it may now be running a second cluster, so stop it. With Multi-Paxos, move the whole directory out \
+             of the way, add a current member to --peers, and start it with --join and without --new-cluster. With \
+             Raft, replace it with a node that has a new ID"
         ),
         Notice::PeerHasLostData(peer) => {
-            info!(target: "paxos_node::store::known", %node, %peer, "the peer has lost its data, and has a new data ID");
+            info!(
+                target: "paxos_node::store::known", %node, %peer,
+                "the peer has lost its data and now has a new data ID"
+            );
         }
         Notice::PeerHasOldCopy(peer, missing) => {
-            warn!(target: "paxos::link", %node, %peer, %missing, "the peer has an old copy of its data, and must stop");
+            warn!(target: "paxos::link", %node, %peer, %missing, "the peer has an old copy of its data and must stop");
         }
     }
 }

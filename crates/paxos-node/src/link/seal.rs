@@ -141,7 +141,7 @@ impl Secret {
         let seal = |side: Side| {
             let key = |purpose| -> [u8; LENGTH] { self.derive(purpose, side).finalize().into_bytes().into() };
             let tags = if other.starts_with(OFFER) {
-                let key = *key("paxos gcm-siv").first_chunk().expect("it has 32 bytes");
+                let key = *key("paxos gcm-siv").first_chunk().expect("a derived key is 32 bytes long");
                 Tags::GcmSiv(Box::new(TagKey::new(key)))
             } else {
                 let key = key("paxos frames");
@@ -216,7 +216,9 @@ impl Tags {
     fn tag(&self, number: u64, payload: &[u8]) -> [u8; TAG] {
         match self {
             Self::GcmSiv(key) => key.tag(number, payload),
-            Self::Hmac(key) => *hmac(key, number, payload).finalize().into_bytes().first_chunk().expect("it is longer"),
+            Self::Hmac(key) => {
+                *hmac(key, number, payload).finalize().into_bytes().first_chunk().expect("an HMAC is longer than a tag")
+            }
         }
     }
 

@@ -48,10 +48,13 @@ impl Stream {
                 let (io, rights) = Box::pin(tls.accept(socket)).await?;
                 return Ok((Self { io: Mutex::new(io), is_encrypted: true }, rights));
             }
-            (true, None) => Rights::Nothing("the caller uses TLS, but this node was started without certificates".into()),
+            (true, None) => {
+                Rights::Nothing("the caller uses TLS, but this node was started without certificates".into())
+            }
             (false, Some(tls)) if !tls.options().allow_plaintext => Rights::Nothing(
-                "this node accepts only TLS, but the caller does not use it. The caller needs --cert-file, --key-file and \
-                 --trusted-ca-file".into(),
+                "this node accepts only TLS, but the caller connected without it. The caller needs --cert-file, \
+                 --key-file and --trusted-ca-file"
+                    .into(),
             ),
             (false, _) => Rights::Plaintext,
         };
@@ -139,7 +142,7 @@ impl Blocking {
 impl Read for Blocking {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         match &mut self.session {
-            Some(session) => session.get_mut().expect("it is never locked").read(&self.socket, buffer),
+            Some(session) => session.get_mut().expect("the lock is never poisoned").read(&self.socket, buffer),
             None => self.socket.read(buffer),
         }
     }
@@ -148,7 +151,7 @@ impl Read for Blocking {
 impl Write for Blocking {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         match &mut self.session {
-            Some(session) => session.get_mut().expect("it is never locked").write(&self.socket, bytes),
+            Some(session) => session.get_mut().expect("the lock is never poisoned").write(&self.socket, bytes),
             None => self.socket.write(bytes),
         }
     }

@@ -172,7 +172,7 @@ impl Tls {
         };
         if last.contents != contents {
             let read = match self.options().files().zip(&contents).find(|(_, content)| content.is_none()) {
-                Some(((_, file), _)) => Err(format!("cannot read {} again", file.display())),
+                Some(((_, file), _)) => Err(format!("cannot read {} any more", file.display())),
                 None => (self.0.read)(self.options()).map_err(|error| error.to_string()),
             };
             last.contents = contents;
@@ -196,18 +196,19 @@ impl Last {
         let (why, sessions) = match read.map(|new| (new.worse_than(&self.sessions, names), new)) {
             Ok((None, new)) => {
                 if let Some(doubt) = new.doubt(&self.sessions) {
-                    warn!(target: "paxos::link", "the changed files of TLS are taken, but {doubt}");
+                    warn!(target: "paxos::link", "loaded the changed TLS files, but {doubt}");
                 }
                 (self.sessions, self.refused) = (Arc::new(new), None);
-                return info!(target: "paxos::link", "new connections use the changed files of TLS");
+                return info!(target: "paxos::link", "new connections will use the changed TLS files");
             }
             Ok((Some(why), new)) => (why, Some(new)),
             Err(why) => (why, None),
         };
         if logged != Some(&why) {
             warn!(
-                target: "paxos::link",
-                error = %why, "the earlier files of TLS stay in use. Repair the new ones before the next start, which takes them as they are"
+                target: "paxos::link", error = %why,
+                "rejected the changed TLS files and kept the old ones in use. Fix the new files before restarting, \
+                 because a restart loads them as they are"
             );
         }
         self.refused = Some(Refused { why, sessions, at: Instant::now() });

@@ -104,9 +104,9 @@ fn warn_if_open(node: NodeId, address: SocketAddr, key: Option<&Key>) {
     let needs_certificate = key.and_then(Key::tls).is_some_and(|tls| !tls.options().allow_plaintext);
     let is_open = !needs_certificate && key.and_then(Key::if_secret).is_none();
     if is_open && address.ip().is_loopback() {
-        debug!(%node, "no cluster key: connections are not authenticated");
+        debug!(%node, "no cluster key is set, so connections are not authenticated");
     } else if is_open {
-        warn!(%node, %address, "no cluster key: connections are not authenticated");
+        warn!(%node, %address, "no cluster key is set, so connections are not authenticated");
     }
 }
 

@@ -12,7 +12,7 @@ pub(crate) fn read(directory: &Path) -> io::Result<Option<ClusterId>> {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
         bytes => bytes?,
     };
-    let damaged = || format!("{} is damaged. Remove it, and start the node again", file.display());
+    let damaged = || format!("{} is damaged. Remove it and start the node again", file.display());
     let id = str::from_utf8(&bytes).ok().and_then(ClusterId::parse);
     id.map(Some).ok_or_else(|| io::Error::new(io::ErrorKind::InvalidData, damaged()))
 }

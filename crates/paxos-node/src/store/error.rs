@@ -46,27 +46,28 @@ impl fmt::Display for StoreError {
         match self {
             Self::Wal(error) => error.fmt(f),
             Self::Foreign { file, found, expected } => {
-                write!(f, "{} belongs to {found}, but this node is {expected}: ", file.display())?;
+                write!(f, "{} belongs to {found}, but this node is {expected}. ", file.display())?;
                 f.write_str(if found.protocol != expected.protocol {
-                    "each protocol has its own data format; start the protocol that wrote this data, or use another \
-                     directory"
+                    "Each protocol has its own data format, so start the node with the protocol that wrote this data, \
+                     or use another directory"
                 } else if found.node == expected.node && found.cluster == expected.cluster {
-                    "the first members and quorums of a cluster never change; start the node with the same ones as before. A \
-                     running log with a leader can get other members: see `paxos members --help`"
+                    "A cluster's initial members and quorums never change, so start the node with the same ones as \
+                     before. To change the membership of a running Multi-Paxos or Raft cluster, see `paxos members \
+                     --help`"
                 } else {
-                    "a node must never start with the data of another node; give each node its own directory"
+                    "A node must never start with another node's data, so give each node its own directory"
                 })
             }
             Self::Nameless { file } => write!(
                 f,
-                "{} does not name its protocol, so an older version wrote it. Only that version can use it. The file \
-                 is unchanged",
+                "{} was written by an older version that didn't record its protocol, and only that version can use it. \
+                 The file is unchanged",
                 file.display()
             ),
             Self::Unreadable { file, position, error } => {
                 write!(f, "record {position} of {} was written by another program or version: {error}", file.display())
             }
-            Self::Unwritable(error) => write!(f, "a record cannot be encoded: {error}"),
+            Self::Unwritable(error) => write!(f, "cannot encode a record: {error}"),
         }
     }
 }

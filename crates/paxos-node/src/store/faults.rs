@@ -105,7 +105,7 @@ impl<R: Serialize + DeserializeOwned> Faulty<R> {
         let arrives = part(added, &mut self.rng);
         let file = self.store.path();
         let cut = File::options().write(true).open(file).and_then(|log| log.set_len(self.stable + arrives));
-        cut.map_err(|error| failed("cut", file, error))
+        cut.map_err(|error| failed("truncate", file, error))
     }
 
     fn injected(&self, action: &'static str, kind: ErrorKind, what: &str) -> StoreError {

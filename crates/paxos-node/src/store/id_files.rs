@@ -45,7 +45,7 @@ impl Directory for IdFiles {
         let file = known_nodes(&self.directory);
         warn!(
             target: "paxos_node::store::known", node = %self.node, file = %file.display(), %error,
-            "the data ID of a peer cannot be stored"
+            "cannot store a peer's data ID"
         );
         false
     }
@@ -62,7 +62,7 @@ impl Directory for IdFiles {
         if let Err(error) = cluster_file::store(id, &self.directory) {
             warn!(
                 target: "paxos_node::store::known::meeting", node = %self.node, directory = %self.directory.display(), %error,
-                "the cluster ID cannot be stored"
+                "cannot store the cluster ID"
             );
         }
     }
@@ -79,7 +79,7 @@ impl Directory for IdFiles {
         if let Err(error) = OldCopy::new(why).store(&self.directory) {
             warn!(
                 target: "paxos_node::store::known", node = %self.node, %error,
-                "the data directory cannot be marked as an old copy"
+                "cannot mark the data directory as an old copy"
             );
         }
     }
@@ -99,8 +99,8 @@ fn read(file: &Path) -> io::Result<Option<Vec<u8>>> {
 
 fn damaged(file: &Path) -> io::Error {
     let problem = format!(
-        "{} is damaged. Take it from a copy of the directory. If there is none: stop all nodes, remove this file from each data \
-         directory, and start them again",
+        "{} is damaged. Restore it from a copy of the directory. If you have no copy, stop all nodes, remove this file \
+         from every data directory, and start the nodes again",
         file.display()
     );
     io::Error::new(io::ErrorKind::InvalidData, problem)

@@ -148,7 +148,7 @@ impl<R: Serialize + DeserializeOwned> Store<R> {
             Decision::Wait | Decision::Snapshot => Ok(None),
             Decision::NoSpace => {
                 let (free, needed) = (free.unwrap_or(0) >> 20, (needed + LEFT_FREE).div_ceil(1 << 20));
-                Err(format!("its disk has {free} MiB of free space, but this needs {needed} MiB").into())
+                Err(format!("the disk has {free} MiB of free space, but a checkpoint needs {needed} MiB").into())
             }
             Decision::Write(piece) => {
                 let mut checkpoint = self.begin_now(records, piece)?;
@@ -191,7 +191,10 @@ impl<R: Serialize + DeserializeOwned> Store<R> {
         }
         self.warned = length;
         let file = self.path().display();
-        warn!(target: "paxos::node", %file, length, "the log cannot be replaced by a shorter one now, and grows: {why}");
+        warn!(
+            target: "paxos::node", %file, length,
+            "cannot replace the log with a shorter one for now, so it keeps growing: {why}"
+        );
     }
 }
 

@@ -30,7 +30,7 @@ impl OldCopy {
         match fs::read(directory.join(FILE)) {
             Ok(bytes) => {
                 let text = String::from_utf8_lossy(&bytes);
-                let text = format!("the file `{FILE}` from an earlier start says that {}", text.trim_end());
+                let text = format!("an earlier start left the file `{FILE}`, which says that {}", text.trim_end());
                 Err(io::Error::new(io::ErrorKind::InvalidData, Self(text)))
             }
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),

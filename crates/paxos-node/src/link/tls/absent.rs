@@ -13,9 +13,9 @@ pub(crate) enum Session {}
 impl Sessions {
     pub(crate) fn read(_: &TlsOptions) -> io::Result<Self> {
         Err(failure(
-            "this program was built without TLS, which would make the first build of `cargo paxos` longer. Use the \
-             program `paxos` of `cargo install --locked --path crates/paxos-cli`. In a program of your own, turn on the \
-             feature `tls` of paxos-server or paxos-kv",
+            "this program was built without TLS, to keep the first build of `cargo paxos` short. Install the full \
+             `paxos` binary with `cargo install --locked --path crates/paxos-cli`. In your own program, enable the \
+             `tls` feature of paxos-server or paxos-kv",
         ))
     }
 

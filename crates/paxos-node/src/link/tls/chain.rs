@@ -31,7 +31,7 @@ impl Chain {
             let validity = [chain.needed().all(is_valid), chain.shown().all(is_valid), chain.whole().all(is_valid)];
             (chain.is_trusted, validity, chain.end(), chain.whole().map(|certificate| certificate.end).min())
         };
-        all.iter().max_by_key(rank).expect("there is a chain")
+        all.iter().max_by_key(rank).expect("every certificate has at least one chain")
     }
 
     /// The certificates without the authority.

@@ -54,11 +54,15 @@ impl Files {
     /// What some callers may miss in these files, although they can replace `old`.
     pub(super) fn doubt(&self, old: &Self) -> Option<String> {
         if let Some(dropped) = self.dropped_issuer(old) {
-            return Some(format!("is no longer followed by the certificate{}. {ONLY_SOME}", named(dropped)));
+            return Some(format!(
+                "is no longer followed by the intermediate certificate{}. {ONLY_SOME}",
+                named(dropped)
+            ));
         }
         let chain = self.chain();
         let is_alone = chain.whole().count() == 1 && !old.chain().intermediates.is_empty();
-        is_alone.then(|| format!("is not followed by that of its issuer, unlike the last one. {ONLY_SOME}"))
+        is_alone
+            .then(|| format!("is not followed by its issuer's certificate, although the previous one was. {ONLY_SOME}"))
     }
 
     /// When the first certificate ends that every caller needs. The others cause only a [warning](Self::ending).
@@ -83,7 +87,7 @@ impl Files {
         let chain = self.chain();
         let first = chain.whole().filter(|it| now() <= it.end).min_by_key(|it| it.end)?;
         let is_near = first.end.saturating_sub(now()) < first.end.saturating_sub(first.begin) / 10;
-        is_near.then(|| self.because_of(chain, first, &format!("expires at {}: renew it before", date(first.end))))
+        is_near.then(|| self.because_of(chain, first, &format!("expires at {}. Renew it before then", date(first.end))))
     }
 
     pub(super) fn lacks_usage(&self, end: End) -> Option<String> {
@@ -143,7 +147,7 @@ impl Files {
         let chain = Some(self.chain()).filter(|chain| !chain.is_trusted)?;
         let is_self_signed = |files: &Self| files.own.is_signed_by(&files.own);
         if is_self_signed(self) && !is_self_signed(old) {
-            return Some("is self-signed, unlike the one in use: use one that an authority has signed".into());
+            return Some("is self-signed, unlike the one in use. Use a certificate that is signed by a CA".into());
         }
         let missing = self.dropped_issuer(old).filter(|_| chain.intermediates.is_empty())?;
         Some(format!("lacks the intermediate certificate{}. {CHAIN}", named(missing)))
@@ -182,7 +186,7 @@ impl Files {
     fn because_of(&self, chain: &Chain, certificate: &Certificate, why: &str) -> String {
         let is_authority = chain.authority.as_deref().is_some_and(|authority| ptr::eq(authority, certificate));
         let file = if is_authority && chain.is_trusted { &self.ca_file } else { &self.cert_file };
-        let kind = if is_authority { "authority" } else { "intermediate certificate" };
+        let kind = if is_authority { "CA" } else { "intermediate certificate" };
         if certificate.der == self.own.der {
             why.into()
         } else {
@@ -205,4 +209,4 @@ fn now() -> u64 {
     UnixTime::now().as_secs()
 }
 
-const ONLY_SOME: &str = "This concerns only callers that need this certificate to reach their authority";
+const ONLY_SOME: &str = "This only affects callers that need that certificate to complete the chain to their CA";

@@ -45,9 +45,9 @@ impl Files {
         let others = fields(&shown[1..]);
         let certified = CertifiedKey::from_der(shown, private_key(key)?, &provider());
         let certified = certified.map_err(|error| match error {
-            Error::InconsistentKeys(_) => not_yet(&format!(
-                "the private key in {key_file} does not belong to the first certificate in {cert_file}"
-            )),
+            Error::InconsistentKeys(_) => {
+                not_yet(&format!("the private key in {key_file} does not match the first certificate in {cert_file}"))
+            }
             Error::InvalidCertificate(error) => {
                 failure(format_args!("the certificate in {cert_file} {}", invalid(&error, &ca_file)))
             }
@@ -65,7 +65,8 @@ impl Files {
     /// Returns `None` if there is no file of authorities.
     pub(super) fn verifier_of_callers(&self) -> Option<Arc<dyn ClientCertVerifier>> {
         let verifier = WebPkiClientVerifier::builder_with_provider(Arc::clone(&self.roots), Arc::new(provider()));
-        (!self.roots.is_empty()).then(|| verifier.clear_root_hint_subjects().build().expect("there is an authority"))
+        (!self.roots.is_empty())
+            .then(|| verifier.clear_root_hint_subjects().build().expect("there is at least one trusted CA"))
     }
 }
 
@@ -88,8 +89,8 @@ fn private_key(file: &Path) -> io::Result<PrivateKeyDer<'static>> {
     let (text, file) = (text(file)?, file.display());
     if text.contains("BEGIN ENCRYPTED") || text.contains("4,ENCRYPTED") {
         return Err(failure(format_args!(
-            "the private key in {file} is encrypted. `openssl pkey -in \"{file}\" -out \"{file}.plain\"` writes it without \
-             a password"
+            "the private key in {file} is encrypted. To write a copy without a password, run `openssl pkey -in \
+             \"{file}\" -out \"{file}.plain\"`"
         )));
     }
     // The error of the parser can contain a part of the key.
@@ -111,7 +112,9 @@ fn text(file: &Path) -> io::Result<String> {
     }
     let text: String = bytes.iter().filter(|byte| matches!(byte, 1..=0x7f)).map(|byte| char::from(*byte)).collect();
     if !text.contains(BEGIN) && str::from_utf8(&bytes).is_err() {
-        return Err(failure(format_args!("{name} is not text: convert DER or PKCS #12 to the PEM format")));
+        return Err(failure(format_args!(
+            "{name} is not a text file. If it is in DER or PKCS #12 format, convert it to PEM"
+        )));
     }
     Ok(text.replace(BEGIN, &format!("\n{BEGIN}")).lines().flat_map(|line| [line.trim(), "\n"]).collect())
 }

@@ -43,7 +43,7 @@ pub fn check_certificates(mut der: &[u8]) -> usize {
 
 fn check_date(time: u64) {
     let digits: String = date(time).chars().filter(char::is_ascii_digit).collect();
-    assert_eq!(seconds(format!("{digits}Z").as_bytes()), Some(time), "{} is another time", date(time));
+    assert_eq!(seconds(format!("{digits}Z").as_bytes()), Some(time), "{} parses as a different time", date(time));
 }
 
 fn compare_with_rustls(ours: &Certificate) {
@@ -55,10 +55,10 @@ fn compare_with_rustls(ours: &Certificate) {
             verify_server_cert_signed_by_trust_anchor(&theirs, &RootCertStore::empty(), &[], time, algorithms());
         match verified {
             Err(Error::InvalidCertificate(CertificateError::NotValidYetContext { not_before, .. })) => {
-                assert_eq!(ours.begin, not_before.as_secs(), "rustls reads another begin");
+                assert_eq!(ours.begin, not_before.as_secs(), "rustls reads a different start date");
             }
             Err(Error::InvalidCertificate(CertificateError::ExpiredContext { not_after, .. })) => {
-                assert_eq!(ours.end, not_after.as_secs(), "rustls reads another end");
+                assert_eq!(ours.end, not_after.as_secs(), "rustls reads a different expiry date");
             }
             _ => {}
         }

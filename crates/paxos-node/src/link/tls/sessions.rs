@@ -79,12 +79,12 @@ impl Sessions {
 
     pub(crate) fn read_for_http(options: &TlsOptions) -> io::Result<Self> {
         let (Some(cert), Some(key), ca) = (&options.cert_file, &options.key_file, &options.trusted_ca_file) else {
-            return Err(failure("the port for clients needs both --cert-file and --key-file"));
+            return Err(failure("the client port needs both --cert-file and --key-file"));
         };
         let files = Arc::new(Files::read(cert, key, ca.as_deref())?);
         let mut accepting = ServerConfig::builder_with_provider(Arc::new(provider()))
             .with_safe_default_protocol_versions()
-            .expect("ring has TLS 1.2 and 1.3")
+            .expect("ring supports TLS 1.2 and 1.3")
             .with_client_cert_verifier(callers(&files))
             .with_cert_resolver(Arc::new(SingleCertAndKey::from(Arc::clone(&files.certified))));
         (accepting.session_storage, accepting.send_tls13_tickets) = (Arc::new(NoServerSessionStorage {}), 0);
@@ -216,14 +216,14 @@ impl Sessions {
         let (roots, now) = (&self.peers.files.roots, UnixTime::now());
         ParsedCertificate::try_from(first)
             .and_then(|first| verify_server_cert_signed_by_trust_anchor(&first, roots, chain, now, algorithms()))
-            .map_err(|_| format!("{ONLY_CLIENT}: a node needs the extendedKeyUsage serverAuth too"))?;
+            .map_err(|_| format!("{ONLY_CLIENT}. A node's certificate also needs the extendedKeyUsage serverAuth"))?;
         self.check_common_name(connection, CALLER)
     }
 
     fn check_common_name(&self, connection: &CommonState, other: &str) -> Result<(), String> {
         let shown = || Certificate::read(connection.peer_certificates()?.first()?);
         let why = self.allowed_names.as_ref().and_then(|_| self.other_common_name(shown().as_ref()));
-        why.map_or(Ok(()), |why| Err(format!("the certificate of {other} {why}")))
+        why.map_or(Ok(()), |why| Err(format!("{other}'s certificate {why}")))
     }
 
     fn other_common_name(&self, certificate: Option<&Certificate>) -> Option<String> {
@@ -240,12 +240,12 @@ impl Configs {
         let own = Arc::new(SingleCertAndKey::from(Arc::clone(&files.certified)));
         let mut calling = ClientConfig::builder_with_provider(Arc::clone(&provider))
             .with_protocol_versions(&[&TLS13])
-            .expect("ring has TLS 1.3")
+            .expect("ring supports TLS 1.3")
             .with_root_certificates(Arc::clone(&files.roots))
             .with_client_cert_resolver(own.clone());
         let mut accepting = ServerConfig::builder_with_provider(provider)
             .with_protocol_versions(&[&TLS13])
-            .expect("ring has TLS 1.3")
+            .expect("ring supports TLS 1.3")
             .with_client_cert_verifier(callers(&files))
             .with_cert_resolver(own);
         (calling.resumption, accepting.send_tls13_tickets) = (Resumption::disabled(), 0);
@@ -270,7 +270,7 @@ fn paths<'a>(options: &'a TlsOptions, prefix: &str, other: &str) -> io::Result<[
     let [cert, key, ca] = ["cert-file", "key-file", "trusted-ca-file"].map(|name| {
         find(prefix, name).or(find(other, name)).map(|(_, file)| file).ok_or_else(|| {
             failure(format_args!(
-                "--{used}{name} is missing: each side needs a certificate, its private key and a trusted authority"
+                "--{used}{name} is missing: each side needs a certificate, its private key and a trusted CA"
             ))
         })
     });
@@ -278,7 +278,7 @@ fn paths<'a>(options: &'a TlsOptions, prefix: &str, other: &str) -> io::Result<[
 }
 
 fn name(host: &str) -> io::Result<ServerName<'static>> {
-    host.to_owned().try_into().map_err(|_| failure(format_args!("no certificate can have the name {host:?}")))
+    host.to_owned().try_into().map_err(|_| failure(format_args!("{host:?} is not a valid host name for a certificate")))
 }
 
 /// Without a buffer, rustls needs a system call for each 4 KiB.
@@ -288,6 +288,6 @@ fn buffered(socket: TcpStream) -> BufReader<TcpStream> {
 
 /// The name of the protocol between nodes.
 const PEER: &[u8] = b"paxos-peer";
-const ONLY_CLIENT: &str = "the caller has the certificate of a client, so it cannot be a peer";
+const ONLY_CLIENT: &str = "the caller has a client certificate, so it cannot connect as a peer";
 /// The maximum number of bytes in one read.
 const BUFFER: usize = 32 << 10;

@@ -48,7 +48,7 @@ impl Tls {
             let sessions = self.sessions();
             let warning = sessions.map_or_else(|error| Some(error.to_string()), |sessions| sessions.warning());
             if let Some(warning) = warning.as_ref().filter(|_| warning != logged) {
-                warn!(target: "paxos::node", %node, "new connections with TLS will fail, because {warning}");
+                warn!(target: "paxos::node", %node, "new TLS connections will fail because {warning}");
             }
             logged = warning;
             sleep(FILES).await;
@@ -66,10 +66,14 @@ impl Tls {
             match missing.join(", ") {
                 _ if logged.as_ref() == Some(&missing) => {}
                 missing if missing.is_empty() => info!(
-                    target: "paxos::node",
-                    %node, "all connections use TLS. When every node reports this, restart each without --allow-plaintext"
+                    target: "paxos::node", %node,
+                    "all connections use TLS. Once every node reports this, restart the nodes one at a time without \
+                     --allow-plaintext"
                 ),
-                missing => warn!(target: "paxos::node", %node, "keep --allow-plaintext. Not yet with TLS: {missing}"),
+                missing => warn!(
+                    target: "paxos::node", %node,
+                    "keep --allow-plaintext for now. Not using TLS yet: {missing}"
+                ),
             }
             (logged, total) = (Some(missing), counts.plaintext_accepted);
             sleep(CONNECTIONS).await;

@@ -10,31 +10,31 @@ use super::certificate::{date, is_known_key};
 
 /// Explains an error of a verifier that trusts the authorities in `ca_file`.
 pub(super) fn invalid(error: &CertificateError, ca_file: &str) -> String {
-    let dates = ". This date can also be that of an intermediate certificate";
+    let dates = ". The date may come from an intermediate certificate";
     match error {
         CertificateError::ExpiredContext { not_after, .. } => expired(not_after.as_secs()) + dates,
-        CertificateError::Expired => "has expired: renew it".into(),
+        CertificateError::Expired => "has expired. Renew it".into(),
         CertificateError::NotValidYetContext { not_before, .. } => early(not_before.as_secs()) + dates,
         // rustls reports a key that is too short as a wrong signature.
         CertificateError::BadSignature => format!(
-            "is signed by an unknown authority with the same name as one in {ca_file}, or it or its authority has an RSA \
-             key with fewer than 2048 bits"
+            "cannot be verified. Either it is signed by an unknown CA with the same name as one in {ca_file}, or it or \
+             its CA has an RSA key shorter than 2048 bits"
         ),
         error if is_of_unknown_authority(error) => {
-            format!("is signed by an unknown authority, not by one in {ca_file}. {CHAIN}")
+            format!("is signed by an unknown CA, not by one in {ca_file}. {CHAIN}")
         }
         CertificateError::UnsupportedSignatureAlgorithmForPublicKeyContext { public_key_algorithm_id: id, .. } => {
             let curves = [(alg_id::ECDSA_P521, "the curve P-521"), (alg_id::ECDSA_P256K1, "the curve secp256k1")];
             let kind = curves.iter().find(|(known, _)| **known == **id).map_or("an algorithm", |(_, name)| name);
-            format!("is signed by an authority whose key uses {kind}, which is not supported. {KEYS}")
+            format!("is signed by a CA whose key uses {kind}, which is not supported. {KEYS}")
         }
         CertificateError::UnsupportedSignatureAlgorithmContext { signature_algorithm_id: id, .. } => {
             let kind = if **id == *alg_id::ECDSA_SHA512 {
-                "ECDSA with SHA-512, which is usual with the curve P-521"
+                "ECDSA with SHA-512, the usual choice for P-521 keys"
             } else {
                 "such as SHA-1 or Ed448"
             };
-            format!("is signed with an unsupported algorithm, {kind}: sign it with SHA-256 or SHA-384. {KEYS}")
+            format!("is signed with an unsupported algorithm ({kind}). Sign it with SHA-256 or SHA-384. {KEYS}")
         }
         CertificateError::NotValidForNameContext { expected, presented } => {
             // rustls writes `DnsName("n1")` and `IpAddress(10.0.0.1)`.
@@ -46,13 +46,12 @@ pub(super) fn invalid(error: &CertificateError, ca_file: &str) -> String {
             lacks_name(&expected.to_str(), &hosts.map(written).collect::<Vec<_>>())
         }
         CertificateError::InvalidPurpose | CertificateError::InvalidPurposeContext { .. } => PURPOSE.into(),
-        CertificateError::BadEncoding => "is damaged, or not encoded as RFC 5280 requires: issue it again".into(),
+        CertificateError::BadEncoding => "is damaged or not encoded as RFC 5280 requires. Reissue it".into(),
         // rustls has no variants for the other errors of its verifier, and passes on only their names.
         error => {
             let name = error.to_string();
             let known = OTHERS.iter().find(|(known, _)| name.contains(known));
-            known
-                .map_or_else(|| format!("breaks a rule of RFC 5280 ({name}): issue it again"), |(_, why)| (*why).into())
+            known.map_or_else(|| format!("violates RFC 5280 ({name}). Reissue it"), |(_, why)| (*why).into())
         }
     }
 }
@@ -69,11 +68,11 @@ pub(super) fn is_of_unknown_authority(error: &CertificateError) -> bool {
 }
 
 pub(super) fn expired(end: u64) -> String {
-    format!("has expired at {}: renew it", date(end))
+    format!("expired at {}. Renew it", date(end))
 }
 
 pub(super) fn early(begin: u64) -> String {
-    format!("is not valid yet, only from {}: check the clocks", date(begin))
+    format!("is not valid yet: its validity period starts at {}. Check the clocks", date(begin))
 }
 
 pub(super) fn lacks_name(name: &str, hosts: &[String]) -> String {
@@ -85,26 +84,29 @@ pub(super) fn names(hosts: &[String]) -> String {
     if hosts.is_empty() {
         "it has no subjectAltName, and the common name does not count".into()
     } else {
-        format!("its subjectAltName has only {}", hosts.join(", "))
+        format!("its subjectAltName lists only {}", hosts.join(", "))
     }
 }
 
-pub(super) const CHAIN: &str = "Intermediate certificates must follow it in its file";
+pub(super) const CHAIN: &str = "Any intermediate certificates must follow it in the same file";
 pub(super) const PURPOSE: &str =
-    "has another purpose: a client needs the extendedKeyUsage clientAuth, and a node both serverAuth and clientAuth";
-pub(super) const VERSION: &str = "is not an X.509 certificate of version 3. openssl writes version 1 unless the \
-                                  certificate has an extension, such as subjectAltName or extendedKeyUsage";
-pub(super) const KEYS: &str = "Keys must be RSA with 2048 to 4096 bits, P-256, P-384 or Ed25519";
+    "has the wrong extendedKeyUsage: a client needs clientAuth, and a node needs both serverAuth and clientAuth";
+pub(super) const VERSION: &str = "is not an X.509 version 3 certificate. openssl creates a version 1 certificate \
+    unless you add an extension, such as subjectAltName or extendedKeyUsage";
+pub(super) const KEYS: &str = "The supported key types are RSA (2048 to 4096 bits), P-256, P-384 and Ed25519";
 const OTHERS: [(&str, &str); 8] = [
     ("UnsupportedCertVersion", VERSION),
     ("EmptyEkuExtension", PURPOSE),
     (
         "CaUsedAsEndEntity",
-        "is self-signed or that of an authority (CA:TRUE): use one with CA:FALSE that a trusted authority has signed",
+        "is self-signed or a CA certificate (CA:TRUE). Use a certificate with CA:FALSE that is signed by a trusted CA",
     ),
     ("EndEntityUsedAsCa", "is signed by an intermediate certificate that lacks the basicConstraints CA:TRUE"),
-    ("PathLenConstraintViolated", "has more intermediate certificates than the pathlen of one of them allows"),
+    ("PathLenConstraintViolated", "has more intermediate certificates than a pathlen constraint in its chain allows"),
     ("MaximumPathDepthExceeded", "has too many intermediate certificates"),
-    ("NameConstraintViolation", "has a name that the nameConstraints of its authority forbid"),
-    ("UnsupportedCriticalExtension", "has a critical extension that is not supported: issue it without this mark"),
+    ("NameConstraintViolation", "has a name that its CA's nameConstraints forbid"),
+    (
+        "UnsupportedCriticalExtension",
+        "has an unsupported critical extension. Reissue it without marking that extension as critical",
+    ),
 ];

@@ -187,8 +187,8 @@ fn a_log_is_opened_only_by_its_owner() {
     let belongs =
         "belongs to n1 of cluster \"test\" with members {n1,n2} 2 of 2 and protocol \"words/1\", but this node is";
     for (other, differs, advice) in [
-        (identity(2), "is n2 of", "the data of another node"),
-        (Identity { cluster: "other".into(), ..identity(1) }, "cluster \"other\"", "the data of another node"),
+        (identity(2), "is n2 of", "another node's data"),
+        (Identity { cluster: "other".into(), ..identity(1) }, "cluster \"other\"", "another node's data"),
         (Identity { membership: "{n1} 1 of 1".into(), ..identity(1) }, "members {n1} 1 of 1 and", "never change"),
         (Identity { protocol: "numbers/1".into(), ..identity(1) }, "protocol \"numbers/1\"", "another directory"),
     ] {
@@ -219,7 +219,7 @@ fn logs_of_older_versions_and_of_other_programs_are_refused_and_unchanged() {
     encode(&Entry::<_, String>::Identity((NodeId(1), "test", "{n1,n2} 2 of 2")), &mut bytes).unwrap();
     let error = refusal(&bytes);
     assert!(matches!(error, StoreError::Nameless { .. }), "{error}");
-    assert!(error.to_string().contains("an older version wrote it"), "{error}");
+    assert!(error.to_string().contains("was written by an older version"), "{error}");
     let error = refusal(b"hello").to_string();
     assert!(error.starts_with("record 0 of ") && error.contains("another program"), "{error}");
 }
