@@ -166,12 +166,12 @@ fn each<'a, K: Clone + 'a, V: 'a>(
 }
 
 fn put(saved: Saved, out: &mut Vec<u8>) {
-    saved.encode_length_delimited(out).expect("a vector has room");
+    saved.encode_length_delimited(out).expect("writing to a vector never fails");
 }
 
 /// Writes a [`Saved`] with this version, without a copy of it.
 fn put_version(version: &KeyValue, out: &mut Vec<u8>) -> usize {
-    prost::encode_length_delimiter(message::encoded_len(1, version), out).expect("a vector has room");
+    prost::encode_length_delimiter(message::encoded_len(1, version), out).expect("writing to a vector never fails");
     message::encode(1, version, out);
     size(version)
 }

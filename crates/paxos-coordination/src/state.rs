@@ -188,4 +188,4 @@ fn propose(commands: impl IntoIterator<Item = Call>, out: &mut Actions<Timer>) {
     out.operations.extend(encoded.map(|command| Operation::Custom { command: command.into() }));
 }
 
-const NEWER: &str = "cannot read a command of the coordination service. Start this node with the newest program";
+const NEWER: &str = "cannot decode a command of the coordination service. Upgrade this node to the newest version";

@@ -105,7 +105,7 @@ fn turn(program: &Path, is_etcd: bool, slow_syncs: Option<u16>) -> Result<Vec<(S
         let mut node = command(program.canonicalize().as_deref().unwrap_or(program), slow_syncs);
         node.args(arguments.split(' ')).current_dir(&directory).stdout(Stdio::null()).stderr(Stdio::null());
         let name = node.get_program().display().to_string();
-        let advice = || format!("cannot start {name}: install it, or use --etcd and --program");
+        let advice = || format!("cannot start {name} (install it, or pass its path with --etcd or --program)");
         nodes.push(Node(node.spawn().with_context(advice)?));
     }
     let runtime = Builder::new_current_thread().enable_all().build()?;
@@ -176,7 +176,7 @@ async fn work(
                 } else {
                     ensure!(
                         client.range(RangeRequest { key, ..Default::default() }).await?.count == 1,
-                        "a key is lost"
+                        "a key is missing"
                     );
                 }
                 answers += 1.0;

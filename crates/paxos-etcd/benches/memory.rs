@@ -56,7 +56,8 @@ async fn measure(options: &Options) -> Result<()> {
     let directory = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR"))?;
     fs::write(directory.path().join("key"), "5a".repeat(32))?;
     let addresses: Vec<_> = free_addresses(NodeSet::first(6))?.into_values().collect();
-    let program = options.program.canonicalize().with_context(|| format!("no {}", options.program.display()))?;
+    let program =
+        options.program.canonicalize().with_context(|| format!("cannot find {}", options.program.display()))?;
     let start = |index, flags| start(&program, directory.path(), &addresses, index, flags);
     let mut nodes = (0..3).map(|index| start(index, "--new-cluster")).collect::<Result<Vec<_>>>()?;
     let mut clients = Vec::new();
@@ -92,7 +93,7 @@ async fn measure(options: &Options) -> Result<()> {
     Client::when_ready(addresses[follower]).await?; // its linearizable read shows that the follower has caught up
     report("rewritten while it rejoins", &nodes);
     let status: StatusResponse = clients[first].call("Maintenance/Status", Empty {}).await?;
-    println!("The store has {} MiB, including its history.", status.db_size >> 20);
+    println!("The store holds {} MiB, including its history.", status.db_size >> 20);
     Ok(())
 }
 

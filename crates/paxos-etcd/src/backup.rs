@@ -75,7 +75,8 @@ pub(crate) async fn save(node: &Node, responses: &Responses) -> Result<(), Statu
 
 /// A client that stops reading must not keep its place and the copy of the store.
 async fn send(responses: &Responses, part: &SnapshotResponse) -> Result<(), Status> {
-    let late = |_| Status::new(Code::DeadlineExceeded, format!("the client has not read its backup for {STALLED:?}"));
+    let late =
+        |_| Status::new(Code::DeadlineExceeded, format!("the client has not read any of the backup for {STALLED:?}"));
     timeout(STALLED, responses.send(part)).await.map_err(late)?
 }
 

@@ -43,7 +43,10 @@ pub(crate) async fn run(node: Node, retention: Retention) {
     let id = node.shared.running.id;
     let start = Instant::now();
     let mut compacted = 1;
-    info!(target: "paxos::node", node = %id, ?retention, "compacts the older history while it leads");
+    info!(
+        target: "paxos::node", node = %id, ?retention,
+        "automatic compaction is enabled, and runs whenever this node is the leader"
+    );
     loop {
         sleep(pause).await;
         let Ok(status) = node.status().await else { continue };
@@ -55,7 +58,10 @@ pub(crate) async fn run(node: Node, retention: Retention) {
                 None => compacted = revision,
                 Some(refusal) => {
                     let why = refusal.message();
-                    warn!(target: "paxos::node", node = %id, revision, %why, "cannot compact the history, and will try again");
+                    warn!(
+                        target: "paxos::node", node = %id, revision, %why,
+                        "cannot compact the history, will try again"
+                    );
                 }
             }
         }

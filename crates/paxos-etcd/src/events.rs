@@ -37,7 +37,7 @@ impl Encoded {
             let _turn = TURN.lock().await;
             yield_now().await;
         }
-        self.responses.into_iter().map(|bytes| Response::decode(bytes).expect("the process has encoded it"))
+        self.responses.into_iter().map(|bytes| Response::decode(bytes).expect("this node encoded the response itself"))
     }
 }
 

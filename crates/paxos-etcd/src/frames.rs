@@ -83,10 +83,10 @@ impl Frames {
             (Some(block), CONTINUATION) if block.stream == stream => {
                 (block.current, block.is_continued) = (flags, true);
             }
-            (Some(_), _) => return Err(invalid("another frame interrupts the headers of a request")),
+            (Some(_), _) => return Err(invalid("a request's headers were interrupted by another frame")),
         }
         if self.block.is_some() && HEADER_BLOCK < self.held() + self.left {
-            return Err(invalid(&format!("the headers of a request have more than {HEADER_BLOCK} bytes")));
+            return Err(invalid(&format!("a request's headers are longer than {HEADER_BLOCK} bytes")));
         }
         Ok(())
     }
@@ -94,15 +94,13 @@ impl Frames {
     fn end_frame(&mut self, out: &mut Vec<u8>) -> io::Result<()> {
         if let Some(block) = self.block.as_mut().filter(|block| !block.is_continued) {
             block.bytes = fields(take(&mut block.bytes), block.first)
-                .ok_or_else(|| invalid("a frame with headers is shorter than its padding"))?;
+                .ok_or_else(|| invalid("a HEADERS frame is shorter than its padding"))?;
         }
         let Some(block) = self.block.take_if(|block| block.current & END_HEADERS != 0) else { return Ok(()) };
         let start = out.len();
         out.extend([0, 0, 0, HEADERS, END_HEADERS | block.first & END_STREAM]);
         out.extend(block.stream);
-        self.headers
-            .select(&block.bytes, out)
-            .ok_or_else(|| invalid("the headers of a request are not valid HPACK"))?;
+        self.headers.select(&block.bytes, out).ok_or_else(|| invalid("a request's headers are not valid HPACK"))?;
         let length = (out.len() - start - HEAD) as u32;
         out[start..start + 3].copy_from_slice(&length.to_be_bytes()[1..]);
         self.has_request = true;
@@ -198,8 +196,8 @@ mod tests {
     fn broken_headers_end_the_connection_with_their_cause() {
         let begin = frame(HEADERS, 0, &[]);
         for (frames, cause) in [
-            ([begin.clone(), frame(DATA, 0, &[])], "interrupts"),
-            ([begin.clone(), frame(CONTINUATION, 0, &[0x83; 1 << 14]).repeat(17)], "more than"),
+            ([begin.clone(), frame(DATA, 0, &[])], "interrupted"),
+            ([begin.clone(), frame(CONTINUATION, 0, &[0x83; 1 << 14]).repeat(17)], "longer than"),
             ([begin, frame(CONTINUATION, END_HEADERS, &[0xbe])], "HPACK"),
             ([Vec::new(), frame(HEADERS, PADDED, &[1])], "padding"),
             ([Vec::new(), frame(HEADERS, PRIORITY, &[0; 4])], "padding"),

@@ -111,7 +111,7 @@ impl Call {
     async fn answer(&self, request: &Bytes, out: &mut Out) -> Result<Bytes, Status> {
         let admitted = async {
             let places = (1 + request.len() / PLACE).min(PLACES) as u32;
-            let places = self.account.places.acquire_many(places).await.expect("it is never closed");
+            let places = self.account.places.acquire_many(places).await.expect("the semaphore is never closed");
             let is_early_range = !self.node.has_caught_up() && self.uri.path() == routes::RANGE;
             if !(is_early_range && Box::pin(self.node.reads_alone(request)).await) {
                 self.caught_up().await?;
@@ -272,7 +272,7 @@ impl Out {
 
     fn poll_cancelled(&mut self, cx: &mut Context<'_>) -> Poll<Status> {
         let _ = ready!(if let Some(body) = &mut self.body { body.poll_reset(cx) } else { self.head.poll_reset(cx) });
-        Poll::Ready(Status::cancelled("the client has gone"))
+        Poll::Ready(Status::cancelled("the client cancelled the call or disconnected"))
     }
 }
 

@@ -83,6 +83,6 @@ pub fn run(command: Commands) -> anyhow::Result<ExitCode> {
             Ok(None) => options.run(restore::open),
             Err(reported) => Err(reported.into()),
         },
-        _ => unreachable!("this crate has all commands"),
+        _ => unreachable!("every subcommand is handled above"),
     }
 }

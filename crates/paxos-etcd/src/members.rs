@@ -78,7 +78,7 @@ pub(crate) async fn add(
         }
         now => {
             let now = now.map_err(unanswered)?;
-            (addition.id().expect("it has planned the change"), now)
+            (addition.id().expect("the addition has been planned"), now)
         }
     };
     let MemberListResponse { header, members } = changed(node, &now, time).await;
@@ -103,7 +103,7 @@ async fn add_and_claim(
         next => Ok(next),
     };
     let now = carry_out(node, plan, time).await.map_err(unanswered)?;
-    let id = addition.id().expect("it has planned the change");
+    let id = addition.id().expect("the addition has been planned");
     let is_own = roles::claim(node, id, should_vote, call).await?;
     if is_own { Ok((id, now)) } else { Err(refusal(Some(Objection::Address(id, address)))) }
 }
@@ -270,7 +270,7 @@ fn refusal(objection: Option<Objection>) -> Status {
             "etcdserver: re-configuration failed due to not enough started members".into()
         }
         Some(Objection::Unreachable { from, to, address, why, found }) => format!(
-            "{from} cannot reach {to} at {address}: {why}. If the address is wrong, use `etcdctl member update {:x} \
+            "{from} cannot reach {to} at {address}: {why}. If the address is wrong, run `etcdctl member update {:x} \
              --peer-urls http://{}`",
             to.0,
             found.as_deref().unwrap_or("HOST:PORT")
@@ -279,7 +279,7 @@ fn refusal(objection: Option<Objection>) -> Status {
     })
 }
 
-const NO_ID: &str = "all IDs of members were used: save the store with `etcdctl snapshot save store.backup`, and restore \
-    it into a new cluster";
+const NO_ID: &str = "all member IDs have been used. Save the store with `etcdctl snapshot save store.backup` and \
+    restore it into a new cluster";
 /// The pause before a request to hand over is repeated.
 const AGAIN: Duration = Duration::from_millis(500);

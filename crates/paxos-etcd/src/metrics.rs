@@ -72,29 +72,39 @@ impl Monitor {
             [&self.closed, &self.renewals, &self.failed_writes].map(|count| count.load(Relaxed));
         let changes = self.shared.port.leader_changes();
         let of_server = [
-            (COUNTER, "etcd_server_leader_changes_seen_total", "How often this node has got a leader.", changes),
-            (COUNTER, "etcd_server_proposals_failed_total", "Writes of clients that got no outcome.", failed),
-            (COUNTER, "etcd_debugging_lease_renewed_total", "Renewals for the clients of this node.", renewals),
-            (GAUGE, "paxos_etcd_connections", "Connections of clients.", connections),
-            (COUNTER, "paxos_etcd_connections_closed_total", "Connections refused, or closed after an error.", closed),
-            (GAUGE, "paxos_etcd_call_bytes", "Memory of open calls and unsent responses.", bytes),
+            (
+                COUNTER,
+                "etcd_server_leader_changes_seen_total",
+                "Number of times that this node has gained a leader.",
+                changes,
+            ),
+            (
+                COUNTER,
+                "etcd_server_proposals_failed_total",
+                "Client writes that ended without a known outcome.",
+                failed,
+            ),
+            (COUNTER, "etcd_debugging_lease_renewed_total", "Lease renewals for this node's clients.", renewals),
+            (GAUGE, "paxos_etcd_connections", "Open client connections.", connections),
+            (COUNTER, "paxos_etcd_connections_closed_total", "Connections rejected, or closed after an error.", closed),
+            (GAUGE, "paxos_etcd_call_bytes", "Memory used by open calls and unsent responses.", bytes),
         ];
         let expiry = self.shared.port.tls.as_ref().and_then(HttpTls::expiry).map(|end| {
             (
                 GAUGE,
                 "paxos_etcd_certificate_expiry_timestamp_seconds",
-                "When the first certificate ends that all clients of this port need.",
+                "Earliest expiry time of the certificates that all clients of this port need.",
                 end,
             )
         });
         let refused = self.shared.port.tls.as_ref().map(|tls| {
-            let what = "Whether the files of TLS for clients have changed, but the earlier ones stay in use.";
+            let what = "Whether the node has rejected changed TLS files for clients and is still using the old ones.";
             (GAUGE, "paxos_etcd_certificate_renewal_refused", what, tls.has_refused_renewal().into())
         });
         let lines = |(kind, name, what, value)| format!("{}{name} {value}\n", head(kind, name, what));
         let text: String = of_member.into_iter().chain(of_server).chain(expiry).chain(refused).map(lines).collect();
-        let mut started = head(COUNTER, "grpc_server_started_total", "Calls that have begun.");
-        let mut handled = head(COUNTER, "grpc_server_handled_total", "Calls that have ended.");
+        let mut started = head(COUNTER, "grpc_server_started_total", "Calls started.");
+        let mut handled = head(COUNTER, "grpc_server_handled_total", "Calls completed, successfully or not.");
         for ((path, shape), (begun, ended)) in METHODS.iter().zip(&self.calls) {
             let (service, method) = path[1..].split_once('/').unwrap_or_default();
             let kind = match shape {
@@ -113,7 +123,7 @@ impl Monitor {
                 let _ = writeln!(handled, r#"grpc_server_handled_total{{grpc_code="{code}",{labels}}} {count}"#);
             }
         }
-        let mut refusals = head(COUNTER, "paxos_etcd_refusals_total", "Calls and watches that a limit has refused.");
+        let mut refusals = head(COUNTER, "paxos_etcd_refusals_total", "Calls and watches rejected because of a limit.");
         for (limit, total) in self.shared.refusals.totals() {
             let _ = writeln!(refusals, r#"paxos_etcd_refusals_total{{limit="{limit}"}} {total}"#);
         }
@@ -126,26 +136,36 @@ fn of_member(member: &Member) -> Vec<(&'static str, &'static str, &'static str, 
     let (leases, compacted) = (store.lease_count() as u64, store.compacted().max(0) as u64);
     let watches = member.watch_counts();
     vec![
-        (GAUGE, "etcd_server_has_leader", "Whether this node knows a leader.", status.leader.is_some().into()),
-        (GAUGE, "etcd_server_is_leader", "Whether this node leads.", status.leads.into()),
-        (GAUGE, "etcd_debugging_mvcc_current_revision", "The revision of the last change.", store.revision() as u64),
-        (GAUGE, "etcd_debugging_mvcc_compact_revision", "The revision of the last compaction.", compacted),
-        (GAUGE, "etcd_debugging_mvcc_keys_total", "Keys that exist now.", store.key_count() as u64),
+        (GAUGE, "etcd_server_has_leader", "Whether this node knows of a leader.", status.leader.is_some().into()),
+        (GAUGE, "etcd_server_is_leader", "Whether this node is the leader.", status.leads.into()),
+        (GAUGE, "etcd_debugging_mvcc_current_revision", "Revision of the last change.", store.revision() as u64),
+        (GAUGE, "etcd_debugging_mvcc_compact_revision", "Revision of the last compaction.", compacted),
+        (GAUGE, "etcd_debugging_mvcc_keys_total", "Current number of keys.", store.key_count() as u64),
         (GAUGE, "etcd_mvcc_db_total_size_in_bytes", "Size of all versions and leases.", store.size() as u64),
-        (GAUGE, "etcd_server_quota_backend_bytes", "The limit of this size.", paxos_kv::MAX_STORE as u64),
-        (GAUGE, "etcd_debugging_mvcc_watch_stream_total", "Streams of watches.", watches.streams as u64),
-        (GAUGE, "etcd_debugging_mvcc_watcher_total", "Watches.", watches.watches as u64),
+        (
+            GAUGE,
+            "etcd_server_quota_backend_bytes",
+            "Maximum size of all versions and leases.",
+            paxos_kv::MAX_STORE as u64,
+        ),
+        (GAUGE, "etcd_debugging_mvcc_watch_stream_total", "Open watch streams.", watches.streams as u64),
+        (GAUGE, "etcd_debugging_mvcc_watcher_total", "Current number of watches.", watches.watches as u64),
         (GAUGE, "etcd_debugging_mvcc_slow_watcher_total", "Watches that are catching up.", watches.behind as u64),
         (COUNTER, "etcd_debugging_mvcc_events_total", "Events sent to watches.", watches.events),
-        (GAUGE, "paxos_etcd_leases", "Leases that exist now.", leases),
+        (GAUGE, "paxos_etcd_leases", "Current number of leases.", leases),
         (COUNTER, "etcd_debugging_lease_granted_total", "Leases granted.", store.grants()),
-        (COUNTER, "etcd_debugging_lease_revoked_total", "Leases ended.", store.grants().saturating_sub(leases)),
+        (
+            COUNTER,
+            "etcd_debugging_lease_revoked_total",
+            "Leases revoked or expired.",
+            store.grants().saturating_sub(leases),
+        ),
     ]
 }
 
 fn syncs(counts: &Counts) -> String {
     let name = "etcd_disk_wal_fsync_duration_seconds";
-    let mut text = head("histogram", name, "The time of the syncs of the log.");
+    let mut text = head("histogram", name, "Time taken to sync the log.");
     for (limit, count) in counts.syncs_within() {
         let _ = writeln!(text, r#"{name}_bucket{{le="{}"}} {count}"#, limit.as_millis() as f64 / 1e3);
     }

@@ -20,7 +20,7 @@ use paxos_coordination::{
 };
 use paxos_kv::{Ask, Reply};
 use paxos_node::AskError;
-use paxos_process::{NodeId, NodeSet};
+use paxos_process::NodeId;
 use prost::{Message, bytes::Bytes};
 use tokio::{
     select,
@@ -119,14 +119,13 @@ impl Node {
             let Reply::Members(report) = self.ask(Ask::Members).await? else { return Err(status(Error::Unreadable)) };
             let MemberListResponse { members, .. } = self.call(Call::Published(Empty {})).await?;
             let is_old = |node: &NodeId| !members.iter().any(|it| it.id == u64::from(node.0) && it.is_updated());
-            let old: NodeSet = report.configuration.nodes().iter().filter(is_old).collect();
-            if old.is_empty() {
-                return Ok(());
-            }
+            let old: Vec<_> = report.configuration.nodes().iter().filter(is_old).map(|it| it.to_string()).collect();
+            let Some((last, others)) = old.split_last() else { return Ok(()) };
             if end <= Instant::now() {
+                let old = if others.is_empty() { last.clone() } else { format!("{} and {last}", others.join(", ")) };
                 return Err(Status::invalid_argument(format!(
-                    "{}: the limit is {MAX_REQUEST} bytes until all members are updated. Start the newest paxos-etcd on \
-                     {old}, or use `etcdctl member remove`",
+                    "{}: the limit is {MAX_REQUEST} bytes until all members have been upgraded. Start the newest \
+                     paxos-etcd on {old}, or use `etcdctl member remove`",
                     Error::TooLarge
                 ))
                 .because(Cause::Refused(Error::TooLarge)));
@@ -334,7 +333,7 @@ pub(crate) fn read<T: Message + Default>(bytes: Bytes) -> Result<T, Status> {
     if MAX_CALL < bytes.len() {
         return Err(status(Error::TooLarge));
     }
-    T::decode(bytes).map_err(|error| Status::invalid_argument(format!("cannot read the request: {error}")))
+    T::decode(bytes).map_err(|error| Status::invalid_argument(format!("cannot decode the request: {error}")))
 }
 
 /// The answer of a copy of the store to a call that only reads.

@@ -82,7 +82,7 @@ async fn page(monitor: &Monitor, method: &str, target: &str) -> (StatusCode, &'s
         _ if !PATHS.contains(&path) => (
             StatusCode::NOT_FOUND,
             TEXT,
-            format!("This port has no JSON gateway, only gRPC and {}.\n", PATHS.join(", ")),
+            format!("This port has no JSON gateway. It serves only gRPC and these paths: {}.\n", PATHS.join(", ")),
         ),
         _ if method != "GET" && method != "HEAD" => (StatusCode::METHOD_NOT_ALLOWED, TEXT, "Use GET.\n".into()),
         "/version" => match Node::new(Arc::clone(&monitor.shared), false).status().await.map(|status| status.version) {

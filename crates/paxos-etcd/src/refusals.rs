@@ -35,7 +35,10 @@ impl Refusals {
         count.total += 1;
         if count.logged.is_none_or(|logged| BETWEEN_LINES <= logged.elapsed()) {
             count.logged = Some(Instant::now());
-            warn!(target: "paxos::node", %node, %limit, total = count.total, "has refused a client, because {why}");
+            warn!(
+                target: "paxos::node", %node, %limit, total = count.total,
+                "rejected a client's request because {why}"
+            );
         }
     }
 
@@ -45,7 +48,7 @@ impl Refusals {
     }
 
     fn lock(&self) -> MutexGuard<'_, [Count; LIMITS.len()]> {
-        self.0.lock().expect("a panic ends the node")
+        self.0.lock().expect("the lock is never poisoned, because a panic stops the node")
     }
 }
 
@@ -57,13 +60,13 @@ pub(crate) const fn is_full(size: usize) -> bool {
 /// Each limit with its name in the log and in the metrics, and with its reason. `server.rs` reports the limit of
 /// connections.
 const LIMITS: [(Cause, &str, &str); 7] = [
-    (Cause::Refused(Error::NoSpace), "space", "the store is full, or has the alarm NOSPACE"),
-    (Cause::Refused(Error::TooLarge), "request_size", "the request is too long, or concerns too many keys"),
+    (Cause::Refused(Error::NoSpace), "space", "the store is full or the NOSPACE alarm is active"),
+    (Cause::Refused(Error::TooLarge), "request_size", "the request is too long or affects too many keys"),
     (Cause::Refused(Error::TooManyOperations), "operations", "the transaction has too many operations"),
-    (Cause::Refused(Error::TooManyRequests), "waiting_requests", "too many requests wait"),
-    (Cause::CallMemory, "call_memory", "the open calls of its connection need too much memory"),
-    (Cause::Watches, "watches", "the node has no room for further watches of its connection"),
-    (Cause::Backups, "backups", "too many clients are saving a backup"),
+    (Cause::Refused(Error::TooManyRequests), "waiting_requests", "too many requests are waiting"),
+    (Cause::CallMemory, "call_memory", "the open calls on its connection are using too much memory"),
+    (Cause::Watches, "watches", "the node has no room for more watches on its connection"),
+    (Cause::Backups, "backups", "too many clients are saving a backup at the same time"),
 ];
 /// The bytes of a request, and those that the store counts for the versions of a transaction.
 const LONGEST_WRITE: usize = MAX_CALL + (512 << 10);

@@ -71,11 +71,11 @@ impl Requests {
 
     /// The request of a call that has only one.
     pub(crate) async fn only(&self) -> Result<Bytes, Status> {
-        self.message().await?.ok_or_else(|| Status::internal("the call has no request"))
+        self.message().await?.ok_or_else(|| Status::internal("the call contains no request message"))
     }
 
     fn lock(&self) -> MutexGuard<'_, State> {
-        self.0.lock().expect("a panic ends the node")
+        self.0.lock().expect("the lock is never poisoned, because a panic stops the node")
     }
 }
 
@@ -140,8 +140,8 @@ impl Encoding {
             // Gzip lengthens no request by this much. Empty blocks have no output, but take time.
             Self::Gzip if MAX_CALL + MAX_CALL / 8 < message.len() => return Err(status(Error::TooLarge)),
             Self::Gzip => MultiGzDecoder::new(message),
-            Self::None => return Err(Status::internal("the request is compressed, but has no header grpc-encoding")),
-            Self::Other => return Err(Status::unimplemented("this node reads only gzip: use it, or no compression")),
+            Self::None => return Err(Status::internal("the request is compressed, but has no grpc-encoding header")),
+            Self::Other => return Err(Status::unimplemented("unsupported compression. Use gzip or no compression")),
         };
         let mut inflated = Vec::new();
         match decoder.take(MAX_CALL as u64 + 1).read_to_end(&mut inflated) {

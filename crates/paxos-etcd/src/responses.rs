@@ -20,7 +20,10 @@ impl Responses {
         let mut message = Unsent::message(&self.1, &response.encode_to_vec());
         let sent;
         (message.waiter, sent) = (CALL < message.bytes.len()).then(oneshot::channel).unzip();
-        self.0.send(Ok(message)).await.map_err(|_| Status::cancelled("the client has gone"))?;
+        self.0
+            .send(Ok(message))
+            .await
+            .map_err(|_| Status::cancelled("the client cancelled the call or disconnected"))?;
         if let Some(sent) = sent {
             let _ = sent.await;
         }

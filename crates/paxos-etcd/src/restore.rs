@@ -32,7 +32,7 @@ pub(crate) fn open(bytes: Vec<u8>) -> Result<Opened, BackupError> {
 pub(crate) fn into_running(mut options: Options, cluster: &Path) -> anyhow::Result<ExitCode> {
     let name = cluster.display();
     if is_other_cluster(cluster) {
-        bail!(invalid(format_args!("the cluster in {name} does not serve the API of etcd")));
+        bail!(invalid(format_args!("the cluster in {name} does not serve the etcd API")));
     }
     let (bytes, json) = (options.bytes(), options.json);
     let unusable = |error| invalid(format_args!("cannot restore {}: {error}", options.source().display()));
@@ -44,18 +44,26 @@ pub(crate) fn into_running(mut options: Options, cluster: &Path) -> anyhow::Resu
     Cluster::at(nodes, config)?.restore(Restore::of(checksum), &content).map_err(|error| {
         let problem = match (error.downcast_ref(), error.downcast_ref::<Mismatch>()) {
             (Some(Error::NotEmpty), _) => {
-                format!("clients have written to {name}, a lease has expired there, or it has another backup: restore into a new cluster")
+                format!(
+                    "cannot restore into the cluster in {name}: clients have written to it, a lease has expired in it, \
+                     or it holds another backup\nhelp: {NEW_CLUSTER}"
+                )
             }
-            (Some(Error::NoSpace), _) => format!("the cluster in {name} has not loaded the file: {error}. {DISARM}"),
-            (_, Some(mismatch)) => format!("the cluster in {name} differs from the file: {mismatch}"),
+            (Some(Error::NoSpace), _) => {
+                format!("cannot load the backup into the cluster in {name}: {error}\nhelp: {DISARM}")
+            }
+            (_, Some(mismatch)) => format!("the cluster in {name} doesn't match the backup: {mismatch}"),
             _ => {
-                format!("the cluster in {name} has not loaded the file: {error}. Start all its nodes, and repeat this")
+                format!(
+                    "cannot load the backup into the cluster in {name}: {error}\nhelp: make sure that all of its nodes \
+                     are running, then run this command again"
+                )
             }
         };
         failed(problem, false, json)
     })?;
-    let (keys, leases, revision) = (content.kvs.len(), content.leases.len(), content.revision);
-    tell(json, &description.fields, format_args!("Restored {keys} keys and {leases} leases from revision {revision}."));
+    let (restored, revision) = (keys_and_leases(content.kvs.len(), content.leases.len()), content.revision);
+    tell(json, &description.fields, format_args!("Restored {restored} from revision {revision}."));
     Ok(ExitCode::SUCCESS)
 }
 
@@ -78,8 +86,9 @@ fn decode(bytes: Vec<u8>) -> Result<(Load, Option<String>, Description), BackupE
     let added = add_missing_leases(&mut content);
     if 0 < added {
         on_stderr(format_args!(
-            "warning: keys in the backup belong to {added} leases that it lacks. A restore grants them for {MISSING_TTL} s, so \
-             these keys are deleted unless a client renews their lease or writes them again."
+            "warning: the backup is missing {} that its keys refer to. A restore grants each missing lease for \
+             {MISSING_TTL} s. The keys will then be deleted, unless a client renews their lease or writes them again",
+            counted(added, "lease")
         ));
     }
     let description = description.with_counts(content.kvs.len(), content.leases.len(), content.revision);
@@ -97,7 +106,17 @@ fn add_missing_leases(Load { leases, kvs, .. }: &mut Load) -> usize {
     leases.len() - before
 }
 
-const DISARM: &str = "If `etcdctl alarm list` shows an alarm, use `etcdctl alarm disarm`. Then repeat this";
+fn keys_and_leases(keys: usize, leases: usize) -> String {
+    format!("{} and {}", counted(keys, "key"), counted(leases, "lease"))
+}
+
+fn counted(count: usize, noun: &str) -> String {
+    format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
+}
+
+const NEW_CLUSTER: &str = "restore the backup into a new cluster";
+const DISARM: &str =
+    "if `etcdctl alarm list` shows an alarm, clear it with `etcdctl alarm disarm`. Then run this command again";
 /// The seconds of a lease that is missing in a backup.
 const MISSING_TTL: i64 = 3_600;
 

@@ -86,7 +86,11 @@ pub(crate) async fn unary(node: &Node, path: &str, bytes: Bytes, deadline: Optio
         }
 
         HEALTH => Box::pin(health::check(node, &read(bytes)?)).await?.encode_to_vec(),
-        _ => return Err(Status::unimplemented(format!("paxos-etcd does not have this call of etcd's API: {path}"))),
+        _ => {
+            return Err(Status::unimplemented(format!(
+                "paxos-etcd does not implement this call of the etcd API: {path}"
+            )));
+        }
     };
     Ok(response.into())
 }

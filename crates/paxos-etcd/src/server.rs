@@ -13,7 +13,6 @@ use std::{
     time::{Duration, Instant},
 };
 
-use anyhow::Context as _;
 use h2::Reason;
 use paxos_node::HttpTls;
 use paxos_server::etcd::{Port, Running, Stop};
@@ -61,9 +60,10 @@ struct Server {
 
 pub(crate) fn start(running: Running, port: Port) -> anyhow::Result<Box<dyn Any>> {
     let (id, address, connections) = (running.id, running.listen, limits::connections());
-    let listener = net::TcpListener::bind(address);
-    let listener =
-        listener.with_context(|| format!("cannot serve clients at {address}: use another --listen-clients"))?;
+    let listener = net::TcpListener::bind(address).map_err(|error| {
+        let advice = "Specify another address with --listen-clients";
+        io::Error::new(error.kind(), format!("cannot serve clients at {address}: {error}. {advice}"))
+    })?;
     listener.set_nonblocking(true)?;
     SockRef::from(&listener).listen(BACKLOG)?;
     // The thread of the process wakes the calls that have an answer. If they run before the tasks of the connections,
@@ -85,7 +85,7 @@ pub(crate) fn start(running: Running, port: Port) -> anyhow::Result<Box<dyn Any>
     if let Some(retention) = shared.port.retention() {
         runtime.spawn(compactor::run(Node::new(Arc::clone(&shared), false), retention));
     }
-    info!(target: "paxos::node", node = %id, %address, connections, tls = tls.is_some(), "serves the clients of etcd");
+    info!(target: "paxos::node", node = %id, %address, connections, tls = tls.is_some(), "listening for etcd clients");
     let before_stop = shared.port.before_stop();
     let monitor = Monitor::new(Arc::clone(&shared), runtime.handle().clone());
     runtime.spawn(stages::follow_space(Arc::clone(&shared)));
@@ -118,7 +118,7 @@ impl Server {
             for _ in 0..ACCEPTED_AT_ONCE {
                 match listener.accept().await {
                     Ok((_, from)) if limit <= self.monitor.usage.connections.load(Relaxed) => {
-                        self.log(from, format_args!("clients have reached their limit of {limit} connections"));
+                        self.log(from, format_args!("the node has reached its limit of {limit} client connections"));
                     }
                     Ok((socket, from)) => {
                         tokio::spawn(Arc::clone(&self).serve(socket, from, Account::open(&self.monitor.usage)));
@@ -218,19 +218,20 @@ impl Server {
     /// some out. `total` counts all.
     fn log(&self, client: impl Display, why: impl Display) {
         let (node, total) = (self.monitor.shared.running.id, self.monitor.closed.fetch_add(1, Relaxed) + 1);
-        let (since, lines) = &mut *self.logged.lock().expect("a panic ends the node");
+        let (since, lines) =
+            &mut *self.logged.lock().expect("the lock is never poisoned, because a panic stops the node");
         if Duration::from_secs(1) <= since.elapsed() {
             (*since, *lines) = (Instant::now(), 0);
         }
         *lines += 1;
         if *lines <= LINES_PER_SECOND {
-            warn!(target: "paxos::node", %node, %client, %why, total, "has closed the connection of a client");
+            warn!(target: "paxos::node", %node, %client, %why, total, "closed a client connection");
         }
     }
 }
 
 async fn in_time<T>(step: impl Future<Output = io::Result<T>>) -> io::Result<T> {
-    let late = |_| io::Error::other(format!("the client has not finished its first message within {HANDSHAKE:?}"));
+    let late = |_| io::Error::other(format!("the client did not send a complete first message within {HANDSHAKE:?}"));
     timeout(HANDSHAKE, step).await.map_err(late)?
 }
 

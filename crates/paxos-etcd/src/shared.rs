@@ -125,7 +125,7 @@ impl Shared {
 
     /// The calls for locks and elections at this node.
     pub(crate) fn candidates(&self) -> std::sync::MutexGuard<'_, Candidates> {
-        self.candidates.lock().expect("a panic ends the node")
+        self.candidates.lock().expect("the lock is never poisoned, because a panic stops the node")
     }
 }
 

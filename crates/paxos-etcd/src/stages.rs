@@ -51,9 +51,12 @@ pub(crate) async fn open(shared: Arc<Shared>) {
     select! {
         () = catch_up(Node::new(Arc::clone(&shared), false)) => {
             shared.forget_obstacle();
-            info!(target: "paxos::node", %node, "takes calls");
+            info!(target: "paxos::node", %node, "accepting client requests");
         }
-        () = gives_up => warn!(target: "paxos::node", %node, "takes calls, although it has found no leader"),
+        () = gives_up => warn!(
+            target: "paxos::node", %node,
+            "accepting client requests, although no leader has been found"
+        ),
     }
     shared.enter(Stage::Serving);
     allocator::keep_free_memory(allocator::RUNNING);
@@ -65,9 +68,12 @@ pub(crate) async fn open(shared: Arc<Shared>) {
         match obstacle {
             _ if kind == logged => {}
             Some(obstacle) => {
-                warn!(target: "paxos::node", %node, "refuses calls with hasleader, because it {obstacle}");
+                warn!(
+                    target: "paxos::node", %node,
+                    "rejecting requests that require a leader (hasleader) because this node {obstacle}"
+                );
             }
-            None => info!(target: "paxos::node", %node, "is ready for all calls again"),
+            None => info!(target: "paxos::node", %node, "accepting all client requests again"),
         }
         logged = kind;
     }
@@ -96,7 +102,10 @@ pub(crate) async fn follow_space(shared: Arc<Shared>) {
         let Some(size) = shared.port.look(|member: &Member| member.store().size()).await else { continue };
         match (was_full, is_full(size)) {
             (false, true) => {
-                warn!(target: "paxos::node", %node, size, "the store is full: delete keys, and compact the history");
+                warn!(
+                    target: "paxos::node", %node, size,
+                    "the store is full. Delete some keys, then compact the history"
+                );
             }
             (true, false) => info!(target: "paxos::node", %node, size, "the store has room again"),
             _ => {}
@@ -128,7 +137,7 @@ pub(crate) async fn leave(monitor: &Monitor, has_ended: impl Fn() -> bool) {
     if let calls @ 1.. = monitor.open_calls()
         && !has_ended()
     {
-        warn!(target: "paxos::node", %node, calls, "stops before it has answered all calls");
+        warn!(target: "paxos::node", %node, calls, "stopping although some calls have not received a response");
     }
 }
 

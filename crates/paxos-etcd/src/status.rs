@@ -122,7 +122,10 @@ impl Status {
                 b' '..=b'~' if byte != b'%' => char::from(byte).to_string(),
                 _ => format!("%{byte:02X}"),
             });
-            trailers.insert("grpc-message", escaped.collect::<String>().try_into().expect("it is printable"));
+            trailers.insert(
+                "grpc-message",
+                escaped.collect::<String>().try_into().expect("the escaped message is printable ASCII"),
+            );
         }
         trailers
     }
@@ -130,6 +133,6 @@ impl Status {
 
 impl From<h2::Error> for Status {
     fn from(_: h2::Error) -> Self {
-        Self::cancelled("the client has gone")
+        Self::cancelled("the client cancelled the call or disconnected")
     }
 }

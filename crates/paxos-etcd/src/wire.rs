@@ -93,7 +93,7 @@ impl Wire {
     }
 
     fn lock(&self) -> MutexGuard<'_, State> {
-        self.0.lock().expect("a panic ends the node")
+        self.0.lock().expect("the lock is never poisoned, because a panic stops the node")
     }
 }
 
@@ -120,7 +120,7 @@ impl State {
         release(&mut self.received);
         self.charge.set(self.frames.held());
         if HEADERS < self.frames.held() && self.charge.0.check().is_err() {
-            return Poll::Ready(Err(io::Error::other("the node has no memory for such long headers")));
+            return Poll::Ready(Err(io::Error::other("the node doesn't have enough memory for headers this long")));
         }
         Poll::Ready(Ok(taken))
     }

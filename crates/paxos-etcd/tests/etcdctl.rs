@@ -187,7 +187,7 @@ fn a_backup_is_restored_into_a_new_cluster() {
         assert_eq!(old.directory.path().join("mistyped").exists(), code == 0);
     }
     for _ in 0..2 {
-        assert_eq!(restore(&new), (0, "Restored 4 keys and 1 leases from revision 5.\n".into()));
+        assert_eq!(restore(&new), (0, "Restored 4 keys and 1 lease from revision 5.\n".into()));
     }
     for command in ["backup - --check", "restore /dev/stdin --cluster piped --new-cluster"] {
         let output = old.run(1, &format!("cat backup | '{PROGRAM}' {command}"));
@@ -196,7 +196,7 @@ fn a_backup_is_restored_into_a_new_cluster() {
     let keys = |cluster: &Cluster| cluster.etcdctl(2, "get --prefix '' --write-out fields | tail -n +5 | cksum");
     assert_eq!(keys(&new), keys(&old));
     assert!(new.etcdctl(3, &format!("lease timetolive {lease} --keys")).contains("attached keys([leased])"));
-    assert!(matches!(restore(&old), (4, error) if error.contains("restore into a new cluster")));
+    assert!(matches!(restore(&old), (4, error) if error.contains("restore the backup into a new cluster")));
     let mut bytes = fs::read(&backup).unwrap();
     bytes[1_000] ^= 1;
     fs::write(&backup, bytes).unwrap();

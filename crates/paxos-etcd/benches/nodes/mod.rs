@@ -36,7 +36,7 @@ pub(crate) async fn leader(clients: &[Client]) -> Result<usize> {
             return Ok(index);
         }
     }
-    bail!("no node leads")
+    bail!("no node is the leader")
 }
 
 #[derive(Clone)]
@@ -57,7 +57,7 @@ impl Client {
             }
             time::sleep(Duration::from_millis(100)).await;
         }
-        bail!("the node at {address} does not answer")
+        bail!("the node at {address} is not responding")
     }
 
     pub(crate) async fn range(&self, request: RangeRequest) -> Result<RangeResponse> {
@@ -75,7 +75,7 @@ impl Client {
             body.flow_control().release_capacity(data.len())?;
             bytes.extend_from_slice(&data);
         }
-        ensure!(5 <= bytes.len(), "{path} has failed: {:?}", head.headers);
+        ensure!(5 <= bytes.len(), "{path} failed: {:?}", head.headers);
         Ok(T::decode(Bytes::from(bytes).slice(5..))?)
     }
 }

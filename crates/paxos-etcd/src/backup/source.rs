@@ -37,16 +37,19 @@ pub(super) async fn check(node: &Node) -> Result<(), Status> {
     Err(Status::failed_precondition(match (closed, refusal(facts)) {
         (Some(closed), _) => closed,
         (None, Some(Refusal::CatchesUp)) => {
-            format!("{id} has not caught up with the leader: repeat this later, or use another endpoint")
+            format!("{id} has not caught up with the leader. Try again later, or use another endpoint")
         }
         (None, Some(Refusal::Empty)) => format!(
-            "{id} has no leader, and has applied no write: use another endpoint. If no other node is left, \
-             `{} backup FILE --node {}` also saves the writes that it has only voted for",
+            "{id} has no leader and has not applied any writes. Use another endpoint. If no other node is left, run \
+             `{} backup FILE --node {}`, which also saves the writes that {id} has only voted for",
             program_of(Some(MACHINE)),
             id.0
         ),
         (None, None) => {
-            warn!(target: "paxos::node", node = %id, "has no leader, so its backup may lack writes");
+            warn!(
+                target: "paxos::node", node = %id,
+                "sending a backup without a leader, so it may be missing some writes"
+            );
             return Ok(());
         }
     }))

@@ -54,7 +54,10 @@ async fn promote_learners(node: &Node, time: Duration) -> Result<(), Status> {
             let promoted = promote(node, Id { id: learner.0.into() }, Time::until(Some(Instant::now() + time))).await;
             let Err(status) = promoted else { continue };
             if learner == own && node.status().await?.is_learner {
-                warn!(target: "paxos::node", node = %own, why = status.message(), "has no vote yet");
+                warn!(
+                    target: "paxos::node", node = %own, why = status.message(),
+                    "this learner has not been promoted to a voter yet"
+                );
             }
             result = Err(status);
         }

@@ -127,7 +127,7 @@ impl Candidacy {
 
     /// Does `work`, unless the client has gone or the node stops.
     async fn while_wanted<T>(&mut self, work: impl Future<Output = Result<T, Status>>) -> Result<T, Status> {
-        let gone = || Err(Status::cancelled("the client has gone"));
+        let gone = || Err(Status::cancelled("the client cancelled the call or disconnected"));
         let Some(client) = &mut self.client else { return gone() };
         select! {
             biased;
@@ -176,8 +176,8 @@ impl Candidacy {
     }
 }
 
-pub(crate) const LEFT_KEYS: &str = "cannot remove the keys of failed calls for a lock or an election, so they last as long as \
-    their leases";
+pub(crate) const LEFT_KEYS: &str = "cannot remove the keys that failed lock or election calls left behind, so they \
+    will remain until their leases expire";
 /// The seconds of the lease that a client gets if it names none, as in etcd. It is not renewed.
 const DEFAULT_TTL: i64 = 60;
 /// The pause between two attempts to take something back.

@@ -26,7 +26,7 @@ use paxos_server::{backup::Backup, inspect::Operator, lines::on_stderr};
 use prost::Message;
 use tokio::runtime::{Builder, Runtime};
 
-use super::DISARM;
+use super::{DISARM, NEW_CLUSTER, counted, keys_and_leases};
 use crate::backup;
 
 /// The cluster into which a backup is loaded.
@@ -73,7 +73,7 @@ impl Cluster {
             ensure!(difference.conflicts == 0 && repetitions.next().is_some(), Mismatch::of(&difference, false));
             self.load(difference.missing)?;
         }
-        self.execute(restore.end(UNIX_EPOCH.elapsed().context("the clock is before 1970")?))
+        self.execute(restore.end(UNIX_EPOCH.elapsed().context("the system clock is set to a time before 1970")?))
     }
 
     fn load(&self, content: Load) -> anyhow::Result<()> {
@@ -124,7 +124,7 @@ impl Cluster {
         match self.runtime.block_on(self.client.execute(command))? {
             Outcome::Found(Found::Value(None)) => Ok(()),
             Outcome::Found(refusal) => Ok(decode::<Empty>(&Reply::Found(refusal)).map(drop)?),
-            other => bail!("the cluster has answered {other:?}"),
+            other => bail!("unexpected response from the cluster: {other:?}"),
         }
     }
 }
@@ -144,20 +144,20 @@ impl fmt::Display for Mismatch {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Incomplete(keys, leases) => {
-                write!(f, "it lacks {keys} keys and {leases} leases, and still refuses clients. {DISARM}")
+                let missing = keys_and_leases(*keys, *leases);
+                write!(f, "it is missing {missing}, and is still rejecting clients\nhelp: {DISARM}")
             }
             Self::Ended(0, leases) => write!(
                 f,
-                "an earlier restore has ended with all keys, but {leases} leases are missing. They may have expired since. \
-                 To get them back, restore into a new cluster"
+                "an earlier restore finished with all the keys, but the cluster is missing {}, which may have expired \
+                 since\nhelp: to get all the leases back, {NEW_CLUSTER}",
+                counted(*leases, "lease")
             ),
             Self::Ended(keys, leases) => {
-                write!(
-                    f,
-                    "an earlier restore has ended without {keys} keys and {leases} leases: restore into a new cluster"
-                )
+                let missing = keys_and_leases(*keys, *leases);
+                write!(f, "an earlier restore finished, but the cluster is missing {missing}\nhelp: {NEW_CLUSTER}")
             }
-            Self::Conflict => f.write_str("it has other keys or leases. Restore into a new cluster"),
+            Self::Conflict => write!(f, "it contains different keys or leases\nhelp: {NEW_CLUSTER}"),
         }
     }
 }
@@ -166,5 +166,6 @@ impl std::error::Error for Mismatch {}
 
 /// How often one run loads the missing keys and leases again.
 const REPETITIONS: usize = 2;
-const OLD_NODES: &str = "warning: a node has an older program. So this cluster serves clients while it loads the keys, and \
-    uses the revisions after the backup again. For a safe restore, update all nodes, and use `restore --new-cluster`.";
+const OLD_NODES: &str = "warning: a node runs an older version, so this cluster will serve clients while the keys are \
+    loading, and will reuse the revision numbers that followed the backup\nhelp: for a safe restore, upgrade all nodes \
+    and use `restore --new-cluster`";

@@ -51,7 +51,7 @@ fn a_restarted_node_has_caught_up_when_it_accepts_a_client() {
     let keys = metrics.lines().find_map(|line| line.strip_prefix("etcd_debugging_mvcc_keys_total "));
     if keys.is_some_and(|keys| keys != "3") {
         let log = || std::fs::read_to_string(cluster.nodes.cluster.log(NodeId(3))).unwrap();
-        paxos_testbed::eventually("the node has given up", || log().contains("although it has found no leader"));
+        paxos_testbed::eventually("the node has given up", || log().contains("although no leader has been found"));
     }
     cluster.until(3, "get c --consistency s --keys-only", |output| output.starts_with("c\n"));
 }

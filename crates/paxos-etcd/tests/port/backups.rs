@@ -73,21 +73,21 @@ fn a_restore_fails_until_the_cluster_has_all_keys_and_leases() {
     execute(&refusing, steps.begin(2));
     execute(&refusing, command(Call::Load(Load { revision: 2, leases: Vec::new(), kvs: vec![kv] })));
     execute(&refusing, command(Call::Alarm(alarm(alarm::ACTIVATE))));
-    restore(&refusing, "it lacks 0 keys and 1 leases");
+    restore(&refusing, "it is missing 0 keys and 1 lease,");
     refusing.ask("/etcdserverpb.Maintenance/Alarm", &alarm(alarm::DEACTIVATE));
     restore(&refusing, RESTORED);
     refusing.has_metric("\npaxos_etcd_leases 1\n");
 
     execute(&ended, steps.begin(2));
     execute(&ended, steps.end(UNIX_EPOCH.elapsed().unwrap()));
-    restore(&ended, "has ended without 1 keys and 1 leases");
+    restore(&ended, "finished, but the cluster is missing 1 key and 1 lease");
 
     // After the introduction of the node, its URL is published as the first release does.
     let list = || exchange(&outdated.begin("/etcdserverpb.Cluster/MemberList", NO_LIMIT, &Empty {}), Vec::new(), 1, 1);
     until(&outdated.clients.to_string(), || String::from_utf8_lossy(&list()).into());
     execute(&outdated, command(Call::Publish(Member { id: 1, client_urls: vec!["n1".into()], ..Member::default() })));
     execute(&outdated, command(Call::Grant(LeaseGrantRequest { ttl: 9_000, id: 7 })));
-    restore(&outdated, "it has other keys or leases");
+    restore(&outdated, "it contains different keys or leases");
 }
 
 pub(crate) fn command(call: Call) -> Operation {
@@ -100,4 +100,4 @@ fn execute(node: &Node, command: Operation) {
 }
 
 const SNAPSHOT: &str = "/etcdserverpb.Maintenance/Snapshot";
-const RESTORED: &str = "Restored 1 keys and 1 leases";
+const RESTORED: &str = "Restored 1 key and 1 lease from";

@@ -206,7 +206,7 @@ fn no_burst_costs_a_connection() {
     until("\npaxos_etcd_call_bytes 0\n", || get(node.clients, "/metrics"));
     let mut broken = http2(&node);
     broken.write_all(&frame(DATA, 0, 0, &[0])).unwrap();
-    node.logs("has closed the connection of a client");
+    node.logs("closed a client connection");
 }
 
 #[test]
@@ -248,7 +248,7 @@ fn json_is_not_taken_for_a_call() {
 fn clients_leave_files_for_the_node() {
     let node = Node::start("ulimit -n 128", 1, "");
     let all: Vec<_> = (0..150).map(|_| http2(&node)).collect();
-    node.logs("their limit of 32 connections");
+    node.logs("its limit of 32 client connections");
     until("\npaxos_etcd_connections_closed_total 118\n", || get(node.metrics, "/metrics"));
     until("200 OK", || get(node.metrics, "/ready"));
     exchange(&all[0], call(1, "/etcdserverpb.Lease/LeaseGrant"), 1, 1);
@@ -301,7 +301,7 @@ fn clients_need_a_certificate_if_the_node_has_an_authority() {
             let expired = "-CA ca.pem -CAkey ca.key $(openssl x509 -help 2>&1 | grep -q not_after &&
                 echo -not_before 20200101000000Z -not_after 20200102000000Z || echo -days -1)";
             for (options, address, cause) in [
-                (expired, "127.0.0.1", "node.pem has expired"),
+                (expired, "127.0.0.1", "node.pem expired at"),
                 ("-CA ca.pem -CAkey ca.key", "127.0.0.2", "node.pem is not valid for the name 127.0.0.1"),
                 ("-key node.key", "127.0.0.1", "node.pem is self-signed"),
             ] {

@@ -104,8 +104,8 @@ fn a_full_store_shows_its_signs_until_it_has_room() {
 
     assert_eq!(node.refusal(TXN, NO_LIMIT, &again), "etcdserver: mvcc: database space exceeded");
     assert_eq!(signs(), [true; 3]);
-    node.logs("the store is full: delete keys");
-    node.logs("has refused a client, because the store is full");
+    node.logs("the store is full. Delete some keys");
+    node.logs("rejected a client's request because the store is full");
     node.has_metric("\npaxos_etcd_refusals_total{limit=\"space\"} 1\n");
     until("200 OK", || get(node.clients, "/health?exclude=NOSPACE"));
 
@@ -161,7 +161,7 @@ fn a_refused_watch_is_logged_and_counted() {
         }
         std::iter::repeat_with(|| next_frame(&socket)).filter(|(kind, ..)| *kind == DATA).take(100).for_each(drop);
     }
-    node.logs("no room for further watches of its connection");
+    node.logs("no room for more watches on its connection");
     assert!(!get(node.clients, "/metrics").contains("{limit=\"watches\"} 0\n"));
     let answer = exchange(&http2(&node), call_with(1, WATCH, NO_LIMIT, &request), 1, 1);
     assert!(!WatchResponse::decode(&answer[..]).unwrap().canceled, "another connection still has room");

@@ -31,7 +31,7 @@ fn a_node_without_a_leader_holds_back_clients_for_ten_seconds_but_answers_probes
     assert!(String::from_utf8_lossy(&exchange(&http2(&node), probe, 1, 1)).contains("server"));
     assert_eq!(next_frame(&client).0, SETTINGS);
     assert!(Duration::from_secs(10) <= begin.elapsed());
-    node.logs("takes calls, although it has found no leader");
+    node.logs("accepting client requests, although no leader has been found");
 
     node.ask("/etcdserverpb.Maintenance/Status", &Empty {});
     let read = RangeRequest { key: "first".into(), serializable: true, ..RangeRequest::default() };
@@ -65,7 +65,7 @@ fn a_node_that_stops_sends_goaway_ends_its_streams_and_finishes_its_calls() {
     let mut frames = &rest[..];
     let is_answered = std::iter::from_fn(|| (!frames.is_empty()).then(|| next_frame(&mut frames)))
         .any(|(kind, _, stream, _)| (kind, stream) == (DATA, 3));
-    let gave_up = node.shell("cat log").contains("stops before it has answered"); // only on a very slow machine
+    let gave_up = node.shell("cat log").contains("stopping although some calls"); // only on a very slow machine
     assert!(is_answered || gave_up);
 }
 
