@@ -9,7 +9,7 @@ use paxos_members::{Members, Objection};
 
 use crate::{
     mutant,
-    node::{Caller, Memory, Server},
+    node::{Caller, Memory, Server, names},
     world::World,
 };
 
@@ -41,7 +41,7 @@ pub(crate) fn reply(world: &World, memory: &mut Memory, token: u64, mut reply: R
         memory.membership.adjust_report(report, memory.connections.peers(), &memory.roster, &memory.strays);
         memory.meter.readiness(world.now(), &memory.connections.links()).set_alive(report);
     }
-    let caller = memory.callers.remove(&token).expect("a request has one answer");
+    let caller = memory.callers.remove(&token).expect("each request gets only one response");
     world.clock.post(&caller, world.now() + world.delay(), Some(reply));
 }
 
@@ -67,9 +67,11 @@ fn refusal(world: &World, server: &Server, next: &Members) -> Option<Reply> {
     let heard = heard.chain([server.node.id]).collect();
     if next.quorums != replica.report().configuration.members.quorums && !next.quorums.is_phase2(heard) {
         world.judge.complain(format!(
-            "{} allows the voters {}, but only {heard} have run since the request",
+            "{} allowed the voters to change to {}, although it has heard from only {} since the request, which is \
+             not a quorum",
             server.node,
-            next.voters()
+            names(next.voters()),
+            names(heard)
         ));
     }
     None
@@ -103,4 +105,4 @@ fn test_call(world: &World, from: &Server, to: &str) -> Answer {
     }
 }
 
-const NO_ANSWER: &str = "no answer";
+const NO_ANSWER: &str = "no response";

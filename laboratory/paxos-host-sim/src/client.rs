@@ -135,7 +135,7 @@ impl Client {
         if !self.entitled.get_or_insert_with(|| [cluster].into()).contains(&cluster) {
             let caller = if self.bound.is_some() { "tool" } else { "client" };
             self.world.judge.complain(format!(
-                "a {caller} has taken an answer of {cluster}, at {}, for one of its own",
+                "a {caller} mistook a response from {cluster} at {} for one from its own cluster",
                 server.address
             ));
         }

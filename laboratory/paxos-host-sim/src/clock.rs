@@ -60,7 +60,7 @@ impl Clock {
 
     /// Runs the next task until it waits again.
     pub(crate) fn step(&self) {
-        let (at, task) = self.agenda.borrow_mut().next_before(u64::MAX).expect("each wait has an end");
+        let (at, task) = self.agenda.borrow_mut().next_before(u64::MAX).expect("every waiting task has a deadline");
         self.now.set(Duration::from_nanos(at));
         self.current.set(task);
         let Some(mut work) = self.tasks.borrow_mut()[task.0].take() else { return };

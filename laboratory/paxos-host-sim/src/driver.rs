@@ -103,7 +103,7 @@ fn turn(world: &World, server: &Server, events: Vec<Event<Packet, Infallible, Re
         server.node.disk.borrow_mut().history.replaces_lost = goes_on;
         if !goes_on {
             world.judge.count("recoveries from a lost disk");
-            world.judge.tell(format_args!("  {} has recovered", server.node));
+            world.judge.tell(format_args!("  {} has recovered from its lost disk", server.node));
         }
     }
     memory.meter.end_batch(world.now(), Some(memory.replica.configuration()), &|| memory.connections.links());

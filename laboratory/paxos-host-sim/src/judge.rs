@@ -28,7 +28,7 @@ use paxos_messages::{Slot, multi::Entry};
 use paxos_quorums::Quorums;
 use paxos_sim::timed::Violation;
 
-use crate::clock::Clock;
+use crate::{clock::Clock, node::names};
 
 /// The results of a run.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -166,10 +166,10 @@ impl Judge {
         if age(&self.members(cluster)) < age(chosen) {
             self.clusters.borrow_mut()[cluster.0].members = chosen.clone();
             self.tell(format_args!(
-                "  {cluster} has the voters {}, and the learners {}{}",
-                chosen.members.voters(),
-                chosen.members.learners,
-                if chosen.old.is_some() { ", but still needs the old voters" } else { "" }
+                "  {cluster} has a new configuration (voters: {}; learners: {}){}",
+                names(chosen.members.voters()),
+                names(chosen.members.learners),
+                if chosen.old.is_some() { ", but still needs its old voters" } else { "" }
             ));
         }
     }
@@ -177,7 +177,7 @@ impl Judge {
     pub(crate) fn see_applied(&self, cluster: Cluster, slot: Slot, entry: Entry<Batch>) {
         let earlier = self.clusters.borrow_mut()[cluster.0].log.insert(slot, entry.clone());
         if earlier.is_some_and(|earlier| earlier != entry) {
-            self.complain(format!("two nodes of {cluster} have applied different commands in {slot}"));
+            self.complain(format!("two nodes in {cluster} applied different commands in {slot}"));
         }
     }
 
@@ -197,9 +197,9 @@ impl Judge {
         let due = before.get(cluster.0).copied().unwrap_or(0);
         let clusters = self.clusters.borrow();
         if let Some(write) = clusters[cluster.0].acknowledged[..due].iter().find(|write| !distinct.contains(write)) {
-            self.complain(format!("{cluster} has lost the acknowledged write {write}"));
+            self.complain(format!("{cluster} lost write {write}, which it had acknowledged"));
         } else if distinct.len() < found.len() {
-            self.complain(format!("{cluster} has executed a write twice"));
+            self.complain(format!("{cluster} executed a write twice"));
         }
     }
 }

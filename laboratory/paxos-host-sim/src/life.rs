@@ -33,7 +33,7 @@ use crate::{
 /// Starts the process of a node that does not run.
 pub(crate) fn launch(world: &Rc<World>, node: &Rc<Node>, flags: Flags) {
     let earlier = node.life.replace(Some(world.clock.spawn(live(Rc::clone(world), Rc::clone(node), flags))));
-    assert_eq!(earlier, None, "a directory has one process");
+    assert_eq!(earlier, None, "a node was started while it was already running");
     node.exit.take();
 }
 
@@ -45,10 +45,10 @@ pub(crate) fn kill(world: &World, node: &Rc<Node>) {
 
 async fn live(world: Rc<World>, node: Rc<Node>, flags: Flags) {
     let Err(exit) = async { Life::new(&world, &node, flags)?.run().await }.await;
-    world.judge.tell(format_args!("  {node} exits: {exit}"));
+    world.judge.tell(format_args!("  {node} exits because {exit}"));
     world.judge.count("exits of nodes");
     if exit == refused(Refusal::Removed) && !world.judge.members(node.cluster).may_stop().contains(node.id) {
-        world.judge.complain(format!("{node} ends as a removed node, but its cluster has not released it"));
+        world.judge.complain(format!("{node} exited as a removed node before its cluster allowed it to stop"));
     }
     node.life.take();
     node.exit.replace(Some(exit));
@@ -98,16 +98,18 @@ impl<'a> Life<'a> {
             match start::start(&self.options, &self.disk, &self.answers) {
                 Step::Found(run) => {
                     self.judge_founder(run);
-                    self.serve(run, false, "as a founder").await?;
+                    self.serve(run, false, "as a founding member").await?;
                 }
-                Step::Resume(run) => self.serve(run, false, "with its data").await?,
+                Step::Resume(run) => self.serve(run, false, "with its existing data").await?,
                 Step::Join(run) => self.serve(run, false, "as a new learner").await?,
                 Step::Recover(run) => {
                     let history = self.node.disk.borrow().history;
                     if !history.replaces_lost && !history.met.is_empty() {
-                        self.world.judge.complain(format!("{} has given up its intact data", self.node));
+                        self.world
+                            .judge
+                            .complain(format!("{} treated its data as lost although it was intact", self.node));
                     }
-                    self.serve(run, true, "and recovers").await?;
+                    self.serve(run, true, "in recovery mode").await?;
                 }
                 Step::Refuse(refusal) => {
                     self.judge_refusal(&refusal);
@@ -117,7 +119,7 @@ impl<'a> Life<'a> {
                     self.world.clock.sleep(RETRY_PAUSE).await;
                     self.answers.leader.clear();
                 }
-                Step::Restore => unreachable!("the operator restores no backup"),
+                Step::Restore => unreachable!("the simulated operator never restores a backup"),
                 Step::AskPeers(limit) => {
                     self.answers.peers = self.look(limit).await;
                     self.answers.has_all_peers = true;
@@ -238,13 +240,13 @@ impl<'a> Life<'a> {
             tasks: Vec::new().into(),
             has_ended: false.into(),
         });
-        world.judge.tell(format_args!("  {node} runs {how}"));
+        world.judge.tell(format_args!("  {node} is running {how}"));
         let watch = watch(Rc::clone(world), Rc::clone(&server), Watch::new(self.options.clone(), run));
         server.tasks.borrow_mut().push(world.clock.spawn(watch));
         let end = driver::run(world, &server).await?;
         let disk = &mut *node.disk.borrow_mut();
         match after_run(&self.options, &run, end) {
-            Next::Exit => unreachable!("the operator kills the nodes"),
+            Next::Exit => unreachable!("simulated nodes are killed rather than shut down"),
             Next::Refuse(refusal) => return Err(refused(refusal)),
             Next::MarkSecondCluster(why) => {
                 return Err(refused(Refusal::SecondCluster(disk.second_cluster.insert(why).clone())));

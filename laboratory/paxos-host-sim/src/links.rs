@@ -75,11 +75,14 @@ fn judge(world: &World, server: &Server, peer: &Server) {
         if may_be_misled(world, server) || may_be_misled(world, peer) {
             world.judge.end_at(Limit::NodeMeetsStranger);
         } else {
-            world.judge.complain(format!("{node} has connected to {}", peer.node));
+            world.judge.complain(format!("{node} connected to {}, which belongs to a different cluster", peer.node));
         }
     } else if let Some(past) = own.old_past {
         if peer.memory.borrow().evidence.pasts.get(&node.id).is_some_and(|seen| past.lacks(*seen).is_some()) {
-            world.judge.complain(format!("{node} runs with an old copy, although {} knows newer data", peer.node));
+            world.judge.complain(format!(
+                "{node} kept running on an outdated copy although {} knows of its newer data",
+                peer.node
+            ));
         } else {
             world.judge.end_at(Limit::UnseenOldCopy);
         }

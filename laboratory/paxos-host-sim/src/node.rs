@@ -232,11 +232,40 @@ impl fmt::Display for Flags {
     }
 }
 
-/// Only the name of the reason.
+/// The reason, without its details.
 impl fmt::Display for Exit {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let text = if let Self::Refused(refusal) = self { format!("{refusal:?}") } else { format!("{self:?}") };
-        f.write_str(text.split('(').next().unwrap_or_default())
+        f.write_str(match self {
+            Self::InvalidOptions => "its options are invalid",
+            Self::AddressInUse => "its address is already in use",
+            Self::LogOfOtherMembers => "its log was created for different initial members",
+            Self::OldCopy => "its data is an outdated copy",
+            Self::Refused(refusal) => match **refusal {
+                Refusal::Removed => "it was removed from the cluster",
+                Refusal::Disagreement(_) => "an earlier run found that the nodes disagree",
+                Refusal::SecondCluster(_) => "it created a cluster on its own, but a peer knows of its earlier data",
+                Refusal::DataExpected => "it was started with --expect-data but has no log",
+                Refusal::NoData => "it has no data and isn't known to be new, and its protocol can't recover it",
+                Refusal::NotNew(_) => "it ran as a new node, but a peer knows of its earlier data",
+                Refusal::LostVoter(_) => "it is a voter that has lost its data, and its protocol can't recover it",
+                Refusal::LostLearner(_) => "it is a learner that has lost slots on which the leader relies",
+                Refusal::FirstMember => "it was started with --join, but the membership has never changed",
+                Refusal::NoPeers => "it was started with --join, but without the address of another node",
+                Refusal::FixedMembers => "it was started with --join, but the cluster's membership is fixed",
+                Refusal::OtherProtocol(_) => "it was started with --join, but the cluster uses a different protocol",
+                Refusal::OtherFirstMembers(..) => "it has no data, and a peer's cluster has different initial members",
+                Refusal::UsedLog(_) => "it has promised or voted with initial members that differ from a peer's",
+            },
+        })
+    }
+}
+
+/// The nodes as a phrase, such as `n1, n2 and n3`.
+pub(crate) fn names(nodes: NodeSet) -> String {
+    match Vec::from_iter(nodes.iter().map(|node| node.to_string())).as_slice() {
+        [] => "no nodes".to_owned(),
+        [only] => only.clone(),
+        [others @ .., last] => format!("{} and {last}", others.join(", ")),
     }
 }
 

@@ -244,7 +244,7 @@ impl Operator {
     fn start_with(&mut self, id: NodeId, flags: Flags) {
         self.installation(id).has_slipped = flags != self.nodes[&id].flags;
         let node = &self.nodes[&id].node;
-        let note = if self.nodes[&id].has_slipped { "   # not its service file" } else { "" };
+        let note = if self.nodes[&id].has_slipped { "   # differs from its service file" } else { "" };
         self.tell(format_args!("{} {node} {flags}{note}", if node.life.get().is_some() { "restart" } else { "start" }));
         life::kill(&self.world, node);
         life::launch(&self.world, node, flags);

@@ -101,7 +101,7 @@ impl Visitor<String> for Recipe<'_> {
         let Self { node, first, is_lost, log, seed, has_slow_disk } = self;
         let mut process = make(node, first);
         if is_lost {
-            process = process.without_memory(seed).expect("the protocol has a recovery");
+            process = process.without_memory(seed).expect("the protocol can recover from a lost disk");
         }
         let bookmark = log.bookmark.iter().filter(|_| !log.records.is_empty()).map(typed);
         process = bookmark.fold(process, R::with_bookmark);
@@ -169,11 +169,11 @@ impl<R: StoreNode> Replica for Typed<R> {
     }
 
     fn configuration(&self) -> &Configuration {
-        self.process.configuration().expect("the members can change")
+        self.process.configuration().expect("the protocol supports membership changes")
     }
 
     fn report(&self) -> Report {
-        self.process.report().expect("the members can change")
+        self.process.report().expect("the protocol supports membership changes")
     }
 
     fn knows_leader(&self) -> bool {

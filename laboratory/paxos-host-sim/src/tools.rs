@@ -46,7 +46,7 @@ impl Tool {
     /// Changes the members, and asks for no further change after `limit`.
     pub(crate) async fn change(&self, change: &Change, limit: Duration) -> Result<(), Failure> {
         let world = &self.world;
-        let no_leader = || Failure::NotDone("no leader answers".into());
+        let no_leader = || Failure::NotDone("no leader responded".into());
         let mut client = Client::of_tool(world, &self.given, self.cluster).await.ok_or_else(no_leader)?;
         let begin = world.now();
         let mut course = Course::new(limit, DEADLINE);

@@ -60,7 +60,7 @@ impl User {
         let cluster = answer.server.node.cluster;
         if cluster != session.cluster {
             judge.complain(format!(
-                "a client with a session of {} has taken an answer of {cluster} for its own",
+                "a client with a session in {} mistook a response from {cluster} for one from its own cluster",
                 session.cluster
             ));
         }
@@ -90,7 +90,9 @@ pub(crate) fn read_all() -> Ask {
 
 /// Checks the answer to [`read_all`], which was sent when the writes `before` were acknowledged.
 pub(crate) fn judge_read(world: &World, before: &[usize], answer: &Answer) {
-    let Reply::Found(Found::Value(value)) = &answer.reply else { panic!("a read finds a value: {:?}", answer.reply) };
+    let Reply::Found(Found::Value(value)) = &answer.reply else {
+        panic!("expected a read to return a value, but got {:?}", answer.reply)
+    };
     let writes =
         value.iter().flat_map(|bytes| bytes.as_slice().as_chunks().0).map(|number| u32::from_le_bytes(*number));
     world.judge.see_read(answer.server.node.cluster, before, &Vec::from_iter(writes));

@@ -4,6 +4,7 @@
 //! Seeds after the lowest one that fails do not count, even if another thread has already run them.
 
 mod found;
+mod labels;
 pub(crate) mod report;
 pub(crate) mod total;
 
@@ -56,13 +57,13 @@ pub(crate) fn run(flags: &Sweep) -> anyhow::Result<ExitCode> {
     let (nodes, spare) = (sizes(|run| run.nodes), sizes(|run| run.spare));
     let report = Report {
         protocol: plan.protocol.unwrap_or_else(|| "all".to_owned()),
-        nodes: *nodes.first().expect("a size"),
+        nodes: *nodes.first().expect("every seed selects a size"),
         drawn: [("nodes", &nodes), ("spare", &spare)]
             .iter()
             .filter(|(_, sizes)| 1 < sizes.len())
             .map(|(flag, _)| (*flag).to_owned())
             .collect(),
-        spare: *spare.first().expect("a size"),
+        spare: *spare.first().expect("every seed selects a size"),
         mutant: plan.mutant,
         features: flags.with.clone().map(|with| with.0.join(",")),
         faults: plan.faults.as_ref().map(ToString::to_string),

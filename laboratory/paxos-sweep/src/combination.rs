@@ -78,7 +78,8 @@ pub(crate) fn list(words: impl Iterator<Item = String>) -> String {
 
 /// The first quorums of a run with [`Feature::Quorums`].
 fn other_quorums(seed: u64, nodes: u8) -> Quorums {
-    let rule: Rule = rules(nodes).choose(&mut stream(seed, 3)).expect("there are rules").parse().expect("a valid rule");
+    let rule: Rule =
+        rules(nodes).choose(&mut stream(seed, 3)).expect("there are rules").parse().expect("the rule is valid");
     rule.of(NodeSet::first(nodes)).expect("the rule fits these nodes")
 }
 

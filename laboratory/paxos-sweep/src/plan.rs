@@ -44,37 +44,43 @@ impl Plan {
     /// If they cannot. The error is for the user.
     pub fn check(&self) -> Result<(), String> {
         if let Some(aim) = self.faults.iter().flat_map(|faults| &faults.aims).find(|aim| !self.may_aim(**aim)) {
-            return Err(format!("cannot use --faults {}: this mutant is written for a cluster without it", aim.word()));
+            return Err(format!("cannot use --faults {}: this mutant doesn't support that fault", aim.word()));
         }
         if self.protocol.as_deref() == Some("small") && self.faults.iter().any(|it| it.aims.contains(&Aim::OldCopy)) {
-            return Err("cannot use --faults old-copy: the small log has no rule that detects an old copy".to_owned());
+            return Err("cannot use --faults old-copy: paxos-small can't detect an outdated copy of a disk".to_owned());
         }
         if let Some(Faults { kinds, aims }) =
             self.faults.as_ref().filter(|_| self.protocol.as_deref().is_some_and(is_host))
             && (kinds.iter().any(|kind| !FAULTS.contains(kind)) || aims.iter().any(|aim| !HOST_AIMS.contains(aim)))
         {
             let possible = Faults { kinds: FAULTS.into(), aims: HOST_AIMS.into() };
-            return Err(format!("cannot use these --faults: the host has only {possible}"));
+            return Err(format!(
+                "cannot use these --faults with the host simulation\nnote: it supports only {possible}"
+            ));
         }
         if self.protocol.is_none() && !SERVICES.iter().any(|(name, _)| self.may_draw(name)) {
-            return Err("no service has all features in --with: name a --protocol to see which one it lacks".to_owned());
+            return Err("no protocol or service supports all the features in --with\n\
+                        help: specify a --protocol to see which feature it lacks"
+                .to_owned());
         }
         for feature in self.features.iter().flatten() {
             let problem = match (feature, self.protocol.as_deref(), self.nodes) {
                 (Feature::Members, ..) if self.spare.is_some_and(|spare| 0 < spare) => continue,
-                _ if self.is_plain() && *feature != Feature::Snapshots => {
-                    "this mutant is written for a cluster without it"
+                _ if self.is_plain() && *feature != Feature::Snapshots => "this mutant doesn't support that feature",
+                (_, Some(protocol), _) if !Feature::of(protocol).contains(feature) => {
+                    "this protocol doesn't support that feature"
                 }
-                (_, Some(protocol), _) if !Feature::of(protocol).contains(feature) => "this protocol does not have it",
                 (Feature::Members | Feature::Quorums | Feature::Joined, ..) if self.is_traced => {
-                    "a trace cannot show it"
+                    "the file written by --trace can't represent that feature"
                 }
-                (Feature::Members, ..) if self.spare == Some(0) => "it needs spare nodes",
-                (Feature::Members, _, Some(..3)) => "it needs 3 nodes or more, because a node may lose its disk",
+                (Feature::Members, ..) if self.spare == Some(0) => {
+                    "membership changes require spare nodes, but --spare is 0"
+                }
+                (Feature::Members, _, Some(..3)) => "it requires at least 3 nodes, because a node may lose its disk",
                 (Feature::Quorums, ..) if self.has(Feature::Members) == Some(true) => {
-                    "with members, a cluster begins with majorities"
+                    "runs with membership changes always start with majority quorums"
                 }
-                (Feature::Quorums, _, Some(nodes)) if rules(nodes).is_empty() => "it needs 4 or 5 nodes",
+                (Feature::Quorums, _, Some(nodes)) if rules(nodes).is_empty() => "it requires 4 or 5 nodes",
                 _ => continue,
             };
             return Err(format!("cannot use --with {feature}: {problem}"));

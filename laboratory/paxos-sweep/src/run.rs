@@ -55,12 +55,13 @@ impl Combination {
 
 impl fmt::Display for Combination {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} with {} nodes", self.protocol, self.nodes)?;
+        let noun = |count: u8| if count == 1 { "node" } else { "nodes" };
+        write!(f, "{} with {} {}", self.protocol, self.nodes, noun(self.nodes))?;
         if 0 < self.spare {
-            write!(f, " and {} spare nodes", self.spare)?;
+            write!(f, " and {} spare {}", self.spare, noun(self.spare))?;
         }
         if self.has(Feature::Quorums) {
-            write!(f, " and the quorums {}", self.quorums().rule())?;
+            write!(f, " and `{}` quorums", self.quorums().rule())?;
         }
         write!(f, "; features: {}; faults: {}", list(self.features.iter().map(Feature::to_string)), self.selected())
     }

@@ -82,20 +82,24 @@ impl Combination {
             .flatten();
         let (Written { text, size: (_, steps), is_least }, combination) =
             other.filter(|other| other.0.size < shrunk.0.size).unwrap_or(shrunk);
+        let choices = if steps == 1 { "choice" } else { "choices" };
         let result = match (violation, is_least) {
-            (_, Some(true)) => format!("The run was reduced to {steps} choices: none can be removed."),
+            (_, Some(true)) => format!("The run was reduced to {steps} {choices}, none of which can be removed."),
             (_, Some(false)) => {
                 format!(
-                    "The run was reduced to {steps} choices: some may be unnecessary, because the search for them was stopped."
+                    "The run was reduced to {steps} {choices}. Shrinking stopped early, so some may be unnecessary."
                 )
             }
             (Violation::Invariant(_), None) => {
-                "The run was not reduced, because its leases depend on the times of all choices.".to_owned()
+                "No choices were removed, because the leases depend on the timing of every choice.".to_owned()
             }
-            (_, None) => "No invariant is violated. The script ends where the run ended.".to_owned(),
+            (_, None) => "Replaying this script won't report the failure, because a replay checks only invariants. \
+                          The script ends where the run ended."
+                .to_owned(),
         };
         let about = format!(
-            "Seed {} violates {violation}. {result}\nCombination: {combination}.\nTo repeat the whole run: {again}",
+            "Seed {} fails with {violation}. {result}\nCombination: {combination}.\n\
+             To reproduce the failure in the simulator: {again}",
             self.seed
         );
         Some(about.lines().map(|line| format!("# {line}\n")).chain([text]).collect())

@@ -151,7 +151,7 @@ fn the_mistakes_in_the_switches_of_a_real_node_are_found() {
 fn joined_parts_of_two_snapshots_are_found() {
     for mutant in [Undone::X8, Undone::X9] {
         let (run, violation) = kill(mutant);
-        assert!(violation.to_string().contains("parts of two snapshots"), "{violation}");
+        assert!(violation.to_string().contains("parts of two different snapshots"), "{violation}");
         assert_eq!(Combination { mutant: None, ..run }.run(Wanted::default()).violation, None);
     }
 }
@@ -178,8 +178,8 @@ fn a_stall_of_the_disks_costs_at_most_an_ordinary_election() {
 fn the_mistakes_of_the_host_are_found_and_told_as_steps() {
     for (mutant, problem, step) in [
         (Undone::X4, "DoesNotRecover", "the time of 15s is over"),
-        (Undone::X5, "a client with a session of", "create the cluster there again"),
-        (Undone::X6, "a tool has taken an answer of", "to a second cluster"),
+        (Undone::X5, "a client with a session in", "recreate the cluster there"),
+        (Undone::X6, "a tool mistook a response from", "to a second cluster"),
     ] {
         let (run, violation) = kill(mutant);
         let steps = run.run(Wanted::default()).steps;

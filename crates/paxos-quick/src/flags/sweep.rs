@@ -126,27 +126,35 @@ impl Sweep {
         let (protocol, has_spare) = (self.protocol().unwrap_or_default(), self.spare.is_some_and(|spare| 0 < spare));
         names::check_protocol(self.mutant, protocol)?;
         if self.history.is_some() && !has_history(protocol) {
-            return Err(format!("--history needs clients: use it with --protocol {}", those(has_history)));
+            return Err(format!(
+                "--history requires a protocol that records a client history\nhelp: use --protocol {}",
+                those(has_history)
+            ));
         }
         if has_spare && !protocol.is_empty() && !has_leader(protocol) {
             return Err(format!(
-                "only the members of a log with a leader can change: use --protocol {}",
+                "cannot use --spare with {protocol}: only leader-based logs support membership changes\n\
+                 help: use --protocol {}",
                 those(has_leader)
             ));
         }
         if has_spare && protocol == "kv" && self.mutant.is_some() {
-            return Err("the mutants of the store have fixed members: leave out --spare".to_owned());
+            return Err(
+                "cannot use --spare with a mutant of the store: these mutants don't support membership changes"
+                    .to_owned(),
+            );
         }
         if has_spare && self.trace.is_some() {
-            return Err("a trace has one set of voters: leave out --trace or --spare".to_owned());
+            return Err("cannot use --spare with --trace: a trace can't represent membership changes".to_owned());
         }
         if has_spare && self.nodes.is_some_and(|nodes| nodes < 3) {
-            return Err("--spare needs --nodes 3 or more, because a node may lose its disk".to_owned());
+            return Err("--spare requires at least 3 nodes, because a node may lose its disk".to_owned());
         }
         match protocol {
-            "" if self.trace.is_some() => {
-                Err(format!("--trace needs one protocol: add --protocol {}", those(has_traces)))
-            }
+            "" if self.trace.is_some() => Err(format!(
+                "--trace requires all runs to use the same protocol\nhelp: add --protocol {}",
+                those(has_traces)
+            )),
             _ if self.trace.is_some() && !has_traces(protocol) => Err(NO_PAXOS.to_owned()),
             _ => Ok(()),
         }
@@ -167,7 +175,7 @@ const SERVICES: [(&str, &str); 4] = [
     ("etcd", "The coordination service, with clients that use watches and leases"),
     ("own", "An application's own state machine on Multi-Paxos"),
     ("host", "Whole Multi-Paxos nodes, including startup, handshakes and operator errors"),
-    ("host-raft", "The same with Raft"),
+    ("host-raft", "Like host, but with Raft"),
 ];
 
 /// The protocols that have a property, as a text.
@@ -210,7 +218,7 @@ impl FromStr for Faults {
 
     fn from_str(text: &str) -> Result<Self, String> {
         let (mut kinds, mut aims) = (Vec::new(), Vec::new());
-        for word in words(text, "kinds of faults")? {
+        for word in words(text, "fault types")? {
             let or_aims = |error| Aim::ALL.iter().fold(error, |error: String, aim| format!("{error}, {}", aim.word()));
             match Aim::ALL.iter().find(|aim| aim.word() == word) {
                 Some(aim) => aims.push(*aim),
@@ -224,7 +232,7 @@ impl FromStr for Faults {
 /// The words of a list with commas. An empty list must be written as `none`.
 fn words<'a>(text: &'a str, what: &str) -> Result<Vec<&'a str>, String> {
     match text.split(',').map(str::trim).filter(|word| !word.is_empty()).collect::<Vec<_>>() {
-        words if words.is_empty() => Err(format!("expected {what}, or `none`")),
+        words if words.is_empty() => Err(format!("expected a comma-separated list of {what}, or `none`")),
         words if words == ["none"] => Ok(Vec::new()),
         words => Ok(words),
     }
@@ -242,7 +250,7 @@ fn seeds(text: &str) -> Result<(u64, u64), String> {
 fn shard(text: &str) -> Result<(u64, u64), String> {
     match text.split_once('/').map(|(part, parts)| (part.parse(), parts.parse())) {
         Some((Ok(part), Ok(parts))) if part < parts => Ok((part, parts)),
-        _ => Err("expected I/N with I smaller than N, such as 0/4 for the first of four parts".to_owned()),
+        _ => Err("expected I/N with I smaller than N, such as 0/4 for the first of four shards".to_owned()),
     }
 }
 

@@ -94,11 +94,11 @@ impl Operator {
                 Ok(()) => {
                     judge.count("changes of members");
                     if !is_made(&change, &judge.members(tool.cluster)) {
-                        judge.complain(format!("`{change}` reports a success that is not one"));
+                        judge.complain(format!("`{change}` reported success, but the change was not made"));
                     }
                     (true, "done".into())
                 }
-                Err(Failure::Refusal(objection)) => (!objection.may_pass(), format!("refused: {objection}")),
+                Err(Failure::Refusal(objection)) => (!objection.may_pass(), format!("rejected: {objection}")),
                 Err(Failure::NotDone(why) | Failure::Unknown(why)) => (false, why),
             };
             judge.tell(format_args!("  {change}: {result}"));

@@ -38,7 +38,7 @@ impl Operator {
 
     /// The clients go on, and so do the old nodes on other machines.
     pub(super) fn create_again(&mut self) {
-        self.tell("kill the nodes on the first machines, and create the cluster there again");
+        self.tell("kill the nodes on the original machines and recreate the cluster there");
         self.world.judge.count("clusters created again");
         self.interrupt_commands();
         self.open.take();
@@ -55,7 +55,7 @@ impl Operator {
         let id = self.pick(self.living()).filter(|id| self.can_lose(*id))?;
         self.stop(id);
         self.installation(id).is_dead = true;
-        self.tell(format_args!("give the machine of {id} to a second cluster"));
+        self.tell(format_args!("reassign {id}'s machine to a second cluster"));
         self.world.judge.count("second clusters");
         let mut peers = self.addresses(NodeSet::only(id));
         peers.extend(NodeSet::first(3).without(id).iter().take(2).map(|other| (other, self.new_machine())));

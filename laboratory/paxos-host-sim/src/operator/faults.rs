@@ -10,7 +10,7 @@ use rand::RngExt;
 use super::Operator;
 use crate::{
     clock::ms,
-    node::{Disk, History},
+    node::{Disk, History, names},
 };
 
 impl Operator {
@@ -23,7 +23,7 @@ impl Operator {
             Kind::AllCrashed => self.crash(self.running()),
             Kind::Replaced => self.lose_disk(node)?,
             Kind::Paused => {
-                self.tell(format_args!("the machine of {node} hangs"));
+                self.tell(format_args!("{node}'s machine hangs"));
                 self.world.paused.borrow_mut().insert(self.address(node));
             }
             Kind::OneWay => {
@@ -34,11 +34,15 @@ impl Operator {
             Kind::Isolated | Kind::Halves => {
                 let side =
                     all.iter().filter(|it| *it == node || kind == Kind::Halves && self.rng.random_bool(0.4)).collect();
-                self.tell(format_args!("cut {side} off from {}", all.difference(side)));
+                self.tell(format_args!(
+                    "partition the network between {} on one side and {} on the other",
+                    names(side),
+                    names(all.difference(side))
+                ));
                 self.cut(side, all.difference(side));
                 self.cut(all.difference(side), side);
             }
-            other => unreachable!("no step has {other}"),
+            other => unreachable!("the host simulation doesn't inject this fault: {other}"),
         }
         self.world.judge.count(kind.name());
         Some(())
@@ -46,7 +50,7 @@ impl Operator {
 
     pub(super) fn heal(&self) {
         if 0 < self.world.cuts.take().len() + self.world.paused.take().len() {
-            self.tell("the network and all machines work again");
+            self.tell("the network heals and all machines resume");
         }
     }
 
@@ -84,7 +88,7 @@ impl Operator {
         }
         mem::swap(&mut it.old_members, &mut it.node.disk.borrow_mut().members);
         let file = it.node.disk.borrow().members.as_ref().map_or(0, |file| file.changes);
-        self.tell(format_args!("put back the members.toml of {node} as it was after {file} changes"));
+        self.tell(format_args!("restore {node}'s members.toml to its state after membership change {file}"));
         self.world.judge.count("old files of members");
         self.start(node);
         Some(())
@@ -96,14 +100,14 @@ impl Operator {
         let node = Rc::clone(&self.nodes[&id].node);
         let past = self.world.server_of(&node)?.memory.borrow().replica.past(id);
         self.stop(id);
-        self.tell(format_args!("copy the directory of {id}"));
+        self.tell(format_args!("copy {id}'s data directory"));
         let mut copy = node.disk.borrow().clone();
         copy.history.old_past = Some(past);
         self.start(id);
         self.world.clock.sleep(ms(1_500)).await;
         past.lacks(self.world.server_of(&node)?.memory.borrow().pasts.proved()).filter(|_| self.can_lose(id))?;
         self.stop(id);
-        self.tell(format_args!("replace the directory of {id} by its copy"));
+        self.tell(format_args!("replace {id}'s data directory with the outdated copy"));
         self.world.judge.count(Aim::OldCopy.name());
         node.disk.replace(copy);
         self.start(id);
@@ -127,7 +131,7 @@ impl Operator {
     fn lose_disk(&mut self, node: NodeId) -> Option<()> {
         self.can_lose(node).then(|| self.stop(node))?;
         if self.rng.random_bool(0.2) {
-            self.tell(format_args!("{node} loses its log, but keeps its other files"));
+            self.tell(format_args!("{node} loses its log but keeps its other files"));
             let mut disk = self.nodes[&node].node.disk.borrow_mut();
             disk.lose_log();
             disk.history = History { replaces_lost: true, ..History::default() };
@@ -147,7 +151,7 @@ impl Operator {
     }
 
     pub(super) fn empty_directory(&self, node: NodeId) {
-        self.tell(format_args!("{node} gets an empty directory"));
+        self.tell(format_args!("{node} gets an empty data directory"));
         self.nodes[&node]
             .node
             .disk

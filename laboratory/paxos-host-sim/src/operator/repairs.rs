@@ -11,11 +11,17 @@ use paxos_process::{NodeId, NodeSet};
 use paxos_sim::timed::Violation;
 
 use super::{Installation, Operator};
-use crate::{clock::ms, judge::Limit, node::Exit, tools::Change, users::User};
+use crate::{
+    clock::ms,
+    judge::Limit,
+    node::{Exit, names},
+    tools::Change,
+    users::User,
+};
 
 impl Operator {
     pub(super) async fn finish(&mut self) {
-        self.tell("the faults end");
+        self.tell("fault injection ends, and the operator starts repairing the cluster");
         self.heal();
         self.interrupt_commands();
         if let Err(problem) = self.check_all().await {
@@ -37,19 +43,19 @@ impl Operator {
                 self.follow_advice(node);
             }
             if let Some(change) = self.run_all(changes).await.first() {
-                return Err(format!("`{change}` does not end"));
+                return Err(format!("`{change}` did not finish"));
             }
             // Overlapping changes can make each other impossible. So a last one runs alone, and must succeed.
             if let Some((new, machine)) = self.new_node() {
                 self.start(new);
                 self.run_all(vec![Change::To(Goal { joins: Some((new, machine)), ..Goal::default() })]).await;
-                self.members().all_voters().contains(new).then_some(()).ok_or("no member can be added")?;
+                self.members().all_voters().contains(new).then_some(()).ok_or("a new member could not be added")?;
             }
         }
         self.try_tolerance().await;
         let mut user = User::new(&self.world, self.tool().given);
-        user.write().await.ok_or("no write succeeds")?;
-        user.read().await.ok_or("no read succeeds")?;
+        user.write().await.ok_or("the final write did not succeed")?;
+        user.read().await.ok_or("the final read did not succeed")?;
         Ok(())
     }
 
@@ -69,7 +75,7 @@ impl Operator {
             }
             let open = self.run_all(self.needed_changes()).await;
             let can_vote = self.tool().overview().await.map_or(NodeSet::EMPTY, |it| it.can_vote);
-            self.tell(format_args!("members: {can_vote} can vote"));
+            self.tell(format_args!("members: {} can vote", names(can_vote)));
             unable = self.members().nodes().intersection(self.living()).difference(can_vote);
             // A recovery needs all other nodes.
             if self.world.setup.spare == 0 && 1 < self.damaged().len() {
@@ -79,7 +85,12 @@ impl Operator {
                 return Ok(());
             }
         }
-        Err(format!("the repairs do not end, and {unable} cannot vote"))
+        let problem = if unable.is_empty() {
+            "a membership change is still outstanding".to_owned()
+        } else {
+            format!("{} still cannot vote", names(unable))
+        };
+        Err(format!("after {ROUNDS} rounds of repairs, {problem}"))
     }
 
     /// Raft also needs the voters of a change that is not chosen yet.
@@ -141,16 +152,16 @@ impl Operator {
         if members.unused().contains(id) {
             node.disk.take();
         } else if node.disk.borrow_mut().second_cluster.take().is_some() {
-            self.tell(format_args!("remove the file second-cluster of {id}"));
+            self.tell(format_args!("delete {id}'s second-cluster file"));
             self.installation(id).flags.intent = Intent::Member;
         } else if may_lose_data && must_stay_down {
-            self.tell(format_args!("give up {id}"));
+            self.tell(format_args!("leave {id} down permanently"));
             self.installation(id).is_dead = true;
             return;
         } else if may_lose_data && has_wrong_data {
             self.empty_directory(id);
         } else if history.has_founded && history.met.is_empty() && self.first.contains_key(&id) {
-            self.tell(format_args!("remove the file known-nodes of {id}, which has never met a peer"));
+            self.tell(format_args!("delete {id}'s known-nodes file, since it has never connected to a peer"));
             node.disk.borrow_mut().files.data_ids = None;
         }
         let peers = self.addresses(members.nodes().with(id));

@@ -4,7 +4,7 @@ use paxos_process::NodeSet;
 use rand::RngExt;
 
 use super::Operator;
-use crate::{clock::ms, links::LONGEST_SILENCE, tools::Overview, users::User};
+use crate::{clock::ms, links::LONGEST_SILENCE, node::names, tools::Overview, users::User};
 
 impl Operator {
     /// All other faults last during the trial.
@@ -17,7 +17,11 @@ impl Operator {
             self.world.clock.sleep((self.last_cut + LONGEST_SILENCE + ms(100)).saturating_sub(self.world.now())).await;
         }
         let Overview { members, leader, can_vote, tolerated } = self.tool().overview().await?;
-        self.tell(format_args!("members: {leader} leads, {can_vote} can vote, and {tolerated} may fail. Try this"));
+        self.tell(format_args!(
+            "members: {leader} leads, {} can vote, and the fault tolerance is {tolerated}. Test this by killing that \
+             many voters and writing",
+            names(can_vote)
+        ));
         let mut killed = NodeSet::EMPTY;
         while killed.len() < tolerated {
             let voter = if self.rng.random_bool(0.5) {
@@ -34,9 +38,10 @@ impl Operator {
             && user.write().await.is_none()
             && self.members().members.number <= members.members.number
         {
-            self.world
-                .judge
-                .complain(format!("the reported tolerance was {tolerated}, but without {killed} no write succeeds"));
+            self.world.judge.complain(format!(
+                "the reported fault tolerance was {tolerated}, but writes failed with {} killed",
+                names(killed)
+            ));
         }
         killed.iter().for_each(|node| self.start(node));
         Some(())

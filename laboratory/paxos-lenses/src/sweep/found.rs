@@ -26,20 +26,20 @@ pub(super) fn save(
     violation: &Violation,
     stop: &AtomicBool,
 ) -> anyhow::Result<Broken> {
-    let (line, mut tried) = (Line::new("making the run smaller", flags.json), 0);
+    let (line, mut tried) = (Line::new("shrinking the failing run", flags.json), 0);
     // An attempt can make a process panic. This is expected, so the panic prints nothing.
     let hook = panic::take_hook();
     panic::set_hook(Box::new(|_| {}));
     let shrunk = whole.shrunk(violation, &mut || {
         tried += 1;
-        line.say(format!("{tried} runs tried"));
+        line.say(format!("attempt {tried}"));
         !stop.load(Relaxed)
     });
     let outcome = shrunk.run(Wanted { calls: true, ..Wanted::default() });
     let (violation, again) =
         (outcome.violation.as_ref().unwrap_or(violation), format!("{} sweep {}", called(), shrunk.flags()));
     let text = shrunk.script(whole, violation, &again, &mut |left| {
-        line.say(format!("{left} choices left"));
+        line.say(format!("choices remaining: {left}"));
         !stop.load(Relaxed)
     });
     panic::set_hook(hook);
@@ -57,7 +57,7 @@ pub(super) fn save(
     }
     // No script can express the steps of an operator, so they are saved only on request.
     if flags.script.is_some() && !outcome.steps.is_empty() {
-        write(&file, format!("To repeat the run: {again}\n{}\n", outcome.steps.join("\n")).as_bytes())?;
+        write(&file, format!("To reproduce the failure: {again}\n{}\n", outcome.steps.join("\n")).as_bytes())?;
     }
     // Write the client history only if it shows the violation. Some violations are not visible to clients, such as two
     // nodes with different states before any client has read from both.

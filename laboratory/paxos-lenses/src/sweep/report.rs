@@ -4,13 +4,16 @@ use std::{collections::BTreeMap, fs, path::Path, process::ExitCode};
 
 use anyhow::Context as _;
 use paxos_quick::{
+    checks::counted,
     flags::sweep::Merge,
     output::{UNDECIDED, called, invalid, quoted, say},
+    replay::note_on,
 };
-use paxos_sim::Invariant;
+use paxos_sim::{Invariant, timed::Violation};
 use paxos_text::{MAX_TEXT, json_value, read_file};
 use serde::{Deserialize, Serialize};
 
+use super::labels;
 use crate::search::say_how_to_play;
 
 /// The results of the seeds that were run.
@@ -76,7 +79,7 @@ impl Report {
     pub(super) fn read(file: &Path) -> anyhow::Result<Self> {
         let text = read_file(file, MAX_TEXT).with_context(|| format!("cannot read {}", file.display()))?;
         serde_json::from_slice(json_value(text.as_bytes()))
-            .with_context(|| format!("{} is not a file that `sweep --out` has written", file.display()))
+            .with_context(|| format!("cannot read {} as a results file from `sweep --out`", file.display()))
     }
 
     pub(super) fn write(&self, file: &Path) -> anyhow::Result<()> {
@@ -120,73 +123,94 @@ impl Report {
         }
         let runs = self.runs();
         let ranges: Vec<String> = self.seeds.iter().map(|(first, end)| format!("{first}..{end}")).collect();
+        let subject = match (&self.mutant, self.protocol.as_str()) {
+            (Some(mutant), _) => format!("mutant {mutant}"),
+            (None, "all") => "random protocols".to_owned(),
+            (None, protocol) => protocol.to_owned(),
+        };
         say(format_args!(
-            "{} of {}{} nodes, seeds {}: {runs} runs, {} choices, {} s simulated in {:.1} s ({:.0} seeds/s)",
-            self.mutant.as_deref().unwrap_or(&self.protocol),
+            "{subject} with {}{}, seeds {}: {}, {}, {} s simulated in {:.1} s ({:.0} seeds/s)",
             if self.drawn.iter().any(|flag| flag == "nodes") { "at least " } else { "" },
-            self.nodes,
+            counted(self.nodes, "node"),
             ranges.join(", "),
-            self.choices,
+            counted(runs, "run"),
+            counted(self.choices, "choice"),
             self.simulated_ms / 1_000,
             self.seconds,
             runs as f64 / self.seconds.max(1e-9),
         ));
         // A run of the host counts only its own events, so a 0 would mislead.
-        let counted = self.counts.iter().filter(|(_, count)| 0 < **count || !self.protocol.starts_with("host"));
-        let happened: Vec<String> = counted.map(|(what, count)| format!("{count} {what}")).collect();
-        say(format_args!("happened: {}", happened.join(", ")));
+        let shown = self.counts.iter().filter(|(_, count)| 0 < **count || !self.protocol.starts_with("host"));
+        say(format_args!("happened: {}", labels::listed(shown)));
+        self.print_verdict();
+        Ok(())
+    }
+
+    fn print_verdict(&self) {
+        let runs = self.runs();
         match &self.broken {
             Some(broken) => {
                 if !broken.steps.is_empty() {
                     say(format_args!(
-                        "the steps of the operator in the smaller run, with their results indented:\n{}",
+                        "the operator's steps after shrinking the run (results are indented):\n{}",
                         broken.steps.join("\n")
                     ));
                 }
                 say(format_args!("violated: {}, with seed {}", broken.violation, broken.seed));
+                if let Ok(invariant) = broken.violation.parse() {
+                    say(note_on(invariant));
+                } else if broken.violation == Violation::DoesNotRecover.to_string() {
+                    say("note: DoesNotRecover means that the cluster failed to recover after all faults had ended");
+                }
                 let paxos = called();
                 if !broken.combination.is_empty() {
-                    say(format_args!("its combination: {}", broken.combination));
+                    say(format_args!("this seed's combination: {}", broken.combination));
                 }
-                say(format_args!("to repeat the run: {}", broken.again));
+                say(format_args!("to reproduce the failure: {}", broken.again));
                 if let Some(history) = &broken.history {
-                    say(format_args!("to check its client history: {paxos} judge {}", quoted(history)));
+                    say(format_args!("to check the client history: {paxos} judge {}", quoted(history)));
                 }
                 match (&broken.script, broken.violation.parse::<Invariant>()) {
                     (Some(script), Ok(_)) => {
-                        say(format_args!("replay it with: {paxos} run {}", quoted(script)));
+                        say(format_args!("to replay the saved script: {paxos} run {}", quoted(script)));
                         // Another machine can have written the script.
                         if let Ok(text) = fs::read_to_string(script) {
                             say_how_to_play(&text, script);
                         }
                     }
                     // The replay of a script checks only invariants, so it does not show this violation.
-                    (Some(script), Err(_)) => say(format_args!("to see its choices: {paxos} run {script}")),
+                    (Some(script), Err(_)) => say(format_args!(
+                        "to see the run's choices (a script can't reproduce this kind of violation): {paxos} run {}",
+                        quoted(script)
+                    )),
                     (None, _) => {}
                 }
             }
             None if self.is_complete() && self.is_undecided() => {
-                say("no violation found, but some client histories were too hard to check");
+                say("undecided: no violation was found, but some client histories were too hard to check");
             }
             None if self.is_complete() && self.has_no_whole_run() => {
-                say("undecided: each run has ended early, beyond a limit of docs/src/lost-disk.md. Use more seeds");
+                say(format_args!("undecided: every run ended early {PAST_A_LIMIT}\nhelp: run more seeds"));
             }
             None if self.is_complete() => {
-                say("held: every invariant, after every choice, and every cluster recovered");
+                say("held: every invariant was satisfied after every choice, and every cluster recovered");
                 if let Some(count @ 1..) = self.counts.get(paxos_sweep::BEYOND_A_LIMIT) {
                     say(format_args!(
-                        "except: {count} of {runs} runs ended early, beyond a limit of docs/src/lost-disk.md"
+                        "note: {count} of the {runs} runs skipped the final checks and ended early {PAST_A_LIMIT}"
                     ));
                 }
             }
             None => {
                 let (first, end) = self.wanted;
-                say(format_args!("stopped after {runs} of {} seeds, without a violation", end - first));
+                let seeds = counted(end - first, "seed");
+                say(format_args!("undecided: no violation was found, but the results cover only {runs} of {seeds}"));
             }
         }
-        Ok(())
     }
 }
+
+/// Why a run of the host ends before its final checks.
+const PAST_A_LIMIT: &str = "because the simulated operator exceeded a documented limit (see docs/src/lost-disk.md)";
 
 /// `paxos merge`: combines the results of the parts of a sweep.
 pub(crate) fn run_merge(flags: &Merge) -> anyhow::Result<ExitCode> {
@@ -200,7 +224,7 @@ pub(crate) fn run_merge(flags: &Merge) -> anyhow::Result<ExitCode> {
     if !flags.json {
         let missing = |(first, end)| say(format_args!("missing: seeds {first}..{end}"));
         gaps(&whole).into_iter().for_each(missing);
-        let is_twice = |(first, end)| say(format_args!("run twice, and counted twice: seeds {first}..{end}"));
+        let is_twice = |(first, end)| say(format_args!("run twice and counted twice: seeds {first}..{end}"));
         twice.into_iter().for_each(is_twice);
     }
     Ok(whole.exit_code())
@@ -225,25 +249,33 @@ fn merge(reports: Vec<Report>) -> Result<(Report, Vec<(u64, u64)>), String> {
             ("commits", whole.commit.as_ref(), other.commit.as_ref()),
             ("features", whole.features.as_ref(), other.features.as_ref()),
             ("faults", whole.faults.as_ref(), other.faults.as_ref()),
-            ("code (the first seed gives different runs)", Some(&whole.first_run), Some(&other.first_run)),
+            (
+                "code (the first seed's runs have different fingerprints)",
+                Some(&whole.first_run),
+                Some(&other.first_run),
+            ),
         ] {
             if here != there {
-                return Err(format!("cannot combine results of different {what}: {here:?} and {there:?}"));
+                let [here, there] = [here, there].map(|value| value.map_or("(not specified)", String::as_str));
+                return Err(format!("cannot merge results from different {what}: {here} and {there}"));
             }
         }
-        if (whole.of, whole.failing_ms) != (other.of, other.failing_ms) {
+        if whole.of != other.of {
+            let [here, there] = [whole.of, other.of].map(|(first, end)| format!("{first}..{end}"));
             return Err(format!(
-                "cannot combine parts of seeds {:?} with parts of seeds {:?}, or parts with different values of \
-                 --failing",
-                whole.of, other.of
+                "cannot merge results from different seed ranges: {here} and {there}\n\
+                 help: give every part of a sweep the same --seeds, and split them with --shard"
             ));
+        }
+        if whole.failing_ms != other.failing_ms {
+            return Err("cannot merge results with different values of --failing".to_owned());
         }
         if whole.nodes != other.nodes {
             let (here, there) = (whole.nodes, other.nodes);
-            return Err(format!("cannot combine results of clusters of {here} nodes and of {there} nodes"));
+            return Err(format!("cannot merge results with different numbers of nodes: {here} and {there}"));
         }
         if (whole.spare, &whole.drawn) != (other.spare, &other.drawn) {
-            return Err("cannot combine results with different values of --nodes or --spare".to_owned());
+            return Err("cannot merge results with different values of --nodes or --spare".to_owned());
         }
         whole.seeds.extend(other.seeds);
         whole.choices += other.choices;
@@ -330,7 +362,8 @@ mod tests {
         for (other, difference) in [
             (Report { commit: None, ..part.clone() }, "commits"),
             (Report { first_run: "2".into(), ..part.clone() }, "code"),
-            (Report { of: (0, 30), ..part.clone() }, "parts of seeds"),
+            (Report { of: (0, 30), ..part.clone() }, "seed ranges: 0..20 and 0..30"),
+            (Report { failing_ms: Some(500), ..part.clone() }, "--failing"),
             (Report { nodes: 5, ..part }, "nodes"),
         ] {
             assert!(merge(vec![report((0, 10)), other]).is_err_and(|problem| problem.contains(difference)));
