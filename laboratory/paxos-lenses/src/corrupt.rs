@@ -46,25 +46,25 @@ pub(crate) fn run(flags: &Corrupt) -> anyhow::Result<ExitCode> {
     let stop = stop_on_interrupt()?;
     let (mut rows, mut bad) = (BTreeMap::<Case, Row>::new(), Vec::new());
     let directory = TempDir::with_prefix("paxos-corrupt-").context("cannot create a temporary directory")?;
-    for subject in subjects().context("cannot create a store to damage")? {
+    for subject in subjects().context("cannot create a store to corrupt")? {
         let tries = tries(&subject, usize::from(flags.every));
-        let bar = bar("damaging", "cases", tries.len() as u64, flags.json);
+        let bar = bar("corrupting", "cases", tries.len() as u64, flags.json);
         for (case, may_be_shorter, files) in tries.into_iter().take_while(|_| !stop.load(Ordering::Relaxed)) {
             let (result, told) = outcome(directory.path(), &files, &subject.records)?;
             let row = rows.entry(case).or_insert_with(|| RESULTS.map(|result| (result, 0)).into());
             *row.entry(result).or_default() += 1;
             if result == "wrong" || (result == "shorter" && !may_be_shorter) {
                 let (store, region, damage) = case;
-                bad.push(format!("{store}, {region}, {damage}: {told}"));
+                bad.push(format!("{store}, {}, {}: {told}", label(region), label(damage)));
             }
             bar.inc(1);
         }
         bar.finish_and_clear();
     }
-    let (word, code) = match (bad.is_empty(), stop.load(Ordering::Relaxed)) {
-        (false, _) => ("VIOLATED", 1),
-        (true, true) => ("stopped", UNDECIDED),
-        (true, false) => ("held", 0),
+    let (word, meaning, code) = match (bad.is_empty(), stop.load(Ordering::Relaxed)) {
+        (false, _) => ("VIOLATED", "the store mishandled at least one case", 1),
+        (true, true) => ("stopped", "no failure was found before the interruption", UNDECIDED),
+        (true, false) => ("held", "all checks passed", 0),
     };
     if flags.json {
         let rows = rows.iter().map(|((store, region, damage), row)| {
@@ -77,7 +77,7 @@ pub(crate) fn run(flags: &Corrupt) -> anyhow::Result<ExitCode> {
     } else {
         show(&rows);
         bad.iter().take(MOST_SHOWN).for_each(say);
-        say(format_args!("Verdict: {word}"));
+        say(format_args!("Verdict: {word} ({meaning})"));
     }
     Ok(ExitCode::from(code))
 }
@@ -93,9 +93,9 @@ fn outcome(directory: &Path, files: &Image, records: &[String]) -> anyhow::Resul
     Ok(match Store::<String>::open(directory, identity()) {
         Ok((_, found)) if found == records => ("exact", "exact".to_owned()),
         Ok((_, found)) if found == records[..found.len().min(records.len())] => {
-            ("shorter", format!("{} of {} records", found.len(), records.len()))
+            ("shorter", format!("recovered only {} of {} records", found.len(), records.len()))
         }
-        Ok((_, found)) => ("wrong", format!("other records: {found:?}")),
+        Ok((_, found)) => ("wrong", format!("recovered the wrong records: {}", json!(found))),
         Err(error) => {
             let text = error.to_string();
             let is_untouched = files.iter().all(|(name, bytes)| {
@@ -223,14 +223,45 @@ fn regions(wal: &[u8]) -> Vec<(&'static str, Range<usize>)> {
 fn show(rows: &BTreeMap<Case, Row>) {
     let line = |(store, region, damage): Case, tried: &str, [exact, place, file, shorter, wrong]: [String; 5]| {
         say(format!(
-            "{store:<12}{region:<17}{damage:<19}{tried:>7}{exact:>7}{place:>7}{file:>6}{shorter:>9}{wrong:>7}"
+            "{store:<12}{region:<27}{damage:<19}{tried:>7}{exact:>7}{place:>7}{file:>6}{shorter:>9}{wrong:>7}"
         ));
     };
     line(("store", "where", "damage"), "tried", RESULTS.map(str::to_owned));
-    for (case, row) in rows {
-        line(*case, &row.values().sum::<u64>().to_string(), RESULTS.map(|result| row[result].to_string()));
+    for (&(store, region, damage), row) in rows {
+        line(
+            (store, label(region), label(damage)),
+            &row.values().sum::<u64>().to_string(),
+            RESULTS.map(|result| row[result].to_string()),
+        );
+    }
+    say(LEGEND);
+}
+
+/// The label for a region or a kind of damage. Their names are also values in the JSON output, so they stay the same.
+fn label(name: &str) -> &str {
+    match name {
+        "log, noted" => "log before saved position",
+        "log, since then" => "log after saved position",
+        "one bit" => "one bit flipped",
+        "0x00" => "byte set to 0x00",
+        "0xff" => "byte set to 0xff",
+        "cut short" => "truncated",
+        "zeros to the end" => "zeroed to the end",
+        "zeros behind it" => "zeros appended",
+        "garbage behind it" => "garbage appended",
+        "an older copy" => "outdated copy",
+        "gone" => "deleted",
+        other => other,
     }
 }
+
+const LEGEND: &str = "
+exact:   the store recovered exactly the records that were written
+place:   it refused to open and reported the file and the position
+file:    it refused to open and reported only the file
+shorter: records were missing at the end, which is allowed only after the position saved in the lock file
+wrong:   any other result
+";
 
 /// The possible results of an attempt. `exact`: the store returns all records. `place` and `file`: it refuses to open,
 /// and names the file and the position, or only the file. `shorter`: it returns only the first records. `wrong`:

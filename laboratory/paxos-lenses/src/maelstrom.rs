@@ -8,14 +8,15 @@ use std::{
     sync::atomic::{AtomicBool, Ordering::Relaxed},
 };
 
-use anyhow::Context as _;
+use anyhow::{Context as _, anyhow};
 use paxos_judge::{Action, Call, End, Verdict, judge};
 use paxos_kv::{Batch, Service};
 use paxos_multi::Replica;
 use paxos_mutants::WrongService;
 use paxos_quick::{
+    checks::counted,
     flags::maelstrom::Maelstrom,
-    output::{UNDECIDED, grouped, quoted, save_history, say, tell},
+    output::{UNDECIDED, called, grouped, quoted, save_history, say, tell},
     progress::stop_on_interrupt,
 };
 use paxos_server::{
@@ -41,7 +42,8 @@ pub(crate) fn run(flags: &Maelstrom) -> anyhow::Result<ExitCode> {
         return Ok(args::usage(problem));
     }
     let temporary = if flags.dir.is_none() { Some(place()?) } else { None };
-    let directory = flags.dir.as_deref().or(temporary.as_ref().map(TempDir::path)).expect("one of them");
+    let directory =
+        flags.dir.as_deref().or(temporary.as_ref().map(TempDir::path)).expect("a directory was specified or created");
     let options = paxos_kv::Options::default();
     match mutant(flags.mutant) {
         None => Node::run(directory, |id, quorums| {
@@ -65,7 +67,7 @@ fn one(flags: &Maelstrom, seed: u64, stop: &AtomicBool) -> anyhow::Result<u8> {
         Ok(seen) => seen,
         Err(error) => {
             let kept = place.keep().display().to_string();
-            return Err(error.context(format!("the run of seed {seed} could not finish; its logs are in {kept}")));
+            return Err(anyhow!("cannot finish the run of seed {seed}: {error:#}\nnote: its logs were kept in {kept}"));
         }
     };
     if let Some(file) = &flags.history {
@@ -73,10 +75,12 @@ fn one(flags: &Maelstrom, seed: u64, stop: &AtomicBool) -> anyhow::Result<u8> {
     }
     let (mut verdict, mut code) = match judge(&seen.history)? {
         Verdict::Linearizable { calls, keys } => {
-            (format!("linearizable: {} calls on {} keys", grouped(calls), grouped(keys)), 0)
+            (format!("linearizable: {} on {}", plural(calls, "operation"), plural(keys, "key")), 0)
         }
         Verdict::NotLinearizable(why) => (why.to_string(), 1),
-        Verdict::Undecided { key } => (format!("undecided: too many calls on key {key:?} overlap"), UNDECIDED),
+        Verdict::Undecided { key } => {
+            (format!("undecided: key {key:?} has too many concurrent operations to check"), UNDECIDED)
+        }
     };
     if !seen.wrong.is_empty() {
         let told = seen.wrong.iter().take(MOST_WRONG).cloned().collect::<Vec<_>>().join("; ");
@@ -95,10 +99,12 @@ fn one(flags: &Maelstrom, seed: u64, stop: &AtomicBool) -> anyhow::Result<u8> {
         "stopped": stopped, "kept": kept.as_ref().map(|kept| kept.display().to_string()),
     });
     let early = if stopped { ", stopped early" } else { "" };
-    let [reads, writes, unknown, lost, repeated] = [reads, writes, unknown, lost, repeated].map(grouped);
+    let [reads, writes, unknown] = [plural(reads, "read"), plural(writes, "write"), plural(unknown, "operation")];
+    let [kills, cuts, lost] = [plural(kills, "node"), plural(cuts, "partition"), plural(lost, "message")];
+    let repeated = grouped(repeated);
     let text = format!(
-        "Seed {seed}{early}: {verdict}.\n  {reads} reads and {writes} writes answered, {unknown} calls with an unknown \
-         outcome; {kills} nodes killed, {cuts} partitions, {lost} messages lost, {repeated} repeated."
+        "Seed {seed}{early}: {verdict}.\n  {reads} and {writes} completed, {unknown} with an unknown outcome.\n  \
+         Faults: {kills} killed, {cuts}, {lost} lost and {repeated} duplicated."
     );
     tell(flags.json, &fields, text);
     if let Some(kept) = kept {
@@ -106,11 +112,20 @@ fn one(flags: &Maelstrom, seed: u64, stop: &AtomicBool) -> anyhow::Result<u8> {
         save_history(&seen.history, &history)?;
         if !flags.json {
             let kept = kept.display();
-            say(format_args!("Kept in {kept}: the data and the logs of the nodes, and the client history."));
-            say(format_args!("To check the history again: paxos judge {}", quoted(&history.display().to_string())));
+            say(format_args!("The nodes' data and logs and the client history were kept in {kept}"));
+            say(format_args!(
+                "To check the history again: {} judge {}",
+                called(),
+                quoted(&history.display().to_string())
+            ));
         }
     }
     Ok(if code == 0 && stopped { UNDECIDED } else { code })
+}
+
+/// A count with its noun, such as `1 operation` or `2,000 operations`.
+fn plural(count: usize, noun: &str) -> String {
+    counted(grouped(count), noun)
 }
 
 fn place() -> anyhow::Result<TempDir> {

@@ -10,12 +10,13 @@ use std::{
     time::{Duration, Instant},
 };
 
-use anyhow::Context;
+use anyhow::{Context, anyhow};
 use clap::ValueEnum;
 use paxos_process::NodeSet;
 use paxos_quick::{
+    checks::counted,
     flags::torture::{Fault, Features, Torture},
-    output::{Directory, on_stderr, quoted, save_history, say},
+    output::{Directory, called, on_stderr, quoted, save_history, say},
     progress::styled_bar,
 };
 use paxos_server::cluster::{Events, Interrupted, LocalCluster};
@@ -34,8 +35,8 @@ pub(crate) fn run(flags: &Torture) -> anyhow::Result<ExitCode> {
     let selected = Selected { seed, combination, faults: plan.faults.clone() };
     if !flags.json {
         let Torture { nodes, seconds, clients, .. } = flags;
-        let faults = names(&plan.faults, ", ");
-        say(format_args!("{nodes} nodes, {clients} clients, {seconds} s of faults, seed {seed}: {faults}"));
+        let (clients, faults) = (counted(clients, "client"), names(&plan.faults, ", "));
+        say(format_args!("{nodes} nodes, {clients}, seed {seed}. Injecting these faults for {seconds} s: {faults}"));
         say(format_args!("Combination: {combination}"));
     }
     let Combination { protocol, quorums, .. } = combination;
@@ -63,15 +64,16 @@ pub(crate) fn run(flags: &Torture) -> anyhow::Result<ExitCode> {
         }
         Err(error) => {
             let kept = directory.keep();
-            let (again, kept) = (selected.command(flags, kept), kept.display());
-            Err(error.context(format!(
-                "the run with {combination} could not finish; its files are in {kept}; `{again}` repeats it"
-            )))
+            let (again, kept) = (selected.command(called(), flags, kept), kept.display());
+            Err(anyhow!(
+                "cannot finish the run ({combination}): {error:#}\nnote: its files were kept in {kept}\n\
+                 help: to inject the same faults again, run `{again}`"
+            ))
         }
         Ok(mut facts) => {
             if let Some(directory) = &flags.trace {
                 let clock = Instant::now();
-                bar.set_message("replaying the recorded runs of the nodes");
+                bar.set_message("replaying the nodes' recorded runs");
                 facts.replayed = Some(judge_nodes(runs, directory).map_err(|error| format!("{error:#}")));
                 facts.took += clock.elapsed();
             }
@@ -105,10 +107,11 @@ struct Selected {
 
 impl Selected {
     /// The command that selects the same again. A recording goes to a new directory in `kept`.
-    fn command(&self, flags: &Torture, kept: &Path) -> String {
+    fn command(&self, paxos: &str, flags: &Torture, kept: &Path) -> String {
         let (Torture { nodes, seconds, clients, .. }, protocol) = (flags, self.combination.protocol.name());
         let mut words = vec![format!(
-            "paxos torture --protocol {protocol} --nodes {nodes} --seconds {seconds} --clients {clients} --seed {}",
+            "{paxos} torture --protocol {protocol} --nodes {nodes} --seconds {seconds} --clients {clients} \
+             --seed {}",
             self.seed
         )];
         let faults = names(flags.faults.iter().flatten(), ",");
@@ -130,7 +133,7 @@ fn judge(flags: &Torture, facts: &Facts, mut directory: Directory, selected: &Se
         told["seed"] = selected.seed.into();
         told["combination"] = selected.combination.to_json();
         told["combination"]["faults"] = selected.faults.iter().map(|fault| names([fault], "")).collect();
-        told["repeat"] = selected.command(flags, directory.path()).into();
+        told["repeat"] = selected.command("paxos", flags, directory.path()).into();
         say(&told);
     } else {
         verdict.lines(facts).iter().for_each(say);
@@ -147,11 +150,15 @@ fn judge(flags: &Torture, facts: &Facts, mut directory: Directory, selected: &Se
         if !flags.json {
             say(format_args!("Combination: {}; faults: {}", selected.combination, names(&selected.faults, ", ")));
             say(format_args!(
-                "Kept in {}: the data and the logs of the nodes, the client history, and the list of events.",
+                "The nodes' data and logs, the client history and the list of events were kept in {}",
                 kept.display()
             ));
-            say(format_args!("To repeat the run: {}", selected.command(flags, kept)));
-            say(format_args!("To check the history again: paxos judge {}", quoted(&history.display().to_string())));
+            say(format_args!("To inject the same faults again: {}", selected.command(called(), flags, kept)));
+            say(format_args!(
+                "To check the history again: {} judge {}",
+                called(),
+                quoted(&history.display().to_string())
+            ));
         }
     }
     Ok(ExitCode::from(verdict.code()))

@@ -78,7 +78,9 @@ impl Changes {
             // The port of a member is free while it is down. So there is one more candidate than there are members.
             let members = &nemesis.supervisor.cluster.members;
             let mut free = free_addresses(nodes.into_iter().collect::<NodeSet>().with(node))?.into_values();
-            let address = free.find(|free| members.values().all(|used| used != free)).context("no port is free")?;
+            let address = free
+                .find(|free| members.values().all(|used| used != free))
+                .context("cannot find a free port for a new node")?;
             goal.joins = Some((node, nemesis.add(node, address)?.to_string()));
             self.next.0 += 1;
         }
@@ -114,14 +116,14 @@ impl Changes {
         *nemesis.record.counts.entry(kind).or_default() += 1;
         nemesis.record.counts.insert("changes of members", report.configuration.members.number);
         self.again = Instant::now() + Duration::from_millis(self.rng.random_range(300..=2_000));
-        Ok(Some(format!("the voters are {}", report.configuration.members.voters())))
+        Ok(Some(format!("the voters are now {}", report.configuration.members.voters())))
     }
 }
 
 fn about(goal: &Goal) -> String {
     let joins = goal.joins.iter().map(|(node, _)| format!("add {node}"));
     let steps = joins.chain(goal.leaves.map(|node| format!("remove {node}")));
-    steps.chain(goal.rule.map(|rule| format!("use the quorums {rule}"))).collect::<Vec<_>>().join(" and ")
+    steps.chain(goal.rule.map(|rule| format!("use `{rule}` quorums"))).collect::<Vec<_>>().join(" and ")
 }
 
 /// The time limit for one attempt to reach a goal.

@@ -22,6 +22,7 @@ mod plan;
 mod run;
 mod verdict;
 mod witness;
+mod words;
 
 pub use combination::Combination;
 pub use copy::OldCopy;

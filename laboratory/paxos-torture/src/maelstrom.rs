@@ -75,7 +75,7 @@ where
             for text in io::stdin().lock().lines().map_while(Result::ok) {
                 match serde_json::from_str(&text) {
                     Ok(line) => _ = sender.send((line, text.len())),
-                    Err(error) => warn!(target: "paxos::maelstrom", %error, "invalid message on stdin"),
+                    Err(error) => warn!(target: "paxos::maelstrom", %error, "ignoring an invalid message on stdin"),
                 }
             }
         });
@@ -92,7 +92,7 @@ where
         let (first, init) = loop {
             let Some((line, _)) = lines.recv().await else { return Ok(()) };
             if line.body["type"] != "init" {
-                reply(&line, refusal(UNAVAILABLE, "the node has not received init"));
+                reply(&line, refusal(UNAVAILABLE, "the node hasn't received the init message yet"));
                 continue;
             }
             match serde_json::from_value(line.body.clone()) {
@@ -114,7 +114,7 @@ where
                 }
             }
         };
-        ended.unwrap_or_else(|_| bail!("its replica has panicked")).context("the node has stopped")
+        ended.unwrap_or_else(|_| bail!("its replica panicked")).context("the node stopped")
     }
 
     /// Starts the replica in a thread. The result of the thread is the reason why the replica has ended.
@@ -124,9 +124,15 @@ where
         fresh: impl FnOnce(NodeId, Quorums) -> P,
     ) -> anyhow::Result<(Arc<Self>, JoinHandle<anyhow::Result<()>>)> {
         let Init { node_id, node_ids: names } = init;
-        let me = names.iter().position(|name| *name == node_id).context("init: node_id is not in node_ids")?;
-        let count = u8::try_from(names.len()).ok().filter(|count| *count <= 64).context("init: more than 64 nodes")?;
-        let quorums = Quorums::majority(NodeSet::first(count)).context("init: node_ids is empty")?;
+        let me = names
+            .iter()
+            .position(|name| *name == node_id)
+            .context("invalid init message: node_id is not in node_ids")?;
+        let count = u8::try_from(names.len())
+            .ok()
+            .filter(|count| *count <= 64)
+            .context("invalid init message: node_ids lists more than 64 nodes")?;
+        let quorums = Quorums::majority(NodeSet::first(count)).context("invalid init message: node_ids is empty")?;
         let seed = RandomState::new().hash_one(me);
         let memory = directory.join(&node_id);
         let (mut store, recovered) =
@@ -142,8 +148,7 @@ where
         let mut local = Local::new(inbox, clock, answers, BATCH);
         let mut net = Lines { me, names: names.clone() };
         let driving = spawn_blocking(move || {
-            drive(id(me), &mut service, recovered, &mut store, &mut net, &mut local, &mut ())
-                .context("its disk has failed")
+            drive(id(me), &mut service, recovered, &mut store, &mut net, &mut local, &mut ()).context("its disk failed")
         });
         let (sessions, forwards) = Default::default();
         Ok((Arc::new(Self { me, names, postbox, sessions, forwards }), driving))
@@ -155,7 +160,7 @@ where
             ("paxos", Some(from)) => match serde_json::from_value(line.body["message"].clone()) {
                 Ok(message) => drop(self.postbox.messages(id(from), vec![message], bytes)),
                 Err(error) => {
-                    warn!(target: "paxos::maelstrom", from = line.src, %error, "invalid message from another node");
+                    warn!(target: "paxos::maelstrom", from = line.src, %error, "ignoring an invalid peer message");
                 }
             },
             ("forward", Some(_)) => self.carry_out(line),
@@ -210,7 +215,7 @@ where
         let message = line.body["msg_id"].as_u64();
         let Some(session) = self.session(&line.src, message.is_some(), deadline).await else {
             // An operation is sent only in a session, so it was certainly not executed.
-            return refusal(UNAVAILABLE, "there is no leader");
+            return refusal(UNAVAILABLE, "the operation was not executed: no leader responded in time");
         };
         // A client has one request at a time, and the numbers of its messages increase. So the store can use them to
         // execute each message only once, even if its line arrives twice.
@@ -276,8 +281,8 @@ fn found(reply: Option<Reply>) -> Value {
             Ok(value) => json!({ "type": "read_ok", "value": value }),
             Err(error) => refusal(TIMEOUT, error),
         },
-        Some(Reply::Found(Found::Value(None))) => refusal(ABSENT, "the key has no value"),
-        _ => refusal(UNAVAILABLE, "no node answered the read"), // true in any case: a read has no effect
+        Some(Reply::Found(Found::Value(None))) => refusal(ABSENT, "the key does not exist"),
+        _ => refusal(UNAVAILABLE, "no node served the read in time"), // true in any case: a read has no effect
     }
 }
 
@@ -287,9 +292,9 @@ fn told(reply: Option<Reply>) -> Value {
         Some(Reply::Done(Outcome::Wrote(Written::Put { .. }))) => json!({ "type": "write_ok" }),
         Some(Reply::Done(Outcome::Wrote(Written::Compared { swapped: true, .. }))) => json!({ "type": "cas_ok" }),
         Some(Reply::Done(Outcome::Wrote(Written::Compared { existed: true, .. }))) => {
-            refusal(MISMATCH, "the current value is different")
+            refusal(MISMATCH, "the current value differs from the expected one")
         }
-        Some(Reply::Done(Outcome::Wrote(Written::Compared { .. }))) => refusal(ABSENT, "the key has no value"),
+        Some(Reply::Done(Outcome::Wrote(Written::Compared { .. }))) => refusal(ABSENT, "the key does not exist"),
         // The session stores these answers, so a copy of the command will not be executed either.
         Some(Reply::Done(Outcome::Failed(failure @ (Failure::KeyTooLong | Failure::ValueTooLong)))) => {
             refusal(MALFORMED, failure)

@@ -13,7 +13,7 @@ use std::{
 
 use paxos_kv::members::Goal;
 use paxos_process::NodeId;
-use paxos_quick::flags::torture::Fault;
+use paxos_quick::{checks::counted, flags::torture::Fault};
 use paxos_server::cluster::{Cause, Event, Supervisor};
 use rand::RngExt;
 use rand_chacha::{ChaCha8Rng, rand_core::SeedableRng};
@@ -21,6 +21,7 @@ use rand_chacha::{ChaCha8Rng, rand_core::SeedableRng};
 use super::{
     network::Network,
     plan::{NodeFault, Plan, PlannedFault, What},
+    words::label,
 };
 
 mod data;
@@ -201,7 +202,7 @@ impl Nemesis {
                 self.nodes().into_iter().filter(|node| Some(*node) != away).for_each(|node| self.kill(node, until));
             }
             What::PauseAll => self.nodes().into_iter().for_each(|node| _ = self.pause(node, until)),
-            What::OldCopy => unreachable!("the run does this in several steps"),
+            What::OldCopy => unreachable!("`Run` injects an old copy itself, in several steps"),
             What::Node(victim, node_fault) => {
                 let at =
                     |place| self.ready.iter().copied().find(|node| self.network.place(*node) == place).unwrap_or(place);
@@ -215,7 +216,7 @@ impl Nemesis {
             }
         }
         *self.record.counts.entry(kind).or_default() += 1;
-        Ok(Some(format!("{kind:<16} {about:<40} {} ms", lasts.as_millis())))
+        Ok(Some(format!("{:<16} {about:<40} for {} ms", label(kind), lasts.as_millis())))
     }
 
     /// Injects a fault into one node. Returns whether this was possible.
@@ -263,7 +264,7 @@ impl Nemesis {
             Some(Event::Ready { node, .. }) => {
                 self.ready.insert(node);
                 if let Some(at) = self.damaged.remove(&node) {
-                    self.record.wrong.push(format!("{node} has started although byte {at} of its log was changed"));
+                    self.record.wrong.push(format!("{node} started although byte {at} of its log had been corrupted"));
                 }
             }
             Some(Event::Ended { node, status }) => self.ended(node, status)?,
@@ -290,7 +291,7 @@ impl Nemesis {
             return Ok(());
         }
         if !self.refuses_data(node, status, &words)? {
-            self.record.wrong.push(format!("{node} ended unexpectedly ({status}): {words}"));
+            self.record.wrong.push(format!("{node} exited unexpectedly ({status}): {words}"));
         }
         Ok(())
     }
@@ -324,7 +325,7 @@ impl Nemesis {
         words.extend(self.paused.keys().map(|node| format!("{node} paused")));
         words.extend(self.recovering.map(|(node, _)| format!("{node} recovering its data")));
         if 0 < self.network.faults() {
-            words.push(format!("{} network faults", self.network.faults()));
+            words.push(counted(self.network.faults(), "network fault"));
         }
         words.join(", ")
     }

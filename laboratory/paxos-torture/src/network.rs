@@ -123,7 +123,7 @@ impl Network {
     /// If there is no free port.
     pub fn add(&mut self, node: NodeId, members: &BTreeMap<NodeId, SocketAddr>) -> anyhow::Result<()> {
         let listener = listen_beside(|address| members.values().any(|member| *member == address));
-        let listener = listener.context("no port is free")?;
+        let listener = listener.context("cannot find a free port for a proxy")?;
         listener.set_nonblocking(true)?;
         self.proxies_at.insert(node, listener.local_addr()?);
         let (target, to) = (members[&node], self.place(node));

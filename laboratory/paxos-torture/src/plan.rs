@@ -9,7 +9,7 @@
 use std::{collections::BTreeSet, time::Duration};
 
 use paxos_process::{NodeId, NodeSet};
-use paxos_quick::flags::torture::Fault;
+use paxos_quick::{checks::counted, flags::torture::Fault};
 use rand::{RngExt, seq::SliceRandom};
 use rand_chacha::{ChaCha8Rng, rand_core::SeedableRng};
 
@@ -150,19 +150,19 @@ impl Random {
         let (kind, (directions, about), faults) = match fault {
             Fault::Delay if self.rng.random_ratio(1, 3) => {
                 let (directions, rate) = (self.directions(), self.rng.random_range(20_000..=200_000));
-                let about = format!("{} KB/s on {} directions", rate / 1_000, directions.len());
+                let about = format!("{} kB/s on {}", rate / 1_000, links(&directions));
                 ("narrow line", (directions, about), LinkFaults { rate: Some(rate), ..none })
             }
             Fault::Delay => {
                 // Most delays are shorter than an election, and a few are much longer.
                 let most = if self.rng.random_ratio(1, 5) { 1_500 } else { 150 };
                 let (directions, delay) = (self.directions(), self.time(5..=most));
-                let about = format!("up to {} ms on {} directions", delay.as_millis(), directions.len());
+                let about = format!("up to {} ms on {}", delay.as_millis(), links(&directions));
                 ("delay", (directions, about), LinkFaults { delay, ..none })
             }
             Fault::Drop => {
                 let (directions, loss) = (self.directions(), self.rng.random_range(0.001..=0.05));
-                let about = format!("{:.1} % on {} directions", loss * 100.0, directions.len());
+                let about = format!("{:.1}% on {}", loss * 100.0, links(&directions));
                 ("loss and resets", (directions, about), LinkFaults { loss, ..none })
             }
             Fault::Cut => ("cut", self.cut(), LinkFaults { cut: true, ..none }),
@@ -177,7 +177,7 @@ impl Random {
             }
             Fault::Disk => {
                 let (victim, often) = (self.victim(), self.rng.random_range(1..=50));
-                let about = format!("{often} of 1000 syncs fail");
+                let about = format!("sync failure rate {often} in 1000");
                 return ("failing disk", about, What::Node(victim, NodeFault::FailingDisk(often)));
             }
             Fault::Stall if self.rng.random_ratio(1, 4) => return ("pause all", String::new(), What::PauseAll),
@@ -188,7 +188,9 @@ impl Random {
             }
             Fault::Wipe => return ("wipe", String::new(), What::Node(self.victim(), NodeFault::Wipe)),
             Fault::Copy => return ("old copy", String::new(), What::OldCopy),
-            Fault::Lie | Fault::Members => unreachable!("these last for the whole run, so they are not planned"),
+            Fault::Lie | Fault::Members => {
+                unreachable!("`lie` and `members` last for the whole run and are not planned")
+            }
         };
         (kind, about, What::Network(directions, faults))
     }
@@ -204,12 +206,12 @@ impl Random {
     fn cut(&mut self) -> (Vec<Direction>, String) {
         self.nodes.shuffle(&mut self.rng);
         let order = self.nodes.clone();
-        let place = |node: NodeId| order.iter().position(|other| *other == node).expect("a node");
+        let place = |node: NodeId| order.iter().position(|other| *other == node).expect("every node has a position");
         match self.rng.random_range(0..3) {
             // Each node reaches only its neighbours. In this partition, some protocols elect one leader after the other
             // without end (Ng et al., Omni-Paxos, EuroSys 2023).
             0 => (directions(&order, |a, b| 1 < place(a).abs_diff(place(b))), format!("chain {}", listed(&order))),
-            1 => (directions(&order, |a, b| a == order[0] || b == order[0]), format!("{} alone", order[0])),
+            1 => (directions(&order, |a, b| a == order[0] || b == order[0]), format!("{} is isolated", order[0])),
             _ => {
                 let size = self.rng.random_range(1..order.len());
                 let apart = directions(&order, |a, b| (place(a) < size) != (place(b) < size));
@@ -225,8 +227,12 @@ impl Random {
         } else {
             (directions(&self.nodes, |_, to| to == one), "to")
         };
-        (apart, format!("no message {way} {one} arrives"))
+        (apart, format!("messages {way} {one} are blocked"))
     }
+}
+
+fn links(directions: &[Direction]) -> String {
+    counted(directions.len(), "one-way link")
 }
 
 fn listed(nodes: &[NodeId]) -> String {

@@ -14,6 +14,7 @@ use indicatif::ProgressBar;
 use paxos_kv::client::Config;
 use paxos_process::NodeId;
 use paxos_quick::{
+    checks::counted,
     flags::torture::Fault,
     load::{self, Load, Mix, Seen, Work, reads},
 };
@@ -83,10 +84,12 @@ impl Run {
         for node in self.nemesis.nodes() {
             self.nemesis.start(node, None)?;
         }
-        self.wait("the nodes to be ready", |run| run.nemesis.is_whole())?.context("the nodes do not start")?;
+        self.wait("the nodes to be ready", |run| run.nemesis.is_whole())?
+            .context("timed out waiting for the nodes to start")?;
         let watcher = Watcher::start(self.config())?;
         let has_leader = self.nemesis.supervisor.cluster.protocol.has_leader();
-        self.wait("a leader", |_| !has_leader || watcher.leader().is_some())?.context("no node became the leader")?;
+        self.wait("a leader", |_| !has_leader || watcher.leader().is_some())?
+            .context("timed out waiting for a leader to be elected")?;
 
         let mix = Mix { retire: Some(RETIRE), ..Mix::of_every_kind(KEYS, VALUE) };
         let load = self.load(0, Work::generated(mix), DEADLINE)?;
@@ -95,12 +98,12 @@ impl Run {
         let witness = Witness::start(self.config(), has_leader, self.combination.snapshots)?;
         self.inject_faults(&load, &watcher, &witness)?;
         let direct = witness.end();
-        self.say("heal", "all faults end");
+        self.say("heal", "stopping all faults");
         let power = [Fault::Kill, Fault::Disk, Fault::Lie].iter().any(|fault| self.plan.faults.contains(fault));
         let healed = load.now();
         self.nemesis.heal(power)?;
-        if self.wait("the last change of members", |run| run.nemesis.goal.is_none())?.is_none() {
-            self.nemesis.record.wrong.push("the last change of members did not end".into());
+        if self.wait("the last membership change", |run| run.nemesis.goal.is_none())?.is_none() {
+            self.nemesis.record.wrong.push("the last membership change did not finish in time".into());
         }
         self.wait("the nodes to be ready again", |run| run.nemesis.is_whole())?;
         let whole = load.now();
@@ -148,7 +151,7 @@ impl Run {
             }
             self.tick()?;
             self.bar.set_position(begin.elapsed().as_secs());
-            self.bar.set_message(format!("{} operations; {}", load.done(), self.nemesis.state()));
+            self.bar.set_message(format!("{}; {}", counted(load.done(), "operation"), self.nemesis.state()));
         }
         Ok(())
     }
@@ -158,7 +161,7 @@ impl Run {
     fn is_record_full(&mut self) -> bool {
         let full = self.most_recorded <= bytes(&self.nemesis.supervisor.cluster.runs());
         if full {
-            self.say("trace is full", "no more faults are injected");
+            self.say("recording full", "stopping the faults early, because the recordings have reached --max-record");
         }
         full
     }
@@ -173,18 +176,18 @@ impl Run {
         available: Option<Duration>,
     ) -> anyhow::Result<Facts> {
         let reading = self.load(clients, Work::given(reads(&seen.history)), STEP_TIMEOUT / 2)?;
-        if self.wait("the last reads", |_| reading.is_over())?.is_none() {
+        if self.wait("the final reads", |_| reading.is_over())?.is_none() {
             reading.cancel();
         }
         let last = reading.join()?;
         let (mut state, has_log) = (None, self.nemesis.supervisor.cluster.protocol.converges());
-        self.wait("all nodes to have the same state", |run| {
+        self.wait("all nodes to reach the same state", |run| {
             state = same_state(&inspect(&run.config(), Instant::now() + Duration::from_secs(1)));
             !has_log || state.is_some()
         })?;
         self.nemesis.measure_all();
         let killed = self.nemesis.supervisor.stop();
-        let stuck = killed.into_iter().map(|node| format!("{node} did not stop when requested, and was killed"));
+        let stuck = killed.into_iter().map(|node| format!("{node} did not stop when asked to and had to be killed"));
         self.nemesis.record.wrong.extend(stuck);
         self.nemesis.read_logs();
         seen.history.extend(last.history);

@@ -3,10 +3,14 @@
 use std::{ops::Range, time::Duration};
 
 use paxos_judge::{Action, Call, End, check_appends};
-use paxos_quick::{checks::Checks, load::Seen};
+use paxos_quick::{
+    checks::{Checks, counted},
+    load::Seen,
+    output::UNDECIDED,
+};
 use serde_json::{Value, json};
 
-use crate::{nemesis::Record, witness::DirectReads};
+use crate::{nemesis::Record, witness::DirectReads, words::label};
 
 /// The facts about a run. Times are nanoseconds since the start of the history.
 pub struct Facts {
@@ -48,34 +52,43 @@ impl Verdict {
         checks.why.extend(wrong.iter().cloned());
         let appends = check_appends(&facts.seen.history);
         let (checked, lost) = (appends.checked, appends.wrong.len());
-        let took = facts.available.map_or("not at all".to_owned(), |took| format!("{} ms", took.as_millis()));
+        let took = facts.available.map_or("none was".to_owned(), |took| format!("took {} ms", took.as_millis()));
         checks.add(
             lost == 0,
-            format!("no acknowledged append is lost or applied twice ({checked} checked, {lost} wrong)"),
+            format!("no acknowledged append was lost or applied twice ({checked} checked, {lost} wrong)"),
         );
         if let DirectReads { answered: answered @ 1.., stale } = &facts.direct {
             checks.why.extend(stale.iter().take(MOST_REASONS / 4).cloned());
             let text =
-                format!("no node answered a direct read with an old value ({answered} checked, {} old)", stale.len());
+                format!("no node served a stale value to a direct read ({answered} checked, {} stale)", stale.len());
             checks.add(stale.is_empty(), text);
         }
-        checks.add(facts.unread == 0, format!("every key could be read at the end ({} could not)", facts.unread));
-        checks.add(wrong.is_empty(), format!("no node panicked or ended unexpectedly ({} errors)", wrong.len()));
+        checks.add(facts.unread == 0, format!("every key could be read at the end ({} unreadable)", facts.unread));
+        let problems = counted(wrong.len(), "problem");
+        checks.add(
+            wrong.is_empty(),
+            format!("no node panicked, exited unexpectedly or otherwise misbehaved ({problems})"),
+        );
         checks.add(
             facts.available.is_some_and(|took| took <= AVAILABLE),
-            format!("a write was acknowledged within {} s after all nodes ran again ({took})", AVAILABLE.as_secs()),
+            format!(
+                "a write was acknowledged within {} s once all nodes were running again ({took})",
+                AVAILABLE.as_secs()
+            ),
         );
         if facts.has_log {
-            let state =
-                facts.state.map_or_else(String::new, |(digest, slot)| format!(", {digest:016x} at slot {slot}"));
+            let state = facts
+                .state
+                .map_or_else(String::new, |(digest, slot)| format!(" (digest {digest:016x} at slot {slot})"));
             checks.add(facts.state.is_some(), format!("all nodes have the same state{state}"));
         }
         if 0 < *damaged {
-            let text = format!("every damaged log was refused, with its file and offset ({refused} of {damaged})");
+            let text =
+                format!("every corrupted log was rejected with its file name and offset ({refused} of {damaged})");
             checks.add(refused == damaged, text);
         }
         if let Some(replayed) = &facts.replayed {
-            let all = "the recorded runs of the nodes can be replayed, and all invariants hold";
+            let all = "the nodes' recorded runs can be replayed, and all invariants hold";
             checks.why.extend(replayed.as_ref().err().cloned());
             let text = replayed.as_ref().map_or_else(|_| all.to_owned(), |told| format!("{all} ({told})"));
             checks.add(replayed.is_ok(), text);
@@ -83,7 +96,7 @@ impl Verdict {
         // Without /proc, the used memory is unknown, so this check is left out.
         if let Some(most) = memory.values().max() {
             let (limit, used) = (most_memory >> 20, most >> 20);
-            let text = format!("no node used more than {limit} MiB of memory (maximum: {used} MiB)");
+            let text = format!("no node used more than {limit} MiB of memory (peak: {used} MiB)");
             checks.add(*most <= most_memory, text);
         }
         Self(checks)
@@ -96,27 +109,36 @@ impl Verdict {
 
     /// The verdict as lines of text.
     pub fn lines(&self, facts: &Facts) -> Vec<String> {
-        let mut lines = vec![format!("Verdict: {}", self.0.word())];
+        let meaning = match self.code() {
+            0 => "all checks passed",
+            UNDECIDED => "the client history was too hard to check",
+            _ => "at least one check failed",
+        };
+        let mut lines = vec![format!("Verdict: {} ({meaning})", self.0.word())];
         lines.extend(self.0.lines());
         lines.extend(self.0.why.iter().take(MOST_REASONS).map(|why| format!("       {why}")));
-        let counts: Vec<String> = facts.record.counts.iter().map(|(what, times)| format!("{what} {times}")).collect();
+        let mut counts: Vec<String> =
+            facts.record.counts.iter().map(|(what, times)| format!("{} ({times})", label(what))).collect();
+        counts.sort_unstable();
         lines.push(format!("  Faults and events: {}", counts.join(", ")));
         let Seen { acknowledged, answered, unknown, failed, history, .. } = &facts.seen;
         let (without, longest) = without_writes(history, &facts.faults);
         let faulty = Duration::from_nanos(facts.faults.end - facts.faults.start);
         let reads = answered - acknowledged;
         lines.push(format!(
-            "  {acknowledged} writes acknowledged, {reads} reads answered, {unknown} operations with an unknown \
-             outcome, {failed} not executed"
+            "  {} acknowledged, {} served, {} with an unknown outcome, {failed} not executed",
+            counted(acknowledged, "write"),
+            counted(reads, "read"),
+            counted(unknown, "operation")
         ));
         lines.push(format!(
-            "  In {:.1} s of faults, {:.1} s without an acknowledged write (only gaps of at least 0.5 s count; \
-             longest: {:.1} s)",
+            "  During {:.1} s of faults, no write was acknowledged for a total of {:.1} s (counting gaps of 0.5 s or \
+             more; longest: {:.1} s)",
             faulty.as_secs_f64(),
             without.as_secs_f64(),
             longest.as_secs_f64()
         ));
-        let interrupted = if facts.interrupted { " Interrupted: the faults ended early." } else { "" };
+        let interrupted = if facts.interrupted { " Interrupted: fault injection stopped early." } else { "" };
         lines.push(format!("  Total time: {:.1} s.{interrupted}", facts.took.as_secs_f64()));
         lines
     }
@@ -199,9 +221,10 @@ mod tests {
         };
         change(&mut facts);
         let verdict = Verdict::on(&facts, 10 << 20);
+        let meaning = if failed.is_empty() { "all checks passed" } else { "at least one check failed" };
         assert_eq!(
             verdict.lines(&facts)[0],
-            format!("Verdict: {}", verdict.to_json(&facts)["verdict"].as_str().unwrap())
+            format!("Verdict: {} ({meaning})", verdict.to_json(&facts)["verdict"].as_str().unwrap())
         );
         verdict.0.must_fail(failed);
     }
@@ -214,7 +237,7 @@ mod tests {
         check(|facts| facts.unread = 1, &["every key could be read"]);
         check(|facts| facts.state = None, &["the same state"]);
         check(|facts| facts.record.wrong.push("n1: panicked".into()), &["no node panicked"]);
-        check(|facts| facts.record.refused = 0, &["every damaged log was refused"]);
+        check(|facts| facts.record.refused = 0, &["every corrupted log was rejected"]);
         check(|facts| facts.available = None, &["acknowledged within 10 s"]);
         check(|facts| facts.available = Some(Duration::from_secs(11)), &["acknowledged within 10 s"]);
         check(|facts| facts.record.memory.extend([(NodeId(2), 11 << 20)]), &["MiB of memory"]);

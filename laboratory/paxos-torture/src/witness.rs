@@ -125,7 +125,9 @@ impl DirectReads {
     pub(super) fn note(&mut self, node: NodeId, written: u64, found: u64) {
         self.answered += 1;
         if found < written {
-            self.stale.push(format!("{node} has answered a read with {found} of {written} acknowledged appends"));
+            self.stale.push(format!(
+                "{node} served a stale value of length {found} after an append had reached length {written}"
+            ));
         }
     }
 }

@@ -33,7 +33,7 @@ Each column counts one kind of result:
   shorter  Records are missing at the end.
   wrong    Any other result.
 
-Records may be missing only if they were written since the log was last opened, truncated or extended by a megabyte, \
+Records may be missing only if they were written since the log was last opened, replaced or extended by a megabyte, \
 because a crash could also leave the log ending there.
 
 Exit code: 0 no result is wrong, and records are missing only where that is allowed; 1 otherwise; 2 invalid \

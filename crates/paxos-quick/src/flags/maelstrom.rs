@@ -82,9 +82,10 @@ impl Maelstrom {
     pub(super) fn check(&self) -> Result<(), String> {
         // The nodes run the store and its log, so only a mutant of one of these can replace them.
         match self.mutant.filter(|mutant| !["kv", "multi"].contains(&mutant.protocol())) {
-            Some(other) => {
-                Err(format!("{other} is a mutant of {}: expected a mutant of kv or multi", other.protocol()))
-            }
+            Some(other) => Err(format!(
+                "{other} is a mutant of {}, but this command can run only mutants of kv or multi",
+                other.protocol()
+            )),
             None => Ok(()),
         }
     }

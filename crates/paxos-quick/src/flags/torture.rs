@@ -122,15 +122,15 @@ impl Torture {
             (protocol.has_leader() && self.trace.is_none(), protocol.recalls() && self.trace.is_none());
         match fault {
             Fault::Members if !has_leader => {
-                Err("--faults members works only with a protocol that has a leader, and not with --record")
+                Err("--faults members requires a leader-based protocol and can't be used with --record")
             }
             Fault::Away if !has_leader => {
-                Err("--faults away works only with a protocol that has a leader, and not with --record")
+                Err("--faults away requires a leader-based protocol and can't be used with --record")
             }
             Fault::Copy if !has_leader => {
-                Err("--faults copy works only with a protocol that has a leader, and not with --record")
+                Err("--faults copy requires a leader-based protocol and can't be used with --record")
             }
-            Fault::Wipe if !recalls => Err("--faults wipe works only with multi, and not with --record"),
+            Fault::Wipe if !recalls => Err("--faults wipe requires --protocol multi and can't be used with --record"),
             _ => Ok(()),
         }
     }
@@ -144,19 +144,20 @@ impl Torture {
         let Features { leases, thrifty, snapshots, quorums, .. } = self.features;
         if let Some(rule) = quorums {
             protocol.entry().allows(rule)?;
-            rule.of(NodeSet::first(self.nodes)).map_err(|problem| format!("--quorums {rule}: {problem}"))?;
+            rule.of(NodeSet::first(self.nodes))
+                .map_err(|problem| format!("cannot use --quorums '{rule}': {problem}"))?;
         }
         let problem = if leases == Some(true) && !protocol.has_leader() {
             &format!(
-                "--leases works only with --protocol {}: the others have no leader",
+                "--leases requires --protocol {}, because the other protocols have no leader",
                 protocols(Protocol::has_leader)
             )
         } else if thrifty == Some(true) && protocol != Protocol::Multi {
-            "--thrifty works only with --protocol multi: the other protocols always ask all nodes"
+            "--thrifty requires --protocol multi, because the other protocols always contact all nodes"
         } else if snapshots == Some(true) && (!protocol.has_log() || self.trace.is_some()) {
-            "--snapshots works only with a protocol that has a log, and not with --record"
+            "--snapshots requires a protocol with a log and can't be used with --record"
         } else if self.faults.contains(&Some(Fault::Copy)) && self.faults.contains(&Some(Fault::Lie)) {
-            "--faults copy does not work together with lie: a node needs its real data after the copy"
+            "cannot combine the faults copy and lie: after running on an old copy, a node needs its real data back"
         } else {
             return Ok(());
         };

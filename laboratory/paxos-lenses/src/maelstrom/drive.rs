@@ -33,12 +33,13 @@ pub(super) fn run(flags: &Maelstrom, seed: u64, directory: &Path, stop: &AtomicB
     let (generator, clock, seen) = (Generator::new(0, Some(RENAMED_AT)), Instant::now(), Seen::default());
     let mut run = Run { rig, clients, newest: CLIENTS, generator, seen, asked: 0, clock };
     if !run.until(|run| run.rig.is_ready()) {
-        bail!("the nodes do not start: {}", run.rig.ended().join("; "));
+        let exits: Vec<String> = run.rig.ended().iter().map(|exit| format!("; {exit}")).collect();
+        bail!("the nodes were not ready within {RECOVERY:?}{}", exits.concat());
     }
     run.inject_faults(Duration::from_secs(flags.seconds), stop)?;
     run.seen.wrong.extend(run.rig.heal()?);
     if !run.until(|run| run.rig.is_ready() && run.clients.iter().all(|client| client.asked.is_none())) {
-        run.seen.wrong.push("the nodes did not start again".into());
+        run.seen.wrong.push(format!("the nodes were not ready within {RECOVERY:?} after the faults ended"));
     }
     run.ask_again();
     run.seen.wrong.extend(run.rig.ended());
@@ -181,7 +182,7 @@ impl Run {
             // pass the check.
             _ => {
                 let request = line.body["type"].as_str().unwrap_or_default();
-                self.seen.wrong.push(format!("{body} is not a valid answer to {request}"));
+                self.seen.wrong.push(format!("{body} is not a valid response to a {request} request"));
                 End::Unknown
             }
         };
@@ -218,7 +219,7 @@ impl Run {
                     break;
                 }
                 if deadline < Instant::now() {
-                    let what = format!("key {key} could not be {done} within {RECOVERY:?} after all faults had ended");
+                    let what = format!("key {key} could not be {done} within {RECOVERY:?} after the faults ended");
                     return self.seen.wrong.push(what);
                 }
             }

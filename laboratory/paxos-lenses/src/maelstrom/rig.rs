@@ -128,7 +128,7 @@ impl Rig {
         for (position, node) in self.nodes.iter_mut().enumerate() {
             if let Some(status) = node.process.as_mut().and_then(|(child, _)| child.ends_by(Instant::now())) {
                 node.process = None;
-                ended.push(format!("{} ended unexpectedly: {status}", name(position)));
+                ended.push(format!("{} exited unexpectedly: {status}", name(position)));
             }
         }
         ended

@@ -17,7 +17,7 @@ impl Nemesis {
         }
         self.kill(node, until);
         let at = damage(&self.supervisor.cluster.data(node), part, pattern)
-            .with_context(|| format!("cannot damage the log of {node}"))?;
+            .with_context(|| format!("cannot corrupt {node}'s log"))?;
         self.damaged.insert(node, at);
         self.record.damaged += 1;
         Ok(true)
@@ -45,7 +45,9 @@ impl Nemesis {
         if self.old_copy.take_if(|copied| *copied == node).is_some() {
             self.down.remove(&node);
             if !(failed && self.supervisor.cluster.cause(node) == Cause::OldCopy) {
-                self.record.wrong.push(format!("{node} does not report its old copy ({status}): {words}"));
+                self.record
+                    .wrong
+                    .push(format!("{node} exited without reporting that its data is an old copy ({status}): {words}"));
             }
             return Ok(true);
         }
@@ -53,7 +55,8 @@ impl Nemesis {
         if failed && names_file_and_offset(words, &self.supervisor.cluster.data(node).join("wal"), at) {
             self.record.refused += 1;
         } else {
-            let how = format!("{node} does not report that byte {at} of its log was changed ({status}): {words}");
+            let how =
+                format!("{node} exited without reporting the corruption at byte {at} of its log ({status}): {words}");
             self.record.wrong.push(how);
         }
         self.replace_disk(node).map(|()| true)

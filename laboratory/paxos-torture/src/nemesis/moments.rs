@@ -57,7 +57,7 @@ impl Nemesis {
         let leader = leader.filter(|_| goals < GOALS)?;
         self.cut(node, &[leader], now + partition);
         *self.record.counts.entry("returns behind a partition").or_default() += 1;
-        Some(format!("{node} returns, and cannot reach {leader} for {} ms", partition.as_millis()))
+        Some(format!("{node} returns but cannot reach {leader} for {} ms", partition.as_millis()))
     }
 
     /// Cuts both directions between `node` and the `others`. This also affects the nodes with the same places.

@@ -12,7 +12,7 @@ impl Run {
     /// If the cluster is not calm enough, no node gets the copy, and the verdict counts this.
     pub(super) fn start_old_copy(&mut self, load: &Load) -> anyhow::Result<()> {
         if let Err(why) = self.try_old_copy(load)? {
-            self.say("no old copy", &why);
+            self.say("old copy skipped", &why);
             *self.nemesis.record.counts.entry("old copy left out").or_default() += 1;
         }
         Ok(())
@@ -24,30 +24,32 @@ impl Run {
             let is_calm = run.nemesis.is_whole() && run.nemesis.goal.is_none();
             is_calm.then(|| OldCopy::victim(&run.nemesis.supervisor.cluster)).flatten()
         };
-        let calm = self.wait_for(CALM, "a calm cluster", |run| victim(run).is_some())?;
-        let Some(node) = calm.and_then(|()| victim(self)) else { return Ok(Err("the cluster is not calm".into())) };
+        let calm = self.wait_for(CALM, "the cluster to settle", |run| victim(run).is_some())?;
+        let Some(node) = calm.and_then(|()| victim(self)) else {
+            return Ok(Err("the cluster did not settle in time".into()));
+        };
         let copy = match OldCopy::of(&self.nemesis.supervisor, node) {
             Ok(copy) => copy,
-            Err(error) => return Ok(Err(format!("cannot copy the data of {node}: {error}"))),
+            Err(error) => return Ok(Err(format!("cannot copy {node}'s data: {error}"))),
         };
         // The second round makes sure that the peers have had time for a write that began after the copy.
         for _ in 0..2 {
             let old = load.now() + OldCopy::AGE.as_nanos() as u64;
             let has_written = self.wait_for(CALM, "more writes", |_| old < load.acknowledged())?.is_some();
             if !has_written || victim(self) != Some(node) {
-                return Ok(Err(format!("{node} has not gone on writing as the leader")));
+                return Ok(Err(format!("{node} did not keep acknowledging writes as the leader of a settled cluster")));
             }
         }
         self.say("old copy", &format!("{node} (leader)"));
         self.nemesis.hold(node);
-        copy.swap().with_context(|| format!("cannot give {node} its old copy"))?;
+        copy.swap().with_context(|| format!("cannot replace {node}'s data with the old copy"))?;
         self.nemesis.start_with_old_copy(node)?;
-        if self.wait("a node with an old copy to stop", |run| run.nemesis.old_copy.is_none())?.is_none() {
+        if self.wait("the node with the old copy to stop", |run| run.nemesis.old_copy.is_none())?.is_none() {
             self.nemesis.old_copy = None;
-            self.nemesis.record.wrong.push(format!("{node} runs with an old copy of its data"));
+            self.nemesis.record.wrong.push(format!("{node} kept running on an old copy of its data"));
         }
         self.nemesis.hold(node);
-        copy.swap().with_context(|| format!("cannot give {node} its real data"))?;
+        copy.swap().with_context(|| format!("cannot restore {node}'s real data"))?;
         self.nemesis.start(node, None).map(Ok)
     }
 }
