@@ -46,20 +46,13 @@ impl Target {
     /// All targets.
     pub const ALL: [Self; 18] = [
         Self::new("frames", "a stream of frames", 4096, paxos_codec::MAX_FRAME + 64 * 1024, frames::run, frames::seeds),
-        Self::new(
-            "hello",
-            "the handshake of a connection, on both sides",
-            4096,
-            2 * MIB,
-            link::hello,
-            link::hello_seeds,
-        ),
-        Self::new("requests", "requests of clients and messages of peers", 4096, 4 * MIB, link::asks, link::ask_seeds),
-        Self::new("answers", "responses of nodes to clients", 4096, 4 * MIB, link::answers, link::answer_seeds),
+        Self::new("hello", "both sides of a connection handshake", 4096, 2 * MIB, link::hello, link::hello_seeds),
+        Self::new("requests", "client requests and peer messages", 4096, 4 * MIB, link::asks, link::ask_seeds),
+        Self::new("answers", "responses from nodes to clients", 4096, 4 * MIB, link::answers, link::answer_seeds),
         Self::new("messages", "messages between nodes", 4096, 4 * MIB, values::messages, values::message_seeds),
         Self::new("parts", "parts of snapshots, in any order", 512, 8 * MIB, parts::run, parts::seeds),
         Self::new("http", "a request to the HTTP server", 2048, MIB, http::run, http::seeds),
-        Self::new("http2", "frames of HTTP/2, through the header filter", 4096, 8 * MIB, http2::run, http2::seeds),
+        Self::new("http2", "HTTP/2 frames, passed through the header filter", 4096, 8 * MIB, http2::run, http2::seeds),
         Self::new(
             "certificates",
             "X.509 certificates and their chains",
@@ -68,9 +61,9 @@ impl Target {
             certificates::run,
             certificates::seeds,
         ),
-        Self::new("records", "records in the log of a node", 4096, 4 * MIB, values::records, values::record_seeds),
+        Self::new("records", "records in a node's log", 4096, 4 * MIB, values::records, values::record_seeds),
         Self::new("wal_bytes", "a log file with arbitrary bytes", 4096, MIB, wal::bytes, wal::byte_seeds),
-        Self::new("wal_damage", "a valid log, damaged step by step", 128, MIB, wal::damage, wal::damage_seeds),
+        Self::new("wal_damage", "a valid log, corrupted step by step", 128, MIB, wal::damage, wal::damage_seeds),
         Self::new(
             "snapshot",
             "a snapshot of the store, with a correct hash",
@@ -81,10 +74,10 @@ impl Target {
         ),
         // A command of a few dozen bytes can make a session reserve memory for a thousand answers.
         Self::new("commands", "a batch of commands, applied to the store", 4096, 8 * MIB, kv::batch, kv::batch_seeds),
-        Self::new("script", "a script, read and replayed", 2048, 64 * MIB, runs::script, runs::script_seeds),
-        Self::new("run", "a recorded run, read and replayed", 8192, 64 * MIB, runs::run, runs::run_seeds),
-        Self::new("trace", "a trace, read and checked", 4096, 8 * MIB, runs::trace, runs::trace_seeds),
-        Self::new("history", "a client history, read and checked", 4096, 8 * MIB, history::run, history::seeds),
+        Self::new("script", "a script, parsed and replayed", 2048, 64 * MIB, runs::script, runs::script_seeds),
+        Self::new("run", "a recorded run, parsed and replayed", 8192, 64 * MIB, runs::run, runs::run_seeds),
+        Self::new("trace", "a trace, parsed and checked", 4096, 8 * MIB, runs::trace, runs::trace_seeds),
+        Self::new("history", "a client history, parsed and checked", 4096, 8 * MIB, history::run, history::seeds),
     ];
 
     /// Creates a target, with the maximum length of its inputs, and the maximum memory that it may use, in bytes.
@@ -132,8 +125,12 @@ fn encoded<T: serde::Serialize>(value: &T) -> Vec<u8> {
 /// Reads a value, and checks that writing it gives the same bytes: every value has only one encoding.
 fn reads_back<T: serde::Serialize + serde::de::DeserializeOwned>(bytes: &[u8]) -> Option<T> {
     let value = paxos_codec::decode(bytes).ok()?;
-    assert_eq!(encoded(&value), bytes, "the value is encoded differently than it was read");
-    assert_eq!(paxos_codec::encoded_len(&value), Ok(bytes.len()), "the calculated length is wrong");
+    assert_eq!(encoded(&value), bytes, "re-encoding the decoded value produced different bytes");
+    assert_eq!(
+        paxos_codec::encoded_len(&value),
+        Ok(bytes.len()),
+        "the calculated length differs from the encoded length"
+    );
     Some(value)
 }
 
@@ -151,7 +148,9 @@ fn encoded_seeds<T: serde::Serialize>(values: &[(&'static str, T)]) -> Vec<Seed>
 
 /// The request of a client, without its token, in the form in which scripts contain it: see `Request` in `paxos-kv`.
 fn ask(text: &str) -> Ask {
-    let Ok(Request::Client { ask, .. }) = format!("1 {text}").parse() else { panic!("{text:?} is no request") };
+    let Ok(Request::Client { ask, .. }) = format!("1 {text}").parse() else {
+        panic!("{text:?} is not a valid request")
+    };
     ask
 }
 
@@ -164,7 +163,7 @@ fn commands_of(texts: &[&str]) -> Vec<Command> {
 /// Reads a stream at once, and in pieces of this length. The result must be the same.
 fn read_in_pieces<T: PartialEq + Debug>(piece: usize, read: impl Fn(usize) -> T) -> T {
     let whole = read(usize::MAX);
-    assert_eq!(read(piece), whole, "the result depends on how the stream is cut");
+    assert_eq!(read(piece), whole, "the result depends on how the stream is split into pieces");
     whole
 }
 

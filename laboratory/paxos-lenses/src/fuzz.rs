@@ -14,6 +14,7 @@ use std::{
 use anyhow::Context as _;
 use paxos_fuzz::{Crash, Progress, Target, attempt, fuzz};
 use paxos_quick::{
+    checks::counted,
     flags::fuzz::Fuzz,
     output::{UNDECIDED, called, grouped, invalid, quoted, tell},
     progress::{stop_on_interrupt, styled_bar},
@@ -76,8 +77,9 @@ fn test_target(flags: &Fuzz, target: &Target, stop: &Arc<AtomicBool>) -> anyhow:
         "target": name, "seed": flags.seed, "held": true, "stopped": stopped, "executions": executions,
         "seconds": seconds, "executions_per_second": rate,
     });
-    let (inputs, early) = (grouped(executions as usize), if stopped { ", stopped early" } else { "" });
-    let text = format!("{name:<12} held for {inputs} inputs in {seconds:.1} s, {rate:.0} per second{early}");
+    let (inputs, early) =
+        (counted(grouped(executions as usize), "input"), if stopped { ", stopped early" } else { "" });
+    let text = format!("{name:<12} held for {inputs} in {seconds:.1} s ({rate:.0} per second){early}");
     tell(flags.json, &fields, text);
     Ok(if stopped { UNDECIDED } else { 0 })
 }
@@ -87,14 +89,18 @@ fn failed(flags: &Fuzz, target: &Target, Crash { input, what }: &Crash) -> anyho
     let name = file.display();
     fs::create_dir_all(&flags.crashes)
         .and_then(|()| fs::write(&file, input))
-        .with_context(|| format!("cannot write {name}; the input is {}", input.escape_ascii()))?;
+        .with_context(|| format!("cannot save the failing input \"{}\" to {name}", input.escape_ascii()))?;
     let again = format!("{} fuzz {} --input {}", called(), target.name, quoted(&name.to_string()));
     let figures = json!({
         "target": target.name, "seed": flags.seed, "held": false, "failure": what, "input": name.to_string(),
         "repeat": again,
     });
     let target = target.name;
-    tell(flags.json, &figures, format!("{target}: {what}\nthe input is saved in {name}\nto repeat the test: {again}"));
+    tell(
+        flags.json,
+        &figures,
+        format!("{target} failed: {what}\nsaved the failing input to {name}\nto reproduce the failure: {again}"),
+    );
     Ok(())
 }
 
@@ -141,7 +147,7 @@ mod tests {
         let Command { fuzz } = Command::parse_from(["fuzz", "--crashes", file.to_str().unwrap()]);
         let crash = Crash { input: vec![b'a', 7], what: "there is a seven".to_owned() };
         let error = format!("{:#}", failed(&fuzz, &FAILS, &crash).unwrap_err());
-        assert!(error.contains("cannot write") && error.contains(r"the input is a\x07"), "{error}");
+        assert!(error.contains(r#"cannot save the failing input "a\x07" to "#), "{error}");
     }
 
     #[test]

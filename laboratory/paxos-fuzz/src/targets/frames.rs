@@ -14,7 +14,7 @@ pub(super) fn run(bytes: &[u8]) {
     read_in_pieces(1, |piece| pulled(bytes, piece));
     let (payloads, _) = read_in_pieces(7, |piece| pulled(bytes, piece));
     let again: Vec<u8> = payloads.iter().flat_map(|payload| frame(payload)).collect();
-    assert_eq!(again, bytes[..again.len()], "the frames are encoded differently than they were read");
+    assert_eq!(again, bytes[..again.len()], "re-encoding the decoded frames produced different bytes");
 }
 
 fn pulled(bytes: &[u8], piece: usize) -> (Vec<Vec<u8>>, Option<FrameError>) {
@@ -25,7 +25,7 @@ fn pulled(bytes: &[u8], piece: usize) -> (Vec<Vec<u8>>, Option<FrameError>) {
                 Ok(Some(payload)) => payloads.push(payload.to_vec()),
                 Ok(None) => break,
                 Err(error) => {
-                    assert_eq!(frames.pull(&mut &b"PXS"[..]), Err(error), "reading continues after an error");
+                    assert_eq!(frames.pull(&mut &b"PXS"[..]), Err(error), "the decoder kept reading after an error");
                     return (payloads, Some(error));
                 }
             }

@@ -15,7 +15,7 @@ pub(super) fn run(bytes: &[u8]) {
     let mut written = Vec::new();
     write_history(&history, &mut written).expect("writing to memory never fails");
     let again = read_history(written.as_slice()).expect("the written history can be read");
-    assert_eq!(again, history, "the history is written differently than it was read");
+    assert_eq!(again, history, "the history changed when it was written and read back");
     let verdict = judge_within(&history, MOST_BYTES);
     let turned: Vec<_> = history.into_iter().rev().collect();
     match (verdict, judge_within(&turned, MOST_BYTES)) {

@@ -17,7 +17,7 @@ pub(super) fn run(bytes: &[u8]) {
         };
         let read = |piece| heard_by_http_server(bytes, piece, longest).map(|request| request.map(checked));
         if let Some(Err(status)) = read_in_pieces(1 + bytes.len() % 61, read) {
-            assert!(status.starts_with('4'), "refused with {status}");
+            assert!(status.starts_with('4'), "the request was rejected with {status} instead of a 4xx status");
         }
     }
 }

@@ -14,12 +14,12 @@ use crate::frames::{Frames, TURN};
 pub(super) fn run(bytes: &[u8]) {
     let stream = [PREFACE, bytes].concat();
     let Some(passed) = read_in_pieces(1 + bytes.len() % 61, |piece| filtered(&stream, piece)) else { return };
-    let mut rest = passed.strip_prefix(PREFACE).expect("the preface passes unchanged");
+    let mut rest = passed.strip_prefix(PREFACE).expect("the filter should pass the preface unchanged");
     while let Some((&[a, b, c, kind, flags, ..], after)) = rest.split_first_chunk::<9>() {
         let length = u32::from_be_bytes([0, a, b, c]) as usize;
         if kind == HEADERS {
             assert_eq!(flags & !END_STREAM, END_HEADERS);
-            check_headers(after.get(..length).expect("headers pass only when they are complete"));
+            check_headers(after.get(..length).expect("the filter should pass only complete headers"));
         }
         rest = after.get(length..).unwrap_or_default();
     }
@@ -45,7 +45,9 @@ fn filtered(stream: &[u8], piece: usize) -> Option<Vec<u8>> {
 fn check_headers(block: &[u8]) {
     assert!(block.len() <= LONGEST_FRAME);
     let mut fields = Vec::new();
-    Decoder::with_dynamic_size(0).decode(&mut block.to_vec(), &mut fields).expect("the headers are valid HPACK");
+    Decoder::with_dynamic_size(0)
+        .decode(&mut block.to_vec(), &mut fields)
+        .expect("the filtered headers should be valid HPACK");
     let is_printable = |text: &[u8]| text.iter().all(|byte| (b' '..=b'~').contains(byte));
     assert!(fields.iter().all(|(name, value, _)| is_printable(name) && is_printable(value)));
     // Names with a colon must come first (RFC 9113, §8.3).

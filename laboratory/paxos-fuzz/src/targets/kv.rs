@@ -27,7 +27,7 @@ pub(super) fn batch(bytes: &[u8]) {
     let whole: Result<Vec<Command<&[u8]>>, Failure> = read.iter().cloned().collect();
     if let Ok(commands) = whole {
         let owned: Vec<Command> = commands.iter().map(owned).collect();
-        assert_eq!(Batch::of(&owned), batch, "the commands are encoded differently than they were read");
+        assert_eq!(Batch::of(&owned), batch, "re-encoding the decoded commands produced different bytes");
     }
     let entry = Entry::Command(batch.clone());
     let (mut machine, mut outcomes) = (Machine::new(), Vec::new());
@@ -36,11 +36,14 @@ pub(super) fn batch(bytes: &[u8]) {
     });
     assert_eq!(outcomes, read.iter().map(Result::is_err).collect::<Vec<_>>());
     let mut other = Machine::restore(&machine.snapshot()).expect("the snapshot was just created");
-    assert!(other == machine, "the snapshot is incomplete");
+    assert!(other == machine, "restoring a snapshot produced a different state");
     for machine in [&mut machine, &mut other] {
         machine.apply(machine.applied(), &entry, drop);
     }
-    assert!(other == machine && other.digest() == machine.digest(), "two nodes have different states");
+    assert!(
+        other == machine && other.digest() == machine.digest(),
+        "two nodes applied the same commands but have different states"
+    );
 }
 
 /// A copy of the command that owns its bytes. Both have the same encoding in a message.
@@ -73,20 +76,25 @@ pub(super) fn batch_seeds() -> Vec<Seed> {
 
 pub(super) fn state(body: &[u8]) {
     if let Ok(machine) = Machine::restore(&Bytes::from(body)) {
-        assert_eq!(machine.snapshot().as_slice(), body, "the snapshot is written differently than it was read");
+        assert_eq!(machine.snapshot().as_slice(), body, "re-encoding the restored snapshot produced different bytes");
     }
     let snapshot = Machine::sealed(body.to_vec());
     let mut machine = match Machine::restore(&snapshot) {
         Ok(machine) => machine,
-        Err(error) => return assert_ne!(error, RestoreError::Damaged, "the hash is correct"),
+        Err(error) => {
+            return assert_ne!(error, RestoreError::Damaged, "a snapshot with a correct hash was reported as damaged");
+        }
     };
-    assert_eq!(machine.snapshot(), snapshot, "the snapshot is written differently than it was read");
+    assert_eq!(machine.snapshot(), snapshot, "re-encoding the restored snapshot produced different bytes");
     let (digest, sessions) = (machine.digest(), machine.sessions());
     assert_eq!(Machine::restore(&snapshot).map(|again| again.digest()), Ok(digest));
     let mut outcomes = 0;
     machine.apply(machine.applied(), &Entry::Command(Batch::of(&three_appends())), |_| outcomes += 1);
     assert_eq!(outcomes, three_appends().len());
-    assert!(sessions <= machine.sessions() && machine.digest() != digest, "the commands add or replace a session");
+    assert!(
+        sessions <= machine.sessions() && machine.digest() != digest,
+        "the commands should have added or replaced a session"
+    );
 }
 
 fn three_appends() -> Vec<Command> {

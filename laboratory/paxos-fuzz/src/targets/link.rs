@@ -26,12 +26,15 @@ pub(super) fn hello(input: &[u8]) {
     for stream in [input, &framed(input)] {
         read_in_pieces(5, |piece| node(&own, None, stream, piece));
         let heard = node(&own, Some(&key), stream, 100);
-        assert!(!heard.admitted && heard.values == 0, "a caller without the key is admitted: {heard:?}");
+        assert!(!heard.admitted && heard.values == 0, "a caller without the key was admitted: {heard:?}");
         let told = heard.wrong.unwrap_or_default();
         let is_revealed = told.contains(&own.cluster) || told.contains(&own.membership);
-        assert!(!is_revealed, "a caller without the key learns {told:?}");
+        assert!(!is_revealed, "a caller without the key was told {told:?}");
         read_in_pieces(5, |piece| heard_by_client::<Reply>(None, stream, piece));
-        assert!(!heard_by_client::<Reply>(Some(&key), stream, 100).admitted, "a client accepts a node without the key");
+        assert!(
+            !heard_by_client::<Reply>(Some(&key), stream, 100).admitted,
+            "a client accepted a node without the key"
+        );
     }
 }
 
@@ -81,7 +84,7 @@ pub(super) fn asks(input: &[u8]) {
         let greeting = framed(&pieces(&[greeting(peer, false)]));
         let stream = [greeting, framed(input)].concat();
         let heard = read_in_pieces(11, |piece| node(&own, None, &stream, piece));
-        assert!(heard.admitted, "the handshake is valid: {heard:?}");
+        assert!(heard.admitted, "a valid handshake was rejected: {heard:?}");
     }
 }
 
@@ -108,7 +111,7 @@ pub(super) fn answers(input: &[u8]) {
     reads_back::<Reply>(input);
     let stream = [framed(&pieces(&[welcome()])), framed(input)].concat();
     let heard = read_in_pieces(11, |piece| heard_by_client::<Reply>(None, &stream, piece));
-    assert!(heard.admitted, "the greeting is valid: {heard:?}");
+    assert!(heard.admitted, "a valid greeting was rejected: {heard:?}");
 }
 
 /// The greeting of n1, which has no cluster key.

@@ -29,15 +29,22 @@ pub(super) fn run(input: &[u8]) {
         replica.step(Event::Receive { from: NodeId(2), message }, &mut out);
         for output in &out.outputs {
             if let Output::Installed { upto, state } = output {
-                assert_eq!((*upto, state.len() as u64), (part.upto, part.total), "{part} installs another snapshot");
+                assert_eq!(
+                    (*upto, state.len() as u64),
+                    (part.upto, part.total),
+                    "{part} installed a different snapshot"
+                );
                 let place = |(at, byte): (u64, &u8)| said[&(*upto, at)].contains(byte);
-                assert!((0..).zip(state.as_slice()).all(place), "a byte of the snapshot to {upto} was never received");
+                assert!(
+                    (0..).zip(state.as_slice()).all(place),
+                    "the snapshot up to {upto} has a byte that never arrived"
+                );
             }
         }
         out.records.drain(..).for_each(|record| restarted.replay(record));
         out.clear();
     }
-    assert_eq!(restarted.checkpoint(), replica.checkpoint(), "after a restart, the node has other parts");
+    assert_eq!(restarted.checkpoint(), replica.checkpoint(), "the node has different snapshot parts after a restart");
 }
 
 fn replica() -> Replica<String> {

@@ -72,7 +72,7 @@ fn replay_script<P: Scriptable>(script: &Script, world: &World<P>) {
     };
     if script.header.expect.is_none() {
         let again = script.replay(world.clone(), &mut ()).expect("the written script can be replayed");
-        assert_eq!(again.text, told, "the second replay writes another script");
+        assert_eq!(again.text, told, "the second replay wrote a different script");
     }
 }
 
@@ -95,10 +95,10 @@ fn replay_run<P: Scriptable<Message: Serialize + DeserializeOwned>>(run: &Run, w
     let mut recorder = Recorder::of_world(Vec::new(), &again.header);
     let again = replay(&[again], world.clone(), &mut recorder).expect("the recorded run can be replayed");
     if let Ok(replayed) = replayed {
-        assert!(again.choices == replayed.choices, "the replay makes other choices");
-        assert!(again.world == replayed.world, "the replay ends in another state");
+        assert!(again.choices == replayed.choices, "the replay made different choices");
+        assert!(again.world == replayed.world, "the replay ended in a different state");
     }
-    assert!(recorder.finish().expect(MEMORY) == record, "the replay is recorded differently");
+    assert!(recorder.finish().expect(MEMORY) == record, "recording the replay produced a different file");
 }
 
 pub(super) fn trace(bytes: &[u8]) {
@@ -107,11 +107,11 @@ pub(super) fn trace(bytes: &[u8]) {
     let spread = lines.join(&b"\n\n"[..]);
     match (&verdict, judge_trace(spread.as_slice())) {
         (Ok(TraceVerdict::Forbidden { line, what }), Ok(TraceVerdict::Forbidden { line: there, what: other })) => {
-            assert_eq!((2 * line - 1, what), (there, &other), "empty lines change the verdict");
+            assert_eq!((2 * line - 1, what), (there, &other), "adding empty lines changed the verdict");
         }
-        (Ok(one), Ok(other)) => assert_eq!(*one, other, "empty lines change the verdict"),
-        (Err(one), Err(other)) => assert_eq!(one.what, other.what, "empty lines change the verdict"),
-        (one, other) => panic!("empty lines change the verdict: {one:?}, {other:?}"),
+        (Ok(one), Ok(other)) => assert_eq!(*one, other, "adding empty lines changed the verdict"),
+        (Err(one), Err(other)) => assert_eq!(one.what, other.what, "adding empty lines changed the verdict"),
+        (one, other) => panic!("adding empty lines changed the verdict: {one:?}, {other:?}"),
     }
     let (kept, steps) = match verdict {
         Err(_) | Ok(TraceVerdict::Allowed { lines: 0, .. }) => return,

@@ -24,18 +24,18 @@ use super::{Seed, seed};
 pub(super) fn bytes(bytes: &[u8]) {
     let dir = directory();
     let file = dir.path().join("wal");
-    fs::write(&file, bytes).expect("a temporary file");
+    fs::write(&file, bytes).expect("the temporary file should be writable");
     match Wal::open(dir.path()) {
         Ok((mut wal, mut recovered)) => {
             if wal.append(b"one more").is_ok() {
-                wal.sync().expect("a disk that works");
+                wal.sync().expect("syncing the log should succeed");
                 recovered.records.push(b"one more".to_vec());
             }
             drop(wal);
             let (_, again) = Wal::open(dir.path()).expect("the written log can be read");
             assert_eq!((again.records, again.torn), (recovered.records, None));
         }
-        Err(WalError::Io { error, .. }) => panic!("the disk fails: {error}"),
+        Err(WalError::Io { error, .. }) => panic!("disk I/O failed: {error}"),
         Err(_) => assert_eq!(fs::read(&file).expect("the log exists"), bytes, "a rejected log was changed"),
     }
 }
@@ -43,17 +43,19 @@ pub(super) fn bytes(bytes: &[u8]) {
 /// A temporary directory, in memory if possible. These targets do not test the disk, and each sync of a disk takes
 /// milliseconds.
 fn directory() -> TempDir {
-    tempfile::tempdir_in("/dev/shm").or_else(|_| tempfile::tempdir()).expect("a temporary directory")
+    tempfile::tempdir_in("/dev/shm")
+        .or_else(|_| tempfile::tempdir())
+        .expect("a temporary directory should be available")
 }
 
 /// The bytes of a log with these records, as `paxos-wal` writes them.
 fn log_of(records: &[&[u8]]) -> Vec<u8> {
     let dir = directory();
-    let (mut wal, _) = Wal::open(dir.path()).expect("an empty directory");
+    let (mut wal, _) = Wal::open(dir.path()).expect("a log should open in an empty directory");
     for record in records {
-        wal.append(record).expect("a short record");
+        wal.append(record).expect("appending a short record should succeed");
     }
-    wal.sync().expect("a disk that works");
+    wal.sync().expect("syncing the log should succeed");
     fs::read(wal.path()).expect("the log exists")
 }
 
@@ -83,14 +85,14 @@ pub(super) fn damage(steps: &[u8]) {
     let dir = directory();
     let (mut bytes, only_cut) = damaged(&log_of(&WRITTEN), steps);
     bytes.truncate(1 << 16);
-    fs::write(dir.path().join("wal"), &bytes).expect("a temporary file");
+    fs::write(dir.path().join("wal"), &bytes).expect("the temporary file should be writable");
     match Wal::open(dir.path()) {
         Ok((_, recovered)) => {
             let read: Vec<&[u8]> = recovered.records.iter().map(Vec::as_slice).collect();
-            assert!(WRITTEN.starts_with(&read), "the records are not the first ones that were written: {read:?}");
+            assert!(WRITTEN.starts_with(&read), "the recovered records are not a prefix of those written: {read:?}");
         }
-        Err(WalError::Io { error, .. }) => panic!("the disk fails: {error}"),
-        Err(error) => assert!(!only_cut || bytes.len() < HEADER, "a log that was only cut is rejected: {error}"),
+        Err(WalError::Io { error, .. }) => panic!("disk I/O failed: {error}"),
+        Err(error) => assert!(!only_cut || bytes.len() < HEADER, "a log that was only truncated was rejected: {error}"),
     }
 }
 
