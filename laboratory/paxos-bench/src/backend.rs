@@ -186,4 +186,4 @@ impl Visitor<String> for Order<'_> {
     }
 }
 
-const NO_THREADS: &str = "this program has no nodes on threads: build it with the feature `threads`";
+const NO_THREADS: &str = "this build can't run nodes as threads. Build it with the `threads` feature";

@@ -73,7 +73,7 @@ fn write_name<S: Serializer>(contender: &Contender, to: S) -> Result<S::Ok, S::E
 
 fn read_name<'de, D: Deserializer<'de>>(from: D) -> Result<&'static Contender, D::Error> {
     let name = String::deserialize(from)?;
-    contender(&name).ok_or_else(|| D::Error::custom(format!("there is no protocol {name:?}")))
+    contender(&name).ok_or_else(|| D::Error::custom(format!("unknown protocol {name:?}")))
 }
 
 /// The number in a name such as `pipeline=4`, and its unit.

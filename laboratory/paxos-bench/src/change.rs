@@ -39,7 +39,7 @@ impl Setting {
     /// The setting with one change, even if it is not possible. A later change can make it possible.
     pub(crate) fn changed(&self, change: &str) -> Result<Self, String> {
         let (key, value) =
-            change.split_once('=').ok_or_else(|| format!("invalid change {change:?}: expected KEY=VALUE"))?;
+            change.split_once('=').ok_or_else(|| format!("invalid setting {change:?}: expected KEY=VALUE"))?;
         let explain = |why: String| format!("{change}: {why}");
         if let Some(changed) = self.with_short_name(key.trim(), value.trim()).map_err(explain)? {
             return Ok(changed);
@@ -49,18 +49,18 @@ impl Setting {
         let mut place = &mut whole;
         for part in key.trim().split('.') {
             let fields =
-                place.as_object_mut().ok_or_else(|| format!("invalid key {key:?}: there is no setting {part:?}"))?;
+                place.as_object_mut().ok_or_else(|| format!("invalid key {key:?}: unknown setting {part:?}"))?;
             let known = fields.keys().cloned().collect::<Vec<_>>().join(", ");
             let short: Vec<_> = SHORT_NAMES.iter().map(|(name, ..)| *name).collect();
             let known = if key == part { format!("{}, or one of {known}", short.join(", ")) } else { known };
-            place = fields.get_mut(part).ok_or_else(|| format!("there is no setting {part:?}: expected {known}"))?;
+            place = fields.get_mut(part).ok_or_else(|| format!("unknown setting {part:?}: expected {known}"))?;
         }
         let value = typed(unit_of(key.trim()), value.trim()).map_err(explain)?;
         // JSON for a whole group, such as `workload`, must not have a name that would be ignored.
         if let (Some(known), Some(given), false) = (place.as_object(), value.as_object(), key.contains('.'))
             && let Some(unknown) = given.keys().find(|name| !known.contains_key(*name))
         {
-            return Err(explain(format!("there is no setting {unknown:?}")));
+            return Err(explain(format!("unknown setting {unknown:?}")));
         }
         *place = value;
         let changed = serde_json::from_value::<Self>(whole).map_err(|error| explain(plain(&error)))?;
@@ -95,13 +95,13 @@ impl Setting {
         let mut numbers = value.split(['[', ']', ',']).filter_map(|number| number.trim().parse::<Time>().ok());
         if is_matrix && numbers.any(|delay| (1..MICROSECOND).contains(&delay)) {
             return Some(
-                r#"The numbers in one_way mean nanoseconds. For milliseconds, write "21ms" with quotes"#.into(),
+                r#"Bare numbers in one_way are nanoseconds. For milliseconds, write "21ms", with the quotes"#.into(),
             );
         }
         let mut values = value.split(',');
         if key == "reads" || unit_of(key) == Unit::Percent {
             let part = values.filter_map(|value| value.parse().ok()).find(|part: &f64| 0.0 < *part && *part < 1.0)?;
-            return Some(format!("{key}={part} means {part} %. For half of all operations, write {key}=50"));
+            return Some(format!("{key}={part} means {part}%. For half of all operations, write {key}=50"));
         }
         let has_no_unit = |value: &&str| {
             value.split("..").all(|bound| bound.trim_matches(['[', ']']).parse::<u64>().is_ok_and(|time| 0 < time))
@@ -163,14 +163,14 @@ impl Setting {
         let has_ranges = [costs.sync, election, retry].iter().all(|(least, most)| least <= most);
         let checks = [
             ((1..=15).contains(&nodes.len()), "expected 1 to 15 nodes"),
-            (has_clients, "expected at least one client, and at least one region for clients"),
-            (has_delays, "expected a delay from every region to every region"),
-            (has_places, "expected nodes and clients in regions of the network, which are numbered from 0"),
-            (is_node(self.leader), "expected one of the nodes as leader, numbered from 1"),
-            (workload.ask.is_none_or(is_node), "expected one of the nodes, numbered from 1"),
+            (has_clients, "expected at least one client and at least one location for clients"),
+            (has_delays, "expected a delay from every location to every location"),
+            (has_places, "expected nodes and clients to be in locations from network.regions, numbered from 0"),
+            (is_node(self.leader), "expected the leader to be one of the nodes, numbered from 1"),
+            (workload.ask.is_none_or(is_node), "expected workload.ask to be one of the nodes, numbered from 1"),
             (workload.clients <= MAX_SESSIONS, "expected at most 4096 clients"),
             ((1..=MOST_KEYS).contains(&workload.keys), "expected 1 to 10000000 keys"),
-            (has_rate, "expected a rate above 0 and of at most 10000000 per second"),
+            (has_rate, "expected a rate above 0 and at most 10000000 per second"),
             ([workload.reads, workload.conflict].into_iter().all(is_percentage), "expected a percentage from 0 to 100"),
             ((0.0..2.0).contains(&workload.zipf), "expected a zipf exponent of at least 0 and below 2"),
             (workload.payload <= MOST_PAYLOAD, "expected values of at most 262144 bytes"),
@@ -181,15 +181,16 @@ impl Setting {
             ),
             (
                 has_faults,
-                "expected faults of existing nodes, links between two of them, and slow nodes with a factor of at least 1",
+                "expected faults that refer to existing nodes, with two different nodes for a link and a factor of at \
+                 least 1 for a slowdown",
             ),
-            (MILLISECOND <= self.length, "expected a length of at least 1ms, to measure anything"),
+            (MILLISECOND <= self.length, "expected a length of at least 1ms"),
             (
                 self.length.max(self.warm_up) <= 1_000_000 * SECOND,
                 "expected a warm-up and a length of at most 1000000s",
             ),
             (is_patient, "expected timeouts of at least 100us"),
-            (ends, "expected a delay or a cost: without them, no time passes, and the run never ends"),
+            (ends, "expected a network delay or a cost above 0: otherwise no time passes and the run never ends"),
             (has_ranges, "expected a range from a smaller to a larger value"),
         ];
         let wrong = checks.into_iter().find(|(holds, _)| !holds);

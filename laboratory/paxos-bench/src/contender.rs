@@ -153,16 +153,16 @@ impl Contender {
     pub(crate) fn quorums_of(&self, setting: &Setting) -> Result<Quorums, String> {
         let can_change = self.protocol.has_leader() && matches!(self.kind, Kind::Catalogued);
         if !can_change && setting.faults.iter().any(|(_, fault)| fault.change().is_some()) {
-            return Err(format!("{}: {}", self.title, Objection::Fixed));
+            return Err(format!("{}: {}", self.display_title(), Objection::Fixed));
         }
         if let Kind::Own { confirms_reads, .. } = self.kind {
             let is_confirmed = 0.0 < setting.workload.reads && setting.workload.read == Reads::Confirmed;
             if setting.has_leases() || is_confirmed && !confirms_reads {
-                return Err(format!("{} cannot read in this way: use --set read=logged", self.title));
+                return Err(format!("{} doesn't support this read mode. Use --set read=logged", self.display_title()));
             }
         }
         let nodes = setting.first_members();
-        self.rule(nodes.len() as u8).of(nodes).map_err(|error| format!("{}: {error}", self.title))
+        self.rule(nodes.len() as u8).of(nodes).map_err(|error| format!("{}: {error}", self.display_title()))
     }
 }
 

@@ -33,7 +33,7 @@ impl Flaw {
             "delay" if amount == "0" => Harm::Delay(0),
             "delay" => {
                 let time = units::time(amount).filter(|time| *time <= LONGEST);
-                Harm::Delay(time.ok_or("expected a time such as 20ms, of at most 60s")?)
+                Harm::Delay(time.ok_or("expected a time of at most 60s, such as 20ms")?)
             }
             _ => return Err("expected loss or delay".into()),
         };
@@ -81,7 +81,7 @@ impl FromStr for Flaw {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        let (name, value) = text.split_once('=').ok_or("expected a text such as loss=5 or delay=1-2:20ms")?;
+        let (name, value) = text.split_once('=').ok_or("expected a setting such as loss=5 or delay=1-2:20ms")?;
         let Some((link, amount)) = value.split_once(':') else { return Self::parse(name, None, value) };
         Self::parse(name, Some(link.split_once('-').ok_or("expected a link such as 1-2 before the colon")?), amount)
     }

@@ -26,7 +26,9 @@ pub fn changed_points(
     };
     let schedule = schedule.map(read).transpose()?;
     if schedule.is_some() && changes.iter().any(|change| crate::change::key_of(change) == "faults") {
-        return Err("--schedule would replace the faults of --set: write all of them into the schedule".into());
+        return Err("cannot combine --schedule with --set faults: the schedule would replace those faults\n\
+            help: put all the faults in the schedule"
+            .into());
     }
     let cells = Question::new(changes, schedule.clone())?.points(scenario, cells)?;
     if let Some((file, lines)) = schedule {

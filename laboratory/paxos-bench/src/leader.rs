@@ -19,9 +19,9 @@ impl Setting {
         value.parse().ok().or(there).or(number).ok_or_else(|| {
             let has_node = |(region, _): &(Region, _)| self.nodes.contains(region);
             let places = self.network.regions.iter().enumerate().filter(has_node).map(|(_, name)| name.as_str());
-            let cause = if place.is_some() { "this place has no node" } else { "there is no such place" };
+            let cause = if place.is_some() { "there is no node in this location" } else { "unknown location" };
             let places = places.collect::<Vec<_>>().join("; ");
-            format!("{cause}: expected the number of a node, {BEST}, or one of {places}")
+            format!("{cause}: expected a node number, `{BEST}` or one of {places}")
         })
     }
 

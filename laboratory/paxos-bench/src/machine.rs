@@ -37,7 +37,7 @@ impl Machine {
             (sum(run, |node| node.syncing), [sum(run, |node| node.syncs), sum(run, |node| node.written) / 1e3])
         });
         let [client] = fit(runs, |_, run| {
-            let asking = run.did.asking.expect("the system reports the processor time of the clients");
+            let asking = run.did.asking.expect("the system reports the clients' CPU time");
             (asking as f64, [sum(run, |node| node.answers)])
         });
         let (sync, step, send) = ((sync, sync), message, message);
@@ -123,7 +123,7 @@ fn processor_bill(setting: &Setting, run: &Run) -> (f64, [f64; 3]) {
     // A message to all other nodes is encoded once, and decoded by each of them.
     let bytes =
         sum(run, Traffic::bytes) * (1.0 + 1.0 / others) + answers * (setting.workload.payload as f64 + QUESTION);
-    let busy = sum(run, |node| node.busy.expect("the system reports the processor time of each node"));
+    let busy = sum(run, |node| node.busy.expect("the system reports each node's CPU time"));
     (busy, [messages, bytes / 1e3, sum(run, |node| node.syncs)])
 }
 

@@ -42,7 +42,7 @@ pub fn placements(
     clients: &[Region],
 ) -> Result<Vec<Placement>, String> {
     if !contender.protocol.has_leader() {
-        return Err(format!("{} has no leader: use multi, raft, thrifty or flexible", contender.title));
+        return Err(format!("{} has no leader\nhelp: use multi, raft, thrifty or flexible", contender.display_title()));
     }
     let (network, nodes, clients) = (network.clone(), nodes.to_vec(), clients.to_vec());
     let mut setting = Setting { network, nodes, clients, pipeline: 64, ..Setting::default() };

@@ -115,7 +115,7 @@ impl Flags {
         let (all, pulse) = ([experiment], Pulse::take(&std::env::temp_dir()));
         let report = report(&all, facts(), &validity(&all, &pulse, &pulse));
         let written = write(directory, &all, &report, (&pulse, &pulse));
-        written.map_err(|error| format!("cannot write into {}: {error}", directory.display()))?;
+        written.map_err(|error| format!("cannot write to {}: {error}", directory.display()))?;
         Ok(writeln!(std::io::stderr(), "Wrote the report to {}.", directory.join("report.html").display())?)
     }
 }

@@ -34,7 +34,7 @@ impl Question {
             let (key, values) = change.split_once('=').unwrap_or((change, ""));
             let values = listed(values);
             if values.is_empty() {
-                return Err(format!("invalid change {change:?}: expected KEY=VALUE, or KEY=VALUE,VALUE"));
+                return Err(format!("invalid setting {change:?}: expected KEY=VALUE or KEY=VALUE,VALUE"));
             }
             Ok((key.trim().to_owned(), values))
         });
@@ -44,7 +44,7 @@ impl Question {
             let mut same = changes[..place].iter().filter(|(other, _)| other == key && !key.starts_with("slow-"));
             if let Some((_, earlier)) = same.find(|(_, earlier)| !Flaw::are_apart(key, earlier, values)) {
                 let all = [earlier.as_slice(), values].concat().join(",");
-                return Err(format!("--set changes {key} twice. To measure several values, write {key}={all}"));
+                return Err(format!("{key} is set twice\nhelp: to measure several values, write --set {key}={all}"));
             }
         }
         Ok(Self { changes, faults })
@@ -144,7 +144,11 @@ impl Question {
         let is_number = |change: &&String| key_of(change) == "nodes" && !change.contains('[');
         if let Some((nodes, number)) = named.zip(combination.iter().find(is_number)) {
             if nodes.len() != changed.nodes.len() {
-                return Err(format!("{number}: network names the places of {} nodes, so leave out nodes", nodes.len()));
+                return Err(format!(
+                    "{number}: the network setting already lists the locations of {} nodes\n\
+                     help: remove the `nodes` setting",
+                    nodes.len()
+                ));
             }
             changed.nodes = nodes;
         }
@@ -168,7 +172,7 @@ impl Question {
             changed.faults = failing.map_err(|problem| format!("{file}: {problem}"))?.faults;
             // Without this error, a run without faults would look like a cluster that survives them.
             if changed.faults.is_empty() {
-                return Err(format!("{file} has no faults: expected lines such as 500ms crash-leader"));
+                return Err(format!("{file} contains no faults: expected lines such as `500ms crash-leader`"));
             }
         }
         check(apply(changed, &|key| key.starts_with("slow-"))?)

@@ -73,34 +73,36 @@ type Count = Box<dyn FnOnce() -> Result<Traffic, String> + Send>;
 /// The work of a node that has not started. The clients count the answers.
 const NOTHING: Traffic = Traffic { sent: BTreeMap::new(), answers: 0, syncs: 0, syncing: 0, written: 0, busy: Some(0) };
 
-pub(crate) const NO_DELAY: &str = "real nodes have loopback connections, without a delay or jitter: use the simulator";
+pub(crate) const NO_DELAY: &str = "real nodes connect over loopback, without a delay or jitter. Use the simulator";
 
 /// Refuses settings that only the simulator can use.
 pub(crate) fn check(contender: &Contender, setting: &Setting) -> Result<(), String> {
     if let Kind::Own { .. } = contender.kind {
-        return Err(format!("{} runs only in the simulator", contender.title));
+        return Err(format!("{} runs only in the simulator", contender.display_title()));
     }
     let can = |fault: &Fault| {
         matches!(fault, Fault::Crash(_) | Fault::CrashLeader | Fault::Restart | Fault::RestartOne(_) | Fault::Heal)
     };
     let places = setting.network.regions.len();
     if 1 < places {
-        return Err(format!("real nodes are all in one region, not in {places}: use the simulator"));
+        return Err(format!("real nodes all run on this machine and can't span {places} locations. Use the simulator"));
     }
     if setting.network.one_way != Setting::default().network.one_way || 0 < setting.network.jitter {
         return Err(NO_DELAY.into());
     }
     if let Some(flaw) = setting.flaws().next() {
-        return Err(format!("real nodes have loopback connections, which cannot have {flaw}: use the simulator"));
+        return Err(format!("cannot apply {flaw} to real nodes, which connect over loopback. Use the simulator"));
     }
     if setting.cores.is_some() {
-        return Err("real nodes use all processors of this machine: use the simulator, or taskset".into());
+        return Err(
+            "real nodes use all of this machine's CPU cores. To limit them, use taskset or the simulator".into()
+        );
     }
     if ![Costs::FREE, Costs::SERVER].contains(&setting.costs) {
-        return Err("real nodes have their own costs, not those of the settings: use the simulator".into());
+        return Err("the CPU, disk and network costs of real nodes can't be configured. Use the simulator".into());
     }
     match setting.faults.iter().find(|(_, fault)| !can(fault)) {
-        Some((_, fault)) => Err(format!("the fault {fault:?} is not possible with these nodes: use the simulator")),
+        Some((_, fault)) => Err(format!("cannot inject the fault `{fault}` into real nodes. Use the simulator")),
         None => Ok(()),
     }
 }

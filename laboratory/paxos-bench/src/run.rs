@@ -161,7 +161,9 @@ fn read_numbers<'de, D: Deserializer<'de>, const N: usize>(from: D) -> Result<[f
         numbers.resize(N, None); // earlier versions did not measure these
     }
     let numbers: Vec<f64> = numbers.into_iter().map(|number| number.unwrap_or(f64::NAN)).collect();
-    numbers.try_into().map_err(|_| D::Error::custom("another version of the program has other numbers"))
+    numbers
+        .try_into()
+        .map_err(|_| D::Error::custom("the results were saved by a version that records different metrics"))
 }
 
 /// For each operation of the measurement that no client ever began, the time at which it was due.

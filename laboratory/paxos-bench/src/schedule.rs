@@ -82,11 +82,11 @@ impl Setting {
     fn planned(&self, words: &[String]) -> Result<(Time, Fault), String> {
         let [at, name, arguments @ ..] = words else {
             let line = words.join(" ");
-            return Err(format!("invalid fault {line:?}: expected a time and a fault, such as 500ms crash-leader"));
+            return Err(format!("invalid fault {line:?}: expected a time and a fault, such as `500ms crash-leader`"));
         };
         let time = time(at).or((at == "0").then_some(0)).ok_or_else(|| {
             let cause = units::count(at.trim_end_matches(char::is_alphabetic)).err().filter(|_| at.contains(','));
-            let expected = "expected a time with its unit at the beginning of the line, such as 500ms";
+            let expected = "expected a time with its unit at the start of the line, such as 500ms";
             format!("invalid time {at:?}: {}", cause.as_deref().unwrap_or(expected))
         })?;
         // A comma between two digits separates arguments, as in `cut 1,3`, or belongs to a number, as in `loss 0,5`.
@@ -94,7 +94,10 @@ impl Setting {
         let whole: Vec<&str> = arguments.iter().map(String::as_str).collect();
         let fault = self.fault(name, &parts).or_else(|_| self.fault(name, &whole))?;
         if self.warm_up + self.length <= time {
-            return Err(format!("at {at} the run is over: use a longer run, such as --set length={}", shown(2 * time)));
+            return Err(format!(
+                "the run has already ended at {at}\nhelp: make it longer, for example with --set length={}",
+                shown(2 * time)
+            ));
         }
         Ok((time, fault))
     }
@@ -103,12 +106,12 @@ impl Setting {
         let count = self.nodes.len();
         let node = |text: &str| {
             units::node(text).filter(|node| (1..=count).contains(&(*node).into())).ok_or_else(|| {
-                let advice = "The setting `nodes` also counts those that are added";
-                format!("there is no node {text:?}: expected nodes from 1 to {count}. {advice}")
+                let advice = "the `nodes` setting must also count the nodes that the schedule adds";
+                format!("unknown node {text:?}: expected a node from 1 to {count}\nnote: {advice}")
             })
         };
         let both = |one, other| match (node(one)?, node(other)?) {
-            (one, other) if one == other => Err(format!("{name} needs two different nodes, but has n{one} twice")),
+            (one, other) if one == other => Err(format!("{name} needs two different nodes, but both are n{one}")),
             both => Ok(both),
         };
         let factor = |text: &str| {
@@ -144,10 +147,13 @@ impl Setting {
 fn wrong_form(name: &str, arguments: &[&str]) -> String {
     let names = FAULTS.map(|(form, ..)| form.split(' ').next().unwrap_or(form));
     let Some(((form, example, _), _)) = FAULTS.iter().zip(names).find(|(_, known)| *known == name) else {
-        return format!("there is no fault {name:?}: expected one of {}", names.join(", "));
+        return format!("unknown fault {name:?}: expected one of {}", names.join(", "));
     };
     let (typed, example) = ([&[name], arguments].concat().join(" "), format!(", such as {example}"));
-    format!("invalid fault {typed:?}: expected {form}{}", if form.contains(' ') { &example } else { " alone" })
+    format!(
+        "invalid fault {typed:?}: expected {form}{}",
+        if form.contains(' ') { &example } else { " without arguments" }
+    )
 }
 
 impl Fault {

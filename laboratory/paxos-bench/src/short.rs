@@ -63,7 +63,7 @@ impl Setting {
                 }
             }
             "network" => {
-                let delay = time(value).ok_or("expected a time such as 10ms, regions, or a file with round trips")?;
+                let delay = time(value).ok_or("expected a time such as 10ms, `regions` or a round-trip time file")?;
                 changed = Self { network: Network { jitter: self.network.jitter, ..Network::lan(delay) }, ..changed }
                     .spread();
             }

@@ -42,7 +42,7 @@ pub(crate) fn count(text: &str) -> Result<u64, String> {
 pub(crate) fn rate(text: &str) -> Result<f64, String> {
     let (number, unit) = split(text)?;
     let times = multiple(unit.trim_end_matches("/s").trim_end_matches("ops").trim_end());
-    times.map(|times| number * times).ok_or("expected a number per second, such as 500 or 10k".into())
+    times.map(|times| number * times).ok_or("expected a rate per second, such as 500 or 10k".into())
 }
 
 /// Parses a size, such as `4000`, `4kB` or `4KiB`.
@@ -93,17 +93,17 @@ fn split(text: &str) -> Result<(f64, &str), String> {
     let digits = match digits.split(',').collect::<Vec<_>>()[..] {
         // `--set` has split a number such as 4,000 at its comma.
         [group] if group.len() == 3 && group.starts_with('0') && !group.contains('.') && time_unit(unit).is_none() => {
-            return Err("a comma separates several values: write a number such as 4,000 as 4000 or 4k".into());
+            return Err("a comma separates values, so write 4000 or 4k instead of 4,000".into());
         }
         [whole, rest] if whole != "0" && rest.len() == 3 => {
-            return Err(format!("{digits} can mean two numbers: write {whole}{rest} or {whole}.{rest}"));
+            return Err(format!("{digits} is ambiguous: write {whole}{rest} or {whole}.{rest}"));
         }
         [whole, rest] => format!("{whole}.{rest}"),
         [_, ref groups @ ..] if groups.iter().all(|group| group.len() == 3) => digits.replace(',', ""),
         _ => String::new(),
     };
     let number = digits.parse().ok().filter(|number: &f64| number.is_finite() && number.is_sign_positive());
-    Ok((number.ok_or("expected a number that is not negative")?, unit))
+    Ok((number.ok_or("expected a non-negative number")?, unit))
 }
 
 /// `m` is missing, because it means a minute.

@@ -78,7 +78,7 @@ fn impossible_links_are_refused_with_a_reason() {
         ("loss=2-2:5", None, "different nodes"),
         ("delay=1-4:5ms", None, "existing nodes"),
         ("loss=1-2:5 loss=2-1:7", None, "twice"),
-        ("", Some("1ms loss 1 4 5"), "nodes from 1 to 3"),
+        ("", Some("1ms loss 1 4 5"), "a node from 1 to 3"),
         ("", Some("1ms loss 1 2"), "loss [N M] PERCENT"),
         ("", Some("1ms delay 1 2 5"), "line 1: expected a time"),
     ] {
@@ -87,7 +87,7 @@ fn impossible_links_are_refused_with_a_reason() {
     }
     for (changes, faults) in [("loss=1,5 loss=1-2:0", None), ("", Some("1ms delay 1 2 5ms"))] {
         for cell in cells(changes, faults).unwrap() {
-            assert!(Backend::Threads.can(&cell).unwrap_err().contains("cannot have"));
+            assert!(Backend::Threads.can(&cell).unwrap_err().contains("cannot apply"));
         }
     }
 }

@@ -55,6 +55,6 @@ fn a_crash_on_threads_delays_operations_but_loses_none() {
 fn threads_refuse_settings_that_only_the_simulator_supports() {
     let refused =
         |setting: &Setting| contenders()[0].on_threads(setting, 1).expect_err("threads refuse this").to_string();
-    assert!(refused(&usual("").failing("1s cut 1 2").expect("a fault")).contains("Cut(1, 2)"));
-    assert!(refused(&usual("network=regions")).contains("not in 3"));
+    assert!(refused(&usual("").failing("1s cut 1 2").expect("a fault")).contains("`cut 1 2`"));
+    assert!(refused(&usual("network=regions")).contains("span 3 locations"));
 }

@@ -198,7 +198,7 @@ fn real_nodes_refuse_what_they_would_ignore() {
         ("network=5ms", "without a delay"),
         ("network=100us,5ms", "without a delay"),
         ("network.jitter=1ms", "or jitter"),
-        ("cores=1", "all processors"),
+        ("cores=1", "all of this machine's CPU cores"),
         ("length=100ms,2s", "a length of at least 1s"),
     ] {
         let refused = Backend::Threads.can(&point("custom", &["multi", changes])).expect_err(changes);

@@ -48,7 +48,7 @@ fn backend(how: &How, scenario: &Scenario) -> anyhow::Result<Backend> {
         On::Threads => Backend::Threads,
         On::Processes => {
             let program = std::env::current_exe().context("cannot find the path of this program")?;
-            let problem = "--not-durable needs a directory in memory, but this system has none";
+            let problem = "--not-durable requires an in-memory file system at /dev/shm, which this system doesn't have";
             let place = place(how).ok_or_else(|| invalid(problem))?;
             Backend::Processes(Processes { program, place, optimised: paxos_server::IS_OPTIMISED })
         }
@@ -105,7 +105,7 @@ pub(super) fn run(
     results.whole &= !stop.load(Relaxed);
     let experiment = Experiment::new(scenario, results);
     if let Some(archive) = archive
-        && let Some(aside) = archive.save(&experiment).context("cannot store the results")?
+        && let Some(aside) = archive.save(&experiment).context("cannot save the results")?
     {
         on_stderr(format_args!(
             "The directory contained {} results from different settings or another build. They have been moved to {} \

@@ -8,7 +8,7 @@ mod show;
 
 use std::{fs, path::Path, process::ExitCode, sync::atomic::Ordering::Relaxed};
 
-use anyhow::Context as _;
+use anyhow::{Context as _, anyhow};
 use paxos_bench::{Claim, Contender, Effort, Experiment, PATHS, SHORT_NAMES, Scenario, contenders, scenarios};
 use paxos_plot::Report;
 use paxos_quick::{
@@ -46,9 +46,14 @@ pub fn run(bench: &Bench) -> anyhow::Result<ExitCode> {
 fn draw(directory: &Path, bare: bool) -> anyhow::Result<()> {
     let file = directory.join("report.json");
     let text = fs::read_to_string(&file).with_context(|| format!("cannot read {}", file.display()))?;
-    let invalid = || format!("{} is not a report: create one with `{} bench run`", file.display(), called());
-    let report: Report = serde_json::from_str(&text).with_context(invalid)?;
-    paxos_bench::draw(directory, &report).with_context(|| format!("cannot write into {}", directory.display()))?;
+    let report: Report = serde_json::from_str(&text).map_err(|error| {
+        anyhow!(
+            "cannot read {} as a report: {error}\nhelp: create a report with `{} bench run`",
+            file.display(),
+            called()
+        )
+    })?;
+    paxos_bench::draw(directory, &report).with_context(|| format!("cannot write to {}", directory.display()))?;
     for figure in report.sections.iter().flat_map(|section| &section.figures).filter(|_| bare) {
         fs::write(directory.join("figures").join(format!("{}-bare.svg", figure.name)), figure.bare_svg())?;
     }
@@ -150,7 +155,7 @@ fn compare(
 ) -> anyhow::Result<ExitCode> {
     let (protocols, scenario) = (known(protocols), find(scenario));
     if protocols.is_empty() {
-        return Err(invalid("--protocols names no protocol").into());
+        return Err(invalid("--protocols must list at least one protocol").into());
     }
     let planned = plan(scenario, how, Some(&protocols))?;
     let baseline = how.baseline.as_deref().map(Baseline::open).transpose()?;
@@ -176,7 +181,8 @@ fn reproduce(name: &str, check: Option<&Path>, quick: bool, bare: bool) -> anyho
         return Ok(ExitCode::from(UNDECIDED));
     }
     let figure = experiment.shown.figures.iter().find(|figure| figure.name == name);
-    let figure = figure.with_context(|| format!("--quick does not draw {name}: run the command without --quick"))?;
+    let figure = figure
+        .with_context(|| format!("cannot draw {name} with --quick\nhelp: run the command again without --quick"))?;
     let svg = if bare { figure.bare_svg() } else { figure.svg() };
     let Some(file) = check else {
         say(svg.trim_end());

@@ -21,7 +21,7 @@ impl Output {
     pub(super) fn open(directory: &Path, place: PathBuf) -> anyhow::Result<Self> {
         std::fs::create_dir_all(directory).with_context(|| format!("cannot create {}", directory.display()))?;
         let opened = Archive::open(directory);
-        let (archive, aside) = opened.with_context(|| format!("cannot write into {}", directory.display()))?;
+        let (archive, aside) = opened.with_context(|| format!("cannot write to {}", directory.display()))?;
         if let Some(aside) = aside {
             on_stderr(format_args!(
                 "The directory contained a report from an earlier version, which has been moved to {}.",
@@ -36,7 +36,7 @@ impl Output {
     /// results in `now` are valid.
     pub(super) fn report(&self, now: &[Experiment]) -> anyhow::Result<Vec<Claim>> {
         let after = Pulse::take(&self.place);
-        let cannot = || format!("cannot write into {}", self.directory.display());
+        let cannot = || format!("cannot write to {}", self.directory.display());
         let _lock = self.archive.lock().with_context(cannot)?;
         let all = self.archive.all(skipped);
         let valid = validity(now, &self.before, &after);
@@ -72,7 +72,8 @@ impl Baseline {
         let name = directory.display();
         let archive = Archive::existing(directory).with_context(|| {
             format!(
-                "{name} has no results to compare with: create them with `bench run --out` or `bench compare --out`"
+                "cannot use {name} as a baseline: it contains no benchmark results\n\
+                 help: specify a directory written by `bench run --out` or `bench compare --out`"
             )
         })?;
         let results = archive.all(skipped);

@@ -17,16 +17,22 @@ pub(super) fn run(flags: &Place) -> anyhow::Result<ExitCode> {
     let (file, contender) = (flags.file.display(), paxos_bench::contender(&flags.protocol).expect(KNOWN));
     let text = read_file(&flags.file, MAX_TEXT).map_err(|error| invalid(format!("cannot read {file}: {error}")))?;
     let trips = RoundTrips::read(&text).map_err(|why| invalid(format!("{file}: {why}")))?;
-    let advice = if flags.nodes.is_empty() { ". Correct the file, or select places with --nodes-at" } else { "" };
+    let advice =
+        if flags.nodes.is_empty() { "\nhelp: correct the file, or select locations with --nodes-at" } else { "" };
     let Selection { network, nodes, clients, warnings, .. } =
         trips.select(&flags.nodes, &flags.clients).map_err(|why| invalid(format!("{file}: {why}{advice}")))?;
     if MOST_NODES < nodes.len() {
-        return Err(
-            invalid(format!("a cluster has at most {MOST_NODES} nodes: name their places with --nodes-at")).into()
+        let problem = format!(
+            "cannot place {} nodes: a cluster can have at most {MOST_NODES}\n\
+             help: list up to {MOST_NODES} locations with --nodes-at",
+            nodes.len()
         );
+        return Err(invalid(problem).into());
     }
     if flags.figure.canonicalize().is_ok_and(|figure| flags.file.canonicalize().is_ok_and(|file| file == figure)) {
-        return Err(invalid(format!("the figure would replace {file}: use another --out")).into());
+        let problem =
+            format!("the figure would overwrite the input file {file}\nhelp: specify another file with --out");
+        return Err(invalid(problem).into());
     }
     for warning in &warnings {
         on_stderr(format_args!("warning: {file}: {warning}"));

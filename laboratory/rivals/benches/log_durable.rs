@@ -38,8 +38,8 @@ fn main() -> ExitCode {
     let options = Options::select(&mut libraries, &mut cells);
     let (rounds, part) = options.size([(11, 1), (5, 4), (1, 64)]);
     // This directory must be in the target directory. The temporary directory of the system may be in memory.
-    let dir = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).expect("a directory on the disk");
-    println!("{} rounds, load {}", rounds, load_average());
+    let dir = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).expect("the target directory should be writable");
+    println!("rounds: {rounds}, load average before: {}", load_average());
     let trials = if options.bench { TRIALS } else { 1 };
     let mut are_valid = true;
     for cell in cells {
@@ -66,7 +66,7 @@ fn main() -> ExitCode {
             compare(&rows, |_| true, |row| row.library.name == IDEAL, Some(OF_IDEAL));
         }
     }
-    println!("load {}", load_average());
+    println!("load average after: {}", load_average());
     if are_valid { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
 
@@ -87,7 +87,7 @@ fn fastest(library: &str, cell: Cell, part: usize, trials: usize, dir: &Path) ->
         let mut rows = PIPELINES.map(trial);
         if 1 < cell.2 && library != IDEAL {
             take_turns(trials, &mut rows, |row| run(row, dir));
-            assert!(rows.iter().all(Row::is_valid), "{library}: not all nodes applied all commands in one order");
+            assert!(rows.iter().all(Row::is_valid), "{library}: not all nodes applied all commands in the same order");
             rows.sort_by(|a, b| a.rate().total_cmp(&b.rate()));
         }
         let [.., best] = rows;
@@ -99,9 +99,9 @@ fn fastest(library: &str, cell: Cell, part: usize, trials: usize, dir: &Path) ->
 /// Runs a row once. Its logs are in `dir`, and they are removed.
 fn run(row: &Row, dir: &Path) -> Outcome {
     let dir = dir.join("run");
-    fs::create_dir(&dir).expect("a new directory");
+    fs::create_dir(&dir).expect("creating the run's directory should succeed");
     let outcome = row.library.durable.expect("only these libraries are measured")(row.load, &dir);
-    fs::remove_dir_all(&dir).expect("a directory of this run");
+    fs::remove_dir_all(&dir).expect("removing the run's directory should succeed");
     outcome
 }
 

@@ -41,7 +41,7 @@ fn main() -> ExitCode {
     if let Some(code) = again_with_memory_that_stays() {
         return code;
     }
-    println!("{} rounds, load {}", rounds, load_average());
+    println!("rounds: {rounds}, load average before: {}", load_average());
     let mut are_valid = true;
     for cell in cells {
         let load = |together: &bool| Load::new(cell, commands(cell, part), *together);
@@ -67,7 +67,7 @@ fn main() -> ExitCode {
             compare(&rows, |row| row.load.together == ours, is_meant, None);
         }
     }
-    println!("load {}", load_average());
+    println!("load average after: {}", load_average());
     if are_valid { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
 

@@ -32,7 +32,7 @@ fn main() -> ExitCode {
     for cell in CELLS {
         let mut rows = [OURS, OMNIPAXOS].map(|library| Row::new(library, Load::new(cell, COMMANDS, false)));
         take_turns(ROUNDS, &mut rows, Row::run_in_memory);
-        assert!(rows.iter().all(Row::is_valid), "not all nodes applied all commands in one order");
+        assert!(rows.iter().all(Row::is_valid), "not all nodes applied all commands in the same order");
         let (ratio, (nodes, payload, in_flight)) = (rows[0].times(&rows[1]), cell);
         println!(
             "{nodes} nodes, commands of {payload} bytes, {in_flight} in flight: {ratio:.2} times as fast as omnipaxos"

@@ -22,13 +22,13 @@ struct Inner {
 
 impl Disk {
     pub(crate) fn open(dir: &Path, counters: Arc<Counters>) -> Self {
-        let (wal, _) = Wal::open(dir).expect("a new log");
+        let (wal, _) = Wal::open(dir).expect("creating the log should succeed");
         Self(Some(Rc::new(RefCell::new(Inner { wal, unsynced: false, record: Vec::new(), counters }))))
     }
 
     /// Appends `record`, which is stable after the next [`sync`](Self::sync).
     pub(crate) fn append(&self, record: &impl Serialize) {
-        self.append_with(|bytes| encode(record, bytes).expect("a short record"));
+        self.append_with(|bytes| encode(record, bytes).expect("the record is within the size limit"));
     }
 
     /// Appends the record that `write` creates.
@@ -38,7 +38,7 @@ impl Disk {
         record.clear();
         write(record);
         let before = wal.len_bytes();
-        wal.append(record).expect("a short record");
+        wal.append(record).expect("the record is within the size limit");
         counters.add(BYTES, wal.len_bytes() - before);
         *unsynced = true;
     }
@@ -48,7 +48,7 @@ impl Disk {
         let Some(inner) = &self.0 else { return };
         let Inner { wal, unsynced, counters, .. } = &mut *inner.borrow_mut();
         if std::mem::take(unsynced) {
-            wal.sync().expect("a disk that works");
+            wal.sync().expect("syncing the log should succeed");
             counters.add(SYNCS, 1);
         }
     }

@@ -85,9 +85,13 @@ pub fn again_with_memory_that_stays() -> Option<ExitCode> {
     if env::var_os(TRIM).is_some() {
         return None;
     }
-    let mut again = Command::new(env::current_exe().expect("this program"));
+    let mut again = Command::new(env::current_exe().expect("this program's path should be known"));
     let status = again.args(env::args_os().skip(1)).env(TRIM, "4000000000").env("MALLOC_MMAP_MAX_", "0").status();
-    Some(if status.expect("this program").success() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+    Some(if status.expect("restarting this program should succeed").success() {
+        ExitCode::SUCCESS
+    } else {
+        ExitCode::FAILURE
+    })
 }
 
 const TRIM: &str = "MALLOC_TRIM_THRESHOLD_";

@@ -24,7 +24,7 @@ impl Row {
     ///
     /// When there is no library with this name.
     pub fn new(library: &str, load: Load) -> Self {
-        let library = LIBRARIES.iter().find(|known| known.name == library).expect("a known library");
+        let library = LIBRARIES.iter().find(|known| known.name == library).expect("the library name is known");
         Self { library, load, rounds: Vec::new() }
     }
 
@@ -71,7 +71,7 @@ impl Row {
         let entries = if self.load.together { "one entry" } else { "an entry each" };
         match self.load.pipeline {
             usize::MAX => entries.to_owned(),
-            pipeline => format!("{entries}, {pipeline} under way"),
+            pipeline => format!("{entries}, {pipeline} in flight"),
         }
     }
 }
@@ -93,11 +93,11 @@ pub fn take_turns(rounds: usize, rows: &mut [Row], mut run: impl FnMut(&Row) -> 
 pub fn show(rows: &[Row], figures: &[Figure<'_>]) -> bool {
     let Some((nodes, payload, in_flight)) = rows.first().map(|row| row.load.cell) else { return false };
     let heads: String = figures.iter().map(|(name, _)| format!(" {name:>12}")).collect();
-    println!("\n{nodes} nodes, commands of {payload} bytes, {in_flight} in flight");
+    println!("\n{nodes} nodes, {payload}-byte commands, {in_flight} in flight");
     println!("  {:<12} {:<26}{heads}", "library", "commands are");
     for row in rows {
         let numbers = figures.iter().filter(|_| row.is_valid()).map(|(_, figure)| format!(" {:>12.3}", figure(row)));
-        let void = if row.is_valid() { "" } else { " void: not all nodes applied all commands in one order" };
+        let void = if row.is_valid() { "" } else { " void: not all nodes applied all commands in the same order" };
         println!("  {:<12} {:<26}{}{void}", row.library.name, row.way(), numbers.collect::<String>());
     }
     rows.iter().all(Row::is_valid)
@@ -112,8 +112,15 @@ pub fn compare(rows: &[Row], ours: impl Fn(&Row) -> bool, other: impl Fn(&Row) -
     let ours = fastest(&|row| row.library.name == OURS && ours(row));
     let Some((ours, other)) = ours.zip(fastest(&|row| row.library.name != OURS && other(row))) else { return };
     let times = ours.times(other);
-    let met = target.map(|target| format!("; {target:.1} times is {}", verdict(target <= times))).unwrap_or_default();
-    println!("  {OURS} ({}) is {times:.2} times {} ({}){met}", ours.way(), other.library.name, other.way());
+    let met = target
+        .map(|target| format!("; the target of {target:.1} times was {}", verdict(target <= times)))
+        .unwrap_or_default();
+    println!(
+        "  {OURS} ({}) has {times:.2} times the throughput of {} ({}){met}",
+        ours.way(),
+        other.library.name,
+        other.way()
+    );
 }
 
 /// Whether a row belongs to another library.

@@ -265,19 +265,19 @@ impl Bench {
             Action::Compare { how, scenario, .. } => (how, std::slice::from_ref(scenario)),
             Action::Reproduce { figure, .. } if is_measured("figure", figure) => {
                 return Err(format!(
-                    "cannot reproduce {figure}: it shows measurements of real processes, which differ each time. To \
-                     measure again, use `bench run machine`"
+                    "cannot reproduce {figure}: it shows measurements of real processes, which differ each time\n\
+                     help: to take new measurements, use `bench run machine`"
                 ));
             }
             Action::Place(place) if place.figure.extension().is_some_and(|end| !end.eq_ignore_ascii_case("svg")) => {
-                return Err("the figure is in SVG: the name after --out must end with .svg".to_owned());
+                return Err("the figure is written as SVG, so the file name given to --out must end in .svg".to_owned());
             }
             Action::Place(place) => return super::is_there(&place.file),
             Action::List { .. } | Action::Report { .. } | Action::Reproduce { .. } => return Ok(()),
         };
         let are_measured = !scenarios.is_empty() && scenarios.iter().all(|name| is_measured("scenario", name));
         if how.not_durable && !how.on.map_or(are_measured, |on| on == On::Processes) {
-            return Err("--not-durable works only with processes: add --on processes".to_owned());
+            return Err("--not-durable applies only to real processes\nhelp: add --on processes".to_owned());
         }
         how.faults.iter().chain(&how.baseline).try_for_each(|file| super::is_there(file))
     }

@@ -44,12 +44,12 @@ pub(super) fn select(rows: &mut [Row]) -> Result<Option<String>, String> {
         return Ok(None);
     }
     if let Some((line, _)) = lacks_place {
-        return Err(format!("line {line}: expected the names of two places"));
+        return Err(format!("line {line}: expected two location names"));
     }
     if !is_header(&header) {
-        let advice = "name the columns in a header, such as from,to,min,avg,max";
+        let advice = "add a header that names the columns, such as from,to,min,avg,max";
         return if is_name(&header[1]) {
-            Err(format!("line {line}: a pair has several numbers: {advice}"))
+            Err(format!("line {line}: found several numbers for one pair of locations\nhelp: {advice}"))
         } else {
             Ok(None)
         };
@@ -59,19 +59,26 @@ pub(super) fn select(rows: &mut [Row]) -> Result<Option<String>, String> {
     let time = match others.iter().filter(|column| Some(rank(&header[**column])) == best).collect::<Vec<_>>()[..] {
         [time] if others.len() == 1 || rank(&header[*time]).0 < UNKNOWN => *time,
         _ => {
-            return Err(format!("line {line}: it is unclear which column has the round trips: name only that one avg"));
+            return Err(format!(
+                "line {line}: cannot tell which column contains the round-trip times\n\
+                 help: name that column avg, and no other"
+            ));
         }
     };
     let unit = others.into_iter().find(|column| has(&header[*column], "unit units") && *column != time);
     for (number, fields) in rows {
         if header.len() < fields.len() {
-            return Err(format!("line {number}: {} fields, but the header has only {}", fields.len(), header.len()));
+            return Err(format!(
+                "line {number}: found {} fields, but the header has only {}",
+                fields.len(),
+                header.len()
+            ));
         }
         let field = |column: usize| fields.get(column).cloned().unwrap_or_default();
         let unit = unit.filter(|_| *number != line && !field(time).is_empty()).map(field).unwrap_or_default();
         *fields = vec![field(from), field(to), field(time) + &unit];
     }
-    Ok((3 < header.len()).then(|| format!("line {line}: only the column {:?} is used", header[time])))
+    Ok((3 < header.len()).then(|| format!("line {line}: using only the column {:?}", header[time])))
 }
 
 /// The column with the lowest rank is the best measure of a usual round trip.

@@ -168,5 +168,5 @@ fn without_markup(field: &str) -> String {
 
 /// What to say after an [`error_cell`].
 pub(crate) const ERROR_CELL: &str =
-    "looks like an error of a spreadsheet: repair the cell, or begin a comment with # and a space";
+    "looks like a spreadsheet error\nhelp: fix the cell or, if it is a comment, add a space after the #";
 const DASHES: [&str; 5] = ["", "-", "--", "–", "—"];

@@ -50,7 +50,7 @@ impl RoundTrips {
     pub fn read(text: &str) -> Result<Self, String> {
         let mut rows = rows(text)?;
         if rows.is_empty() {
-            return Err(format!("it has no round trips. {EXAMPLE}"));
+            return Err(format!("the file contains no round-trip times\nhelp: {EXAMPLE}"));
         }
         columns::drop_index(&mut rows);
         let column = columns::select(&mut rows)?;
@@ -80,9 +80,13 @@ impl RoundTrips {
             trips.times.values().flatten().map(|(time, _)| *time).filter(|it| 0.0 < *it).collect();
         times.sort_by(f64::total_cmp);
         if let Some(usual) = times.get(times.len() / 2).filter(|usual| FAR < **usual && trips.scale.unit.is_none()) {
-            trips.notes.push(format!("a usual round trip takes {usual} ms. {OTHER_UNIT}"));
+            trips.notes.push(format!("the median round trip is {usual} ms, which is unusually long. {OTHER_UNIT}"));
         }
-        if trips.places.len() < 2 { Err(format!("expected at least two places. {EXAMPLE}")) } else { Ok(trips) }
+        if trips.places.len() < 2 {
+            Err(format!("expected at least two locations\nhelp: {EXAMPLE}"))
+        } else {
+            Ok(trips)
+        }
     }
 
     /// The place with this name, or the only one whose name contains this code of a region, such as `eu-west-1`.
@@ -105,7 +109,7 @@ impl RoundTrips {
         if place == self.places.len() {
             self.places.push(Place { name: name.to_owned(), ..Place::default() });
         }
-        if place < MOST_PLACES { Ok(place) } else { Err(format!("expected at most {MOST_PLACES} places")) }
+        if place < MOST_PLACES { Ok(place) } else { Err(format!("expected at most {MOST_PLACES} locations")) }
     }
 
     fn add(&mut self, line: usize, pair: (usize, usize), field: &str) {
@@ -117,9 +121,10 @@ impl RoundTrips {
                     Err(format!("line {line}: invalid time {field:?}: expected at most {LONGEST} ms. {OTHER_UNIT}"))
                 }
                 (None, _) => Err(format!("line {line}: invalid time {field:?}: expected 0 to {LONGEST} milliseconds")),
-                (Some(time), Some(&Ok((other, earlier)))) if other != time => {
-                    Err(format!("line {line}: {} takes {time} ms, but {other} ms in line {earlier}", self.named(pair)))
-                }
+                (Some(time), Some(&Ok((other, earlier)))) if other != time => Err(format!(
+                    "line {line}: {} is {time} ms here, but {other} ms on line {earlier}",
+                    self.named(pair)
+                )),
                 (Some(time), _) => Ok((time, line)),
             };
         self.times.insert(pair, time);
@@ -136,13 +141,13 @@ impl RoundTrips {
             }
             Some(header) => header,
             None if has_names => &names,
-            None => return Err(format!("the places have no names. {EXAMPLE}")),
+            None => return Err(format!("the locations have no names\nhelp: {EXAMPLE}")),
         };
         let mut columns = Vec::new();
         for name in heads {
             let place = self.place(name)?;
             if columns.contains(&place) {
-                return Err(format!("two places have the name {name:?}"));
+                return Err(format!("two locations are named {name:?}"));
             }
             // Without a header, only the length of the rows shows which columns there are.
             self.places[place].has_column |= header.is_some() || rows.iter().any(|row| columns.len() + 1 < row.1.len());
@@ -151,13 +156,13 @@ impl RoundTrips {
         for (nth, (line, fields)) in rows.iter().enumerate() {
             let (from, times) = match columns.get(nth) {
                 _ if has_names && can_be_name(&fields[0]) => (self.place(&fields[0])?, &fields[1..]),
-                _ if has_names => return Err(format!("line {line}: expected the name of a place in the first field")),
+                _ if has_names => return Err(format!("line {line}: expected a location name in the first field")),
                 Some(place) => (*place, &fields[..]),
-                None => return Err(format!("line {line}: there are more rows than places")),
+                None => return Err(format!("line {line}: there are more rows than locations")),
             };
             let (count, most) = (times.len(), columns.len());
             if most < count {
-                return Err(format!("line {line}: {count} times, but there are only {most} columns"));
+                return Err(format!("line {line}: the row has more times ({count}) than there are columns ({most})"));
             }
             self.places[from].has_row = true;
             self.places[from].is_short |= count < most;
@@ -202,10 +207,7 @@ fn check_thousands(rows: &[Row], mark: char, digits: usize) -> Result<(), String
         return Ok(());
     };
     let [large, small] = ["", "."].map(|other| field.replace(mark, other));
-    Err(format!(
-        "line {line}: {field} can mean two numbers: write {large} or {small}{}",
-        if mark == '.' { "0" } else { "" }
-    ))
+    Err(format!("line {line}: {field} is ambiguous: write {large} or {small}{}", if mark == '.' { "0" } else { "" }))
 }
 
 fn first_fields(rows: &[Row]) -> Vec<String> {
@@ -227,8 +229,8 @@ pub(super) fn loose(name: &str) -> String {
     exact(name).replace(|letter| is_combining_mark(letter) || " -_\u{200b}\u{2010}–".contains(letter), "")
 }
 
-const EXAMPLE: &str = "Write a table with the names of the places above and before it, or lines such as Oslo,Rome,42";
-const OTHER_UNIT: &str = "If the times are in microseconds, write rtt_us into the corner or above their column";
+const EXAMPLE: &str = "write a table with location names in its first row and column, or lines such as Oslo,Rome,42";
+const OTHER_UNIT: &str = "If the times are in microseconds, put rtt_us in the top-left cell or above their column";
 /// No usual round trip on Earth is longer, in milliseconds.
 const FAR: f64 = 1_000.0;
 const MOST_PLACES: usize = 2_000;

@@ -39,7 +39,8 @@ impl Scale {
         let name = ["ns", "µs", "ms", "s"][unit.unwrap_or(MILLISECOND).ilog10() as usize / 3];
         let note = one_way.or(other_unit).map(|nth| {
             format!(
-                "line {nth}: the times are read as {kind} in {name}. The header decides, as in rtt_ms or one_way_us"
+                "line {nth}: reading the times as {kind} in {name}. To change this, use a header such as rtt_ms or \
+                 one_way_us"
             )
         });
         Self { unit, is_one_way, notes: note.into_iter().collect() }

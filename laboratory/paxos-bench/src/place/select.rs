@@ -69,7 +69,11 @@ impl Network {
         let is_file = |(file, _): &(&str, _)| Path::new(file).is_file() || file.ends_with(".csv");
         let (file, names) = [(value, "")].into_iter().chain(splits).find(is_file)?;
         let names: Vec<String> = names.split_terminator('+').map(String::from).collect();
-        let advice = if names.is_empty() { format!(". network={file}:A+B+C selects places") } else { String::new() };
+        let advice = if names.is_empty() {
+            format!("\nhelp: to select locations, write network={file}:A+B+C")
+        } else {
+            String::new()
+        };
         let text = read_file(file, MAX_TEXT).map_err(|error| format!("cannot read the file: {error}"));
         Some(text.and_then(|text| RoundTrips::read(&text)?.select(&names, &names).map_err(|why| why + &advice)))
     }
@@ -90,7 +94,7 @@ impl RoundTrips {
         let check_sides = |place| self.missing_side(place).filter(|_| is_whole).map_or(Ok(()), Err);
         let mut is_kept = |place: usize, checked: Result<(), String>| {
             let name = &self.places[place].name;
-            checked.map_err(|why| warnings.push(format!("{name:?} is left out: {why}"))).is_ok()
+            checked.map_err(|why| warnings.push(format!("skipping {name:?}: {why}"))).is_ok()
         };
         if nodes.is_empty() {
             nodes = all.filter(|place| is_kept(*place, self.check_place(*place, is_whole))).collect();
@@ -113,7 +117,7 @@ impl RoundTrips {
                 return Ok(0);
             }
             let time = self.round_trip(from, to)?;
-            warnings.extend((from < to && time == 0.0).then(|| format!("{} takes 0 ms", self.named((from, to)))));
+            warnings.extend((from < to && time == 0.0).then(|| format!("{} is 0 ms", self.named((from, to)))));
             Ok((time * MILLISECOND as f64 / 2.0).round() as Time)
         };
         let row = |from: &usize| places.iter().map(|to| one_way(*from, *to)).collect();
@@ -133,7 +137,7 @@ impl RoundTrips {
             };
             let Some((place, parts)) = (1..=MOST_PARTS).rev().find_map(joined) else {
                 let known: Vec<&str> = self.places.iter().map(|place| &*place.name).collect();
-                return Err(format!("there is no place {name:?}: expected one of {}", known.join("; ")));
+                return Err(format!("unknown location {name:?}: expected one of {}", known.join("; ")));
             };
             places.push(place);
             names = &names[parts..];
@@ -148,9 +152,9 @@ impl RoundTrips {
         let mut fields = pairs.filter_map(|pair| self.times.get(&pair)).peekable();
         let can_be_note = has_row != has_column && if fields.peek().is_some() { is_whole } else { *has_row };
         if (*has_row || *has_column) && is_summary(name) && self.time(place, place).is_none_or(|time| NEAR < time) {
-            Err("it summarises other places".into())
+            Err("it looks like a summary of the other locations".into())
         } else if can_be_note && fields.all(Result::is_err) {
-            Err("it has no round trips".into())
+            Err("it has no round-trip times".into())
         } else {
             Ok(())
         }
@@ -159,7 +163,7 @@ impl RoundTrips {
     fn missing_side(&self, place: usize) -> Option<String> {
         let Place { name, has_row, has_column, .. } = &self.places[place];
         let (has, lacks) = if *has_row { ("row", "column") } else { ("column", "row") };
-        (has_row != has_column).then(|| format!("{name:?} has a {has}, but no {lacks}"))
+        (has_row != has_column).then(|| format!("{name:?} has a {has} but no {lacks}"))
     }
 
     fn check_times(&self, place: usize, nodes: &[usize]) -> Result<(), String> {
@@ -174,7 +178,10 @@ impl RoundTrips {
         let others = (0..self.places.len()).filter(|other| *other != place && (*is_short || nodes.contains(other)));
         let mut times = others.flat_map(|other| [self.time(place, other), self.time(other, place)]).flatten();
         if NEAR < within && times.any(|time| time <= within) {
-            return Err(format!("line {line}: {within} ms within {name} is too long: write 0 or - into empty fields"));
+            return Err(format!(
+                "line {line}: {within} ms is too long for a round trip within {name}. If the row has empty fields, \
+                 fill them with 0 or -"
+            ));
         }
         Ok(())
     }
@@ -184,10 +191,10 @@ impl RoundTrips {
         match [given((from, to))?, given((to, from))?] {
             // Both directions are the same round trip. If they differ much, a row has probably moved to the left.
             [Some((there, line)), Some((back, _))] if 2.0 * there + NEAR < back => {
-                Err(format!("line {line}: {} takes {there} ms, but the opposite one {back} ms", trip()))
+                Err(format!("line {line}: {} is {there} ms, but {back} ms in the other direction", trip()))
             }
             [Some((0.0, line)), _] | [None, Some((0.0, line))] if from != to && !self.are_together(from, to) => {
-                Err(format!("line {line}: {} is missing: 0 ms does not fit the other times", trip()))
+                Err(format!("line {line}: {} seems to be missing: 0 ms is inconsistent with the other times", trip()))
             }
             [Some((time, _)), _] | [_, Some((time, _))] => Ok(time),
             [None, None] if from == to => Ok(0.0),

@@ -35,23 +35,23 @@ fn all_forms_give_the_same_network() {
 #[test]
 fn mistakes_are_named() {
     for (text, why) in [
-        ("# nothing\n", "it has no round trips"),
-        ("0,1\n1,0", "the places have no names"),
+        ("# nothing\n", "the file contains no round-trip times"),
+        ("0,1\n1,0", "the locations have no names"),
         ("a,b,1\na,c,2", "the round trip from b to c is missing"),
-        ("a,b,1\na,b,2", "line 2: the round trip from a to b takes 2 ms, but 1 ms in line 1"),
+        ("a,b,1\na,b,2", "line 2: the round trip from a to b is 2 ms here, but 1 ms on line 1"),
         (",a,b\na,0,-4\nb,4,0", "line 2: invalid time \"-4\""),
         (",a,b,c\na,0,4,soon", "line 2: invalid time \"soon\""),
-        (",a,b\na,0,4,5", "line 2: 3 times, but there are only 2 columns"),
-        (",a,A\na,0,4", "two places have the name \"A\""),
-        ("a b c\na 0 40 50\nb 0 60\nc 0", "line 3: 60 ms within b is too long"),
-        ("a,b,4\nb,a,40", "line 1: the round trip from a to b takes 4 ms, but the opposite one 40 ms"),
-        ("  a b c\na  42 30\nb 42  35\nc 30 35", "line 2: 42 ms within a is too long"),
-        ("a,b,42\na,c,\"1,205\"\nb,c,900", "line 2: 1,205 can mean two numbers: write 1205 or 1.205"),
-        (",a,b\na,0,40\nb,40,0\nSuma,40,40", "\"Suma\" has a row, but no column"),
-        (",a,b,Rome\na,0,9,8\nb,9,0,7\nRoma,8,7,0", "\"Rome\" has a column, but no row"),
-        (",a,b,c\na,,40,0\nb,40,,0", "\"c\" has a column, but no row"),
-        ("a,b,40\na,c,0\nb,c,0", "line 2: the round trip from a to c is missing: 0 ms"),
-        ("a,a,0", "expected at least two places"),
+        (",a,b\na,0,4,5", "line 2: the row has more times (3) than there are columns (2)"),
+        (",a,A\na,0,4", "two locations are named \"A\""),
+        ("a b c\na 0 40 50\nb 0 60\nc 0", "line 3: 60 ms is too long for a round trip within b"),
+        ("a,b,4\nb,a,40", "line 1: the round trip from a to b is 4 ms, but 40 ms in the other direction"),
+        ("  a b c\na  42 30\nb 42  35\nc 30 35", "line 2: 42 ms is too long for a round trip within a"),
+        ("a,b,42\na,c,\"1,205\"\nb,c,900", "line 2: 1,205 is ambiguous: write 1205 or 1.205"),
+        (",a,b\na,0,40\nb,40,0\nSuma,40,40", "\"Suma\" has a row but no column"),
+        (",a,b,Rome\na,0,9,8\nb,9,0,7\nRoma,8,7,0", "\"Rome\" has a column but no row"),
+        (",a,b,c\na,,40,0\nb,40,,0", "\"c\" has a column but no row"),
+        ("a,b,40\na,c,0\nb,c,0", "line 2: the round trip from a to c seems to be missing: 0 ms"),
+        ("a,a,0", "expected at least two locations"),
     ] {
         let found = Network::from_round_trips(text).expect_err(text);
         assert!(found.starts_with(why), "{text:?}: {found}");
@@ -79,14 +79,16 @@ fn a_selection_needs_only_its_own_times() {
     assert_eq!((nodes, clients, network.way(2, 1)), (vec![0, 1, 1], vec![1, 0, 2], 100 * MILLISECOND));
     let left_out: Vec<_> = warnings.iter().filter_map(|warning| warning.split('"').nth(1)).collect();
     assert_eq!(left_out, ["Gap", "Bad", "Zero"]);
-    for (client, why) in [("Gap", "is missing"), ("Bad", "invalid time"), ("Zero", "0 ms"), ("Rome", "no place")] {
+    for (client, why) in
+        [("Gap", "is missing"), ("Bad", "invalid time"), ("Zero", "0 ms"), ("Rome", "unknown location")]
+    {
         assert!(select(text, "Bern, CH", client).unwrap_err().contains(why), "{client}");
     }
 }
 
 #[test]
 fn two_places_can_be_in_one_building() {
-    assert_eq!(select("a,b,0\na,c,40\nb,c,41", "", "").unwrap().warnings, ["the round trip from a to b takes 0 ms"]);
+    assert_eq!(select("a,b,0\na,c,40\nb,c,41", "", "").unwrap().warnings, ["the round trip from a to b is 0 ms"]);
 }
 
 #[test]
@@ -96,7 +98,7 @@ fn a_setting_selects_places_of_a_large_file() {
     std::fs::write(&file, pairs.join("\n")).unwrap();
     let set = |places: &str| Network::from_file(&format!("{}{places}", file.path().display())).unwrap();
     assert_eq!(set(":p140+p0").unwrap().one_way, [[0, 70 * MILLISECOND], [70 * MILLISECOND, 0]]);
-    assert!(set("").unwrap_err().ends_with(":A+B+C selects places"));
+    assert!(set("").unwrap_err().ends_with(&format!("write network={}:A+B+C", file.path().display())));
 }
 
 fn select(text: &str, nodes: &str, clients: &str) -> Result<Selection, String> {

@@ -51,7 +51,7 @@ async fn connect(config: &Config, node: NodeId) -> Result<Wire, ClientError> {
 
 impl Lines {
     pub(super) fn new(cluster: &Config, clients: Sender<Vec<Answer>>) -> Result<Self, String> {
-        let unable = |error| format!("cannot create connections: {error}");
+        let unable = |error| format!("cannot start the thread for the clients' connections: {error}");
         let runtime = Builder::new_current_thread().enable_all().build().map_err(unable)?;
         let (_open, closed) = oneshot::channel::<()>();
         let handle = runtime.handle().clone();
@@ -74,7 +74,7 @@ impl Lines {
             // If the machine stalls during the handshake, the node closes the connection. So there is a second attempt.
             let connected = || self.runtime.block_on(connect(&self.cluster, node));
             let wire = connected().or_else(|_| connected());
-            let wire = wire.map_err(|error| format!("{node} does not answer: {error}"))?;
+            let wire = wire.map_err(|error| format!("cannot connect to {node}: {error}"))?;
             *line.lock().expect("the lock is not poisoned") = Some(wire);
         }
         Ok(())

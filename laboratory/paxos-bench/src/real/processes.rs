@@ -55,20 +55,20 @@ impl Processes {
     /// When it does not run this protocol, or has no options for this setting.
     pub fn can(contender: &Contender, setting: &Setting) -> Result<(), String> {
         if contender.cluster.is_none() {
-            return Err(format!("paxos cluster does not run {}", contender.title));
+            return Err(format!("{} can't run as real processes", contender.display_title()));
         }
         check(contender, setting)?;
         let Setting { batch, timing, .. } = Setting::default();
         let waits = |Timing { heartbeat, election, retry, .. }: Timing| (heartbeat, election, retry);
         if setting.batch != batch {
-            return Err(format!("processes always have batches of at most {batch} commands"));
+            return Err(format!("real processes always use batches of at most {batch} commands"));
         }
         if 64 < setting.pipeline {
-            return Err("processes have a pipeline of at most 64 batches: use --on threads".into());
+            return Err("real processes support a pipeline of at most 64 batches. Use --on threads".into());
         }
         if waits(setting.timing) != waits(timing) {
-            return Err("processes always use the times of a local network: use --set to set timing.heartbeat=40ms, \
-                 timing.election=200ms..400ms and timing.retry=40ms..120ms"
+            return Err("real processes always use the timeouts for a local network. Use --set timing.heartbeat=40ms \
+                 --set timing.election=200ms..400ms --set timing.retry=40ms..120ms"
                 .into());
         }
         Ok(())
@@ -154,7 +154,7 @@ impl Cluster for Running {
         for node in self.config.nodes.keys() {
             if nodes.contains(*node) && self.supervisor.pid(*node).is_none() {
                 let started = self.supervisor.start(*node);
-                started.map_err(|error| format!("the nodes could not start: {error:#}"))?;
+                started.map_err(|error| format!("cannot start the nodes: {error:#}"))?;
             }
         }
         Ok(())
@@ -166,7 +166,7 @@ impl Cluster for Running {
             let Some(node) = self.next_event(end)? else { continue };
             let why = self.supervisor.cluster.last_words(node);
             if self.supervisor.cluster.cause(node) != Cause::PortTaken {
-                return Err(format!("the nodes could not start: {why}"));
+                return Err(format!("{node} exited while starting: {why}"));
             }
             thread::sleep(AGAIN);
             self.start(self.config.nodes.keys().copied().collect())?;
@@ -206,7 +206,7 @@ impl Cluster for Running {
         let (config, lost) = (self.config.clone(), self.lost.get(&node).cloned());
         let pid = self.supervisor.pid(node).filter(|_| self.ready.contains(node));
         Box::new(move || match (lost, pid) {
-            (Some(why), _) => Err(format!("{node} ended unexpectedly: {why}")),
+            (Some(why), _) => Err(format!("{node} exited unexpectedly: {why}")),
             (None, Some(pid)) => work(&config, node, pid),
             (None, None) => Ok(NOTHING),
         })
@@ -219,8 +219,8 @@ fn work(config: &Config, node: NodeId, pid: u32) -> Result<Traffic, String> {
     let asked = || ask(config, node, &Ask::Inspect, Instant::now() + STEP_TIMEOUT);
     let counters = match asked().or_else(|_| asked()) {
         Ok(Reply::Inspected(counters)) => counters,
-        Ok(_) => return Err(format!("{node} has sent an unexpected answer")),
-        Err(error) => return Err(format!("cannot read the counters of {node}: {error}")),
+        Ok(_) => return Err(format!("{node} sent an unexpected response when asked for its counters")),
+        Err(error) => return Err(format!("cannot read {node}'s counters: {error}")),
     };
     let Inspection { peers, syncs, sync_time, bytes_appended, .. } = *counters;
     let (messages, bytes) = peers.iter().fold((0, 0), |sum, peer| (sum.0 + peer.sent, sum.1 + peer.bytes_sent));

@@ -102,7 +102,7 @@ impl<P: StoreNode, M: Fn(NodeId) -> P> Cluster for Threads<'_, P, M> {
         let down = self.nodes.iter_mut().filter(|thread| thread.node.is_none() && nodes.contains(thread.id));
         for Thread { id, records, node, driving } in down {
             let mut peers = self.clients.nodes.clone();
-            let listen = peers.remove(id).expect("a member");
+            let listen = peers.remove(id).expect("every node has an address");
             let (timeouts, cluster) = (timeouts(&self.setting.timing), self.clients.cluster.clone());
             let config = Config {
                 identity: Identity { node: *id, cluster, membership: String::new(), protocol: String::new() },
@@ -117,7 +117,7 @@ impl<P: StoreNode, M: Fn(NodeId) -> P> Cluster for Threads<'_, P, M> {
             let stored = records.lock().0.clone();
             *driving = Driving::new(*id);
             let started = Node::start(config, (self.make)(*id), stored, records.clone(), driving.clone());
-            *node = Some(started.map_err(|error| format!("the nodes could not start: {error}"))?);
+            *node = Some(started.map_err(|error| format!("cannot start the nodes: {error}"))?);
         }
         Ok(())
     }

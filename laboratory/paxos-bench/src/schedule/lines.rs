@@ -35,7 +35,7 @@ fn check_comment(line: &str, header: Option<&Header>) -> Result<(), String> {
     let header = header.filter(|header| header.separates(line));
     let has_index = header.is_some_and(|header| header.columns[0].0 == Column::Unused);
     if has_index && line.strip_prefix('#').is_some_and(is_number) {
-        return Err("# can begin the number of this row, or a comment: remove it, or write a space after it".into());
+        return Err("# could start either a row number or a comment\nhelp: remove it, or add a space after it".into());
     }
     let cell = match header.and_then(|header| Some((header.fields(line)?, header.words(line)))) {
         Some((fields, words)) => fields.iter().find_map(|(_, field)| later_cell(field, &words)).map(str::to_owned),

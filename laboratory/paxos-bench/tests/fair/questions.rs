@@ -148,8 +148,8 @@ fn a_place_that_is_named_twice_gets_two_nodes() {
     assert_eq!(nodes("Ireland+Montreal+Montreal nodes=3").unwrap(), [0, 1, 1]);
     assert_eq!(nodes("Ireland+Ireland+Montreal+Montreal+Singapore").unwrap(), [0, 0, 1, 1, 2]);
     assert_eq!(nodes("Ireland+Montreal nodes=5").unwrap(), [0, 1, 0, 1, 0]);
-    assert!(nodes("Ireland+Montreal+Ireland nodes=5").unwrap_err().contains("places of 3 nodes"));
-    assert!(nodes("Ireland+Montreal+Montreal nodes=5").unwrap_err().contains("places of 3 nodes"));
+    assert!(nodes("Ireland+Montreal+Ireland nodes=5").unwrap_err().contains("locations of 3 nodes"));
+    assert!(nodes("Ireland+Montreal+Montreal nodes=5").unwrap_err().contains("locations of 3 nodes"));
 }
 
 #[test]
@@ -161,7 +161,7 @@ fn the_leader_can_be_a_place_or_the_best_node() {
     }
     assert_eq!(leader(&format!("leader=california {FILE}")), Ok(3));
     assert_eq!(leader("leader=best slow-node=1:20"), Ok(2));
-    assert!(leader(&format!("leader=Singapore {FILE}")).unwrap_err().contains("this place has no node"));
+    assert!(leader(&format!("leader=Singapore {FILE}")).unwrap_err().contains("there is no node in this location"));
     assert!(leader(&format!("leader=Atlantis {FILE}")).unwrap_err().contains("Ireland; Montreal; California"));
     assert!(leader("leader=best nodes=[0,7]").is_err());
 }

@@ -81,12 +81,12 @@ fn an_index_and_other_statistics_are_left_out() {
 #[test]
 fn an_unclear_file_is_refused_or_has_a_warning() {
     for (text, why) in [
-        ("a,b,70,80,99\na,c,1,2,3", "line 1: a pair has several numbers"),
-        ("from,to,monday,tuesday\na,b,70,80", "line 1: it is unclear which column"),
-        ("from,to,min,avg\na,b,70,5,80,5", "line 2: 6 fields, but the header has only 4"),
-        ("from,to,min,avg\na,b,7,8\n,c,7,8", "line 3: expected the names of two places"),
-        ("from;to;us\na;b;136.000", "line 2: 136.000 can mean two numbers"),
-        ("from;to;us\na;b;136,000", "line 2: 136,000 can mean two numbers"),
+        ("a,b,70,80,99\na,c,1,2,3", "line 1: found several numbers for one pair"),
+        ("from,to,monday,tuesday\na,b,70,80", "line 1: cannot tell which column"),
+        ("from,to,min,avg\na,b,70,5,80,5", "line 2: found 6 fields, but the header has only 4"),
+        ("from,to,min,avg\na,b,7,8\n,c,7,8", "line 3: expected two location names"),
+        ("from;to;us\na;b;136.000", "line 2: 136.000 is ambiguous"),
+        ("from;to;us\na;b;136,000", "line 2: 136,000 is ambiguous"),
         ("a,b,80000", "line 1: invalid time \"80000\": expected at most 60000 ms. If the times are in microseconds"),
     ] {
         let found = read(text).expect_err(text);

@@ -58,10 +58,10 @@ fn each_example_of_the_reference_is_read_and_written() {
 #[test]
 fn an_error_names_its_line_and_its_cause() {
     for (lines, why) in [
-        ("\n1s crash 5", r#"line 2: there is no node "5": expected nodes from 1 to 4"#),
-        ("1s crush 2", r#"line 1: there is no fault "crush": expected one of crash, crash-leader,"#),
+        ("\n1s crash 5", r#"line 2: unknown node "5": expected a node from 1 to 4"#),
+        ("1s crush 2", r#"line 1: unknown fault "crush": expected one of crash, crash-leader,"#),
         ("1s crash 2 3", r#"line 1: invalid fault "crash 2 3": expected crash N, such as crash 2"#),
-        ("1s heal 1 2", r#"line 1: invalid fault "heal 1 2": expected heal alone"#),
+        ("1s heal 1 2", r#"line 1: invalid fault "heal 1 2": expected heal without arguments"#),
         ("1s cut 2 n2", "line 1: cut needs two different nodes"),
         ("1s slow 2 1.5", r#"line 1: invalid factor "1.5""#),
         ("1s slow-link 2 10mb/s", "line 1: expected a speed"),
@@ -69,11 +69,11 @@ fn an_error_names_its_line_and_its_cause() {
         ("at start crash-leader\n1s crash 2", r#"line 1: invalid time "start""#),
         ("t=500ms crash n2\n1s restart", r#"line 1: invalid time "t""#),
         ("time,fault\n500,crash 2", r#"line 2: invalid time "500": expected a time with its unit"#),
-        ("1,500ms crash 2", r#"line 1: invalid time "1,500ms": 1,500 can mean two numbers"#),
+        ("1,500ms crash 2", r#"line 1: invalid time "1,500ms": 1,500 is ambiguous"#),
         ("2,1s,crash,2", r#"line 1: invalid time "2""#),
         ("1s crash 2\n+1s restart", r#"line 2: invalid time "+1s""#),
         ("1s", r#"line 1: invalid fault "1s": expected a time and a fault"#),
-        ("time (ms),fault,node\n#REF!,crash,1\n900,heal", "line 2: #REF! looks like an error of a spreadsheet"),
+        ("time (ms),fault,node\n#REF!,crash,1\n900,heal", "line 2: #REF! looks like a spreadsheet error"),
         ("time;fault\n1s;heal\n#NV;crash 1", "line 3: #NV looks like"),
         ("#####,crash,1\n1s,heal", "line 1: ##### looks like"),
         ("1s crash 2\n2s restart #DIV/0!", "line 2: #DIV/0! looks like"),
@@ -86,8 +86,8 @@ fn an_error_names_its_line_and_its_cause() {
         ("#REF !;crash;1", "line 1: #REF ! looks like"),
         ("#NV crash 1", "line 1: #NV looks like"),
         ("node,time,fault\n#n/a,1s,crash", "line 2: #n/a looks like"),
-        ("no,time,fault\n#1,1s,crash 2\n2,2s,restart", "line 2: # can begin the number of this row"),
-        ("1s heal\n4100ms heal", "line 2: at 4100ms the run is over"),
+        ("no,time,fault\n#1,1s,crash 2\n2,2s,restart", "line 2: # could start either a row number"),
+        ("1s heal\n4100ms heal", "line 2: the run has already ended at 4100ms"),
     ] {
         let found = faults(lines).expect_err(lines);
         assert!(found.starts_with(why), "{lines:?}: {found}");

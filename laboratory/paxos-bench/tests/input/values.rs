@@ -36,11 +36,11 @@ fn a_value_that_would_be_misread_is_refused() {
         ("batch=1m", "expected a whole number"),
         ("workload.payload=4us", "bytes"),
         ("workload.arrivals=poisson:5ms", "per second"),
-        ("value=4,000", "a comma separates several values"),
-        ("rate=10,000", "a comma separates several values"),
+        ("value=4,000", "a comma separates values"),
+        ("rate=10,000", "a comma separates values"),
         ("clients=2.5", "expected a whole number"),
         ("timing.election=300ms", "a range"),
-        (r#"network={"regions":["a"],"one_way":[[1000]],"jitter":0,"loss":5}"#, r#"there is no setting "loss""#),
+        (r#"network={"regions":["a"],"one_way":[[1000]],"jitter":0,"loss":5}"#, r#"unknown setting "loss""#),
     ] {
         let found = asked("multi", change, None).expect_err(change);
         assert!(found.contains(why), "{change}: {found}");
@@ -51,7 +51,7 @@ fn a_value_that_would_be_misread_is_refused() {
 #[test]
 fn a_value_that_may_be_misread_has_a_warning() {
     let warnings = |change| asked("multi", change, None).expect(change).1.concat();
-    assert!(warnings("reads=0.5").starts_with("reads=0.5 means 0.5 %"));
+    assert!(warnings("reads=0.5").starts_with("reads=0.5 means 0.5%"));
     assert!(warnings("network.jitter=1ms,2").starts_with("network.jitter=2 means 2 nanoseconds"));
     assert!(warnings("costs.sync=[1,2]").contains("nanoseconds"));
     assert_eq!(warnings("reads=0.5%&network.jitter=0&costs.sync=1..2ms"), "");

@@ -26,7 +26,7 @@ use crate::{Application, Disk, Load, Node, Outcome, counters::Counters};
 pub fn run<N: Node<Message: Encoded>>(load: Load, dir: &Path) -> Outcome {
     let counters = Arc::new(Counters::default());
     let progress: Arc<[AtomicU64]> = (0..load.cell.0).map(|_| AtomicU64::new(0)).collect();
-    let ends = wire::connect(load.cell.0, &counters).expect("sockets on loopback");
+    let ends = wire::connect(load.cell.0, &counters).expect("loopback sockets should be available");
     thread::scope(|scope| {
         let (mut nodes, mut inboxes) = (Vec::new(), Vec::new());
         for (id, (net, streams)) in ends.into_iter().enumerate() {
@@ -83,7 +83,7 @@ impl<N: Node<Message: Encoded>> Driver<N> {
     /// Becomes the leader, and lets the clients begin.
     fn elect(&mut self) {
         while !self.node.leads() {
-            assert!(self.last.elapsed() < LONGEST_STALL, "the library has not elected a leader");
+            assert!(self.last.elapsed() < LONGEST_STALL, "the library did not elect a leader in time");
             self.node.campaign();
             self.carry_out();
             while !self.node.leads() && (self.node.has_more() || self.take(ANSWER) == Taken::Something) {

@@ -30,22 +30,26 @@ pub fn ideal(load: Load, dir: &Path) -> Outcome {
     let (_, payload, in_flight) = load.cell;
     let (asked, answered) = (in_flight * payload + WORDS, WORDS);
     let rounds = load.commands / in_flight;
-    let (mut leader, mut follower) = pair().expect("sockets on loopback");
-    let mut file = File::options().append(true).create_new(true).open(dir.join("ideal")).expect("a new file");
+    let (mut leader, mut follower) = pair().expect("loopback sockets should be available");
+    let mut file = File::options()
+        .append(true)
+        .create_new(true)
+        .open(dir.join("ideal"))
+        .expect("creating the file should succeed");
     thread::scope(|scope| {
         scope.spawn(move || {
             let (mut bytes, answer) = (vec![0; asked], vec![0; answered]);
             while follower.read_exact(&mut bytes).is_ok() {
-                file.write_all(&bytes).expect("a disk that works");
-                file.sync_data().expect("a disk that works");
-                follower.write_all(&answer).expect("a leader that waits");
+                file.write_all(&bytes).expect("writing to the disk should succeed");
+                file.sync_data().expect("writing to the disk should succeed");
+                follower.write_all(&answer).expect("the leader should still be connected");
             }
         });
         let (question, mut answer) = (vec![7; asked], vec![0; answered]);
         let mut round = || {
             let start = Instant::now();
-            leader.write_all(&question).expect("a follower that lives");
-            leader.read_exact(&mut answer).expect("a follower that lives");
+            leader.write_all(&question).expect("the follower should still be connected");
+            leader.read_exact(&mut answer).expect("the follower should still be connected");
             start.elapsed()
         };
         for _ in 0..load.warm_up() / in_flight {

@@ -103,7 +103,7 @@ impl Node for Omni {
 
     fn offer(&mut self, entries: Vec<Bytes>) {
         for entry in entries {
-            self.library.append(Carrier(entry)).expect("no change of members");
+            self.library.append(Carrier(entry)).expect("the membership never changes");
         }
     }
 
@@ -127,7 +127,9 @@ impl Node for Omni {
             let decided = self.library.read_decided_suffix(self.read).expect("decided entries can be read");
             self.read += decided.len();
             for entry in decided {
-                let LogEntry::Decided(Carrier(entry)) = entry else { panic!("there are only commands") };
+                let LogEntry::Decided(Carrier(entry)) = entry else {
+                    panic!("found a log entry that is not a decided command")
+                };
                 application.apply(&entry);
             }
         }

@@ -139,7 +139,7 @@ impl<L: Log, N: Net<L::Message>> Environment<L> for Around<'_, L::Message, N> {
                 Output::Chosen { value: Entry::Noop, .. } => {}
                 Output::Leads { .. } => *self.leads = true,
                 Output::Follows { .. } => *self.leads = false,
-                other => panic!("no read or snapshot is asked for, and no command is refused: {other:?}"),
+                other => panic!("unexpected output: {other:?}"),
             }
         }
     }

@@ -53,7 +53,7 @@ impl Node for RaftIo {
             match action {
                 Action::Send { to, message } => net.send([to as usize], message),
                 Action::Apply { command, .. } => application.apply(&command),
-                other => panic!("no snapshot, read or change of members is asked for: {other:?}"),
+                other => panic!("unexpected action: {other:?}"),
             }
         }
     }

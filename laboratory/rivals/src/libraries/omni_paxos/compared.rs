@@ -92,7 +92,9 @@ impl Process for OmniLog {
             }
             Event::Receive { message, .. } => library.handle_incoming(decode_long(&message).expect(CODED)),
             Event::Request(Request::Propose(batch)) => {
-                library.append(Carrier(encode_long(&batch).expect(CODED).into())).expect("no change of members");
+                library
+                    .append(Carrier(encode_long(&batch).expect(CODED).into()))
+                    .expect("the membership never changes");
             }
             Event::Request(Request::Campaign) => library.try_become_leader(),
             Event::Request(_) => {}
@@ -109,7 +111,9 @@ impl Process for OmniLog {
         }
         let decided = (*delivered < library.get_decided_idx()).then(|| library.read_decided_suffix(*delivered));
         for entry in decided.flatten().unwrap_or_default() {
-            let LogEntry::Decided(Carrier(bytes)) = entry else { panic!("there are only commands") };
+            let LogEntry::Decided(Carrier(bytes)) = entry else {
+                panic!("found a log entry that is not a decided command")
+            };
             let value = Entry::Command(decode_long(&bytes).expect(CODED));
             out.emit(Output::Chosen { slot: Slot(*delivered as u64), value });
             *delivered += 1;
@@ -135,7 +139,7 @@ impl Process for OmniLog {
     }
 
     fn checkpoint(&self) -> Vec<Vec<u8>> {
-        unreachable!("the comparison keeps all records of a protocol from outside")
+        unreachable!("the comparison keeps all the records of an external protocol")
     }
 }
 
