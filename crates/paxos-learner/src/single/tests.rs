@@ -115,7 +115,7 @@ fn a_learner_of_one_decision_has_no_records() {
 }
 
 #[test]
-#[should_panic(expected = "Agreement")]
+#[should_panic(expected = "Agreement: ")]
 fn a_learner_stops_at_a_second_value() {
     let mut learner = learner();
     receive(&mut learner, NodeId(2), Message::Learn { value: 'a' });
