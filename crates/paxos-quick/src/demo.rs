@@ -3,7 +3,10 @@
 //! `log.rs` has the replicated store whose leader is killed under load. `basic.rs` has a single decision, message by
 //! message. This file has the code that both demonstrations share: how they end, and what happens if a port is taken.
 
-use std::process::{ExitCode, ExitStatus};
+use std::{
+    fmt::Display,
+    process::{ExitCode, ExitStatus},
+};
 
 use anyhow::anyhow;
 use paxos_process::NodeId;
@@ -60,7 +63,10 @@ impl Demo {
 }
 
 /// The error when another program uses the port of a node.
-const PORT_TAKEN: &str = "another program uses a port of this cluster";
+const PORT_TAKEN: &str = "another program is using one of this cluster's ports";
+
+/// The advice when a node cannot be restarted because its port is taken.
+const RUN_AGAIN: &str = "help: run the demo again (if you used --data, specify a new directory)";
 
 /// Returns `true` if the nodes are ready, and `false` if another program uses the port of one of them. Any other error
 /// is returned.
@@ -76,5 +82,21 @@ fn ended(node: NodeId, status: ExitStatus, cause: Cause, last_words: &str) -> an
     if cause == Cause::PortTaken {
         return anyhow::Error::msg(PORT_TAKEN);
     }
-    anyhow!("{node} ended unexpectedly ({status}): {}", last_words.trim())
+    anyhow!("{node} exited unexpectedly ({status}): {}", last_words.trim())
+}
+
+/// A number followed by a noun in the singular or the plural, such as `1 key` or `2 keys`.
+fn counted<N: Display + PartialEq + From<u8>>(number: N, noun: &str) -> String {
+    let ending = if number == N::from(1_u8) { "" } else { "s" };
+    format!("{number} {noun}{ending}")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_one_takes_the_singular() {
+        assert_eq!([0_u64, 1, 2].map(|number| counted(number, "key")), ["0 keys", "1 key", "2 keys"]);
+    }
 }

@@ -23,7 +23,7 @@ use paxos_server::{
 use paxos_text::{lines, read};
 use serde_json::Value;
 
-use super::{Directory, Interrupted, ended, is_started, screen::Screen};
+use super::{Directory, Interrupted, RUN_AGAIN, counted, ended, is_started, screen::Screen};
 use crate::output::invalid;
 
 mod cluster;
@@ -97,7 +97,7 @@ impl Basic {
         if let Some(kept) = directory.kept()
             && !self.json
         {
-            screen.line(&format!("Kept in {}: the data of the nodes", kept.display()))?;
+            screen.line(&format!("The nodes' data is kept in {}", kept.display()))?;
         }
         Ok(ExitCode::from(verdict.checks.code()))
     }
@@ -115,7 +115,7 @@ impl Basic {
             values => values.iter().map(String::as_str).collect(),
         };
         if words.is_empty() || CLIENTS < words.len() {
-            return Err(format!("expected 1 to {CLIENTS} values, found {}", words.len()));
+            return Err(format!("expected 1 to {CLIENTS} values to propose, but got {}", words.len()));
         }
         words.into_iter().map(str::parse).collect()
     }
@@ -136,7 +136,7 @@ impl Run {
         let clients = values.len();
         self.screen.heading(
             "Three nodes start",
-            "Each node is a process with its own data directory. No node has a special role.",
+            "Each node is a separate process with its own data directory. None of them has a special role.",
         )?;
         self.start(&NODES)?;
 
@@ -144,9 +144,9 @@ impl Run {
             if clients == 1 { "A client proposes a value" } else { "Clients propose values at the same time" };
         self.screen.heading(
             all_at_once,
-            "The proposer with the highest ballot gets the promises. A proposer that is refused tries again\n   \
-             with a higher ballot. If the promises report votes, it must propose the value with the highest\n   \
-             ballot instead of its own.",
+            "A proposer first asks for promises, and retries with a higher ballot if it is refused. If the\n   \
+             promises report votes, it must propose the value of the highest-ballot vote instead of its own.\n   \
+             Each message is shown with its phase, sender and receiver. b1.2 is n2's ballot in round 1.",
         )?;
         for (client, value) in values.iter().enumerate() {
             let (name, node) = (client + 1, asked_by(client));
@@ -158,31 +158,34 @@ impl Run {
         self.watch("a promise from n3", |progress| progress.promised_by.contains(&N3))?;
 
         self.screen.heading(
-            "n3 is killed after its promise",
-            "It gets SIGKILL. The other two nodes are still a majority, so they can decide.",
+            "n3 is killed after making a promise",
+            "The demo sends it SIGKILL. The other two nodes are a majority, so they can still choose a value.",
         )?;
         self.nodes.kill(N3);
-        self.watch("the clients' answers", |progress| progress.answers.len() == clients)?;
-        self.watch("n1 and n2 to learn", |progress| [N1, N2].iter().all(|node| progress.reports.contains_key(node)))?;
+        self.watch("the clients to get their responses", |progress| progress.answers.len() == clients)?;
+        self.watch("n1 and n2 to learn the chosen value", |progress| {
+            [N1, N2].iter().all(|node| progress.reports.contains_key(node))
+        })?;
         for (client, output) in &self.tally.progress.answers {
             let (name, node) = (client + 1, asked_by(*client));
-            self.screen.line(&format!("  client {name} receives the answer of {node}: {output}"))?;
+            self.screen.line(&format!("  client {name} gets a response from {node}: {output}"))?;
         }
 
         self.screen.heading(
-            "n3 starts again with its data",
-            "It had written its promise to disk before it sent it. So it still keeps this promise.",
+            "n3 is restarted from its disk",
+            "n3 wrote its promise to disk before sending it, so it still keeps that promise. A client now\n   \
+             asks each node which value is chosen.",
         )?;
         self.start(&[N3])?;
         let learned = self.learn([N1, N2, N3])?;
 
         self.screen.heading(
-            "All nodes stop, and start again from disk",
-            "No node has stored which value was chosen, but a majority has stored its votes. Any node that\n   \
-             asks a majority finds the value again. n3 asks first.",
+            "All nodes are stopped and restarted from disk",
+            "No node has stored which value was chosen, but a majority of them have stored their votes. Any\n   \
+             node can therefore recover the value by asking a majority. n3 goes first.",
         )?;
         if let Some(node) = self.nodes.stop().first() {
-            bail!("{node} did not stop in time");
+            bail!("timed out waiting for {node} to stop");
         }
         self.start(&NODES)?;
         let relearned = self.learn([N3, N1, N2])?;
@@ -207,8 +210,8 @@ impl Run {
             nodes.iter().for_each(|node| self.nodes.kill(*node));
         }
         match nodes {
-            [node] => bail!("another program uses the port of {node}: try again"),
-            _ => bail!("found no free ports on 127.0.0.1 in {ATTEMPTS} attempts"),
+            [node] => bail!("cannot restart {node}: another program is using its port\n{RUN_AGAIN}"),
+            _ => bail!("cannot start the nodes: a port on 127.0.0.1 was already in use in all {ATTEMPTS} attempts"),
         }
     }
 
@@ -218,14 +221,13 @@ impl Run {
             self.watch(&format!("{node} to be ready"), |progress| progress.ready.contains_key(&node))?;
             let address = self.nodes.cluster.addresses[&node];
             let memory = match self.tally.progress.ready[&node] {
-                0 => "no records yet".into(),
-                1 => "1 record to replay".into(),
-                records => format!("{records} records to replay"),
+                0 => "no records on disk yet".into(),
+                records => format!("{} replayed from disk", counted(records, "record")),
             };
-            self.screen.line(&format!("  {node} at {address} with {memory}"))?;
+            self.screen.line(&format!("  {node} at {address}, {memory}"))?;
         }
         let links = NODES.len() * (NODES.len() - 1);
-        self.watch("the nodes to connect with each other", |progress| progress.links.len() == links)
+        self.watch("the nodes to connect to each other", |progress| progress.links.len() == links)
     }
 
     /// Asks the nodes what is chosen, one after the other.
@@ -240,7 +242,7 @@ impl Run {
             self.watch(&format!("{node} to report the chosen value"), |progress| {
                 progress.learned.is_some() && before < reports(progress)
             })?;
-            let value = self.tally.progress.learned.take().context("the answer of the node is missing")?;
+            let value = self.tally.progress.learned.take().context("the node's response is missing")?;
             self.screen.line(&format!("  {node} reports that {:?} is chosen", value.to_string()))?;
             learned.push(value);
         }
@@ -253,9 +255,9 @@ impl Run {
         let deadline = deadline();
         while !enough(&self.tally.progress) {
             if deadline <= Instant::now() {
-                bail!("while waiting for {what}: timeout after {STEP_TIMEOUT:?}");
+                bail!("timed out after {STEP_TIMEOUT:?} waiting for {what}");
             }
-            self.next_event().with_context(|| format!("while waiting for {what}"))?;
+            self.next_event().with_context(|| format!("the demo stopped while waiting for {what}"))?;
         }
         Ok(())
     }
@@ -263,7 +265,7 @@ impl Run {
     /// Handles the answers to clients, and at most one event of the nodes.
     fn next_event(&mut self) -> anyhow::Result<()> {
         for (client, answer) in self.answers.try_iter() {
-            self.tally.answered(client, answer.context("a client got no answer")?);
+            self.tally.answered(client, answer.context("a client's request failed")?);
         }
         match self.nodes.next_event(Instant::now() + BETWEEN_LOOKS)? {
             None | Some(Event::Ready { .. }) => {}

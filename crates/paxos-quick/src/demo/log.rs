@@ -82,7 +82,7 @@ impl Log {
             verdict.show(&facts, &mut screen)?;
             if let Some(kept) = directory.kept() {
                 let (kept, paxos) = (kept.display().to_string(), called());
-                screen.line(&format!("Kept in {kept}: the data and the logs of the nodes, and the client history."))?;
+                screen.line(&format!("The nodes' data and logs, and the client history, are kept in {kept}"))?;
                 screen.line(&format!("To run this cluster again: {paxos} cluster --cluster {}", quoted(&kept)))?;
             }
         }
@@ -103,7 +103,9 @@ impl Log {
             given.push(line.parse().map_err(|error| format!("{name}: line {number}: {error}"))?);
         }
         if given.is_empty() {
-            return Err(format!("expected at least one command, but {name} has none"));
+            return Err(format!(
+                "{name} contains no commands\nhelp: write one command per line, such as `put colour blue`"
+            ));
         }
         Ok(given)
     }
@@ -112,7 +114,9 @@ impl Log {
 /// Reads all of stdin, or fails if it is too long. If the text were cut off, its last command could be a different one.
 fn text_of(stdin: impl Read) -> io::Result<String> {
     read(stdin, LONGEST).map_err(|error| match error.kind() {
-        io::ErrorKind::FileTooLarge => io::Error::other(format!("{error}: put the commands into a file")),
+        io::ErrorKind::FileTooLarge => {
+            io::Error::other(format!("{error}\nhelp: put the commands in a file and pass its name instead of -"))
+        }
         _ => error,
     })
 }

@@ -10,7 +10,7 @@ use paxos_process::NodeId;
 use paxos_server::logging::colours;
 use serde_json::Value;
 
-use crate::checks::Checks;
+use crate::{checks::Checks, output::UNDECIDED};
 
 /// Standard output, or no output.
 pub(super) struct Screen {
@@ -64,9 +64,14 @@ impl Screen {
         }
     }
 
-    /// Prints the verdict, with `more` after its word, and the result of each check.
+    /// Prints the verdict followed by `more`, and then the result of each check. Scripts look for `Verdict: held`.
     pub(super) fn verdict(&mut self, checks: &Checks, more: &str) -> anyhow::Result<()> {
-        let title = self.styled(BOLD, &format!("Verdict: {}{more}", checks.word()));
+        let meaning = match checks.code() {
+            0 => "all checks passed",
+            UNDECIDED => "the client history was too hard to check",
+            _ => "at least one check failed",
+        };
+        let title = self.styled(BOLD, &format!("Verdict: {} ({meaning}){more}", checks.word()));
         self.line(&format!("\n{title}"))?;
         checks.lines().try_for_each(|check| self.line(&check))
     }

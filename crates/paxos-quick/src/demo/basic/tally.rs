@@ -128,7 +128,9 @@ impl Tally {
         let elections: Vec<_> = self.votes.iter().filter(|(_, voters)| NODES.len() / 2 < voters.len()).collect();
         let decided: BTreeSet<_> = elections.iter().map(|((_, value), _)| value.as_str()).collect();
         let first = elections.first().map(|((ballot, _), voters)| {
-            format!("{ballot}: {}", voters.iter().map(NodeId::to_string).collect::<Vec<_>>().join(" "))
+            let mut voters: Vec<_> = voters.iter().map(NodeId::to_string).collect();
+            let last = voters.pop().unwrap_or_default(); // a majority has at least two nodes
+            format!(" ({} and {last} in {ballot})", voters.join(", "))
         });
         let ballots: BTreeSet<_> = self.opened.iter().map(|(ballot, _)| ballot).collect();
         let mut checks = Checks::default();
@@ -139,19 +141,22 @@ impl Tally {
         checks.add(
             decided.len() == 1 && decided.first().copied() == chosen.as_ref().map(Decree::as_str),
             format!(
-                "Agreement: a majority voted for this value in one ballot ({}), and for no other value",
+                "Agreement: a majority voted for this value in one ballot{}, and for no other value",
                 first.unwrap_or_default()
             ),
         );
         checks
             .add(self.proposed.values().all(|values| values.len() == 1), "OneValuePerBallot: no ballot had two values");
-        checks.add(ballots.len() == self.opened.len(), "no node used a ballot again after a restart");
+        checks.add(ballots.len() == self.opened.len(), "no node reused a ballot after a restart");
         checks.add(
             answers.len() == proposed.len() && answers.values().all(agreed),
             format!("every client received this value ({} of {})", answers.len(), proposed.len()),
         );
-        checks.add(told(learned), "all three nodes know this value, also the node that was killed");
-        checks.add(told(relearned), "ChosenStaysChosen: all three nodes know it after a restart from disk");
+        checks.add(told(learned), "all three nodes know this value, including the one that was killed");
+        checks.add(
+            told(relearned),
+            "ChosenStaysChosen: all three nodes report the same value after restarting from disk",
+        );
         Verdict {
             chosen,
             proposed: proposed.to_vec(),
@@ -176,10 +181,14 @@ pub(super) struct Verdict {
 impl Verdict {
     pub(super) fn show(&self, screen: &mut Screen) -> anyhow::Result<()> {
         let chosen = self.chosen.as_ref().map(Decree::to_string);
-        screen.verdict(&self.checks, &format!("; chosen: {:?}", chosen.unwrap_or_default()))?;
+        screen.verdict(&self.checks, &format!(". Chosen value: {:?}", chosen.unwrap_or_default()))?;
         let phases: Vec<_> =
             Phase::ALL.iter().map(|phase| format!("{phase} {}", self.messages[phase.name()])).collect();
-        screen.line(&format!("  Messages by phase: {}. Ballots: {}.", phases.join(", "), self.ballots.join(" ")))?;
+        screen.line(&format!(
+            "  Messages by phase: {}. Ballots started: {}.",
+            phases.join(", "),
+            self.ballots.join(", ")
+        ))?;
         screen.line(&format!("  Total time: {:.1} s.", self.took.as_secs_f64()))
     }
 

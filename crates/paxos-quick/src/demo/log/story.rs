@@ -16,7 +16,7 @@ use paxos_server::{
 };
 
 use super::{
-    super::{Interrupted, ended, is_started, screen::Screen},
+    super::{Interrupted, RUN_AGAIN, counted, ended, is_started, screen::Screen},
     verdict::{Facts, Given, Kill},
 };
 use crate::{
@@ -47,15 +47,25 @@ impl Story {
         let log = self.supervisor.cluster.protocol.title();
         self.screen.heading(
             "The nodes start",
-            &format!("Each node is a process with its own data directory. The nodes elect a leader with {log}."),
+            &format!(
+                "Each node is a separate process with its own data directory. The nodes elect a leader and\n   \
+                 replicate a key-value store with {log}."
+            ),
         )?;
         self.start_all()?;
 
         let commands = given.len();
-        let what = if commands == 0 { String::new() } else { format!(", first the {commands} given commands") };
+        let who =
+            if clients == 1 { "1 client reads and writes".into() } else { format!("{clients} clients read and write") };
+        let what = if commands == 0 {
+            String::new()
+        } else {
+            format!(", starting with your {}", counted(commands, "command"))
+        };
         self.screen.heading(
-            &format!("{clients} clients write and read{what}"),
-            "A write is acknowledged when a majority has it on disk. All requests and answers are recorded.",
+            &format!("{who}{what}"),
+            "A write is acknowledged once a majority of the nodes has it on disk. Every request and response\n   \
+             is recorded in a client history, which is checked at the end.",
         )?;
         let keys: BTreeSet<String> = given.iter().map(|step| step.key.clone()).collect();
         let mix = Mix { prefix: free_prefix(&keys), ..Mix::of_every_kind(KEYS, 64) };
@@ -75,31 +85,35 @@ impl Story {
         seen.add(load.join()?);
         self.bar.finish_and_clear();
         let [p50, p99] = [50.0, 99.0].map(|percent| seen.percentile(percent).as_secs_f64() * 1e3);
-        let (answered, rate) = (seen.answered, seen.rate());
-        self.screen
-            .line(&format!("  {answered} operations, {rate:.0} per second; p50 {p50:.1} ms, p99 {p99:.1} ms"))?;
+        let (answered, rate) = (counted(seen.answered, "operation"), seen.rate());
+        self.screen.line(&format!(
+            "  {answered} completed ({rate:.0} per second), with latencies of {p50:.1} ms (p50) and {p99:.1} ms (p99)"
+        ))?;
         self.restart(seen, clients, given, killed)
     }
 
     /// The last step: all nodes stop and start again, and a client reads every key. Returns the facts for the verdict.
     fn restart(&mut self, seen: Seen, clients: u64, given: Given, kills: Vec<Kill>) -> anyhow::Result<Facts> {
         self.screen.heading(
-            "All nodes stop, and start again from disk",
-            "A client reads every key. All acknowledged writes must still be there, and all nodes must have the\n   \
-             same state.",
+            "All nodes are stopped and restarted from disk",
+            "A client then reads every key. All acknowledged writes must still be there, and all nodes must\n   \
+             have the same state.",
         )?;
         self.supervisor.stop();
         self.start_all()?;
         let reads = reads(&seen.history);
-        let count = reads.len();
+        let keys = counted(reads.len(), "key");
         let (last, _) = self.work_off(1, clients, reads)?;
         self.bar.finish_and_clear();
         let state = self.wait(|| 0, |story| same_state(&story.inspect()))?;
         self.screen.line(&match state {
-            Some((digest, slot)) => {
-                format!("  {count} keys read; all nodes have the same state, {digest:016x} at slot {slot}")
+            Some((digest, slots)) => {
+                format!(
+                    "  {keys} read; all nodes report the state digest {digest:016x} after {}",
+                    counted(slots, "slot")
+                )
             }
-            None => format!("  {count} keys read; the nodes do not have the same state after {LONGEST_STALL:?}"),
+            None => format!("  {keys} read; after {LONGEST_STALL:?}, the nodes still don't all report the same state"),
         })?;
         self.supervisor.stop();
         let mut history = seen.history.clone();
@@ -122,15 +136,15 @@ impl Story {
                 for &node in &nodes {
                     let address = self.supervisor.cluster.members[&node];
                     let pid = self.supervisor.pid(node).unwrap_or(0);
-                    self.screen.line(&format!("  {node} at {address}, process {pid}"))?;
+                    self.screen.line(&format!("  {node} at {address}, PID {pid}"))?;
                 }
                 let (leader, ballot) = self.leader_other_than(None)?;
-                return self.screen.timed(&format!("{leader} leads in {ballot}"));
+                return self.screen.timed(&format!("{leader} is the leader (ballot {ballot})"));
             }
             nodes.iter().for_each(|node| self.supervisor.kill(*node));
             self.supervisor.cluster.move_to_free_ports()?;
         }
-        bail!("found no free ports on 127.0.0.1 in {ATTEMPTS} attempts")
+        bail!("cannot start the nodes: a port on 127.0.0.1 was already in use in all {ATTEMPTS} attempts")
     }
 
     /// Kills the leader, waits for a new one, and starts the killed node again.
@@ -138,8 +152,9 @@ impl Story {
         let (victim, _) = self.leader_other_than(None)?;
         self.screen.heading(
             &format!("The leader, {victim}, is killed under load"),
-            "It gets SIGKILL. Its connections close, so the other nodes elect a new leader. Clients send\n   \
-             their requests again, and no write is applied twice.",
+            "The demo sends it SIGKILL. The other nodes see its connections close and elect a new leader.\n   \
+             Clients retry their requests, but no write is applied twice. The killed node is then\n   \
+             restarted and catches up.",
         )?;
         let killed = load.now();
         self.supervisor.kill(victim);
@@ -147,8 +162,8 @@ impl Story {
         self.screen.timed(&format!("{victim} is dead"))?;
         let (leader, ballot) = self.leader_other_than(Some(victim))?;
         let elected = load.now();
-        self.screen.timed(&format!("{leader} leads in {ballot}"))?;
-        self.watch("a write to be acknowledged again", |_| (elected < load.acknowledged()).then_some(()))?;
+        self.screen.timed(&format!("{leader} is the new leader (ballot {ballot})"))?;
+        self.watch("the new leader to acknowledge a write", |_| (elected < load.acknowledged()).then_some(()))?;
         self.bring_back(victim)?;
         let goal =
             self.inspect().get(&leader).and_then(|found| found.as_ref().ok()).map_or(0, |found| found.status.applied.0);
@@ -156,7 +171,8 @@ impl Story {
             let applied = story.inspect().get(&victim)?.as_ref().ok()?.status.applied.0;
             (goal <= applied).then_some(applied)
         })?;
-        self.screen.timed(&format!("{victim} is back, and has caught up to slot {caught_up}"))?;
+        self.screen
+            .timed(&format!("{victim} is back and has caught up ({} applied)", counted(caught_up, "log slot")))?;
         Ok(Kill { victim, leader, ballot, killed, elected })
     }
 
@@ -166,14 +182,13 @@ impl Story {
         let end = Instant::now() + LONGEST_STALL;
         loop {
             self.supervisor.start(node)?;
-            let ready =
-                self.watch("the killed node to be ready again", |story| story.ready.contains(&node).then_some(()));
+            let ready = self.watch("the killed node to restart", |story| story.ready.contains(&node).then_some(()));
             if is_started(ready)? {
                 return Ok(());
             }
             if end <= Instant::now() {
                 let address = self.supervisor.cluster.members[&node];
-                bail!("another program uses {address}, the address of {node}: try again");
+                bail!("cannot restart {node}: another program is using its address, {address}\n{RUN_AGAIN}");
             }
             thread::sleep(BETWEEN_ATTEMPTS);
         }
@@ -181,7 +196,7 @@ impl Story {
 
     /// Waits for a leader, and returns it with its ballot. The node `dead` does not count.
     fn leader_other_than(&mut self, dead: Option<NodeId>) -> anyhow::Result<(NodeId, String)> {
-        self.watch("a leader", |story| {
+        self.watch("a leader to be elected", |story| {
             let inspected = story.inspect();
             let leader = leader(&inspected).filter(|leader| Some(*leader) != dead)?;
             let status = inspected.get(&leader)?.as_ref().ok()?.status;
@@ -202,7 +217,7 @@ impl Story {
         self.bar.set_style(style("  {bar:30} {pos}/{len} commands"));
         self.bar.set_length(steps.len() as u64);
         let load = self.load(clients, before, Work::given(steps))?;
-        self.finish("the clients", &load)?;
+        self.finish("the clients to run their commands", &load)?;
         let clients = load.clients();
         Ok((load.join()?, clients))
     }
@@ -212,7 +227,7 @@ impl Story {
         self.bar.set_style(style("  {spinner} {msg}"));
         let end = Instant::now() + time;
         self.watch("the clients", |story| {
-            story.bar.set_message(format!("{} operations", load.done()));
+            story.bar.set_message(counted(load.done(), "operation"));
             story.bar.tick();
             (end <= Instant::now()).then_some(())
         })
@@ -266,7 +281,7 @@ impl Story {
 }
 
 fn no_progress(what: &str) -> String {
-    format!("no progress in {LONGEST_STALL:?} while waiting for {what}")
+    format!("timed out waiting for {what}: no progress for {LONGEST_STALL:?}")
 }
 
 /// A timeout that starts again whenever there is progress.
@@ -295,7 +310,7 @@ fn free_prefix(given: &BTreeSet<String>) -> String {
         !starts("key-") && !starts("log-")
     };
     let mut prefixes = (0..).map(|number| if number == 0 { String::new() } else { format!("generated-{number}-") });
-    prefixes.find(is_free).expect("there are more numbers than keys")
+    prefixes.find(is_free).expect("a finite set of keys cannot use every prefix")
 }
 
 /// How long the clients work before and after each kill.

@@ -11,7 +11,7 @@ use paxos_kv::{Failure, MAX_KEY, MAX_STORE, MAX_VALUE};
 use paxos_process::NodeId;
 use serde_json::{Value, json};
 
-use super::super::screen::Screen;
+use super::super::{counted, screen::Screen};
 use crate::{checks::Checks, load::Seen};
 
 /// The facts about a run.
@@ -68,23 +68,32 @@ impl Verdict {
         let Given { commands, asked, .. } = facts.given;
         let unread = facts.unread;
         let state = match facts.state {
-            Some((digest, slot)) => format!("all nodes have the same state, {digest:016x} at slot {slot}"),
+            Some((digest, slots)) => {
+                format!("all nodes have the same state (digest {digest:016x} after {})", counted(slots, "slot"))
+            }
             None => "all nodes have the same state".into(),
         };
+        let exceptions = |count: u64, what: &str| if count == 0 { String::new() } else { format!(" ({count} {what})") };
         let mut checks = Checks::default();
-        checks.add(unread == 0, format!("every key could be read after a restart of all nodes ({unread} could not)"));
+        checks.add(
+            unread == 0,
+            format!("every key could be read after all nodes had restarted{}", exceptions(unread, "could not")),
+        );
         checks.add(
             appends.wrong.is_empty(),
-            format!("no acknowledged write is lost or applied twice ({} appends checked)", appends.checked),
+            format!("no acknowledged write was lost or applied twice ({} checked)", counted(appends.checked, "append")),
         );
         checks.check_history(&facts.history);
         checks.add(facts.state.is_some(), state);
         checks.add(
             not_done == 0,
-            format!("every operation was answered, or reported with an unknown outcome ({not_done} not executed)"),
+            format!(
+                "every operation got a response or was reported as having an unknown outcome{}",
+                exceptions(not_done, "not executed")
+            ),
         );
         if commands > 0 {
-            checks.add(asked == commands, format!("all given commands were sent ({asked} of {commands})"));
+            checks.add(asked == commands, format!("all your commands were sent ({asked} of {commands})"));
         }
         Self { checks, refused, windows }
     }
@@ -92,8 +101,7 @@ impl Verdict {
     pub(super) fn show(&self, facts: &Facts, screen: &mut Screen) -> anyhow::Result<()> {
         screen.verdict(&self.checks, "")?;
         for (failure, times) in &self.refused {
-            let commands = if *times == 1 { "command" } else { "commands" };
-            screen.line(&format!("  {times} {commands} refused: {failure}"))?;
+            screen.line(&format!("  The store rejected {}: {failure}", counted(*times, "command")))?;
         }
         for why in &self.checks.why {
             screen.line(why)?;
@@ -101,15 +109,15 @@ impl Verdict {
         for (kill, window) in facts.kills.iter().zip(&self.windows) {
             let (Kill { victim, leader, ballot, .. }, ms) = (kill, window.as_secs_f64() * 1e3);
             screen.line(&format!(
-                "  {victim} was killed, {leader} leads in {ballot}: {ms:.0} ms without an acknowledged write"
+                "  Failover from {victim} to {leader} (ballot {ballot}): {ms:.0} ms without an acknowledged write."
             ))?;
         }
         let seen = &facts.seen;
         screen.line(&format!(
-            "  {} writes acknowledged, {} reads answered, {} operations with an unknown outcome. Total time: {:.1} s.",
-            seen.acknowledged,
-            seen.answered - seen.acknowledged,
-            seen.unknown,
+            "  {} acknowledged, {} served, {} with an unknown outcome. Total time: {:.1} s.",
+            counted(seen.acknowledged, "write"),
+            counted(seen.answered - seen.acknowledged, "read"),
+            counted(seen.unknown, "operation"),
             facts.took.as_secs_f64()
         ))
     }
@@ -227,8 +235,8 @@ mod tests {
         check(|_| {}, &[]);
         check(|facts| facts.unread = 1, &["every key could be read"]);
         check(|facts| facts.state = None, &["the same state"]);
-        check(|facts| facts.seen.failed = 1, &["every operation was answered"]);
-        check(|facts| facts.given.asked = 0, &["all given commands were sent"]);
+        check(|facts| facts.seen.failed = 1, &["every operation got a response"]);
+        check(|facts| facts.given.asked = 0, &["all your commands were sent"]);
         check(|facts| facts.history[1] = get("1;1;", 10), &["lost or applied twice", "is linearizable"]);
         let never_written = Call { key: "other".into(), ..get("never written", 11) };
         check(|facts| facts.history.push(never_written), &["is linearizable"]);
@@ -253,7 +261,7 @@ mod tests {
                 facts.history.extend(calls);
                 facts.seen.failed = 1;
             };
-            check(failed, if expected.is_some() { &[] } else { &["every operation was answered"] });
+            check(failed, if expected.is_some() { &[] } else { &["every operation got a response"] });
         };
         refuses(vec![put(MAX_KEY, MAX_VALUE)], None);
         refuses(vec![put(MAX_KEY + 1, 1)], Some(Failure::KeyTooLong));
