@@ -66,7 +66,7 @@ impl Node {
     fn start(id: NodeId, folder: &Path) -> Result<Self> {
         let (file, found) = Wal::open(folder.join(id.to_string()))?;
         let records: Vec<_> = found.records.iter().map(|record| Ok(decode(record)?)).collect::<Result<_>>()?;
-        println!("{id} starts with {} records", records.len());
+        println!("{id} starts (records on disk: {})", records.len());
         let driver = Driver::new(id, Replica::shipped(id, Quorums::majority(NodeSet::first(3))?), records);
         Ok(Self { driver, machine: Machine { file, outbox: Vec::new() }, map: HashMap::new(), checkpointed: 0 })
     }
@@ -78,7 +78,7 @@ impl Node {
 
     fn propose(&mut self, command: Put) -> Result<()> {
         if encoded_len(&command)? > Self::MAX_COMMAND {
-            return Err(format!("a command may have at most {} bytes", Self::MAX_COMMAND).into());
+            return Err(format!("the command exceeds the limit of {} bytes", Self::MAX_COMMAND).into());
         }
         self.driver.request(Request::Propose(command));
         Ok(())
@@ -103,7 +103,7 @@ impl Node {
                     self.map = decode_long(state.as_slice())?;
                     println!("{id} installs a snapshot of the slots below {upto}");
                 }
-                Output::Leads { .. } => println!("{id} leads"),
+                Output::Leads { .. } => println!("{id} becomes the leader"),
                 _ => {}
             }
         }
@@ -143,7 +143,7 @@ fn main() -> Result<()> {
                 if step == 50 {
                     // This command can be encoded on its own, but a `Promise` that reports it cannot.
                     let error = node.propose(("k".repeat(MAX_PAYLOAD - 64), step)).expect_err("it is too large");
-                    println!("{} rejects a large command: {error}", node.driver.process().id());
+                    println!("{} rejects a proposal: {error}", node.driver.process().id());
                 }
             }
             node.tick(Duration::from_millis(10 * step))?;

@@ -23,7 +23,7 @@ use paxos_quorums::Quorums;
 fn main() {
     let mut cluster = Cluster::new(3);
 
-    println!("n1 wants blue. n3 receives no messages yet: two of three nodes are enough.");
+    println!("n1 wants to propose blue. Its messages to n3 are delayed, but two of three nodes form a quorum.");
     cluster.propose(1, "blue");
     cluster.deliver(1, 1, "Prepare");
     cluster.deliver(1, 2, "Prepare");
@@ -34,28 +34,28 @@ fn main() {
     cluster.deliver(1, 1, "Accept");
     cluster.deliver(1, 2, "Accept");
 
-    println!("There are two votes in one ballot, so blue is chosen. No node knows this yet.");
+    println!("Two nodes have voted for blue in the same ballot, so it is chosen. No node knows this yet.");
     assert!(cluster.nodes.iter().all(|node| node.learner().learned().is_none()));
 
-    println!("Now n2 wants green. It asks itself and n3, which has received no messages.");
+    println!("Now n2 wants to propose green. It gets promises from itself and from n3, which hasn't voted.");
     cluster.propose(2, "green");
     cluster.deliver(2, 2, "Prepare");
     cluster.deliver(2, 3, "Prepare");
     cluster.deliver(3, 2, "Promise");
     cluster.deliver(2, 2, "Promise");
 
-    println!("n2 has voted for blue itself, and every quorum contains such a node. So n2 must propose blue.");
-    let adopted = cluster.flying(2, 3, "Accept").expect("n2 is elected");
+    println!("n2's own promise reports a vote for blue, so n2 must propose blue. Every quorum includes such a voter.");
+    let adopted = cluster.flying(2, 3, "Accept").expect("n2 should have been elected");
     assert!(matches!(cluster.mailbox[adopted].2, Message::Accept { value: "blue", .. }));
 
-    println!("Now all other messages arrive, even the late ones.");
+    println!("Now all the remaining messages arrive, including the delayed ones.");
     while !cluster.mailbox.is_empty() {
         cluster.arrive(0);
     }
     for node in &cluster.nodes {
         assert_eq!(node.learner().learned(), Some(&"blue"));
     }
-    println!("All nodes have learned blue: {} messages, one value.", cluster.delivered);
+    println!("After {} messages, all three nodes have learned blue.", cluster.delivered);
 }
 
 // ANCHOR: cluster
@@ -68,7 +68,7 @@ struct Cluster {
 
 impl Cluster {
     fn new(count: u8) -> Self {
-        let quorums = Quorums::majority(NodeSet::first(count)).expect("a cluster has nodes");
+        let quorums = Quorums::majority(NodeSet::first(count)).expect("a cluster needs at least one node");
         let nodes = quorums.members().iter().map(|id| Replica::new(id, quorums)).collect();
         Self { nodes, mailbox: Vec::new(), delivered: 0 }
     }
@@ -93,7 +93,7 @@ impl Cluster {
 
     /// Delivers the message between the given nodes whose text starts with `name`.
     fn deliver(&mut self, from: u8, to: u8, name: &str) {
-        let position = self.flying(from, to, name).expect("such a message is in flight");
+        let position = self.flying(from, to, name).expect("no such message is in flight");
         self.arrive(position);
     }
 

@@ -38,15 +38,15 @@ fn main() {
     let [n1, n2, n3] = [1, 2, 3].map(NodeId);
     let mut nodes = BTreeMap::from([n1, n2, n3].map(|id| (id, Node::start(id, &[]))));
 
-    println!("n1 wants blue. It reaches only n2, but two of three nodes are a quorum.");
+    println!("n1 wants to propose blue. It can't reach n3, but two of three nodes form a quorum.");
     run(&mut nodes, n1, Event::Request(Request::Propose("blue")), &[n1, n2]);
     assert_eq!(nodes[&n1].learner.learned(), Some(&"blue"));
 
-    println!("n2 restarts. Its learner has lost the value, but the vote of its acceptor is on disk.");
+    println!("n2 restarts. Its learner has forgotten the value, but its acceptor's vote is still on disk.");
     nodes.insert(n2, Node::start(n2, &nodes[&n2].disk));
     assert_eq!(nodes[&n2].learner.learned(), None);
 
-    println!("n3 wants green, and reaches only n2. The promise of n2 reports its vote, so n3 must propose blue.");
+    println!("n3 wants to propose green and can reach only n2. n2 reports its vote, so n3 must propose blue instead.");
     run(&mut nodes, n3, Event::Request(Request::Propose("green")), &[n2, n3]);
 
     assert!(nodes.values().all(|node| node.learner.learned() == Some(&"blue")));
@@ -106,7 +106,7 @@ fn run(nodes: &mut BTreeMap<NodeId, Node>, at: NodeId, event: Event<Colour>, rea
         if let Event::Receive { from, message } = &event {
             println!("    {:<8} {from} → {id}  {message}", message.phase().name());
         }
-        let (node, mut out) = (nodes.get_mut(&id).expect("a node"), Effects::new());
+        let (node, mut out) = (nodes.get_mut(&id).expect("the node exists"), Effects::new());
         node.step(event, &mut out);
 
         // Store the records first, because a promise or vote may be sent only once it is on disk.

@@ -77,7 +77,7 @@ async fn main() -> io::Result<()> {
     n2.stop().await?;
     let mut n2 = start(NodeId(2))?;
     assert_eq!(n2.ask(Request::Propose("C".into())).await?, chosen);
-    println!("n2 learns the first value again: a chosen value never changes.");
+    println!("n2 learns the earlier value again, because a chosen value never changes.");
 
     tokio::try_join!(n1.stop(), n2.stop(), n3.stop())?;
     directory.close()
@@ -124,7 +124,7 @@ impl Handle {
         network.spawn(listen(TcpListener::from_std(listener.try_clone()?)?, to_inbox).in_current_span());
         // A node is also its own peer, so its own vote waits for the disk like any other.
         for peer in MEMBERS.iter() {
-            let address = *addresses.get(&peer).ok_or_else(|| invalid(format!("the address list omits {peer}")))?;
+            let address = *addresses.get(&peer).ok_or_else(|| invalid(format!("no address specified for {peer}")))?;
             let (outbox, frames) = mpsc::channel(QUEUE_LENGTH);
             network.spawn(write_to_peer(address, frames).in_current_span());
             outboxes.insert(peer, outbox);
@@ -322,7 +322,7 @@ impl Log {
             if bytes[end..].iter().all(|byte| *byte == 0) {
                 break;
             }
-            let damaged = |error| invalid(format!("{} is damaged at byte {end}: {error}", path.display()));
+            let damaged = |error| invalid(format!("{} is corrupt at byte {end}: {error}", path.display()));
             let Some(payload) = rest.get(..payload_length(header).map_err(damaged)?) else { break };
             records.push(decode(header, payload).map_err(damaged)?);
             end += HEADER + payload.len();
@@ -379,7 +379,7 @@ pub(crate) fn payload_length(header: &[u8; HEADER]) -> io::Result<usize> {
 
 pub(crate) fn decode<T: DeserializeOwned>(header: &[u8; HEADER], payload: &[u8]) -> io::Result<T> {
     if header[8..] != checksum(payload) {
-        return Err(invalid("wrong checksum"));
+        return Err(invalid("checksum mismatch"));
     }
     let (value, used) = bincode::serde::decode_from_slice(payload, format()).map_err(invalid)?;
     if used == payload.len() { Ok(value) } else { Err(invalid("extra bytes after the value")) }

@@ -21,22 +21,25 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     let mut cluster = Cluster::new(Replica::<char, Edit, Vec<Edit>>::new)?;
     let change = |text: &str| text.parse().map(|edit| Request::Change(JUDGED, edit));
 
-    println!("n1 changes x twice.");
+    println!("n1 changes the register x twice.");
     cluster.ask(1, change("put red")?).settle();
     let first = cluster.travelled;
     println!();
     cluster.ask(1, change("append d")?).settle();
-    println!("{first} messages for the first change at n1, {} for the second.", cluster.travelled - first);
+    println!("The first change took {first} messages, and the second took only {}.", cluster.travelled - first);
 
     // ANCHOR: stale
-    println!("\nn1 is cut off while n2 changes x. Then n1 proposes from its cache, and the other nodes refuse.");
+    println!("\nn2 changes x while n1 is cut off. n1's next proposal is based on its outdated cache, so the other");
+    println!("nodes refuse it, and n1 retries with a higher ballot.");
     cluster.isolate(1);
     cluster.ask(2, change("swap redd reddish")?).settle();
     cluster.heal();
     cluster.ask(1, change("append !")?).settle();
     // ANCHOR_END: stale
 
-    println!("\nn3 deletes x. Then all nodes remove the register. This needs the answers of all nodes.");
+    println!(
+        "\nn3 deletes the value of x. It then has the register itself removed, which requires a reply from every node."
+    );
     cluster.ask(3, change("delete")?).settle();
     cluster.ask(3, Request::Collect(JUDGED)).settle();
     for node in [1, 2, 3] {

@@ -178,7 +178,9 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     let [election, heartbeat] = [LogTimer::Election, LogTimer::Heartbeat].map(Timer::Log);
     let tick = Timer::Own(TICK);
 
-    println!("n1 leads, and ann takes the lock (request 1). bob waits at n3 until she loses it (request 2).");
+    println!(
+        "n1 is elected, and ann takes the lock (request 1). bob asks n3 to tell him when she loses it (request 2)."
+    );
     cluster.fire(1, election).settle();
     cluster.ask(1, Request::client(0, Ask::Execute(paxos_kv::Command::Open { nonce: 7 }))).settle();
     cluster.ask(1, command(1, "ann")?).settle();
@@ -193,34 +195,35 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     println!("\nTime passes. ann renews her lease (request 3).");
     cluster.fire(1, tick).fire(1, tick);
     cluster.ask(1, renew(3)?).settle();
-    println!(
-        "\nMore time passes, so the leader ends the lease. ann renews it too late (request 4), and n3 answers bob."
-    );
+    println!("\nThe lease expires, so the leader ends it. ann's next renewal (request 4) comes too late, and n3");
+    println!("tells bob that the lock is free.");
     cluster.fire(1, tick).fire(1, tick).fire(1, tick).ask(1, renew(4)?).settle();
     cluster.fire(1, heartbeat).settle();
     assert_eq!(holder(&cluster, 3), None);
 
-    println!("\nann takes the lock again (request 5) and goes silent. The leader is cut off as it ends the lease.");
+    println!(
+        "\nann takes the lock again (request 5) but stops renewing. n1 is cut off just as it tries to end her lease."
+    );
     cluster.ask(1, command(5, "ann")?).settle();
     cluster.fire(1, tick).fire(1, tick).ask(1, command(6, "bob")?);
     cluster.fire(1, tick);
-    println!("Only n1 itself has voted for a Take by bob in s5, and for the End of ann's lease in s6.");
+    println!("Only n1 has voted for bob's Take in s5 and for the End of ann's lease in s6.");
     cluster.isolate(1);
 
     // ANCHOR: late
-    println!("\nn2 leads. It writes its ballot to the log, and ann renews her lease (request 7).");
+    println!("\nn2 is elected and records its ballot in the log. ann then renews her lease with n2 (request 7).");
     cluster.fire(3, election).settle();
     cluster.fire(2, election).settle();
     cluster.ask(2, renew(7)?).settle();
 
-    println!("\nn1 is back, and n2 crashes. n3 leads. It finds the vote of n1, and must propose this value again.");
+    println!("\nn1 reconnects and n2 crashes. n3 is elected, finds n1's vote for the End, and must propose it again.");
     cluster.heal();
     cluster.fire(2, heartbeat).settle();
     cluster.crash(2);
     cluster.fire(1, election).settle();
     cluster.fire(3, election).settle();
     assert_eq!(holder(&cluster, 3).as_deref(), Some("ann"));
-    println!("\nThe old decision is chosen now, but it names the ballot of n1. ann still has the lock.");
+    println!("\nThe old End is now chosen, but it has no effect because it carries n1's ballot. ann keeps the lock.");
     // ANCHOR_END: late
     Ok(())
 }
@@ -269,7 +272,7 @@ fn show_output(output: &Output) -> String {
         Output::Answer {
             token,
             reply: Reply::Found(Found::Value(Some(answer))) | Reply::Done(Outcome::Found(Found::Value(Some(answer)))),
-        } => match decode::<Option<String>>(answer.as_slice()).expect("an answer of the lock") {
+        } => match decode::<Option<String>>(answer.as_slice()).expect("the lock's responses can be decoded") {
             Some(name) => format!("replies to request {token}: {name} has the lease"),
             None => format!("replies to request {token}: no lease"),
         },
@@ -285,7 +288,7 @@ fn show_entry(entry: &Entry<Batch>) -> String {
         return entry.to_string();
     };
     // A hash of the state machine's name precedes the command.
-    let (_, command): (u64, Command) = decode(command).expect("a command of the lock");
+    let (_, command): (u64, Command) = decode(command).expect("the lock's commands can be decoded");
     match command {
         Command::Take { name } => format!("Take({name})"),
         Command::Lead { ballot } => format!("Lead({ballot})"),

@@ -6,8 +6,8 @@
 //!
 //! The example compares two replicas:
 //!
-//! 1. The real replica. n3 crashes between the write and the `fsync` and loses what it wrote. This is harmless, because
-//!    the promise was still waiting for the disk and no node has received it.
+//! 1. The correct replica. n3 crashes between the write and the `fsync` and loses what it wrote. This is harmless,
+//!    because the promise was still waiting for the disk and no node has received it.
 //! 2. `Hasty`, the same replica in a wrapper that sends every message immediately. This works as long as no node
 //!    crashes, so the checker explores all runs in which n3 can crash. The example prints two of them: the shortest run
 //!    in which a node sends a promise that isn't on any disk, and the shortest run in which two values are chosen.
@@ -26,14 +26,17 @@ use paxos_sim::{ChoiceOf, Diagram, Header, Invariant, Loopback, Script, Scriptab
 
 /// Runs the example.
 pub fn main() {
-    println!("The real replica waits for its disk. Here, it crashes between the write and the sync:\n");
+    println!(
+        "The correct replica waits for its disk before replying. Here, n3 crashes between a write and its sync:\n"
+    );
     careful_replica_forgets_nothing_it_said();
 
-    println!("The same replica, but it does not wait. This is the shortest run that breaks the rule:\n");
+    println!("Now the replica has a bug: it sends its messages without waiting for the disk.");
+    println!("This is the shortest run in which a message depends on a record that isn't durable yet:\n");
     let script = script(Invariant::DurableBeforeVote, &shortest(Invariant::DurableBeforeVote));
     println!("{}", script.replay(world(Hasty), &mut ()).expect("the run violates this invariant").text);
 
-    println!("This is the shortest run in which two values are chosen:\n");
+    println!("This is the shortest run in which the bug causes two values to be chosen:\n");
     let path = shortest(Invariant::Agreement);
     let (mut harmed, mut diagram) = (world(Hasty), Diagram::new(NodeSet::first(3), false));
     for choice in &path {
@@ -45,16 +48,16 @@ pub fn main() {
     }
     assert_eq!(harmed.violated(&[Invariant::Agreement]), Some(Invariant::Agreement));
 
-    println!("\nThe real replica cannot follow this script. It stops at the first message:\n");
+    println!("\nThe correct replica can't reproduce that run. Replaying it fails at the first message:\n");
     let obstacle = self::script(Invariant::Agreement, &path)
         .replay(world(careful), &mut ())
         .expect_err("a vote waits for the disk");
-    println!("    {obstacle}");
+    println!("    {}", obstacle.to_string().replace('\n', "\n    "));
 
-    println!("\nThe checker tries all runs of the real replica with the same requests and a crash of n3:\n");
+    println!("\nThe model checker explores every run of the correct replica with these requests and a crash of n3:\n");
     let report = check(&world(careful), &bounds(), &Limits::default(), |_| {});
     assert_eq!(report.verdict, Verdict::Holds);
-    println!("    all invariants hold in {} states", report.progress.states);
+    println!("    all invariants hold in all {} states", report.progress.states);
 }
 
 // ANCHOR: careful
@@ -68,22 +71,22 @@ loopback at-once
 request n1 propose a
 sync n1
 deliver n1 n3 Prepare b1.1
-# n3 has written its promise, but not synced it. So its answer waits.
+# n3 has written its promise but hasn't synced it, so its reply hasn't been sent.
 crash n3
 restart n3
-# n3 has lost its promise, but no node has received it. So n3 may promise any ballot.
+# The crash erased the promise. No other node has seen it, so n3 is free to promise any ballot.
 request n2 propose b
 sync n2
 deliver n2 n3 Prepare b1.2
 sync n3
 ";
-    let script = Script::parse(script).expect("a script");
-    let replayed = script.replay(world(careful), &mut ()).expect("each command can be carried out");
+    let script = Script::parse(script).expect("the script is valid");
+    let replayed = script.replay(world(careful), &mut ()).expect("every command can be executed");
     println!("{}", replayed.text);
     assert!(replayed.violated.is_empty());
     let promised_low = |fact: &Message<char>| fact.to_string().starts_with("Promise b1.1");
     let from_n3 = replayed.world.network().iter().filter(|packet| packet.from == NodeId(3));
-    assert!(!from_n3.map(|packet| &packet.message).any(promised_low), "a promise leaves only when it is on disk");
+    assert!(!from_n3.map(|packet| &packet.message).any(promised_low), "a promise is sent only once it is on disk");
 }
 // ANCHOR_END: careful
 
@@ -114,7 +117,7 @@ impl Process for Hasty {
     }
 }
 
-/// `Hasty` reports the same facts to the checker as the real replica.
+/// `Hasty` reports the same facts to the checker as the correct replica.
 impl Wrapper for Hasty {
     type Inner = Replica<char>;
 
@@ -140,13 +143,13 @@ fn shortest(invariant: Invariant) -> Vec<ChoiceOf<Hasty>> {
 }
 // ANCHOR_END: shortest
 
-/// Converts a run of `Hasty` into a script, which you can also try on the real replica.
+/// Converts a run of `Hasty` into a script, which you can also try on the correct replica.
 fn script(expect: Invariant, path: &[ChoiceOf<Hasty>]) -> Script {
-    let header = Header::new("basic", 3).expect("three nodes");
+    let header = Header::new("basic", 3).expect("three nodes are a valid cluster");
     let header =
         Header { loopback: Loopback::AtOnce, mutant: Some("hasty".to_owned()), expect: Some(expect), ..header };
-    let text = write_path(&header, "Votes do not wait for the disk.", world(Hasty), path);
-    Script::parse(&text).expect("what was written can be read")
+    let text = write_path(&header, "Messages are sent without waiting for the disk.", world(Hasty), path);
+    Script::parse(&text).expect("a generated script is valid")
 }
 
 /// Creates a cluster of three nodes. `wrap` can put each replica into a wrapper. Every sync is a separate choice.

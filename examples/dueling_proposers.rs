@@ -38,14 +38,17 @@ const SPREAD: u32 = 12;
 const SEEDS: u64 = 12;
 
 fn main() {
-    println!("Both proposers wait {RETRY_TICKS} ticks before they try again:\n");
+    println!("Two proposers compete, and each retries with a higher ballot after exactly {RETRY_TICKS} ticks:\n");
     let duel = run(0, 0, 40, true);
     assert!(duel.world.history().votes().is_empty(), "no Accept arrives in time, so no node has voted");
     assert!(!duel.is_decided());
-    println!("    ... and so on: {} ballots, no vote, no decision, no invariant violated.\n", duel.ballots);
+    println!(
+        "    ... and so on. After {} ballots no node has voted, but no invariant is violated either.\n",
+        duel.ballots
+    );
 
-    println!("Now each proposer waits for a random time, up to {SPREAD} ticks longer:\n");
-    println!("    seed  ballots until the decision");
+    println!("Now each proposer adds a random delay of up to {SPREAD} ticks before it retries:\n");
+    println!("    seed  ballots until a value is chosen");
     let mut total = 0;
     for seed in 1..=SEEDS {
         let run = run(seed, SPREAD, 1_000, false);
@@ -53,10 +56,8 @@ fn main() {
         println!("    {seed:>4}  {:<12} {:>2}", "█".repeat(run.ballots), run.ballots);
         total += run.ballots;
     }
-    println!(
-        "\nEvery run ended with a decision, after {:.1} ballots on average. Safety does not need random delays.",
-        total as f64 / SEEDS as f64
-    );
+    println!("\nEvery run chose a value, after {:.1} ballots on average.", total as f64 / SEEDS as f64);
+    println!("The random delays are needed only for progress. Safety doesn't depend on them.");
 }
 
 // ANCHOR: waits

@@ -37,24 +37,24 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     };
     let (alone, both) = ([(2, "red")], [(2, "red"), (3, "blue")]);
 
-    println!("n2 proposes red. No other node proposes a value.");
+    println!("Fast Paxos with one proposer: n2 proposes red.");
     // ANCHOR: alone
     assert_eq!((fast(&alone, None), basic(&alone, None)), (Some(2), Some(4)));
     // ANCHOR_END: alone
-    println!("n2 learns the result after 2 delays. With Basic Paxos, it takes 4.");
+    println!("n2 learns the result after 2 message delays. Basic Paxos takes 4.");
 
-    println!("\nn2 proposes red and n3 proposes blue, at the same moment.");
+    println!("\nA collision: n2 proposes red and n3 proposes blue at the same time.");
     // ANCHOR: both
     assert_eq!((fast(&both, None), basic(&both, None)), (Some(4), Some(5)));
     // ANCHOR_END: both
-    println!("n2 learns the result after 4 delays. With Basic Paxos, it takes 5.");
+    println!("n2 learns the result after 4 message delays. Basic Paxos takes 5.");
 
-    println!("\nn2 proposes red, and n3 is down.");
+    println!("\nA failed node: n2 proposes red while n3 is down.");
     // ANCHOR: down
     assert_eq!((fast(&alone, Some(3)), basic(&alone, Some(3))), (None, Some(4)));
     // ANCHOR_END: down
-    println!("Two votes are not a fast quorum. n2 must wait for its timer, and then ask for promises.");
-    println!("Basic Paxos has already decided, after 4 delays.");
+    println!("Two votes aren't a fast quorum, so n2 has to wait for its timer and then ask for promises.");
+    println!("Basic Paxos is unaffected and still takes 4 message delays.");
     Ok(())
 }
 

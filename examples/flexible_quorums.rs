@@ -30,18 +30,20 @@ const COMMANDS: usize = 60;
 fn main() -> Result<(), Box<dyn std::error::Error>> {
     let five = NodeSet::first(5);
     let (flexible, majority) = (Quorums::flexible(five, ELECT, 2)?, Quorums::majority(five)?);
-    println!("2 of 5 choose, 4 of 5 elect");
+    println!("Flexible quorums: 2 of 5 nodes can choose a value, and an election needs 4.");
     let flexible_tale = who_may_be_away(flexible);
-    println!("\n3 of 5 choose, 3 of 5 elect");
+    println!("\nMajority quorums: 3 of 5 nodes can choose a value, and an election needs 3.");
     let majority_tale = who_may_be_away(majority);
-    println!("\n2 of 5 choose:   {flexible_tale}\n3 of 5 choose:   {majority_tale}");
+    println!("\nFlexible quorums: {flexible_tale}\nMajority quorums: {majority_tale}");
 
     // ANCHOR: messages
-    println!("\n{COMMANDS} commands: messages until they are chosen + messages until all nodes have learned them");
+    println!(
+        "\nMessages needed to get {COMMANDS} commands chosen + further messages until every node has learned them:"
+    );
     for (choose, quorums) in [(3, majority), (2, flexible)] {
-        for (thrifty, asked) in [(false, "all are asked"), (true, "thrifty")] {
+        for (thrifty, asked) in [(false, "leader asks all nodes"), (true, "thrifty leader")] {
             let (at_once, later) = messages(quorums, thrifty);
-            println!("    {choose} of 5 choose, {asked:<13} {at_once:>3} + {later}");
+            println!("    {choose} of 5 choose, {asked:<21} {at_once:>3} + {later}");
         }
     }
     // ANCHOR_END: messages
@@ -61,28 +63,28 @@ fn who_may_be_away(quorums: Quorums) -> String {
     cluster.ask(1, Request::Propose("blue")).settle();
     let chosen = cluster.node(1).learner().chosen(Slot(0)) == Some(&Entry::Command("blue"));
 
-    println!("The links work again, and the other nodes catch up.");
+    println!("The partition heals, and the other nodes catch up.");
     cluster.heal();
     for _ in 0..2 {
         cluster.fire(1, Timer::Heartbeat).settle(); // the leader retransmits the lost messages
     }
-    println!("n1 and n2 crash, and n3 asks the remaining nodes to elect it.");
+    println!("n1 and n2 crash, and n3 starts an election among the remaining three nodes.");
     (1..=2).for_each(|node| cluster.crash(node));
     cluster.ask(3, Request::Campaign).settle();
     let elected = cluster.node(3).serves();
     // ANCHOR_END: away
 
     if !elected {
-        println!("Three nodes are too few for an election. n2 restarts, and n3 tries again.");
+        println!("Three nodes aren't enough for an election. n2 restarts, and n3 tries again.");
         cluster.restart(2);
         cluster.ask(3, Request::Campaign).settle();
     }
     let leader = cluster.node(3);
     assert!(leader.serves() && leader.learner().chosen(Slot(0)) == Some(&Entry::Command("blue")), "no command is lost");
     format!(
-        "blue is {} with three nodes unreachable; {} is elected with two nodes down.",
+        "blue is {} with three nodes unreachable, and {} is elected with two nodes down.",
         if chosen { "chosen" } else { "not chosen" },
-        if elected { "n3" } else { "no node" },
+        if elected { "n3" } else { "no leader" },
     )
 }
 

@@ -26,7 +26,7 @@ const RETAIN: u64 = 0;
 fn main() -> Result<(), Box<dyn std::error::Error>> {
     let options = Options { retain: RETAIN, ..Options::default() };
     let mut cluster = Cluster::new(|id, quorums| Replica::new(id, quorums, options).tuned(Tuning::SHIPPED))?;
-    println!("n1 leads. n3 is cut off, and three commands are chosen without it.");
+    println!("n1 is elected. n3 is then cut off, and three commands are chosen without it.");
     cluster.fire(1, Timer::Election).settle();
     cluster.isolate(3);
     for command in ["red", "green", "blue"] {
@@ -36,7 +36,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     assert_eq!((learned(&cluster, 1), learned(&cluster, 3)), (Slot(3), Slot(0)));
 
     // ANCHOR: fetch
-    println!("\nn3 is connected again. The next heartbeat reports three chosen slots, and n3 asks for them.");
+    println!("\nn3 reconnects. The next heartbeat tells it that three slots are chosen, so it fetches them.");
     cluster.heal();
     cluster.quiet.retain(|word| *word != "Heartbeat");
     cluster.fire(1, Timer::Heartbeat).settle();
@@ -44,7 +44,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     // ANCHOR_END: fetch
 
     // ANCHOR: compact
-    println!("\nn3 is cut off again, and three more commands are chosen. n1 and n2 make snapshots of their states.");
+    println!("\nn3 is cut off again while three more commands are chosen. n1 and n2 then take snapshots.");
     cluster.isolate(3);
     for command in ["cyan", "pink", "gold"] {
         cluster.ask(1, Request::Propose(command)).settle();
@@ -54,22 +54,22 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
         let state = b"six colours up to gold"[..].into(); // the log treats the application's state as opaque bytes
         cluster.ask(node, Request::Compact { upto: Slot(6), state });
         let first = cluster.node(node).learner().first();
-        println!("    n{node} keeps the slots from {first} on");
+        println!("    n{node} has discarded the slots below {first}");
     }
     // ANCHOR_END: compact
 
-    println!("\nn3 is connected again, and asks for slots that no node has any more. It receives the state instead.");
+    println!("\nn3 reconnects and asks for slots that the others have discarded, so it receives a snapshot instead.");
     cluster.heal();
     cluster.fire(1, Timer::Heartbeat).settle();
     cluster.fire(1, Timer::Heartbeat).settle(); // n3 asks again only after a whole interval without a reply
     assert_eq!(learned(&cluster, 3), Slot(6));
 
-    println!("\nFrom now on, n3 learns commands like the other nodes.");
-    cluster.ask(1, Request::Propose("gray")).settle();
+    println!("\nn3 has caught up and learns the next command in the usual way.");
+    cluster.ask(1, Request::Propose("grey")).settle();
     cluster.fire(1, Timer::Heartbeat).settle();
     assert_eq!(learned(&cluster, 3), Slot(7));
     let learner = cluster.node(3).learner();
     assert_eq!(learner.first(), Slot(6), "the earlier slots came in a snapshot");
-    println!("\nn3 has learned seven slots: three one by one, three in a snapshot, and one like the other nodes.");
+    println!("\nn3 has learned seven slots: three by fetching them, three from a snapshot and one in the usual way.");
     Ok(())
 }

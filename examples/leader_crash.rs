@@ -32,20 +32,20 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     cluster.ask(1, Request::Propose("red")).settle();
 
     // ANCHOR: hole
-    println!("\nn1 proposes two more commands at once. The first is lost on both links. The second reaches n2.");
+    println!("\nn1 proposes green and blue at once. Both messages for green are lost, and blue reaches only n2.");
     cluster.ask(1, Request::Propose("green"));
     cluster.ask(1, Request::Propose("blue"));
     cluster.lose(1, 2, "Accept b1.1 s1");
     cluster.lose(1, 3, "Accept b1.1 s1");
     cluster.deliver(1, 2, "Accept b1.1 s2");
     cluster.lose(1, 3, "Accept b1.1 s2");
-    println!("n1 and n2 have voted for blue, so it is chosen in s2. There is a hole in s1. Then n1 crashes.");
+    println!("n1 and n2 have voted for blue, so it is chosen in s2, which leaves a hole in s1. Then n1 crashes.");
     cluster.crash(1);
     // ANCHOR_END: hole
 
     // ANCHOR: recover
-    println!("\nn1 sends no heartbeats. The election timer of n2 fires, and then that of n3.");
-    println!("n3 has received neither command. It asks n2 and is elected.");
+    println!("\nWithout heartbeats from n1, n2's election timer expires, followed by n3's.");
+    println!("n3 hasn't seen either command. It asks n2 for a promise and is elected.");
     cluster.fire(2, Timer::Election).settle();
     cluster.fire(3, Timer::Election);
     for (from, to, text) in [(3, 2, "Probe"), (2, 3, "Willing"), (3, 2, "Prepare")] {
@@ -58,18 +58,18 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     // ANCHOR_END: recover
 
     // ANCHOR: serve
-    println!("\nn3 is elected, but does not serve clients yet: commands that may already be chosen must come first.");
+    println!("\nn3 can't serve clients yet, because commands that may already be chosen must come first.");
     assert!(!cluster.node(3).serves());
     cluster.ask(3, Request::Propose("pink"));
-    println!("\nFirst n3 repairs the log. It proposes the reported value again, and puts a no-op into the hole.");
+    println!("\nn3 repairs the log by filling the hole with a no-op and proposing blue again, as n2 reported it.");
     cluster.settle();
     assert!(cluster.node(3).serves());
-    println!("\nNow n3 serves clients.");
+    println!("\nNow n3 can serve clients, and the client retries pink.");
     cluster.ask(3, Request::Propose("pink")).settle();
     // ANCHOR_END: serve
 
-    println!("\nn1 restarts, with its vote for green in s1. It votes for the no-op in the higher ballot.");
-    println!("The leader reports that the no-op is chosen.");
+    println!("\nn1 restarts and still has its vote for green in s1. It replaces that with a vote for the no-op in");
+    println!("n3's higher ballot, and learns from n3 that the no-op is chosen.");
     cluster.restart(1);
     cluster.fire(3, Timer::Heartbeat).settle();
     let log = [Entry::Command("red"), Entry::Noop, Entry::Command("blue"), Entry::Command("pink")];
@@ -80,6 +80,6 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
         }
     }
     println!("\nAll three nodes have the same log: red, no-op, blue, pink.");
-    println!("green was never chosen, and no node has reported it as chosen.");
+    println!("The command green was never chosen, and no node ever reported it as chosen.");
     Ok(())
 }

@@ -40,31 +40,30 @@ fn main() {
     let mut nodes = BTreeMap::from(all.map(|id| (id, Node::new(id))));
     let propose = |colour| Event::Request(Request::Propose(colour));
 
-    println!("n1 is elected once for all slots, and red is chosen in s0. n3 misses all this.");
+    println!("n1 is elected once for all slots, and red is chosen in s0. n3 misses all these messages.");
     run(&mut nodes, n1, Event::Request(Request::Campaign), &[n1, n2]);
     run(&mut nodes, n1, propose("red"), &[n1, n2]);
 
-    println!("Only n1 has counted the votes. After its heartbeat, n2 delivers red, and n3 fetches it.");
+    println!("Only n1 knows that red is chosen. After its next heartbeat, n2 delivers red and n3 fetches it.");
     run(&mut nodes, n1, Event::Timeout(Timer::Heartbeat), &all);
     assert!(nodes.values().all(|node| node.learner.learned() == Slot(1)));
 
-    println!("Green gets only one vote in s1. Blue is chosen in s2, but cannot be delivered before s1.");
+    println!("Only n1 votes for green in s1. In s2, blue is chosen, but it can't be delivered before s1.");
     run(&mut nodes, n1, propose("green"), &[n1]);
     run(&mut nodes, n1, propose("blue"), &[n1, n2]);
     assert_eq!(nodes[&n1].learner.learned(), Slot(1));
 
     println!(
-        "n1 is cut off, and n3 takes over. It recovers blue from a promise, and fills the hole in s1 with a no-op."
+        "n1 is cut off, and n3 takes over. n3 recovers blue from a promise and fills the hole in s1 with a no-op."
     );
     run(&mut nodes, n3, Event::Request(Request::Campaign), &[n2, n3]);
 
-    println!("Green was never chosen, so its client sends it again. The new leader needs no further Prepare.");
+    println!("The client retries green, which was never chosen. The new leader doesn't need another Prepare.");
     run(&mut nodes, n3, propose("green"), &[n2, n3]);
     run(&mut nodes, n3, Event::Timeout(Timer::Heartbeat), &[n2, n3]);
 
-    println!(
-        "n1 returns and is elected. The promises have no votes for the chosen slots, so n1 must fetch their values."
-    );
+    println!("n1 reconnects and is elected again. The other nodes' promises report the chosen slots without");
+    println!("including their votes, so n1 has to fetch those values.");
     run(&mut nodes, n1, Event::Request(Request::Campaign), &all);
     run(&mut nodes, n1, Event::Timeout(Timer::Heartbeat), &all);
 
@@ -214,7 +213,7 @@ fn run(nodes: &mut BTreeMap<NodeId, Node>, at: NodeId, event: Event<Colour>, rea
         if let Event::Receive { from, message } = &event {
             println!("    {:<8} {from} → {id}  {message}", message.phase().name());
         }
-        let (node, mut out) = (nodes.get_mut(&id).expect("a node"), Effects::new());
+        let (node, mut out) = (nodes.get_mut(&id).expect("the node exists"), Effects::new());
         node.step(event, &mut out);
 
         // No node restarts in this run. A real driver must sync `out.records` before it sends `out.sends_after_sync`.

@@ -33,27 +33,27 @@ fn main() {
     let mut acceptor = Acceptor::new();
     let mut log = Vec::new();
 
-    println!("The acceptor has promised nothing, so it promises this ballot.");
+    println!("The acceptor hasn't made any promise yet, so it promises the first ballot that it sees.");
     let answer = ask(&mut acceptor, &mut log, Message::Prepare { ballot: SECOND });
     assert_eq!(answer, Message::Promise { ballot: SECOND, accepted: None });
 
-    println!("A lower ballot arrives late. The acceptor refuses it.");
+    println!("A lower ballot arrives late, and the acceptor refuses it.");
     let answer = ask(&mut acceptor, &mut log, Message::Prepare { ballot: FIRST });
     assert!(matches!(answer, Message::Refused { promised: SECOND, .. }));
 
-    println!("The proposer with the promised ballot asks for a vote.");
+    println!("The proposer of the promised ballot asks for a vote.");
     let answer = ask(&mut acceptor, &mut log, Message::Accept { ballot: SECOND, value: "blue" });
     assert_eq!(answer, Message::Accepted { ballot: SECOND, value: "blue" });
 
-    println!("The same message arrives again. The answer is the same, and there is nothing new to write.");
+    println!("A duplicate of that message arrives. The acceptor sends the same reply and writes nothing new.");
     let again = ask(&mut acceptor, &mut log, Message::Accept { ballot: SECOND, value: "blue" });
     assert_eq!((again, log.len()), (answer, 2));
 
-    println!("The acceptor promises a higher ballot, and reports its vote: the value may already be chosen.");
+    println!("The acceptor promises a higher ballot and reports its vote, because blue may already be chosen.");
     let answer = ask(&mut acceptor, &mut log, Message::Prepare { ballot: THIRD });
     assert_eq!(answer, Message::Promise { ballot: THIRD, accepted: Some(Vote { ballot: SECOND, value: "blue" }) });
 
-    println!("The acceptor crashes. A new acceptor replays the records on the disk and has the same state.");
+    println!("The acceptor crashes. After restarting, it replays the records on its disk and has the same state.");
     let mut again = Acceptor::new();
     for record in &log {
         again.replay(record.clone());
@@ -61,11 +61,14 @@ fn main() {
     show_state(&again);
     assert_eq!(again, acceptor);
 
-    println!("It keeps the promise after the crash: it refuses the second ballot, even for the same value.");
+    println!("It still keeps its promise, so it refuses b1.2 even though it has already voted for that value.");
     let answer = ask(&mut again, &mut log, Message::Accept { ballot: SECOND, value: "blue" });
     assert!(matches!(answer, Message::Refused { promised: THIRD, .. }));
 
-    println!("The disk does not need all records: {} records give the same state.", again.checkpoint().len());
+    println!(
+        "A checkpoint can replace the whole log: these {} records restore the same state.",
+        again.checkpoint().len()
+    );
     println!("    disk     {}", list(&again.checkpoint()));
 }
 
@@ -84,8 +87,9 @@ fn ask(
         println!("    disk     {}", list(&out.records));
     }
     log.append(&mut out.records); // a real driver waits here until the records are on disk
-    let lane = if out.sends.is_empty() { "after the disk write" } else { "at once" };
-    let answer = out.sends.into_iter().chain(out.sends_after_sync).next().expect("the acceptor answers each message");
+    let lane = if out.sends.is_empty() { "sent once the records are on disk" } else { "sent immediately" };
+    let answer =
+        out.sends.into_iter().chain(out.sends_after_sync).next().expect("the acceptor replies to every message");
     println!("    {:<8} {}    ({lane})", answer.message.phase().name(), answer.message);
     show_state(acceptor);
     answer.message

@@ -27,19 +27,19 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     let leader = paxos.node(3);
     assert!(leader.serves(), "any node that has asked a quorum may lead");
     assert_eq!(leader.learner().chosen(Slot(1)), Some(&Entry::Command("b")));
-    println!("n3 leads. A promise reported b in the election.");
+    println!("n3 becomes the leader even though it had missed b, because n2's promise reported that vote.");
 
     println!("\nRaft");
     let mut raft = Cluster::new(paxos_raft::Replica::shipped)?;
     until_n3_asks(&mut raft);
     // ANCHOR: raft
     assert_eq!(raft.node(3).leads(), None, "its log is too short");
-    println!("n3 does not become the leader. n2, which has b, starts an election.");
+    println!("n2 doesn't vote for n3, whose log is missing b. n2 then starts an election of its own.");
     raft.ask(2, Request::Campaign).settle();
     let (leader, other) = (raft.node(2), raft.node(3));
     assert!(leader.serves() && other.log().last() == leader.log().last(), "n3 has the same log as the leader");
     // ANCHOR_END: raft
-    println!("n2 leads, and has sent b to n3.");
+    println!("n2 is the leader and has replicated b to n3.");
     Ok(())
 }
 
@@ -49,10 +49,10 @@ where
     P: Observed<Message: std::fmt::Display> + Clone + std::hash::Hash,
     P: Process<Timer = Timer, Request = Request<&'static str>, Output = Output<&'static str>>,
 {
-    println!("n1 is elected, and a is chosen on all three nodes.");
+    println!("n1 is elected and replicates the command a to all three nodes.");
     cluster.ask(1, Request::Campaign).settle();
     cluster.ask(1, Request::Propose("a")).settle();
-    println!("\nn3 is cut off, and the other nodes choose b. Then n1 stops, and n3 is connected again.");
+    println!("\nn3 is cut off while the other nodes choose b. Then n1 crashes and n3 reconnects.");
     cluster.isolate(3);
     cluster.ask(1, Request::Propose("b")).settle();
     cluster.crash(1);

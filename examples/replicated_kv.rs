@@ -24,31 +24,31 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     let options = Options { batch_commands: 1, ..Options::default() };
     let mut cluster = Cluster::<Store>::new(|id, quorums| Service::new(Replica::shipped(id, quorums), options))?;
     cluster.show_output = show_store_output;
-    println!("n1 is elected. A client opens a session. This changes the state, so it is a command in the log.");
+    println!("n1 is elected, and a client opens a session. That changes the state, so it goes through the log.");
     cluster.fire(1, Timer::Election).settle();
     cluster.ask(1, Request::client(1, Ask::Execute(Command::Open { nonce: 7 }))).settle();
 
     // ANCHOR: crash
-    println!("\nThe client appends x. n2 and n3 have received the command when n1 crashes. The client gets no answer.");
+    println!("\nThe client appends x to the key `colors`. n2 and n3 vote for it, but n1 crashes before responding.");
     cluster.ask(1, Request::client(2, Ask::Execute(append(0))));
     cluster.deliver(1, 2, "Accept");
     cluster.deliver(1, 3, "Accept");
     cluster.crash(1);
     // ANCHOR_END: crash
 
-    println!("\nn2 is elected and finds the command. It may already be chosen, so n2 proposes it again.");
+    println!("\nn2 is elected and finds the votes for the command. It may already be chosen, so n2 proposes it again.");
     cluster.fire(3, Timer::Election).settle();
     cluster.fire(2, Timer::Election).settle();
 
     // ANCHOR: again
-    println!("\nThe client sends the command again, to n2, with the same session and the same number.");
+    println!("\nThe client retries the command at n2, with the same session and sequence number.");
     cluster.ask(2, Request::client(3, Ask::Execute(append(0)))).settle();
     println!("\nThen the client reads the value.");
     let get = Query::Get { key: b"colors"[..].into() };
     cluster.ask(2, Request::client(4, Ask::Read(get.clone()))).settle();
     // ANCHOR_END: again
 
-    println!("\nn1 restarts and learns the slots that it has missed. Now the state is the same on every node:");
+    println!("\nn1 restarts and catches up. All nodes then have the same state, as their digests show:");
     cluster.restart(1);
     cluster.fire(2, Timer::Heartbeat).settle();
     let first = cluster.node(1).status();
@@ -59,7 +59,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
         assert_eq!((status.applied, status.digest), (first.applied, first.digest));
         assert_eq!(store.machine().read(&get), Ok(paxos_kv::Found::Value(Some(b"x"[..].into()))));
     }
-    println!("\nThe command is in two slots of the log, and colors is x: sent twice, executed once.");
+    println!("\nThe command occupies two slots of the log, but it was executed only once: the value is x, not xx.");
     Ok(())
 }
 

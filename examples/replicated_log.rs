@@ -27,10 +27,11 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     let mut cluster = Cluster::new(Replica::shipped)?;
 
     // ANCHOR: elect
-    println!("n1 receives no heartbeats. It asks whether the others receive any, and then for promises for all slots.");
+    println!("n1's election timer expires. It first checks that the others have no leader either (pre-vote),");
+    println!("and then asks them for promises that cover all slots.");
     cluster.quiet.clear();
     cluster.fire(1, Timer::Election).settle();
-    println!("n1 leads: elected once, for all slots.\n");
+    println!("n1 is now the leader. This one election covers every slot.\n");
     // ANCHOR_END: elect
 
     // ANCHOR: commands
@@ -43,13 +44,14 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     }
     // ANCHOR_END: commands
 
-    println!("\nn1 knows that all five commands are chosen. The others know four, until the next heartbeat.");
+    println!("\nn1 knows that all five commands are chosen. The others learn about the fifth from the next heartbeat.");
     assert_eq!(cluster.node(2).learner().learned(), Slot(4));
     cluster.fire(1, Timer::Heartbeat).settle();
     same_everywhere(&cluster);
 
-    println!("\nAll three nodes crash and restart from their disks. n1 had not recorded yet that pink is chosen:");
-    println!("no message depends on this record. The others have it. Even without it, a quorum has its votes on disk.");
+    println!("\nAll three nodes crash and restart from their disks. n1 hadn't yet recorded that pink is chosen, which");
+    println!("is safe because no message depends on that record. The other nodes did record it, and even if they");
+    println!("hadn't, a quorum still has its votes for pink on disk.");
     for node in [1, 2, 3] {
         cluster.crash(node);
     }
@@ -59,7 +61,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     cluster.quiet.extend(examples::BACKGROUND);
     cluster.fire(3, Timer::Election).settle();
     same_everywhere(&cluster);
-    println!("\nThe same five commands in the same order on all three nodes, even after a restart.");
+    println!("\nEven after the restart, all three nodes have the same five commands in the same order.");
     Ok(())
 }
 

@@ -24,39 +24,40 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     let options = Options { batch_commands: 1, ..Options::default() };
     let mut cluster = Cluster::<Store>::new(|id, quorums| Service::new(Replica::shipped(id, quorums), options))?;
     cluster.show_output = show_store_output;
-    println!("n1 leads, and the color is red.");
+    println!("n1 is elected, and a client sets the key `color` to red.");
     cluster.fire(1, Timer::Election).settle();
     cluster.ask(1, Request::client(1, Ask::Execute(Command::Open { nonce: 7 }))).settle();
     cluster.ask(1, Request::client(2, Ask::Execute(put(0, "red")))).settle();
 
-    println!("\nn1 is cut off. n2 is elected, and the color is changed to blue. n1 does not know this.");
+    println!("\nn1 is cut off. n2 is elected and the value changes to blue, but n1 doesn't know that.");
     cluster.isolate(1);
     cluster.fire(3, Timer::Election).settle();
     cluster.fire(2, Timer::Election).settle();
     cluster.ask(2, Request::client(3, Ask::Execute(put(1, "blue")))).settle();
 
     // ANCHOR: read
-    println!("\nA client reads at n1 (request 4), which believes that it leads. n1 asks the others, but none answers.");
+    println!("\nA client sends a read (request 4) to n1, which still believes that it is the leader. n1 asks the");
+    println!("others to confirm this, but gets no reply, so the read waits.");
     assert!(cluster.node(1).status().leads);
     cluster.ask(1, Request::client(4, Ask::Read(color()))).settle();
     assert_eq!(cluster.node(1).status().reads, 1, "the read waits");
 
-    println!("\nAnother client accepts an old value, and says so explicitly (request 5).");
+    println!("\nAnother client explicitly allows a stale value (request 5), so n1 responds immediately.");
     cluster.ask(1, Request::client(5, Ask::ReadStale(color())));
     assert_eq!(cluster.node(1).machine().read(&color()), Ok(value("red")));
 
-    println!("\nThe election timer of n1 fires twice. No quorum has answered in between, so n1 stops leading.");
-    println!("It refuses the read.");
+    println!("\nn1's election timer expires twice without a reply from a quorum in between, so n1 steps down");
+    println!("and rejects the waiting read.");
     cluster.fire(1, Timer::Election);
     cluster.fire(1, Timer::Election).settle();
     assert!(!cluster.node(1).status().leads);
-    assert_eq!(cluster.node(1).status().reads, 0, "the read was refused");
+    assert_eq!(cluster.node(1).status().reads, 0, "the read was rejected");
     // ANCHOR_END: read
 
-    println!("\nThe first client asks n2 (request 6). n3 confirms that n2 leads, and n2 answers.");
+    println!("\nThe first client retries at n2 (request 6), which responds once n3 has confirmed its leadership.");
     cluster.ask(2, Request::client(6, Ask::Read(color()))).settle();
     assert_eq!(cluster.node(2).machine().read(&color()), Ok(value("blue")));
-    println!("\nOnly the client that accepted an old value has received red.");
+    println!("\nOnly the client that allowed a stale value received red.");
     Ok(())
 }
 

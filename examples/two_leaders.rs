@@ -21,25 +21,26 @@ use paxos_multi::Replica;
 
 fn main() -> Result<(), Box<dyn std::error::Error>> {
     let mut cluster = Cluster::new(Replica::shipped)?;
-    println!("n1 is elected. Then it is cut off, and does not notice this.");
+    println!("n1 is elected. A partition then cuts it off from the others, but n1 doesn't notice.");
     cluster.fire(1, Timer::Election).settle();
     cluster.isolate(1);
 
-    println!("\nn2 and n3 receive no heartbeats any more. n2 is elected.");
+    println!("\nn2 and n3 stop receiving heartbeats, and n2 is elected.");
     cluster.fire(3, Timer::Election).settle();
     cluster.fire(2, Timer::Election).settle();
 
     // ANCHOR: two
     let leads = |node| cluster.node(node).leads();
-    println!("\nTwo leaders: n1 in {}, n2 in {}.", leads(1).expect("n1 leads"), leads(2).expect("n2 leads"));
-    println!("Both leaders propose a command in the same slot.");
+    let (old, new) = (leads(1).expect("n1 leads"), leads(2).expect("n2 leads"));
+    println!("\nNow two nodes believe that they are the leader: n1 in ballot {old} and n2 in ballot {new}.");
+    println!("They propose different commands for the same slot.");
     cluster.ask(1, Request::Propose("red"));
     cluster.ask(2, Request::Propose("blue")).settle();
     let learned = |node| cluster.node(node).learner().learned();
     assert_eq!((learned(1), learned(2)), (Slot(0), Slot(1)), "only one of them has a quorum");
     // ANCHOR_END: two
 
-    println!("\nThe links work again, and both leaders send heartbeats. n1 learns of the higher promise, and stops.");
+    println!("\nThe partition heals, and both leaders send heartbeats. n1 learns of the higher ballot and steps down.");
     cluster.heal();
     cluster.quiet.retain(|word| *word != "Heartbeat");
     cluster.fire(1, Timer::Heartbeat).settle();
@@ -50,6 +51,6 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
         let learner = cluster.node(node).learner();
         assert_eq!(learner.chosen(Slot(0)), Some(&Entry::Command("blue")));
     }
-    println!("\ns0 is blue on all three nodes. red had only the vote of n1, and no node has reported it as chosen.");
+    println!("\nAll three nodes have blue in s0. Only n1 voted for red, and no node ever reported it as chosen.");
     Ok(())
 }

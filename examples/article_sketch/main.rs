@@ -9,8 +9,8 @@
 //! message, or a crash.
 //!
 //! ```text
-//! cargo run --example article_sketch         # draws how the sketch chooses two values, lists all repairs
-//! cargo run --example article_sketch -- 4    # draws what still fails after four repairs
+//! cargo run --example article_sketch         # draws how the sketch chooses two values, lists all fixes
+//! cargo run --example article_sketch -- 4    # draws what still fails after four fixes
 //! ```
 //!
 //! Watch the length of the shortest run in which two values are chosen. It is only 4 choices for the original sketch,
@@ -35,19 +35,23 @@ use toy::Toy;
 /// Runs the example.
 pub fn main() {
     let drawn = std::env::args().nth(1).map_or(Some(0), |repairs| repairs.parse().ok());
-    let drawn = drawn.filter(|repairs| *repairs < Rule::ALL.len()).expect("invalid number of repairs: expected 0 to 5");
-    println!("After {drawn} repairs, this is the shortest run in which two values are chosen:\n");
+    let drawn = drawn.filter(|repairs| *repairs < Rule::ALL.len()).expect("invalid number of fixes: expected 0 to 5");
+    println!("With {drawn} of the 6 fixes applied, this is the shortest run in which the sketch chooses two values:\n");
     println!("{}", draw_two_values(Rules::repaired(drawn)));
 
-    println!("The invariants that fail after each repair, and after how many choices:\n");
+    println!("These invariants still fail after each fix. The number after each name is the length of the shortest");
+    println!("run that violates it, in choices (steps such as a request, the arrival of a message or a crash):\n");
     for repairs in 0..=Rule::ALL.len() {
         report(repairs);
     }
 
-    println!("\nEvery rule is needed. Without it, Paxos breaks a requirement of its applications:\n");
+    println!(
+        "\nEvery rule is necessary. If any one of them is removed from Paxos, a requirement of consensus fails:\n"
+    );
     for rule in Rule::ALL {
         let (trial, (invariant, choices)) = without(rule);
-        println!("    without {:<28} {invariant} fails after {choices:>2} choices, {}", rule.name(), trial.name());
+        let rule = format!("\"{}\":", rule.name());
+        println!("    without {rule:<32} {invariant} fails after {choices} choices with {}", trial.name());
     }
 }
 
@@ -116,7 +120,7 @@ fn draw_two_values(rules: Rules) -> String {
         Verdict::Violated { path, .. } => Some((trial, path)),
         Verdict::Holds | Verdict::NotExhaustive => None,
     });
-    let (trial, path) = found.expect("with fewer than six repairs, two values can be chosen");
+    let (trial, path) = found.expect("with fewer than six fixes, two values can be chosen");
     let mut world = trial.world(rules);
     let mut diagram = Diagram::new(NodeSet::first(3), false);
     for choice in &path {
@@ -153,7 +157,7 @@ fn failures(trial: Trial, rules: Rules) -> (Vec<(Invariant, usize)>, String) {
     let (mut invariants, mut failed) = (trial.invariants(), Vec::new());
     loop {
         let Report { verdict, progress } = trial.check(rules, &invariants);
-        let rest = if failed.is_empty() { "all invariants hold" } else { ", all others hold" };
+        let rest = if failed.is_empty() { "all invariants hold" } else { "; all others hold" };
         match verdict {
             Verdict::Violated { invariant, path } => {
                 failed.push((invariant, path.len()));
@@ -162,7 +166,7 @@ fn failures(trial: Trial, rules: Rules) -> (Vec<(Invariant, usize)>, String) {
                 }
                 invariants.retain(|left| *left != invariant);
             }
-            Verdict::Holds => return (failed, format!("{rest} in every run: {} states", progress.states)),
+            Verdict::Holds => return (failed, format!("{rest} in every run ({} states)", progress.states)),
             Verdict::NotExhaustive => {
                 return (failed, format!("{rest} in every run of up to {} choices", progress.depth));
             }

@@ -30,12 +30,12 @@ impl Rule {
 
     pub(crate) const fn name(self) -> &'static str {
         match self {
-            Self::UniqueNumbers => "unique numbers",
-            Self::QuorumLearns => "a quorum of votes to learn",
+            Self::UniqueNumbers => "use unique proposal numbers",
+            Self::QuorumLearns => "learn from a quorum of votes",
             Self::PromiseAndRefuse => "promise and refuse",
             Self::AdoptTheHighest => "adopt the highest vote",
             Self::VotesRaiseThePromise => "votes raise the promise",
-            Self::StableBeforeSaid => "on disk before it is sent",
+            Self::StableBeforeSaid => "sync before sending",
         }
     }
 }

@@ -63,7 +63,7 @@ impl Toy {
     /// under that number and returns the number.
     fn propose(&mut self, value: char, out: &mut Effect) {
         let number = if self.rules.keep(Rule::UniqueNumbers) {
-            Ballot::above(self.proposed.max(self.promised), self.id).expect("a short run")
+            Ballot::above(self.proposed.max(self.promised), self.id).expect("a short run cannot use up all rounds")
         } else {
             Ballot { round: self.proposed.map_or(1, |last| last.round + 1), node: NOBODY }
         };

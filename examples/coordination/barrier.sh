@@ -5,10 +5,10 @@
 worker() {
     etcdctl put "job/entered/$1" "" > /dev/null
     wait_for 3 job/entered/
-    echo "A worker works."
+    echo "A worker starts working."
     etcdctl put "job/finished/$1" "" > /dev/null
     wait_for 3 job/finished/
-    echo "A worker ends."
+    echo "A worker exits."
 }
 
 for name in a b c; do worker "$name" & done

@@ -10,9 +10,9 @@ change() {
 
 etcdctl put config/workers 4
 seen=$(field ModRevision get config/workers)
-echo "ann sets 8: $(change "$seen" 8)"
-echo "bob sets 2: $(change "$seen" 2)"
+echo "ann tries to set config/workers to 8: $(change "$seen" 8)"
+echo "bob tries to set config/workers to 2: $(change "$seen" 2)"
 
-echo "A program that has read the first value sees:"
+echo "A watcher that read the original value sees:"
 next_change "$seen" --prefix config/
 # ANCHOR_END: all

@@ -15,11 +15,11 @@ etcdctl lock --ttl 5 bank > /dev/null 2>&1 &
 ann=$!
 wait_for 1 bank/
 key=$(holder) && token=$(field CreateRevision get "$key")
-echo "ann has the lock, and writes: $(write "$key" "$token" ann)"
+echo "ann holds the lock and writes: $(write "$key" "$token" ann)"
 
 kill -STOP "$ann"
-etcdctl lock bank echo "ann is paused, and her lease has ended. bob has had the lock."
-echo "ann continues, and writes: $(write "$key" "$token" 'ann, too late')"
+etcdctl lock bank echo "ann is paused and her lease has expired, so bob gets the lock."
+echo "ann resumes and tries to write: $(write "$key" "$token" 'ann, too late')"
 # ANCHOR_END: all
 kill -9 "$ann"
 etcdctl get account --print-value-only

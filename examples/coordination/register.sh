@@ -14,6 +14,6 @@ revision=$(field Revision get --prefix services/web/)
 etcdctl get --prefix services/web/ --rev "$revision"
 
 kill -9 "$service"
-echo "The service is dead. When its lease has ended, the caller sees:"
+echo "The service has crashed. Once its lease expires, the caller sees:"
 next_change "$revision" --prefix services/web/
 # ANCHOR_END: all

@@ -205,15 +205,19 @@ impl Process for Node {
 fn main() {
     let mut network = Network::new(ALL, Node::new, 1);
     println!("n1, n2 and n3 are acceptors, n4 and n5 are proposers, and n6 and n7 are read replicas.");
-    println!("n5 is down, so n4 is elected. Both replicas store the command, and then the acceptors forget it.");
+    println!(
+        "n5 is down, so n4 is elected. Once both replicas have stored command 10, the acceptors forget their votes."
+    );
     network.crash(NodeId(5));
     assert_eq!(order(&mut network, NodeId(4), 10), 0);
 
-    println!("The replica n7 crashes. The log goes on, but the acceptors keep their votes.");
+    println!(
+        "Replica n7 crashes. Command 20 is still chosen, but the acceptors keep their votes until n7 has stored it."
+    );
     network.crash(NodeId(7));
     assert_eq!(order(&mut network, NodeId(4), 20), 1);
 
-    println!("The leader and an acceptor crash. n5 and n7 start, and fetch what they have missed.");
+    println!("The leader n4 and acceptor n3 crash. n5 and n7 restart and catch up, and n5 proposes command 30.");
     [4, 3].into_iter().for_each(|id| network.crash(NodeId(id)));
     [5, 7].into_iter().for_each(|id| network.start(NodeId(id)));
     assert_eq!(order(&mut network, NodeId(5), 30), 0);
@@ -230,6 +234,6 @@ fn order(network: &mut Network<Node>, leader: NodeId, command: Command) -> usize
     }
     let Some(Node::Acceptor(acceptor)) = network.node(NodeId(1)) else { panic!("n1 is a running acceptor") };
     let votes = acceptor.memory().votes.len();
-    println!("    votes on n1: {votes}");
+    println!("    votes still stored by n1: {votes}");
     votes
 }

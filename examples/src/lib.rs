@@ -82,7 +82,7 @@ where
         world.apply(choice, &mut |happening: Happening<'_, P>| {
             tell(&happening, quiet, travelled, *show_message, *show_output);
         });
-        assert_eq!(self.world.violated(&self.invariants), None, "no invariant fails in any run");
+        assert_eq!(self.world.violated(&self.invariants), None, "an invariant was violated");
     }
 
     /// Submits a request from a node's application to that node. Call [`settle`](Self::settle) to deliver the resulting
@@ -114,7 +114,7 @@ where
         world.stabilize(&mut |happening: Happening<'_, P>| {
             tell(&happening, quiet, travelled, *show_message, *show_output);
         });
-        assert_eq!(self.world.violated(&self.invariants), None, "no invariant fails in any run");
+        assert_eq!(self.world.violated(&self.invariants), None, "an invariant was violated");
     }
 
     /// Delivers the message between the given nodes that starts with `text`.
@@ -139,12 +139,12 @@ where
         let like = |packet: &Packet<P::Message>| {
             (packet.from.0, packet.to.0) == (from, to) && packet.message.to_string().starts_with(text)
         };
-        self.world.network().iter().position(like).expect("such a message is in flight")
+        self.world.network().iter().position(like).expect("no such message is in flight")
     }
 
     /// Cuts the links between a node and all other nodes. Messages in flight on these links are lost.
     pub fn isolate(&mut self, node: u8) {
-        println!("    cut      all links of n{node}");
+        println!("    cut      all links to and from n{node}");
         for other in self.world.setting().quorums.members().without(NodeId(node)).iter() {
             self.world.apply(&Choice::Cut(NodeId(node), other), &mut ());
             self.world.apply(&Choice::Cut(other, NodeId(node)), &mut ());
@@ -184,7 +184,7 @@ fn tell<P: Observed>(
         }
         Happening::Told(id, output) => println!("    {:<8} {id} {}", "output", show_output(output)),
         Happening::Crashed(id, _) => println!("    {:<8} {id}", "crash"),
-        Happening::Restarted(id, _) => println!("    {:<8} {id}, with the records on its disk", "restart"),
+        Happening::Restarted(id, _) => println!("    {:<8} {id}, from the records on its disk", "restart"),
         _ => {}
     }
 }

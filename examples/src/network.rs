@@ -142,7 +142,7 @@ impl<P: Process<Timer: Timed>> Network<P> {
     }
 
     fn machine(&mut self, id: NodeId) -> &mut Machine<P> {
-        self.machines.get_mut(&id).expect("the network has this node")
+        self.machines.get_mut(&id).expect("no such node in this network")
     }
 }
 

@@ -11,7 +11,9 @@ pub fn show_store_output(output: &Output) -> String {
         Reply::Done(Outcome::Opened(session)) => format!("opened {session}"),
         Reply::Done(Outcome::Wrote(Written::Put { existed: false })) => "stored a new key".to_owned(),
         Reply::Done(Outcome::Wrote(Written::Put { existed: true })) => "replaced the value".to_owned(),
-        Reply::Done(Outcome::Wrote(Written::Appended { length })) => format!("appended, the length is now {length}"),
+        Reply::Done(Outcome::Wrote(Written::Appended { length })) => {
+            format!("appended, and the length is now {length}")
+        }
         Reply::Found(Found::Value(Some(value))) => format!("the value is {value}"),
         Reply::NotLeader { .. } => "not the leader".to_owned(),
         other => format!("{other:?}"),

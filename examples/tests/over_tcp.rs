@@ -73,7 +73,7 @@ fn a_flipped_bit_is_never_taken_for_a_torn_record() {
         bytes[bit / 8] ^= 1 << (bit % 8);
         fs::write(&path, &bytes).unwrap();
         let Err(error) = Log::open(directory.path(), N1) else { panic!("bit {bit} went unnoticed") };
-        assert!(error.to_string().contains("n1.log is damaged at byte"), "{error}");
+        assert!(error.to_string().contains("n1.log is corrupt at byte"), "{error}");
         assert_eq!(fs::read(&path).unwrap(), bytes, "a damaged file must stay as it is");
     }
 }
@@ -225,7 +225,7 @@ async fn a_node_starts_only_as_a_member_that_has_the_address_of_every_member() {
     for missing in [N1, N2, N3] {
         let mut addresses = cluster.addresses.clone();
         addresses.remove(&missing);
-        assert_eq!(error(N1, &addresses), format!("the address list omits {missing}"));
+        assert_eq!(error(N1, &addresses), format!("no address specified for {missing}"));
     }
     for id in [NodeId(0), NodeId(4), NodeId(200)] {
         assert_eq!(error(id, &cluster.addresses), format!("{id} is not a member"));

@@ -43,7 +43,8 @@ use paxos_acceptor::{
 
 fn main() -> Result<(), Box<dyn Error>> {
     let path = std::env::temp_dir().join(format!("import_one_role-{}", std::process::id()));
-    println!("A program contains an acceptor. Its client could be written in any language:\n");
+    println!("This program runs one acceptor and talks to it over a socket, as a client in any language could.");
+    println!("Each line shows a request and its reply. `1 2` is the ballot of node 2 in round 1.\n");
     // ANCHOR: conversation
     talk(
         &path,
@@ -53,11 +54,11 @@ fn main() -> Result<(), Box<dyn Error>> {
             ("prepare 1 1", "refused 1 1 for 1 2"),
         ],
     )?;
-    println!("\nThe program ends and starts again. Now it has only its file:\n");
+    println!("\nThe acceptor stops and restarts with nothing but its file:\n");
     talk(&path, &[("accept 1 1 green", "refused 1 1 for 1 2"), ("prepare 2 1", "promise 2 1 blue of 1 2")])?;
     // ANCHOR_END: conversation
     std::fs::remove_file(&path)?;
-    println!("\nEach promise and each vote was on disk before it was sent. So the acceptor still keeps them.");
+    println!("\nEvery promise and vote was on disk before it was sent, so the acceptor still remembers them.");
     Ok(())
 }
 
@@ -71,7 +72,7 @@ fn talk(path: &Path, lines: &[(&str, &str)]) -> Result<(), Box<dyn Error>> {
         let mut answers = BufReader::new(&stream).lines();
         for (line, expected) in lines {
             writeln!(&stream, "{line}")?;
-            let answer = answers.next().ok_or("the acceptor has closed the connection")??;
+            let answer = answers.next().ok_or("the acceptor closed the connection")??;
             println!("    {line:<18} → {answer}");
             assert_eq!(answer, *expected);
         }
@@ -140,7 +141,7 @@ fn words(message: &Message<String>) -> String {
         Message::Accepted { ballot, value } => format!("accepted {} {value}", say(ballot)),
         Message::Refused { ballot, promised, .. } => format!("refused {} for {}", say(ballot), say(promised)),
         Message::Prepare { .. } | Message::Accept { .. } | Message::Learn { .. } => {
-            unreachable!("an acceptor sends none of these")
+            unreachable!("an acceptor never sends these messages")
         }
     }
 }
@@ -149,7 +150,7 @@ fn line(record: &Record<String>) -> String {
     match record {
         Record::Promised(ballot) => format!("promised {} {}", ballot.round, ballot.node.0),
         Record::Accepted(vote) => format!("accepted {} {} {}", vote.ballot.round, vote.ballot.node.0, vote.value),
-        Record::Round(_) => unreachable!("an acceptor opens no ballots"),
+        Record::Round(_) => unreachable!("an acceptor never starts a ballot"),
     }
 }
 
