@@ -81,7 +81,7 @@ impl Entry {
     pub const fn allows(&self, rule: Rule) -> Result<(), &'static str> {
         match (self.purpose, rule) {
             (Purpose::Graph, rule) if !matches!(rule, Rule::Majority) => {
-                Err("Egalitarian Paxos derives its quorums from the number of nodes: leave out the quorums")
+                Err("Egalitarian Paxos derives its quorums from the number of nodes, so you can't specify them")
             }
             _ => Ok(()),
         }

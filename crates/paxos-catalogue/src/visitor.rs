@@ -126,7 +126,7 @@ pub trait Subject:
     #[must_use]
     fn wants(value: char) -> Self::Request {
         let words = format!("propose {value}");
-        words.parse().unwrap_or_else(|error| panic!("{words}: {error}"))
+        words.parse().unwrap_or_else(|error| panic!("cannot parse the request `{words}`: {error}"))
     }
 
     /// The ballot in which this node believes that it leads a log. `None` if it does not lead, or if the protocol has

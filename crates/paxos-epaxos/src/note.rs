@@ -73,7 +73,8 @@ impl FromStr for Note {
             (Ok(key), ("get", "")) => Ok(Self::Get(key)),
             (Err(_), ("get", "")) if key == "all" => Ok(Self::GetAll),
             _ => Err(format!(
-                "invalid command {text:?}: expected `x append TEXT`, `x get` or `all get`. A key is one letter"
+                "invalid command {text:?}: expected `KEY append TEXT`, `KEY get` or `all get`, where KEY is one \
+                 character"
             )),
         }
     }

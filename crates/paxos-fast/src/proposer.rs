@@ -107,7 +107,7 @@ impl<V: Value> Proposer<V> {
     /// uses it again.
     pub(crate) fn stand_by(&mut self, out: &mut Effects<V>) {
         if self.id == self.coordinator() && self.opened.is_none() {
-            let ballot = Ballot::above(Some(Ballot::FAST), self.id).expect("there are rounds left");
+            let ballot = Ballot::above(Some(Ballot::FAST), self.id).expect("a higher round exists");
             self.opened = Some(ballot);
             self.recovery = Some(Reports::new());
             out.persist(Record::Round(ballot));
@@ -216,7 +216,7 @@ impl<V: Value> Proposer<V> {
                 return None;
             }
         };
-        debug_assert!(self.quorums.is_phase1(reports.heard()), "{} cannot elect a proposer", reports.heard());
+        debug_assert!(self.quorums.is_phase1(reports.heard()), "{} is not a phase-1 quorum", reports.heard());
         self.stage = Stage::Proposing { elected_by: reports.heard() };
         Some(Message::Accept { ballot, value })
     }
@@ -288,8 +288,8 @@ impl<V: Value> Process for Proposer<V> {
     fn replay(&mut self, record: Record<V>) {
         match record {
             Record::Round(ballot) => {
-                assert!(ballot.node == self.id, "the log of {} holds {ballot}, a ballot of another node", self.id);
-                assert!(self.opened < Some(ballot), "opened {ballot} after {:?}: ballots are used once", self.opened);
+                assert!(ballot.node == self.id, "{}'s log contains {ballot}, a ballot of another node", self.id);
+                assert!(self.opened < Some(ballot), "opened {ballot} after {:?}: ballots must increase", self.opened);
                 self.opened = Some(ballot);
             }
             Record::Promised(_) | Record::Accepted(_) => {} // these records belong to the acceptor

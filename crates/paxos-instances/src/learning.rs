@@ -119,14 +119,14 @@ impl<V: Value, D: Decision<Entry<V>>> Replica<D, V> {
     // ANCHOR_END: catch_up
 
     pub(crate) fn replay_instance(&mut self, slot: Slot, record: single::Record<Entry<V>>) {
-        assert!(self.learned() <= slot, "{slot} has a record after its value was learned");
+        assert!(self.learned() <= slot, "the log contains a record for {slot} after its value was learned");
         self.instance(slot, 0).decision.replay(record);
     }
 
     pub(crate) fn replay_chosen(&mut self, upto: Slot) {
         while self.learned() < upto {
             let slot = self.learned();
-            let value = self.voted(slot).unwrap_or_else(|| panic!("{slot} is recorded as chosen, without its value"));
+            let value = self.voted(slot).unwrap_or_else(|| panic!("{slot} is recorded as chosen, but has no value"));
             self.replay_log(multi::Record::Learned(slot, value));
         }
     }

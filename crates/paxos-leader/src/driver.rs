@@ -121,7 +121,10 @@ impl<P: Process<Timer: Timed>> Driver<P> {
     ///
     /// Panics if an earlier tick failed, because retrying a failed sync can succeed even though the records are lost.
     pub fn tick<I: Io<P>>(&mut self, now: Duration, io: &mut I) -> Result<Vec<P::Output>, I::Error> {
-        assert!(!self.has_failed, "the disk has failed: create a new driver from the records that it still has");
+        assert!(
+            !self.has_failed,
+            "cannot tick after the disk has failed. Create a new driver from the records on disk"
+        );
         self.has_failed = true;
         self.chores.now = now;
         if !mem::replace(&mut self.has_started, true) {

@@ -62,7 +62,7 @@ impl<V: Value> Learner<V> {
     /// Panics if a different value was learned before. That means two values were chosen, so the node must stop.
     fn learn(&mut self, value: V, out: &mut Effects<V>) {
         match &self.learned {
-            Some(learned) => assert!(*learned == value, "Agreement: learned {learned:?}, and now also {value:?}"),
+            Some(learned) => assert!(*learned == value, "Agreement: learned both {learned:?} and {value:?}"),
             None => {
                 self.voters.clear();
                 self.learned = Some(value.clone());

@@ -52,6 +52,6 @@ impl FromStr for CommandId {
             Some(Self { owner: NodeId::try_from(owner.parse::<u8>().ok()?).ok()?, number })
         };
         let id = text.strip_prefix('c').and_then(|rest| rest.split_once('.')).and_then(parse);
-        id.ok_or_else(|| format!("invalid command ID {text:?}: expected one such as c3.1, for command 3 of n1"))
+        id.ok_or_else(|| format!("invalid command ID {text:?}: expected an ID such as c3.1 (n1's command 3)"))
     }
 }

@@ -47,7 +47,7 @@ impl<T> Slots<T> {
     /// check the order.
     #[inline(always)]
     pub fn push(&mut self, slot: Slot, value: T) {
-        debug_assert!(self.0.back().is_none_or(|(last, _)| *last < slot), "the slot is not after all others");
+        debug_assert!(self.0.back().is_none_or(|(last, _)| *last < slot), "a pushed slot must follow all others");
         self.0.push_back((slot, value));
     }
 

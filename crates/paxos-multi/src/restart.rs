@@ -44,7 +44,7 @@ impl<V: Value> Replica<V> {
             }
             Record::SnapshotAndMembers(part, members) => {
                 let Some(configuration) = self.members.of_snapshot(&members) else {
-                    panic!("the members of this log have changed, but this replica cannot read them")
+                    panic!("the membership has changed, but this replica cannot read it")
                 };
                 let upto = part.upto;
                 self.learner.replay(Record::Snapshot(part));

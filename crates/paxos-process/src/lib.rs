@@ -325,8 +325,8 @@ pub type EffectsOf<P> =
 
 /// The end of the panic message of a replica that finds a record out of order.
 #[doc(hidden)]
-pub const OUT_OF_ORDER: &str = "The log has a record twice, or in the wrong order. A driver causes this if it takes a checkpoint after a \
-    step, and appends the records of this step afterwards";
+pub const OUT_OF_ORDER: &str = "The log contains a duplicate or out-of-order record. This can happen if a driver \
+    takes a checkpoint after a step and then also appends that step's records";
 
 #[cfg(test)]
 mod tests;

@@ -154,7 +154,7 @@ impl MissingPast {
 impl fmt::Display for MissingPast {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.0 {
-            Fact::Opened(round) => write!(f, "its own ballot of round {round}"),
+            Fact::Opened(round) => write!(f, "its own ballot in round {round}"),
             Fact::Voted((round, Some(owner), 0)) => write!(f, "its promise of ballot b{round}.{}", owner.0),
             Fact::Voted((round, Some(owner), u64::MAX)) => write!(f, "its vote in ballot b{round}.{}", owner.0),
             Fact::Voted((round, Some(owner), end)) => {
@@ -164,7 +164,8 @@ impl fmt::Display for MissingPast {
             Fact::Voted((0, None, end)) => write!(f, "its promise or vote for slot {}", end - 1),
             Fact::Voted((term, None, end)) => write!(f, "its entry for slot {} in term {term}", end - 1),
             Fact::Proposed(number) => write!(f, "its command number {number}"),
-            Fact::Answered(number) => write!(f, "its answer to a command with the number {number}"),
+            Fact::Answered(number) => write!(f, "its reply to a command numbered {number}"),
+            Fact::Committed(1) => f.write_str("its first committed command"),
             Fact::Committed(count) => write!(f, "the last of its {count} committed commands"),
         }
     }

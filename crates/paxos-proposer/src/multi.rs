@@ -99,7 +99,7 @@ impl<V: Value> Proposer<V> {
     /// Panics if `window` is 0, because the proposer could never propose anything.
     #[must_use]
     pub const fn new(id: NodeId, quorums: Quorums, window: u64) -> Self {
-        assert!(window > 0, "a window holds at least one slot");
+        assert!(window > 0, "the window must be at least one slot");
         Self {
             id,
             voters: Voters::new(quorums),
@@ -253,10 +253,10 @@ impl<V: Value> Process for Proposer<V> {
     fn replay(&mut self, record: Record<V>) {
         match record {
             Record::Round(ballot) => {
-                assert!(ballot.node == self.id, "the log of {} holds {ballot}, a ballot of another node", self.id);
+                assert!(ballot.node == self.id, "{}'s log contains {ballot}, a ballot of another node", self.id);
                 assert!(
                     self.opened < Some(ballot),
-                    "opened {ballot} after {:?}: ballots are used once. {OUT_OF_ORDER}",
+                    "opened {ballot} after {:?}: ballots must increase. {OUT_OF_ORDER}",
                     self.opened
                 );
                 self.opened = Some(ballot);

@@ -195,7 +195,7 @@ impl<V: Value> Proposer<V> {
     fn check_invariants(&self) {
         debug_assert!(self.outbid.is_none() || self.opened < self.outbid, "refused for a lower ballot: {self:?}");
         if let Stage::Proposing { elected_by } = self.stage {
-            debug_assert!(self.quorums.is_phase1(elected_by), "{elected_by} cannot elect a proposer");
+            debug_assert!(self.quorums.is_phase1(elected_by), "{elected_by} is not a phase-1 quorum");
         }
     }
 }
@@ -224,8 +224,8 @@ impl<V: Value> Process for Proposer<V> {
     fn replay(&mut self, record: Record<V>) {
         match record {
             Record::Round(ballot) => {
-                assert!(ballot.node == self.id, "the log of {} holds {ballot}, a ballot of another node", self.id);
-                assert!(self.opened < Some(ballot), "opened {ballot} after {:?}: ballots are used once", self.opened);
+                assert!(ballot.node == self.id, "{}'s log contains {ballot}, a ballot of another node", self.id);
+                assert!(self.opened < Some(ballot), "opened {ballot} after {:?}: ballots must increase", self.opened);
                 self.opened = Some(ballot);
             }
             Record::Promised(_) | Record::Accepted(_) => {} // the acceptor's records

@@ -11,7 +11,7 @@ use paxos_quorums::Quorums;
 fn basic_paxos() {
     let mut cluster = Cluster::new(|id| paxos_basic::Replica::new(id, majority()));
     let missing = cluster.missing_after(single::Request::Propose('a'));
-    assert_eq!(missing, ["its own ballot of round 1", "its vote in ballot b1.1"]);
+    assert_eq!(missing, ["its own ballot in round 1", "its vote in ballot b1.1"]);
 }
 
 #[test]
@@ -24,7 +24,7 @@ fn fast_paxos() {
 fn multi_paxos() {
     let mut cluster = Cluster::new(|id| paxos_multi::Replica::new(id, majority(), paxos_multi::Options::default()));
     let missing = cluster.missing_after(multi::Request::Campaign);
-    assert_eq!(missing, ["its own ballot of round 1", "its promise of ballot b1.1"]);
+    assert_eq!(missing, ["its own ballot in round 1", "its promise of ballot b1.1"]);
     assert_eq!(cluster.missing_after(multi::Request::Propose('a'))[1], "its vote for slot 0 in ballot b1.1");
     cluster.fire(multi::Timer::Heartbeat);
     assert_eq!(cluster.missing_after(multi::Request::Propose('b'))[1], "its vote for slot 1 in ballot b1.1");
@@ -65,7 +65,7 @@ fn cas_paxos_also_after_a_register_was_removed() {
 fn egalitarian_paxos() {
     let mut cluster = Cluster::new(egalitarian);
     let missing = cluster.missing_after(append("a"));
-    assert_eq!(missing, ["its command number 1", "its answer to a command with the number 1"]);
+    assert_eq!(missing, ["its command number 1", "its reply to a command numbered 1"]);
     let copy = cluster.nodes[&N2].log.clone();
     cluster.step(N3, Event::Request(append("b")));
     cluster.fire(Timer::Heartbeat);

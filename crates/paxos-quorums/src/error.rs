@@ -56,26 +56,30 @@ impl fmt::Display for QuorumError {
             Self::MayMiss { phase1, phase2, total } => write!(
                 f,
                 "{phase1} could elect a proposer and {phase2} could choose a value, but they share no node, so two \
-                 values could be chosen. Increase the quorum of phase 1 or phase 2: a sum of more than {total} is \
-                 enough"
+                 values could be chosen. Increase the phase-1 or phase-2 quorum until the two add up to more than \
+                 {total}"
             ),
             Self::TooFast { classic, fast: [one, two], members } => write!(
                 f,
                 "{one} and {two} could each choose a value in a fast ballot, and {classic} could elect a proposer, but \
-                 no node is in all three sets, so the proposer could not find out which value was chosen. Increase the \
-                 quorums: the classic quorum and twice the fast quorum must add up to more than {}",
+                 no node is in all three sets, so the proposer could not tell which value was chosen. Increase the \
+                 quorums until the classic quorum plus twice the fast quorum is more than {}",
                 2 * members
             ),
             Self::OutOfReach { phase1, phase2, total } => write!(
                 f,
-                "invalid quorums of {phase1} in phase 1 and {phase2} in phase 2: each must be from 1 to {total}, the \
-                 total of all members"
+                "invalid quorum sizes {phase1} and {phase2}: each must be between 1 and {total}, which is the number \
+                 of members or, with weighted quorums, their total weight"
             ),
             Self::RaggedGrid { columns, members } => {
-                write!(f, "{members} nodes do not fill a grid with rows of {columns}")
+                write!(
+                    f,
+                    "invalid grid: the number of nodes ({members}) must be a multiple of the number of \
+                     columns ({columns})"
+                )
             }
             Self::Weights => {
-                f.write_str("each member needs a weight from 1 to 15, and at most 16 members can have a weight")
+                f.write_str("invalid weights: expected one weight from 1 to 15 for each member, and at most 16 members")
             }
         }
     }

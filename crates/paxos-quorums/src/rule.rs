@@ -97,8 +97,8 @@ pub struct NoRule;
 impl fmt::Display for NoRule {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(
-            "expected majority, flexible:P1,P2, grid:COLUMNS, weighted:P1,P2:W,W,... (a weight of 1 to 15 for each of up to 16 \
-             members), fast or fast:CLASSIC,FAST",
+            "expected majority, flexible:P1,P2, grid:COLUMNS, weighted:P1,P2:W,W,... (one weight from 1 to 15 per \
+             member, for up to 16 members), fast or fast:CLASSIC,FAST",
         )
     }
 }

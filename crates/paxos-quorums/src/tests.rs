@@ -176,28 +176,33 @@ fn errors_contain_an_example_and_a_remedy() {
         "flexible:2,2",
         4,
         "{n1,n2} could elect a proposer and {n3,n4} could choose a value, but they share no node, so two values could \
-         be chosen. Increase the quorum of phase 1 or phase 2: a sum of more than 4 is enough",
+         be chosen. Increase the phase-1 or phase-2 quorum until the two add up to more than 4",
     );
     check(
         "weighted:3,3:3,1,1,1",
         4,
         "{n1} could elect a proposer and {n2,n3,n4} could choose a value, but they share no node, so two values could \
-         be chosen. Increase the quorum of phase 1 or phase 2: a sum of more than 6 is enough",
+         be chosen. Increase the phase-1 or phase-2 quorum until the two add up to more than 6",
     );
     check(
         "fast:3,3",
         5,
         "{n1,n4,n5} and {n2,n3,n4} could each choose a value in a fast ballot, and {n1,n2,n3} could elect a proposer, \
-         but no node is in all three sets, so the proposer could not find out which value was chosen. Increase the \
-         quorums: the classic quorum and twice the fast quorum must add up to more than 10",
+         but no node is in all three sets, so the proposer could not tell which value was chosen. Increase the \
+         quorums until the classic quorum plus twice the fast quorum is more than 10",
     );
     check(
         "flexible:4,0",
         3,
-        "invalid quorums of 4 in phase 1 and 0 in phase 2: each must be from 1 to 3, the total of all members",
+        "invalid quorum sizes 4 and 0: each must be between 1 and 3, which is the number of members or, with weighted \
+         quorums, their total weight",
     );
-    check("grid:2", 5, "5 nodes do not fill a grid with rows of 2");
-    check("weighted:1,1:1", 2, "each member needs a weight from 1 to 15, and at most 16 members can have a weight");
+    check("grid:2", 5, "invalid grid: the number of nodes (5) must be a multiple of the number of columns (2)");
+    check(
+        "weighted:1,1:1",
+        2,
+        "invalid weights: expected one weight from 1 to 15 for each member, and at most 16 members",
+    );
 }
 
 #[test]

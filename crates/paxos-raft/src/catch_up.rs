@@ -103,7 +103,7 @@ impl<V: Value> Replica<V> {
 
     /// Handles a part of a snapshot on the disk.
     pub(crate) fn replay_part(&mut self, last: Term, part: &SnapshotPart, members: Option<&Bytes>) {
-        assert!(self.can_read(members), "the members of this log have changed, but this replica cannot read them");
+        assert!(self.can_read(members), "the membership has changed, but this replica cannot read it");
         if part.offset == 0 {
             self.log.forget_partial(); // the transfer has begun again
         }

@@ -103,7 +103,12 @@ impl<V: Value> Log<V> {
     ///
     /// If this would leave a hole, or if the slot is no longer stored.
     pub fn write(&mut self, slot: Slot, term: Term, entry: Entry<V>) {
-        assert!(self.first() <= slot && slot <= self.end(), "{slot} is not in {}..={}", self.first(), self.end());
+        assert!(
+            self.first() <= slot && slot <= self.end(),
+            "cannot write {slot}: the writable slots are {} to {}",
+            self.first(),
+            self.end()
+        );
         self.entries.forget_from(slot);
         self.entries.insert(slot, (term, entry));
     }

@@ -43,7 +43,7 @@ impl<V: Value> Replica<V> {
             Record::Appended(slot, term, entry) => {
                 assert!(
                     self.chosen <= slot && term <= self.term,
-                    "{slot} of {term} is recorded in {}. {OUT_OF_ORDER}",
+                    "the entry for {slot} from {term} is misplaced among the records of {}. {OUT_OF_ORDER}",
                     self.term
                 );
                 self.log.write(slot, term, entry);

@@ -34,7 +34,7 @@ impl<V: Value> Changing<V> {
     /// If `alpha` is 0.
     #[must_use]
     pub fn new(log: Replica<V>, alpha: u64, commands: Commands<V>) -> Self {
-        assert!(0 < alpha, "a change cannot name the voters of its own slot: alpha must be at least 1");
+        assert!(0 < alpha, "alpha must be at least 1, because a change cannot set the voters of its own slot");
         Self { members: Membership::new(Configuration::first(log.quorums, alpha), commands), log }
     }
 

@@ -61,9 +61,9 @@ pub fn json_value(line: &[u8]) -> &[u8] {
 pub fn json_problem(line: &[u8], error: impl fmt::Display) -> String {
     let error = error.to_string().replace(" at line 1 column ", " in column ");
     if line.contains(&b'\r') {
-        format!("{error}: the lines end with carriage returns only, so save the file with newlines")
+        format!("{error}. If the lines end with only a carriage return, save the file with newlines instead")
     } else if line.starts_with(b"[") || error.starts_with("EOF") {
-        format!("{error}: expected one whole JSON object on each line, as `jq -c` writes them")
+        format!("{error}: expected one whole JSON object on each line, as in the output of `jq -c`")
     } else {
         error
     }
@@ -92,6 +92,6 @@ mod tests {
         let all = |bytes: &[u8]| json_lines(bytes).collect::<Vec<_>>();
         assert_eq!(all(b"{\"a\"\n[\n"), [Ok((1, b"{\"a\"".to_vec())), Ok((2, b"[".to_vec()))]);
         let [Ok(_), Err(damaged)] = &all(b"\xff\xfe{\0\n\0}")[..] else { panic!("the iterator ends after an error") };
-        assert_eq!(damaged.to_string(), "line 2: the text is in UTF-16, but damaged: save it as UTF-8");
+        assert_eq!(damaged.to_string(), "line 2: the text is not valid UTF-16. Save it with the UTF-8 encoding");
     }
 }

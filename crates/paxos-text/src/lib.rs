@@ -99,7 +99,7 @@ pub fn lines(text: &str) -> impl Iterator<Item = (usize, &str)> {
 pub fn utf8(bytes: &[u8]) -> Result<&str, LineError> {
     std::str::from_utf8(bytes).map_err(|error| {
         let line = line_after(&bytes[..error.valid_up_to()]);
-        LineError { line, what: "the text is not UTF-8: save it as UTF-8".to_owned() }
+        LineError { line, what: "the text is not valid UTF-8. Save it with the UTF-8 encoding".to_owned() }
     })
 }
 
@@ -164,9 +164,12 @@ mod tests {
     #[test]
     fn other_bytes_are_refused_with_the_reason() {
         let refused = |bytes: &[u8]| read(bytes, 20).unwrap_err().to_string();
-        let damaged = "line 2: the text is in UTF-16, but damaged: save it as UTF-8";
+        let damaged = "line 2: the text is not valid UTF-16. Save it with the UTF-8 encoding";
         assert_eq!(refused(b"\xff\xfep\0\n\0u\0t"), damaged);
-        assert_eq!(refused(b"get k\nput k caf\xe9\n"), "line 2: the text is not UTF-8: save it as UTF-8");
+        assert_eq!(
+            refused(b"get k\nput k caf\xe9\n"),
+            "line 2: the text is not valid UTF-8. Save it with the UTF-8 encoding"
+        );
         assert_eq!(refused(&[b'#'; 21]), "the text is longer than 20 bytes");
         assert_eq!(read(&[b'#'; 20][..], 20).unwrap().len(), 20);
     }

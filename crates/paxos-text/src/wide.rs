@@ -68,7 +68,7 @@ impl<R: BufRead> BufRead for Wide<R> {
         if self.text.fill_buf()?.is_empty() && self.is_damaged {
             return Err(io::Error::new(
                 io::ErrorKind::InvalidData,
-                "the text is in UTF-16, but damaged: save it as UTF-8",
+                "the text is not valid UTF-16. Save it with the UTF-8 encoding",
             ));
         }
         self.text.fill_buf()

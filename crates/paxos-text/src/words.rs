@@ -62,10 +62,12 @@ pub fn duration(text: &str) -> Result<Duration, String> {
         "ms" => 1e-3,
         "s" => 1.0,
         "m" => 60.0,
-        _ => return Err("expected a number with the unit ms, s or m, such as 300ms or 5s".into()),
+        _ => return Err("expected a number followed by a unit (ms, s or m), such as 300ms or 5s".into()),
     };
     let number = number.parse::<f64>().ok().filter(|number| *number <= f64::from(u32::MAX));
-    let number = number.ok_or_else(|| format!("invalid number {text:?}: expected a number up to {}", u32::MAX))?;
+    let number = number.ok_or_else(|| {
+        format!("invalid duration {text:?}: expected a number from 0 to {} before the unit", u32::MAX)
+    })?;
     Ok(Duration::from_secs_f64(number * seconds))
 }
 

@@ -105,16 +105,21 @@ impl<K: FromStr, C: FromStr<Err: fmt::Display>> FromStr for Request<K, C> {
 
     fn from_str(text: &str) -> Result<Self, String> {
         let (first, rest) = text.trim().split_once(' ').unwrap_or((text.trim(), ""));
-        let key = |word: &str| word.trim().parse().map_err(|_| format!("{text:?}: invalid key {word:?}"));
+        let key = |word: &str| word.trim().parse().map_err(|_| format!("invalid key {word:?} in the request {text:?}"));
         match first {
             "collect" => key(rest).map(Self::Collect),
             "members" => {
                 let node = |word: &str| word.trim_start_matches('n').parse::<u8>().ok().map(NodeId::try_from);
                 let members: Option<NodeSet> = rest.split_whitespace().map(|word| node(word)?.ok()).collect();
                 let members = members.filter(|members| !members.is_empty());
-                members.map(Self::Members).ok_or_else(|| format!("{text:?}: expected nodes, such as `members n1 n2`"))
+                members.map(Self::Members).ok_or_else(|| {
+                    format!("invalid request {text:?}: expected a list of nodes, such as `members n1 n2`")
+                })
             }
-            _ => Ok(Self::Change(key(first)?, rest.parse().map_err(|error| format!("{text:?}: {error}"))?)),
+            _ => Ok(Self::Change(
+                key(first)?,
+                rest.parse().map_err(|error| format!("invalid request {text:?}: {error}"))?,
+            )),
         }
     }
 }

@@ -118,10 +118,9 @@ impl<C: FromStr<Err: fmt::Display>> FromStr for Request<C> {
         match text.trim().split_once(' ').unwrap_or((text.trim(), "")) {
             ("recover", id) => id.trim().parse().map(Self::Recover),
             ("compact", "") => Ok(Self::Compact),
-            _ => text
-                .parse()
-                .map(Self::Propose)
-                .map_err(|error| format!("{error}. The other requests are `recover c1.2` and `compact`")),
+            _ => text.parse().map(Self::Propose).map_err(|error| {
+                format!("{error}. A request can also be `recover ID` (as in `recover c1.2`) or `compact`")
+            }),
         }
     }
 }

@@ -166,7 +166,8 @@ impl<V: FromStr<Err: fmt::Display>> FromStr for Request<V> {
             "read" => rest.parse().map(Self::Read).map_err(|_| wrong("expected a number, such as `read 7`")),
             "compact" => {
                 let (upto, state) = rest.split_once(' ').unwrap_or((rest, ""));
-                let upto = upto.trim_start_matches('s').parse().map(Slot).map_err(|_| wrong("expected a slot"))?;
+                let upto = upto.trim_start_matches('s').parse().map(Slot);
+                let upto = upto.map_err(|_| wrong("expected a slot, such as `compact s3 STATE`"))?;
                 Ok(Self::Compact { upto, state: state.trim().as_bytes().into() })
             }
             "campaign" if rest.is_empty() => Ok(Self::Campaign),

@@ -72,7 +72,8 @@ impl<V: serde::Serialize> serde::Serialize for Proposals<V> {
 impl<'de, V: serde::Deserialize<'de>> serde::Deserialize<'de> for Proposals<V> {
     fn deserialize<D: serde::Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let (first, ballot, values) = <(Slot, Ballot, Vec<Entry<V>>)>::deserialize(deserializer)?;
-        Self::new(first, ballot, values).ok_or_else(|| serde::de::Error::custom("no proposals, or too many"))
+        Self::new(first, ballot, values)
+            .ok_or_else(|| serde::de::Error::custom("the list of proposals is empty or runs past the end of the log"))
     }
 }
 

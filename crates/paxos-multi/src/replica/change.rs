@@ -167,7 +167,7 @@ impl<V: Value> Replica<V> {
         }
         let (then, now) = (&members.at(before).members, members.newest());
         let window = now.members.window;
-        assert!(self.options.window <= window, "this log has a window of {window}, but this replica has a larger one");
+        assert!(self.options.window <= window, "this log has a window of {window}, but this replica's is larger");
         let is_new = then.number != now.members.number && (now.old.is_some() || then.quorums != now.members.quorums);
         self.use_voters();
         is_new

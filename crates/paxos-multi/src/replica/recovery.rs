@@ -273,7 +273,7 @@ impl<V: Value> Replica<V> {
 
     /// Replays the record that allows the acceptor to vote from slot `from` on.
     pub(crate) fn replay_recalled(&mut self, promised: Option<Ballot>, from: Slot) {
-        assert!(from <= self.learner.learned(), "the chosen values below {from} are not all known");
+        assert!(from <= self.learner.learned(), "cannot resume voting at {from}: an earlier chosen value is missing");
         self.acceptor.replay(Record::Recalled(promised, from));
         self.proposer.replay(Record::Recalled(promised, from));
         self.recall = Status::NORMAL;

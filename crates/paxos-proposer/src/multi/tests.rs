@@ -419,7 +419,7 @@ fn a_restarted_proposer_opens_a_higher_ballot() {
 }
 
 #[test]
-#[should_panic(expected = "ballots are used once")]
+#[should_panic(expected = "ballots must increase")]
 fn a_proposer_refuses_a_log_with_a_repeated_ballot() {
     electing(WINDOW).replay(Record::Round(CURRENT));
 }

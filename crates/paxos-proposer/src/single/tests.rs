@@ -218,7 +218,7 @@ fn a_proposer_refuses_the_log_of_another_node() {
 }
 
 #[test]
-#[should_panic(expected = "ballots are used once")]
+#[should_panic(expected = "ballots must increase")]
 fn a_proposer_refuses_a_log_with_a_repeated_ballot() {
     electing(Request::Learn).replay(Record::Round(CURRENT));
 }
