@@ -17,12 +17,12 @@ use serde_json::Value;
 
 fn main() -> ExitCode {
     let scratch = Path::new(env!("CARGO_TARGET_TMPDIR"));
-    let folder = tempfile::tempdir_in(scratch).expect("a folder");
+    let folder = tempfile::tempdir_in(scratch).expect("cannot create a temporary directory");
     let program = Program::new(&scratch.join(".."), folder.path());
     let write = |options: String| {
-        let result: Value =
-            serde_json::from_str(&program.load("", &format!("--puts --seconds 2 {options}"))).expect("JSON");
-        1.0 / result["operations_per_second"].as_f64().expect("a number")
+        let result: Value = serde_json::from_str(&program.load("", &format!("--puts --seconds 2 {options}")))
+            .expect("`kv load` should print JSON");
+        1.0 / result["operations_per_second"].as_f64().expect("the result should include the throughput")
     };
     let seconds = |arguments: &str| {
         let start = Instant::now();
@@ -33,15 +33,17 @@ fn main() -> ExitCode {
         program.load("", &format!("--clients 8 --keys 10 --seconds {length} --history history-{length}"));
     }
 
-    println!("{:36} {:>7} {:>10} {:>10} {:>7} {:>7}", "", "n", "µs with n", "with 10 n", "factor", "work");
+    println!("Each row shows how much the time and the amount of work grow when n becomes ten times as large.");
+    println!("The target is met if the time grows less than {TOLERANCE} times as much as the work.\n");
+    println!("{:36} {:>7} {:>10} {:>10} {:>7} {:>7}", "", "n", "µs at n", "µs at 10n", "time ×", "work ×");
     let mut is_met = row("a write, n keys", 2_000, 1, |n| write(format!("--clients 1000 --keys {n}")));
     is_met &= row("a write of n bytes", 1_000, 10, |n| write(format!("--clients 64 --value-size {n}")));
     is_met &= row("a write, n clients", 100, 1, |n| write(format!("--clients {n} --connections {n}")));
     // Writes on the same connection share system calls.
     is_met &=
         row("a write, 1000 clients, n connections", 100, 10, |n| write(format!("--clients 1000 --connections {n}")));
-    is_met &= row("judging an operation of n seconds", 1, 1, |n| {
-        let history = fs::read_to_string(folder.path().join(format!("history-{n}"))).expect("a history");
+    is_met &= row("checking one call, history of n s", 1, 1, |n| {
+        let history = fs::read_to_string(folder.path().join(format!("history-{n}"))).expect("cannot read the history");
         seconds(&format!("kv judge history-{n}")) / history.lines().count() as f64
     });
     for (protocol, first, command) in SCRIPTS {
@@ -49,11 +51,11 @@ fn main() -> ExitCode {
             let commands: String =
                 (0..n).map(|nth| format!("request n1 {} v{nth}\nstabilize\n", command(nth))).collect();
             let script = format!("protocol {protocol}\nnodes 3\n{first}{commands}");
-            fs::write(folder.path().join("script"), script).expect("a file");
+            fs::write(folder.path().join("script"), script).expect("cannot write the script");
             seconds("run script --no-diagram")
         });
     }
-    println!("load {}", load_average());
+    println!("load average: {}", load_average());
     if is_met { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
 
@@ -76,7 +78,9 @@ const SCRIPTS: [Script; 4] = [
     ("raft", ELECTION, |_| "propose".into()),
     ("cas", "", |_| "x put".into()),
     // An append returns the whole text, so each text gets only ten appends. Its key is a single character.
-    ("epaxos", "", |nth| format!("{} append", ('一'..).nth(nth / 10).expect("a character"))),
+    ("epaxos", "", |nth| {
+        format!("{} append", ('一'..).nth(nth / 10).expect("there are enough characters for the keys"))
+    }),
 ];
 const ELECTION: &str = "request n1 campaign\nstabilize\n";
 /// Allows for larger inputs fitting less well in the caches. A quadratic cost would exceed the work by a factor of 10.

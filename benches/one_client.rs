@@ -35,29 +35,30 @@ use tokio::{
 
 fn main() {
     let scratch = Path::new(env!("CARGO_TARGET_TMPDIR"));
-    let folder = tempfile::tempdir_in(scratch).expect("a folder");
+    let folder = tempfile::tempdir_in(scratch).expect("cannot create a temporary directory");
     let program = Program::new(&scratch.join(".."), folder.path());
     let store = |options| {
         let load = program.load(options, &format!("--clients 1 --puts --value-size 256 --seconds {SECONDS}"));
-        serde_json::from_str::<Value>(&load).expect("JSON")["operations_per_second"].as_f64().expect("a number")
+        let result: Value = serde_json::from_str(&load).expect("`kv load` should print JSON");
+        result["operations_per_second"].as_f64().expect("the result should include the throughput")
     };
     let round = |_| {
         let [one, two, three] = [1, 2, 3].map(|syncs| bare(syncs, folder.path()));
         [one, two, three, store(""), store("--thrifty")]
     };
     let rounds: Vec<_> = (0..ROUNDS).map(round).collect();
-    println!("{:20} {:>8}   in percent of one, two and three syncs", "", "writes/s");
+    println!("{:20} {:>8}   relative to one, two and three syncs", "", "writes/s");
     for (row, name) in ["one sync", "two syncs", "three syncs", "the store", "with --thrifty"].iter().enumerate() {
         let median = |of: &dyn Fn(&[f64; 5]) -> f64| quantile(rounds.iter().map(of).collect(), 0.5);
-        let parts = [0, 1, 2].map(|bare| median(&|rates| 100.0 * rates[row] / rates[bare]));
-        println!("{name:20} {:8.0}   {parts:3.0?}", median(&|rates| rates[row]));
+        let [one, two, three] = [0, 1, 2].map(|bare| median(&|rates| 100.0 * rates[row] / rates[bare]));
+        println!("{name:20} {:8.0}   {one:3.0}%  {two:3.0}%  {three:3.0}%", median(&|rates| rates[row]));
     }
-    println!("medians of {ROUNDS} rounds; load {}", load_average());
+    println!("medians of {ROUNDS} rounds; load average: {}", load_average());
 }
 
 /// Measures the throughput of a bare-bones program in requests per second. Each node is a thread.
 fn bare(syncs: u8, folder: &Path) -> f64 {
-    let file = |name: &str| File::create(folder.join(name)).expect("a file");
+    let file = |name: &str| File::create(folder.join(name)).expect("cannot create a file");
     let ((mut client, at_leader), (first, at_first), (second, at_second)) = (pair(), pair(), pair());
     thread::scope(|scope| {
         // Each node exits with an error when its incoming connection is closed.
@@ -66,7 +67,10 @@ fn bare(syncs: u8, folder: &Path) -> f64 {
         scope.spawn(|| lead(at_leader, [first, second], (1 < syncs).then(|| file("leader")), 2 < syncs));
         let (start, mut requests) = (Instant::now(), 0);
         while start.elapsed() < Duration::from_secs(SECONDS) {
-            client.write_all(&[7; REQUEST]).and_then(|()| client.read_exact(&mut [0])).expect("the leader answers");
+            client
+                .write_all(&[7; REQUEST])
+                .and_then(|()| client.read_exact(&mut [0]))
+                .expect("the leader did not respond");
             requests += 1;
         }
         drop(client);
@@ -115,10 +119,10 @@ fn follow(mut leader: TcpStream, mut file: File) -> io::Result<()> {
 
 /// Returns both ends of a loopback connection.
 fn pair() -> (TcpStream, TcpStream) {
-    let listener = TcpListener::bind("127.0.0.1:0").expect("a free port");
-    let one = listener.local_addr().and_then(TcpStream::connect).expect("a connection");
-    let (other, _) = listener.accept().expect("a connection");
-    one.set_nodelay(true).and_then(|()| other.set_nodelay(true)).expect("an open connection");
+    let listener = TcpListener::bind("127.0.0.1:0").expect("cannot listen on 127.0.0.1");
+    let one = listener.local_addr().and_then(TcpStream::connect).expect("cannot connect to the listener");
+    let (other, _) = listener.accept().expect("cannot accept the connection");
+    one.set_nodelay(true).and_then(|()| other.set_nodelay(true)).expect("cannot set TCP_NODELAY");
     (one, other)
 }
 

@@ -39,35 +39,37 @@ fn main() {
         (false, _) => (1, 2),
     };
     // Use the target directory, because the system's temporary directory may be held in memory.
-    let dir = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).expect("a directory on the disk");
-    println!("{}, {rounds} rounds of {syncs} syncs, load {}", dir.path().display(), load_average());
+    let dir = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).expect("cannot create a temporary directory");
+    println!("directory: {}", dir.path().display());
+    println!("rounds: {rounds}; syncs per round: {syncs}; load average: {}", load_average());
     println!("{:>6} {:>14} {:>14} {:>7}", "group", "wal records/s", "bare records/s", "ratio");
     for group in [1, 8, 64, 512] {
         let [wal, bare, ratio] = compare(&dir.path().join(group.to_string()), group, rounds, syncs);
         println!("{group:>6} {wal:>14.0} {bare:>14.0} {:>6.1}%", ratio * 100.0);
     }
-    println!("load {}", load_average());
+    println!("load average: {}", load_average());
 }
 
 /// Returns the median throughput of the log and of the plain file in records per second, and the median of the
 /// per-round ratios.
 fn compare(dir: &Path, group: usize, rounds: usize, syncs: usize) -> [f64; 3] {
-    let (mut wal, _) = Wal::open(dir.join("wal")).expect("a new log");
+    let (mut wal, _) = Wal::open(dir.join("wal")).expect("cannot create the log");
     let empty = wal.len_bytes();
-    wal.append(&RECORD).expect("a short record");
-    wal.sync().expect("a disk that works");
+    wal.append(&RECORD).expect("cannot append a record");
+    wal.sync().expect("cannot sync the log");
     let first = wal.len_bytes();
-    let framed = usize::try_from(first - empty).expect("a short record");
-    let mut bare = File::options().append(true).create_new(true).open(dir.join("bare")).expect("a new file");
+    let framed = usize::try_from(first - empty).expect("a record is short");
+    let mut bare =
+        File::options().append(true).create_new(true).open(dir.join("bare")).expect("cannot create the plain file");
     let bytes = vec![7; framed * group];
 
     let mut write_wal = || {
-        (0..group).for_each(|_| wal.append(&RECORD).expect("a short record"));
-        wal.sync().expect("a disk that works");
+        (0..group).for_each(|_| wal.append(&RECORD).expect("cannot append a record"));
+        wal.sync().expect("cannot sync the log");
     };
     let mut write_bare = || {
-        bare.write_all(&bytes).expect("a disk that works");
-        bare.sync_data().expect("a disk that works");
+        bare.write_all(&bytes).expect("cannot write to the plain file");
+        bare.sync_data().expect("cannot sync the plain file");
     };
     let writes: [&mut dyn FnMut(); 2] = [&mut write_wal, &mut write_bare];
     let mut results = Vec::new();
@@ -82,8 +84,8 @@ fn compare(dir: &Path, group: usize, rounds: usize, syncs: usize) -> [f64; 3] {
         let [of_wal, of_bare] = times.map(|time| (group * syncs) as f64 / time.as_secs_f64());
         results.push([of_wal, of_bare, of_wal / of_bare]);
     }
-    let written = fs::metadata(dir.join("bare")).expect("the file").len();
-    assert_eq!(wal.len_bytes() - first, written, "both wrote the same number of bytes");
+    let written = fs::metadata(dir.join("bare")).expect("cannot read the plain file's size").len();
+    assert_eq!(wal.len_bytes() - first, written, "the log and the plain file should grow by the same number of bytes");
     [0, 1, 2].map(|column| quantile(results.iter().map(|round| round[column]).collect(), 0.5))
 }
 

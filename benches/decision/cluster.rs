@@ -70,7 +70,7 @@ impl<P: Process<Timer: Timers>> Cluster<P> {
                 }
             }
         }
-        panic!("the nodes do not stop sending");
+        panic!("the nodes never stopped sending messages");
     }
 
     fn turn(&mut self, position: usize) {

@@ -43,7 +43,7 @@ pub(crate) fn decide<P: Process<Timer: Timers>>(
         // Basic Paxos announces a decision at once, whereas followers only hear of it in their leader's next message.
         let mut heartbeats = 0;
         while !task.is_done(&cluster.outputs) {
-            assert!(heartbeats < MAX_HEARTBEATS, "a node has not learned the decision");
+            assert!(heartbeats < MAX_HEARTBEATS, "a node never learned the chosen value");
             heartbeats += 1;
             cluster.heartbeat();
         }

@@ -79,7 +79,7 @@ fn round<P: Store>(cluster: &mut Cluster<P>, sessions: &[SessionId], sequence: u
 
     let is_written = |output: &Output| matches!(output, Output::Answer { reply: Reply::Done(Outcome::Wrote(_)), .. });
     let acknowledged = cluster.outputs[0].iter().filter(|output| is_written(output)).count();
-    assert_eq!(acknowledged as u64, CLIENTS, "each write is acknowledged");
+    assert_eq!(acknowledged as u64, CLIENTS, "every write should be acknowledged");
     for outputs in &mut cluster.outputs {
         outputs.clear();
     }
@@ -94,7 +94,7 @@ fn catch_up<P: Store>(cluster: &mut Cluster<P>) -> Duration {
     let mut time = Duration::ZERO;
     let mut heartbeats = 0;
     while !is_caught_up(cluster) {
-        assert!(heartbeats < MAX_HEARTBEATS, "a node has not caught up: {:#?}", statuses(cluster));
+        assert!(heartbeats < MAX_HEARTBEATS, "a node never caught up: {:#?}", statuses(cluster));
         heartbeats += 1;
 
         let start = Instant::now();
@@ -103,7 +103,7 @@ fn catch_up<P: Store>(cluster: &mut Cluster<P>) -> Duration {
 
         let has_skipped_writes =
             cluster.outputs.iter().flatten().any(|output| matches!(output, Output::Restored { .. }));
-        assert!(!has_skipped_writes, "a node has installed a snapshot instead of executing the writes");
+        assert!(!has_skipped_writes, "a node installed a snapshot instead of executing the writes");
     }
     time
 }
@@ -127,7 +127,7 @@ fn statuses<P: Store>(cluster: &mut Cluster<P>) -> Vec<Status> {
             statuses.push(status);
         }
     }
-    assert_eq!(statuses.len(), cluster.outputs.len(), "each node reports its status");
+    assert_eq!(statuses.len(), cluster.outputs.len(), "every node should report its status");
     statuses
 }
 

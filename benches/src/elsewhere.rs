@@ -36,6 +36,6 @@ pub fn store(setting: &str) -> ExitCode {
 fn cargo(arguments: &[&str]) -> ExitCode {
     let mut command = Command::new(env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
     command.args(arguments).args(env::args_os().skip(1).filter(|argument| argument != "--bench"));
-    let status = command.status().expect("cargo starts");
+    let status = command.status().expect("cannot run cargo");
     ExitCode::from(status.code().and_then(|code| u8::try_from(code).ok()).unwrap_or(1))
 }

@@ -23,7 +23,7 @@ impl Program {
     pub fn new(target: &Path, folder: &Path) -> Self {
         let path = env::var_os("PAXOS").map(PathBuf::from).unwrap_or_else(|| {
             let built = Command::new(env!("CARGO")).args(["build", "--release", "--package", "paxos-quick"]).status();
-            assert!(built.expect("cargo starts").success(), "the program cannot be built");
+            assert!(built.expect("cannot run cargo").success(), "cannot build paxos-quick");
             target.join("release/paxos-quick")
         });
         Self { path, folder: folder.to_owned() }
@@ -35,8 +35,8 @@ impl Program {
     ///
     /// If the program fails.
     pub fn run(&self, arguments: &str) -> String {
-        let output = self.command(arguments).output().expect("the program starts");
-        assert!(output.status.success(), "{arguments}: {}", String::from_utf8_lossy(&output.stderr));
+        let output = self.command(arguments).output().expect("cannot run the paxos binary");
+        assert!(output.status.success(), "`paxos {arguments}` failed: {}", String::from_utf8_lossy(&output.stderr));
         String::from_utf8_lossy(&output.stdout).into_owned()
     }
 
@@ -48,15 +48,15 @@ impl Program {
     /// If either command fails.
     pub fn load(&self, cluster: &str, load: &str) -> String {
         let mut nodes = self.command(&format!("cluster --stop-with-stdin --json --data store {cluster}"));
-        let mut nodes = nodes.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().expect("the cluster starts");
-        let mut lines = BufReader::new(nodes.stdout.take().expect("a pipe")).lines();
-        assert!(lines.next().is_some(), "the cluster has ended");
+        let mut nodes = nodes.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().expect("cannot start the cluster");
+        let mut lines = BufReader::new(nodes.stdout.take().expect("stdout is piped")).lines();
+        assert!(lines.next().is_some(), "the cluster exited before it was ready");
         self.run("kv put leader elected --cluster store");
         let result = self.run(&format!("kv load --json --cluster store {load}"));
         drop(nodes.stdin.take());
         lines.for_each(drop);
-        assert!(nodes.wait().expect("the cluster ends").success(), "the cluster has failed");
-        std::fs::remove_dir_all(self.folder.join("store")).expect("the data can be removed");
+        assert!(nodes.wait().expect("cannot wait for the cluster").success(), "the cluster exited with an error");
+        std::fs::remove_dir_all(self.folder.join("store")).expect("cannot remove the cluster's data");
         result
     }
 

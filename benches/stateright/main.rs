@@ -16,8 +16,8 @@ use benches::report::{load_average, quantile, verdict};
 use paxos_check::{Bounds, Limits, Verdict, check};
 
 fn main() {
-    assert_eq!(ours(2, false), (true, 16_668), "the number in the test of the example");
-    assert!(!ours(2, true).0, "a wrong server must be found");
+    assert_eq!(ours(2, false), (true, 16_668), "the state count should match the test in stateright's example");
+    assert!(!ours(2, true).0, "the checker should catch the buggy server");
     if !env::args().any(|argument| argument == "--bench") {
         return;
     }
@@ -26,20 +26,29 @@ fn main() {
     install.args(["install", "stateright@0.31.0", "--example", "paxos", "--root"]).arg(&folder);
     // Use the same compiler options as this benchmark's profile.
     install.env("CARGO_PROFILE_RELEASE_LTO", "fat").env("CARGO_PROFILE_RELEASE_CODEGEN_UNITS", "1");
-    assert!(install.status().expect("cargo starts").success(), "the example of stateright cannot be installed");
+    assert!(install.status().expect("cannot run cargo").success(), "cannot install stateright's example");
     let (mut ratios, example) = (Vec::new(), folder.join("bin/paxos"));
     for round in 1..=ROUNDS {
         let ((holds, states), our_time) = timed(|| ours(CLIENTS, false));
         let (output, their_time) = timed(|| Command::new(&example).args(["check", &CLIENTS.to_string()]).output());
-        let output = String::from_utf8(output.expect("the example starts").stdout).expect("text");
+        let output = String::from_utf8(output.expect("cannot run stateright's example").stdout)
+            .expect("the output should be UTF-8");
         let is_same =
             output.lines().any(|line| line.starts_with("Done.") && line.contains(&format!(" unique={states},")));
-        assert!(holds && is_same, "our checker has found {states} states, and stateright says:\n{output}");
-        println!("round {round}: {states} states in {our_time:.2} s, stateright in {their_time:.2} s");
+        assert!(
+            holds && is_same,
+            "expected no violation and equal state counts. Our checker visited {states} states, and stateright \
+             printed:\n{output}"
+        );
+        println!("round {round}: {states} states in {our_time:.2} s (stateright: {their_time:.2} s)");
         ratios.push(their_time / our_time);
     }
     let ratio = quantile(ratios, 0.5);
-    println!("{ratio:.1} times as fast; 5 times is {}; load {}", verdict(5.0 <= ratio), load_average());
+    println!(
+        "{ratio:.1} times as fast as stateright (target of 5 times {}); load average: {}",
+        verdict(5.0 <= ratio),
+        load_average()
+    );
 }
 
 /// Returns whether all histories are linearizable, and the number of states.
