@@ -19,7 +19,7 @@ pub fn game(
     let world = World::new(header.setting(), |id| Node::new(id, cluster, rules.clone()));
     let kind = Kind {
         name: PROTOCOL,
-        about: "Multi-Paxos: the log of the labs",
+        about: "Multi-Paxos as implemented in the labs",
         decides: Decides::Log { has_leader: true },
         is_store: false,
         broken_rule,
@@ -34,6 +34,6 @@ pub fn game(
     let game = Game::new(header, kind, world, Node::leads, None, Some(executing));
     Ok(match cluster.change() {
         Some(change) => game.with_button("Change voters", "propose the new voters", format!("propose {change}")),
-        None => game.with_button("Snapshot", "go on from a snapshot", "compact s0".to_owned()),
+        None => game.with_button("Snapshot", "resume from a snapshot", "compact s0".to_owned()),
     })
 }

@@ -36,13 +36,13 @@ impl Cluster {
     /// If this log does not have one of the settings.
     pub fn of<I>(header: &Header<I>) -> Result<Self, String> {
         if header.quorums.rule() != Rule::Majority {
-            return Err("the log of the labs waits for majorities: remove the line `quorums`".to_owned());
+            return Err("`protocol lab` only supports majority quorums. Remove the `quorums` line".to_owned());
         }
         if let Some(name) =
             header.options.keys().find(|name| !["members", "acceptors", "window"].contains(&name.as_str()))
         {
             return Err(format!(
-                "invalid option {name:?}: the log of the labs has only `members`, `acceptors` and `window`"
+                "invalid option `{name}`: `protocol lab` only supports `members`, `acceptors` and `window`"
             ));
         }
         let nodes = header.quorums.members();
@@ -50,10 +50,10 @@ impl Cluster {
         let (members, window) = (option("members").or(option("acceptors")), option("window"));
         let all = nodes.len() as u64;
         if members.is_some_and(|members| !(1..=all).contains(&members)) {
-            return Err(format!("invalid number of first voters: expected 1 to {all}"));
+            return Err(format!("invalid number of initial voters: expected 1 to {all}"));
         }
         if window == Some(0) {
-            return Err("invalid option `window`: expected at least 1".to_owned());
+            return Err("invalid value for option `window`: expected at least 1".to_owned());
         }
         let first = nodes.iter().take(members.unwrap_or(all) as usize).collect();
         Ok(Self { nodes, first, alpha: window.or(members.map(|_| 1)) })

@@ -83,7 +83,7 @@ impl FromStr for Command {
             Some(Self::Members { voters: format!("members 1: {nodes}").parse::<Members>().ok()?.voters(), window: 0 })
         };
         text.parse().ok().map(Self::Letter).or_else(numbered).or_else(members).or_else(voters).ok_or(
-            "expected one letter such as `x`, a numbered command such as `A1:x`, or a change such as \
+            "expected one letter such as `x`, a numbered command such as `A1:x`, or a membership change such as \
              `members 1: n3 n4 n5, window 2`",
         )
     }

@@ -49,7 +49,7 @@ fn proposes(slot: Slot, value: Option<Entry>) -> (Rules, &'static str) {
         }
         values
     });
-    (rules, "in one slot, n3 follows your pick, whatever the promises report")
+    (rules, "in one slot, n3 does what you picked, regardless of what the promises report")
 }
 
 fn counts_own_side(picked: Slot) -> (Rules, &'static str) {
@@ -57,7 +57,7 @@ fn counts_own_side(picked: Slot) -> (Rules, &'static str) {
     let counted = move |leader, slot| sides.into_iter().find(|side| slot == picked && side.contains(leader));
     (
         Rules { counted: Some(Arc::new(counted)), ..Rules::correct() },
-        "in one slot, a leader counts a majority of its own side",
+        "in one slot, a leader only needs a majority of its own side",
     )
 }
 
@@ -66,5 +66,8 @@ fn changes_early(picked: Slot) -> (Rules, &'static str) {
         let proposed = log.votes.values().find_map(|vote| new_voters(&vote.value));
         proposed.filter(|_| slot == picked).or_else(|| members::voters(slot, log, alpha))
     };
-    (Rules::correct().members(voters, members::may_propose), "in one slot, it takes the voters of a proposed change")
+    (
+        Rules::correct().members(voters, members::may_propose),
+        "in one slot, a node uses the voters from a change that has only been proposed",
+    )
 }

@@ -52,10 +52,10 @@ fn new<T: Default>() -> T {
 /// All wrong versions, in the order of the labs.
 pub static WRONG: &[Wrong] = wrong! {
     7 slots {
-        "used", "it promises only in slots that it has used": new(), slots_starter::prepare, slots_starter::accept;
+        "used", "its promise covers only slots it has used": new(), slots_starter::prepare, slots_starter::accept;
         "one-vote", "it reports only one vote": new(), slots_wrong::one_vote, slots::accept;
         "clears", "it forgets its votes when it promises": new(), slots_wrong::clears, slots::accept;
-        "no-raise", "a vote does not raise its promise": new(), slots::prepare, slots_wrong::no_raise;
+        "no-raise", "voting does not raise its promise": new(), slots::prepare, slots_wrong::no_raise;
         "idle", "it refuses everything": (), |(), _, _| None, |(), _, _| false;
     }
     8 takeover {
@@ -70,33 +70,33 @@ pub static WRONG: &[Wrong] = wrong! {
     }
     9 deliver {
         "hole", "it executes past a hole": deliver::on_mark, deliver_starter::next_command;
-        "old-vote", "it trusts a vote of another ballot": deliver_wrong::old_vote, deliver::next_command;
-        "mark", "it includes the slot of the mark": deliver_wrong::mark, deliver::next_command;
-        "no-op", "it takes a no-op for a hole": deliver::on_mark, deliver_wrong::no_op;
-        "no-fetch", "it fetches nothing": deliver_wrong::no_fetch, deliver::next_command;
+        "old-vote", "it trusts a vote from a different ballot": deliver_wrong::old_vote, deliver::next_command;
+        "mark", "it treats the slot named in the mark as chosen too": deliver_wrong::mark, deliver::next_command;
+        "no-op", "it treats a no-op as a hole": deliver::on_mark, deliver_wrong::no_op;
+        "no-fetch", "it never fetches missing values": deliver_wrong::no_fetch, deliver::next_command;
     }
     10 once {
-        "no-table", "it remembers no command": new(), once_starter::apply, once_starter::snapshot;
+        "no-table", "it does not remember any commands": new(), once_starter::apply, once_starter::snapshot;
         "leader", "only the leader remembers commands": new(), once_wrong::leader, once::snapshot;
-        "equal", "it recognises only a copy of the last command": new(), once_wrong::equal, once::snapshot;
-        "counter", "it has one counter for all clients": new(), once_wrong::counter, once::snapshot;
-        "present", "it answers a copy with the present text": new(), once_wrong::present, once::snapshot;
-        "snapshot", "its snapshot lacks the table": new(), once::apply, once_wrong::snapshot;
+        "equal", "it only recognises duplicates of the latest command": new(), once_wrong::equal, once::snapshot;
+        "counter", "it shares one counter between all clients": new(), once_wrong::counter, once::snapshot;
+        "present", "it replies to a duplicate with the current text": new(), once_wrong::present, once::snapshot;
+        "snapshot", "its snapshot omits the table": new(), once::apply, once_wrong::snapshot;
     }
     11 read {
-        "at-once", "it answers each read at once": new(), read_starter::on_read, read_starter::on_confirm;
-        "unrecovered", "it does not wait for its takeover": new(), read_wrong::unrecovered, read::on_confirm;
-        "earlier", "it counts answers to an earlier question": new(), read::on_read, read_wrong::earlier;
-        "twice", "it counts answers instead of nodes": new(), read::on_read, read_wrong::twice;
+        "at-once", "it serves every read immediately": new(), read_starter::on_read, read_starter::on_confirm;
+        "unrecovered", "it does not wait for its takeover to finish": new(), read_wrong::unrecovered, read::on_confirm;
+        "earlier", "it counts replies to an earlier question": new(), read::on_read, read_wrong::earlier;
+        "twice", "it counts replies instead of nodes": new(), read::on_read, read_wrong::twice;
         "refuses", "it refuses every read": new(), |_, _, _| Step::Refuse, read::on_confirm;
-        "forgets", "it forgets a read while another one waits": new(), read_wrong::forgets, read::on_confirm;
+        "forgets", "it forgets a read while another one is waiting": new(), read_wrong::forgets, read::on_confirm;
     }
     12 members {
-        "proposed", "it counts a change that is only proposed": members_wrong::proposed, members::may_propose;
+        "proposed", "it applies a change that has only been proposed": members_wrong::proposed, members::may_propose;
         "newest", "it uses the newest voters for all slots": members_wrong::newest, members::may_propose;
         "never-waits", "it never waits for an earlier slot": members_wrong::never_waits, members::may_propose;
         "bold", "it allows α + 1 slots in flight": members_wrong::bold, members::may_propose;
-        "old-promises", "it counts the promises of all nodes": members::voters, members_starter::may_propose;
+        "old-promises", "it counts promises from non-voters too": members::voters, members_starter::may_propose;
         "waits", "it always waits for the previous slot": members_wrong::waits, members::may_propose;
     }
 };

@@ -19,7 +19,7 @@ static OWN: [Version; 2] = [
     ),
     refuses(
         "P2",
-        "# P2: an acceptor that has voted promises no other ballot.\n#\n# Its vote can be the only one.",
+        "# P2: an acceptor that has voted never promises another ballot.\n#\n# Its vote may be the only one.",
         Rules { prepare: answers::catch_p2::prepare, ..Rules::CORRECT },
     ),
 ];
@@ -36,14 +36,14 @@ pub fn judge_tests(tests: &[&str]) -> Verdict {
     for (number, test) in (1..).zip(tests) {
         let test = match Test::parse(number, test) {
             Ok(test) => test,
-            Err(error) => return Verdict::without_run(&format!("test {number} is not a run: {error}"), ""),
+            Err(error) => return Verdict::without_run(&format!("test {number} is not a valid script: {error}"), ""),
         };
         let found = test.chosen(&Rules::CORRECT);
         if let Some(expected) = test.expected.as_ref().filter(|expected| **expected != found) {
             let names = |values: &BTreeSet<char>| listed(values.iter().map(|it| format!("`{it}`")), " and ", "nothing");
             let [expected, found] = [expected, &found].map(names);
             let mistake = format!(
-                "test {number} expects that {expected} is chosen, but with the correct rules {found} is chosen there"
+                "test {number} expects {expected} to be chosen, but with the correct rules {found} is chosen by then"
             );
             return Verdict { shown: Some(test.shown(None)), ..Verdict::without_run(&mistake, &skipped(&[test])) };
         }
@@ -52,13 +52,13 @@ pub fn judge_tests(tests: &[&str]) -> Verdict {
     let (caught, missed): (Vec<&Version>, Vec<&Version>) =
         wanted().partition(|version| read.iter().any(|test| test.fails(&version.rules)));
     let names = listed(caught.iter().map(|version| version.mistake.name), ", ", "none");
-    let found = format!("Your tests catch {} of {} wrong versions: {names}.", caught.len(), wanted().count());
+    let found = format!("Your tests catch {} of {} buggy versions: {names}.", caught.len(), wanted().count());
     let Some(missed) = missed.first() else { return Verdict { consequence: found, ..Verdict::default() } };
     let (rule, _) = missed.mistake.explanation();
     let mistake = format!("no test catches {}: {rule}", missed.mistake.name);
     let near = read.iter().find_map(|test| Some((test, *test.violated(&missed.rules, &Invariant::ALL).first()?)));
     let begun = near.map_or_else(String::new, |(Test { number, .. }, invariant)| {
-        format!(" Test {number} violates {} with {}. {UNFINISHED}", invariant.name(), missed.mistake.name)
+        format!(" With {}, test {number} violates {}, {UNFINISHED}", missed.mistake.name, invariant.name())
     });
     let shown = near.map(|(test, _)| test).or(read.last()).map(|test| test.shown(Some(missed)));
     Verdict { shown, ..Verdict::without_run(&mistake, format!("{found}{begun}\n{}", skipped(&read)).trim_end()) }
@@ -95,7 +95,8 @@ impl Test {
             lines.pop();
         }
         if let Some(wrong) = lines.iter().position(|line| line.trim_start().starts_with("expect")) {
-            let what = "the last line of a test can be `expect chosen a` or `expect chosen nothing`".to_owned();
+            let what = "an expectation must be the last line, in the form `expect chosen a` or `expect chosen nothing`"
+                .to_owned();
             return Err(ScriptError { line: wrong + 1, what });
         }
         let head = "protocol basic\nnodes 3\ndisk at-once\nloopback at-once\n";
@@ -161,6 +162,6 @@ fn expectation(line: &str) -> Option<BTreeSet<char>> {
     }
 }
 
-const UNFINISHED: &str = "But no wrong value is chosen or learned there yet, so continue this run.";
-const NEVER: &str = "These commands are possible neither with the correct rules nor with a wrong version, so they were \
-                     skipped: ";
+const UNFINISHED: &str = "but no wrong value has been chosen or learned yet. Extend that test until one is.";
+const NEVER: &str = "These commands were skipped, because they can't be carried out with the correct rules or with any \
+                     buggy version: ";

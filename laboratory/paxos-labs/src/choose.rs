@@ -32,8 +32,9 @@ pub(crate) fn fault(node: NodeId, ballot: Ballot, reports: &[Vote], own: char, p
     // If a node has used a ballot twice, two votes can have the highest ballot. Then both values are right.
     let is_right = reports.iter().any(|vote| vote.ballot == *voted && vote.value == proposed);
     (!is_right).then(|| {
-        let among = if reports.iter().all(|vote| vote.ballot == *voted) { "" } else { ", the highest ballot of all reported votes" };
-        format!("{node} proposed `{proposed}` in {ballot}, although a promise had reported a vote for `{value}` in {voted}{among}")
+        let is_only = reports.iter().all(|vote| vote.ballot == *voted);
+        let reported = if is_only { "a promise had reported a vote" } else { "the highest-ballot vote reported was" };
+        format!("{node} proposed `{proposed}` in {ballot}, although {reported} for `{value}` in {voted}")
     })
 }
 
@@ -69,7 +70,7 @@ fn ask(choose: Choose, reports: &[Vote], cases: &mut Cases) {
     // Other nodes can have voted for the own value of the proposer too.
     for own in ['a', 'c'] {
         let reported = || listed(reports.iter().map(named), ", ", "none");
-        let describe = || format!("the own value is `{own}`, and these votes were reported: {}", reported());
+        let describe = || format!("the proposer's own value is `{own}` and the reported votes are: {}", reported());
         let faults = |proposed: &char| only(fault(NodeId(1), ballot, reports, own, *proposed));
         cases.ask(describe, || choose(reports, own), faults, |_| Vec::from_iter(Story::of_proposer(reports, own)));
     }

@@ -10,7 +10,7 @@ pub use paxos_process::NodeId;
 
 use crate::{
     far::{self, Draw},
-    notes::{Cases, listed, named, only},
+    notes::{Cases, listed, named, names, only},
     story::Story,
 };
 
@@ -30,24 +30,19 @@ pub(crate) fn fault(node: NodeId, arrived: &[(NodeId, Vote)], nodes: usize, chos
         (None, None) => None,
         (Some(value), Some((vote, _))) if vote.value == value || decided.any(|(vote, _)| vote.value == value) => None,
         (None, Some((Vote { ballot, value }, voters))) => {
-            let voted = format!("{} of {nodes} nodes have voted for it in {ballot}", names(*voters));
+            let voted = format!("{} of {nodes} nodes ({}) had voted for it in {ballot}", voters.len(), names(*voters));
             Some(format!("{node} did not report `{value}` as chosen, although {voted}"))
         }
         (Some(value), _) => {
-            let reason = most(value).map_or("no vote for it has arrived".to_owned(), |(vote, voters)| {
-                let (who, have) = (names(*voters), if voters.len() == 1 { "has" } else { "have" });
+            let reason = most(value).map_or("no vote for it had arrived".to_owned(), |(vote, voters)| {
+                let (many, who) = (voters.len(), names(*voters));
                 let messages = arrived.iter().filter(|(_, arrived)| arrived == *vote).count();
-                let twice = if voters.len() < messages { ", and the same vote has arrived twice" } else { "" };
-                format!("only {who} of {nodes} nodes {have} voted for it in {}{twice}", vote.ballot)
+                let twice = if many < messages { ", and the same vote had arrived twice" } else { "" };
+                format!("it had votes from only {many} of {nodes} nodes ({who}) in {}{twice}", vote.ballot)
             });
             Some(format!("{node} reported `{value}` as chosen, although {reason}"))
         }
     }
-}
-
-/// `n1`, `n1 and n2`, or `n1, n2 and n3`.
-fn names(nodes: NodeSet) -> String {
-    listed(nodes.iter(), " and ", "").replacen(" and", ",", nodes.len().saturating_sub(2))
 }
 
 /// Calls the rule with every small list of messages, in clusters of several sizes, and with some long lists.
@@ -103,6 +98,6 @@ fn ask(count: Count, mut arrived: Vec<(NodeId, Vote)>, nodes: u8, cases: &mut Ca
     let story = |chosen: &Option<char>| Vec::from_iter(Story::of_learner(&arrived, nodes, chosen.is_some()));
     let nodes = usize::from(nodes);
     let votes = || listed(arrived.iter().map(|(from, vote)| format!("{from} for {}", named(vote))), ", ", "none");
-    let describe = || format!("the cluster has {nodes} nodes, and these votes have arrived: {}", votes());
+    let describe = || format!("the cluster has {nodes} nodes and the votes received are: {}", votes());
     cases.ask(describe, || count(&arrived, nodes), |chosen| only(fault(NodeId(1), &arrived, nodes, *chosen)), story);
 }

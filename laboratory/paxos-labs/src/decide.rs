@@ -34,8 +34,8 @@ pub(crate) fn happening(node: NodeId, event: &Event) -> String {
     match event {
         Event::Start => format!("{node} started"),
         Event::Request(request) => format!("a client asked {node} to `{request}`"),
-        Event::Timeout(timer) => format!("the timer `{timer}` of {node} fired"),
-        Event::Receive { from, message } => format!("`{message}` from {from} arrived at {node}"),
+        Event::Timeout(timer) => format!("{node}'s `{timer}` timer fired"),
+        Event::Receive { from, message } => format!("{node} received `{message}` from {from}"),
     }
 }
 
@@ -49,12 +49,13 @@ pub(crate) fn faults(what: &str, before: &Parts, done: &Done, right: &Done) -> F
     let part = |call: &str| call.split('(').next().map(str::to_owned);
     let how = match (wrong, missing) {
         (Some(wrong), Some(missing)) if part(&wrong) == part(&missing) => {
-            format!("but your call `{wrong}` has wrong arguments")
+            format!("but your code passed the wrong arguments in `{wrong}`")
         }
-        (Some(wrong), _) => format!("and then your node must not call `{wrong}`"),
-        (None, _) if &done.parts == before && done.out.is_empty() => "but the node ignored this".to_owned(),
-        (None, Some(_)) => format!("but your node only called `{}`", done.calls.join("` and `")),
-        (None, None) => "but the node did not send the right answer".to_owned(),
+        (Some(wrong), _) => format!("and your code called `{wrong}`, which it must not do here"),
+        (None, _) if &done.parts == before && done.out.is_empty() => "but your code ignored it".to_owned(),
+        (None, Some(_)) if done.calls.is_empty() => "but your code did not pass it to any part of the node".to_owned(),
+        (None, Some(_)) => format!("but your code only called `{}`", done.calls.join("` and `")),
+        (None, None) => "but your code did not send the right reply".to_owned(),
     };
     vec![whole(format!("{what}, {how}"))]
 }

@@ -97,7 +97,7 @@ fn random(lab: &Lab, rules: &'static Rules, Cases { fault, state, .. }: Cases, m
         return Verdict { mistake, consequence: format!("{} {RANDOM}", verdict.consequence), shown, ..verdict };
     }
     let mistake = fault
-        .map_or_else(|| "your function gave two different answers in the same state".to_owned(), |fault| fault.text);
+        .map_or_else(|| "your function gave two different results for the same input".to_owned(), |fault| fault.text);
     Verdict::without_run(&mistake, &format!("{} {RANDOM}", happens(&state)))
 }
 
@@ -208,8 +208,9 @@ fn shortest(lab: &Lab, rules: &'static Rules, most: usize) -> (Option<Broken>, u
 /// The number of times that a rule with different answers can repeat a run.
 const ATTEMPTS: usize = 20;
 /// The consequence of different answers in the same state.
-pub(crate) const RANDOM: &str = "Your function does not always give the same answer in the same state, so its runs cannot be \
-                      repeated. For example, the order of a `HashMap` is random.";
+pub(crate) const RANDOM: &str = "Your function doesn't always give the same result for the same input, so its runs \
+                                 can't be replayed. One possible cause is iterating over a `HashMap`, whose order is \
+                                 random.";
 /// The consequence of a mistake whose case no run reaches.
-const NO_RUN: &str = "No run of the judge reaches this state, so it cannot show any harm. Your function must also work with \
-                      more ballots and other messages than these runs have.";
+const NO_RUN: &str = "None of the grader's runs reaches this state, so there is no failing run to show. Your function \
+                      must also handle ballots and messages that don't occur in those runs.";

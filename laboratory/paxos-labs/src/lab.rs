@@ -116,10 +116,10 @@ pub static LABS: &[Lab] = &[
         name: "count",
         solution: Rules { count: answers::count::count, ..CORRECT },
         wrong: &[
-            version!(M7, true, count: answers::count_m7::count, "one vote was enough"),
+            version!(M7, true, count: answers::count_m7::count, "it treated one vote as enough"),
             version!(M8, true, count: answers::count_m8::count),
             version!(M9, true, count: answers::count_m9::count),
-            version!(M10, false, count: answers::count_m10::count, "half of the nodes, rounded down, was enough"),
+            version!(M10, false, count: answers::count_m10::count, "it took half the nodes, rounded down, as enough"),
             version!(M10b, false, count: answers::count_m10b::count),
         ],
         cases: |rules, cases| count::cases(rules.count, cases),

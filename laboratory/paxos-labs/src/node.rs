@@ -76,7 +76,7 @@ impl Process for Node {
         if !is_recorded() {
             return (self.rules.0.replay)(&mut self.parts, record);
         }
-        let what = format!("`{record}` is on the disk of {}", self.id);
+        let what = format!("{} restarted with `{record}` on its disk", self.id);
         self.judged(&what, |rules, parts, _| (rules.replay)(parts, record.clone()));
     }
 

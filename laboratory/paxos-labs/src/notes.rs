@@ -12,6 +12,8 @@ use std::{
     thread,
 };
 
+use paxos_process::NodeSet;
+
 use crate::{story::Story, types::Vote};
 
 thread_local! {
@@ -92,6 +94,11 @@ pub(crate) fn named(vote: &Vote) -> String {
 /// The texts with `between` between them, or `empty` if there are none.
 pub(crate) fn listed(texts: impl Iterator<Item = impl ToString>, between: &str, empty: &str) -> String {
     texts.map(|text| text.to_string()).reduce(|all, text| all + between + &text).unwrap_or_else(|| empty.to_owned())
+}
+
+/// `no node`, `n1`, `n1 and n2`, or `n1, n2 and n3`.
+pub(crate) fn names(nodes: NodeSet) -> String {
+    listed(nodes.iter(), " and ", "no node").replacen(" and", ",", nodes.len().saturating_sub(2))
 }
 
 /// Returns `done`, which is what a rule has done. If the current run is recorded, stores the mistakes in it, and

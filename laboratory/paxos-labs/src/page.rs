@@ -58,7 +58,7 @@ pub(crate) const OFFER: Offer = Offer {
     texts: |_| None,
     protocols: || vec![("basic", KIND.about)],
     rules: Vec::new,
-    search: |_, _, _, _| Err("`paxos lab check` searches for a run that breaks your rule.".to_owned()),
+    search: |_, _, _, _| Err("To search for a run that breaks your rule, use `paxos lab check`.".to_owned()),
 };
 
 /// With the name of a protocol, the page would give reasons for what correct nodes do.
@@ -75,10 +75,12 @@ const KIND: Kind = Kind {
 fn board(head: &str) -> Result<Box<dyn Board>, String> {
     let header = Script::parse(head).map_err(|error| error.to_string())?.header;
     if header.protocol != "basic" || header.mutant.is_some() {
-        return Err("this page shows only your own nodes of Basic Paxos: use `paxos play` for others".to_owned());
+        return Err(
+            "this page can only run Basic Paxos with your own rule. Use `paxos play` for anything else".to_owned()
+        );
     }
     if header.quorums.rule() != Rule::Majority {
-        return Err("your nodes wait for a majority: remove the line `quorums`".to_owned());
+        return Err("your nodes only support majority quorums. Remove the `quorums` line from the script".to_owned());
     }
     let (rules, setting) = (RULES.get().copied().unwrap_or(&Rules::CORRECT), header.setting());
     let (many, options) = (setting.quorums.members().len() as u8, Options::of(&header));

@@ -14,7 +14,7 @@ pub(crate) fn listen() {
         let place = about.location().map_or_else(String::new, |at| {
             let is_foreign = at.file().contains("laboratory") || at.file().starts_with("/rustc/");
             let file = if is_foreign { format!(" of {}", at.file()) } else { String::new() };
-            format!(" in line {}{file}", at.line())
+            format!(" at line {}{file}", at.line())
         });
         let text = about.payload_as_str().unwrap_or("no message");
         lock(&PANIC).get_or_insert_with(|| format!("with the message `{text}`{place}"));

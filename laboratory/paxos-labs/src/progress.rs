@@ -94,7 +94,7 @@ fn without_one(place: Place, rules: &'static Rules) -> Option<Stuck> {
     choices.iter().for_each(|choice| world.apply(choice, &mut ()));
     let (then, ends, _) = undecided(world)?;
     let run = commands(place, rules, &choices) + &then;
-    Stuck::repeated(place, rules, &run, ends, "So one node that is down stops all decisions.")
+    Stuck::repeated(place, rules, &run, ends, "As a result, no value is learned while a single node is down.")
 }
 
 /// Replays a whole run. At its end, all nodes must know the chosen value, each client must have an answer, and no timer
@@ -110,12 +110,12 @@ fn unfinished(place: Place, rules: &'static Rules, text: &str) -> Option<Stuck> 
         |world, _| world.network().iter().any(|packet| matches!(packet.message, Message::Prepare { .. }));
     let find = |ends: Ends, consequence| Stuck::find(place, rules, run, ends, consequence);
     let fire = |node: NodeId| {
-        let consequence = format!("The value is chosen, but {node} opens another ballot when its timer fires.");
+        let consequence = format!("The value is chosen, but {node} still starts another ballot when its timer fires.");
         Stuck::find(place, rules, &format!("{run}fire {node} Retry\n"), is_restless, &consequence)
     };
     find(is_endless, ENDLESS)
         .or_else(|| find(is_unlearned, unlearned))
-        .or_else(|| find(is_unanswered, "A value is chosen, but a client gets no answer."))
+        .or_else(|| find(is_unanswered, "A value is chosen, but a client never gets a response."))
         .or_else(|| place.header().quorums.members().iter().find_map(fire))
 }
 
@@ -186,9 +186,9 @@ fn undecided(mut world: World<Node>) -> Option<(String, Ends, &'static str)> {
         commands += "fire n1 Retry\n";
     }
     let consequence = if chosen(&world).is_empty() {
-        "So no value is ever chosen, although all nodes work and all messages arrive."
+        "As a result, no value is ever chosen, although all nodes are running and all messages arrive."
     } else {
-        "A value is chosen, but no node ever learns it, although all nodes work and all messages arrive."
+        "A value is chosen, but no node ever learns it, although all nodes are running and all messages arrive."
     };
     Some((commands, is_undecided, consequence))
 }
@@ -197,7 +197,7 @@ fn undecided(mut world: World<Node>) -> Option<(String, Ends, &'static str)> {
 const RUNS: &str = include_str!("progress.txt");
 const STABILIZE: &str = "stabilize\n";
 /// The consequence if messages have no end.
-const ENDLESS: &str = "So the nodes send messages again and again, and never stop.";
+const ENDLESS: &str = "As a result, the nodes never stop sending messages.";
 /// The number of messages after which a run counts as endless. The runs of a correct node have fewer than a hundred.
 const MESSAGES: usize = 300;
 /// The number of choices in the longest beginning.

@@ -54,7 +54,7 @@ pub(crate) fn answer(prepare: Prepare, before: &Acceptor, ballot: Ballot) -> Don
 pub(crate) fn faults(node: NodeId, before: &Acceptor, ballot: Ballot, (answer, after): &Done) -> Faults<Done> {
     let mut faults = Faults::<Done>::new();
     if before.accepted != after.accepted {
-        let text = format!("{node} changed its vote when it answered `Prepare {ballot}`");
+        let text = format!("{node} changed its vote while handling `Prepare {ballot}`");
         faults.push(part(text, |done, right| done.1.accepted = right.1.accepted));
     }
     match (answer, before.promised) {
@@ -66,13 +66,13 @@ pub(crate) fn faults(node: NodeId, before: &Acceptor, ballot: Ballot, (answer, a
                 faults.push(part(reports(node, before, ballot, reported.as_ref()), |done, right| done.0 = right.0));
             }
             if after.promised != Some(ballot) {
-                let text = format!("{node} promised {ballot}, but it did not store this promise");
+                let text = format!("{node} promised {ballot}, but did not record it in `acceptor.promised`");
                 faults.push(part(text, |done, right| done.1.promised = right.1.promised));
             }
         }
         (Answer::Refuse, Some(promised)) if ballot <= promised => {
             if before.promised != after.promised {
-                let text = format!("{node} refused {ballot}, but it also {}", changed(before, after));
+                let text = format!("{node} refused {ballot}, but still {}", changed(before, after));
                 faults.push(part(text, |done, right| done.1.promised = right.1.promised));
             }
         }
@@ -98,7 +98,7 @@ fn reports(node: NodeId, before: &Acceptor, ballot: Ballot, reported: Option<&Vo
     let voted = before.accepted.as_ref().map_or("not voted".to_owned(), |vote| format!("voted for {}", named(vote)));
     let reports = reported.map(|vote| format!("reports a vote for {}", named(vote)));
     let reports = reports.as_deref().unwrap_or("does not report this vote");
-    format!("{node} had {voted}, but its promise of {ballot} {reports}")
+    format!("{node} had {voted}, but its promise for {ballot} {reports}")
 }
 
 /// Every small state of an acceptor in which the last vote is not above the promise.

@@ -19,7 +19,7 @@ use crate::{
 /// A run that shows a mistake.
 #[derive(Clone, Debug, Default)]
 pub struct Shown {
-    /// What the run is, such as `This run shows it`.
+    /// What the run is, such as `This run shows the bug`.
     pub title: String,
     /// The commands of the run, with their effects.
     pub script: String,
@@ -60,7 +60,7 @@ impl Shown {
         let script = Script::parse(&written(&header, "", commands)).expect("the written script can be read");
         let (replayed, drawn) = drawn(&script, place.world(rules));
         let fault =
-            cause.unwrap_or_else(|| Fault { text: "the rule is broken in this run".to_owned(), ..Fault::default() });
+            cause.unwrap_or_else(|| Fault { text: "your code fails in this run".to_owned(), ..Fault::default() });
         let own = lab.ask(rules).answers;
         let makes_it = |version: &&'static Version| {
             let (_, faults) = notes::record(None, || script.replay(place.world(&version.rules), &mut ()));
@@ -79,7 +79,7 @@ impl Shown {
         let (playable, plays) =
             playable(&place.options.without_skips(commands), place.without_options(), breaks, same_as);
         Self {
-            title: "This run shows it".to_owned(),
+            title: "This run shows the bug".to_owned(),
             own: written(&place.header(), "", commands),
             playable,
             plays: format!("It shows {plays}."),
@@ -103,12 +103,9 @@ impl Shown {
         let script = Script::parse(&written(&header, &format!("{title}."), commands)).expect("the commands were read");
         let (replayed, drawn) = drawn(&script, place.world(rules));
         let (playable, plays) = if is_mutant {
-            (replayed.text.clone(), "The page shows this run.")
+            (replayed.text.clone(), "It shows this run.")
         } else {
-            (
-                corrected(&script, || place.world(&Rules::CORRECT)),
-                "The page shows the same choices with the correct rules.",
-            )
+            (corrected(&script, || place.world(&Rules::CORRECT)), "It shows the same steps with the correct rules.")
         };
         Self { title, playable, plays: plays.to_owned(), ..drawn }
     }
@@ -141,7 +138,7 @@ fn playable(
 ) -> (String, String) {
     let header = Header { expect, ..place.header() };
     let Some(version) = same_as else {
-        let plays = "the same choices with the correct protocol, because your mistake is not one of the known ones";
+        let plays = "the same steps with the correct protocol, because your bug is not one of the known ones";
         let script = Script::parse(&written(&header, "", commands)).expect("the written script can be read");
         return (corrected(&script, || place.world(&Rules::CORRECT)), plays.to_owned());
     };
@@ -152,11 +149,10 @@ fn playable(
     let same = same.ok().filter(|_| version.is_same && header.expect.is_some());
     // If this run needs another mistake too, the replay fails.
     match same.and_then(|same| same.replay(place.world(&version.rules), &mut ()).ok()) {
-        Some(same) => (same.text, format!("this run with the known mistake {}", mistake.name)),
+        Some(same) => (same.text, format!("this run with the known bug {}", mistake.name)),
         None => {
-            let about =
-                format!("# The known mistake {} is like yours. This is the run that shows it.\n#\n", mistake.name);
-            (about + mistake.script, format!("a run with the known mistake {}, which is like yours", mistake.name))
+            let about = format!("# This run shows the known bug {}, which is similar to yours.\n#\n", mistake.name);
+            (about + mistake.script, format!("a run with the known bug {}, which is similar to yours", mistake.name))
         }
     }
 }
@@ -176,7 +172,8 @@ pub(crate) fn corrected<P: Scriptable>(script: &Script, correct: impl Fn() -> Wo
     let script = script.corrected(correct());
     let text = script.replay(correct(), &mut ()).map(|replayed| replayed.text).unwrap_or_default();
     let begin = text.find("protocol ").unwrap_or(0);
-    let about = "# The choices of your run, with the correct protocol. `paxos lab play` shows them with your rule.\n";
+    let about =
+        "# The steps of your run, replayed with the correct protocol. `paxos lab play` uses your rule instead.\n";
     about.to_owned() + &text[begin..]
 }
 
@@ -193,23 +190,23 @@ fn consequence(invariant: Invariant, world: &World<Node>) -> String {
         Invariant::Agreement => {
             let other = chosen.iter().find(|vote| vote.value != chosen[0].value);
             let names = chosen.iter().take(1).chain(other).map(|vote| named(vote));
-            format!("So two values are chosen: {}.", listed(names, " and ", ""))
+            format!("As a result, two values are chosen: {}.", listed(names, " and ", ""))
         }
         Invariant::OnlyChosenIsLearned => {
             let wrong = history.learned().iter().find(|(_, value)| chosen.iter().all(|vote| vote.value != *value));
             let value = wrong.map(|(_, value)| format!("`{value}`")).unwrap_or_default();
             format!(
-                "So a client received {value}. It is not chosen, because no majority has voted for it in one ballot."
+                "As a result, a client was told {value}, which is not chosen: no majority voted for it in one ballot."
             )
         }
-        Invariant::ChosenStaysChosen => "So a chosen value can be replaced.".to_owned(),
-        Invariant::OneValuePerBallot => "So one ballot has two values.".to_owned(),
-        Invariant::DurableBeforeVote => "A crash can destroy what the other nodes rely on.".to_owned(),
+        Invariant::ChosenStaysChosen => "As a result, a chosen value can be replaced.".to_owned(),
+        Invariant::OneValuePerBallot => "As a result, two different values are proposed in the same ballot.".to_owned(),
+        Invariant::DurableBeforeVote => "A crash could erase a promise or vote that other nodes rely on.".to_owned(),
         Invariant::PromisesOnlyGrow => {
             let misleads = world.network().iter().find_map(|packet| misleading(packet, world));
             misleads.unwrap_or_else(|| "The proposer of the higher ballot relies on this promise.".to_owned())
         }
-        Invariant::Validity => "So a value is chosen for which no client has asked.".to_owned(),
+        Invariant::Validity => "As a result, a value is chosen that no client asked for.".to_owned(),
         Invariant::LogsArePrefixes | Invariant::FreshReads | Invariant::Visibility | Invariant::SameOrder => {
             String::new()
         }

@@ -42,9 +42,9 @@ impl Verdict {
 fn known(shown: &Shown) -> Option<String> {
     let mistake = shown.same_as?.mistake;
     let (rule, story) = mistake.explanation();
-    let known = if shown.is_equal { "This is a known mistake" } else { "A known mistake is like yours" };
+    let known = if shown.is_equal { "This is the known bug" } else { "This is similar to the known bug" };
     let story = if shown.is_stored { format!("\n{story}") } else { String::new() };
-    Some(format!("\n\n{known}, {}: {rule}.{story}", mistake.name))
+    Some(format!("\n\n{known} {}: {rule}.{story}", mistake.name))
 }
 
 /// The rows that a terminal needs for a text.
@@ -57,7 +57,8 @@ fn ends(script: &str, room: usize) -> String {
     let lines: Vec<String> = script.lines().map(|line| shortened(line, 1)).collect();
     let room = room.saturating_sub(1).min(lines.len());
     let (first, last) = (&lines[..room / 4], &lines[lines.len() + room / 4 - room..]);
-    let gap = format!("… {} more lines: the saved run has all of them …", lines.len() - room);
+    let omitted = lines.len() - room;
+    let gap = format!("… {omitted} line{} omitted (see the saved run) …", if omitted == 1 { "" } else { "s" });
     [first, &[gap], last].concat().join("\n")
 }
 

@@ -77,33 +77,39 @@ fn duties(rules: &'static Rules, vote: &Vote, cases: &mut Cases) {
         Some(Record::Round(ballot)),
         propose,
         &opens,
-        ["opened no ballot above its last one", "So a ballot can get two values, or the client gets no answer."],
+        [
+            "did not start a ballot higher than its last one",
+            "As a result, two values can be proposed in one ballot, or the client never gets a response.",
+        ],
     );
     let refuses = |sent: &[&Message], _: &Effects| !sent.contains(&&Message::Accepted { ballot: lower, value });
     ask(
         Some(Record::Promised(ballot)),
         arrives(Message::Accept { ballot: lower, value }),
         &refuses,
-        ["broke the promise on its disk", "So a lower ballot can still get another value chosen."],
+        ["broke the promise on its disk", "As a result, a lower ballot can still get a different value chosen."],
     );
     let promise = Message::Promise { ballot: higher, accepted };
     ask(
         Some(Record::Accepted(vote.clone())),
         arrives(Message::Prepare { ballot: higher }),
         &|sent, _| sent.contains(&&promise),
-        ["sent no promise with the vote on its disk", "So a proposer waits, or misses a chosen value."],
+        [
+            "did not send a promise reporting the vote on its disk",
+            "As a result, a proposer keeps waiting or misses a chosen value.",
+        ],
     );
     ask(
         None,
         arrives(Message::Accept { ballot, value }),
         &|sent, _| sent.contains(&&Message::Accepted { ballot, value }),
-        ["did not vote", "So a proposer that needs this vote gets no value chosen."],
+        ["did not vote", "As a result, a proposer that needs this vote can't get its value chosen."],
     );
     ask(
         None,
         arrives(Message::Learn { value }),
         &|_, out| out.outputs.contains(&Output::Learned(value)),
-        ["did not learn the value", "So a node never learns the chosen value, although it has received it."],
+        ["did not learn the value", "As a result, a node never learns the chosen value even after receiving it."],
     );
 }
 
@@ -111,13 +117,13 @@ fn duties(rules: &'static Rules, vote: &Vote, cases: &mut Cases) {
 fn describe(record: Option<&Record>, events: &[&Event]) -> String {
     let disk = record.map_or_else(|| "an empty disk".to_owned(), |record| format!("`{record}` on its disk"));
     let name = |event: &&Event| match event {
-        Event::Start => "its start".to_owned(),
+        Event::Start => "`Event::Start`".to_owned(),
         Event::Request(request) => format!("the request `{request}`"),
-        Event::Timeout(timer) => format!("the timer `{timer}`"),
+        Event::Timeout(timer) => format!("the `{timer}` timer"),
         Event::Receive { from, message } => format!("`{message}` from {from}"),
     };
     let names: Vec<String> = events.iter().map(name).collect();
-    let then = if names.is_empty() { "" } else { ", and then handles " };
+    let then = if names.is_empty() { "" } else { " and then handles " };
     format!("n1 starts with {disk}{then}{}", names.join(", "))
 }
 
@@ -130,7 +136,7 @@ mod tests {
         let ballot = Ballot { round: 1, node: NodeId(1) };
         assert_eq!(describe(Some(&Record::Round(ballot)), &[]), "n1 starts with `Round b1.1` on its disk");
         let [asked, fired] = [Event::Request(Request::Propose('a')), Event::Timeout(Timer::Retry)];
-        let expected = "n1 starts with an empty disk, and then handles the request `propose a`, the timer `Retry`";
+        let expected = "n1 starts with an empty disk and then handles the request `propose a`, the `Retry` timer";
         assert_eq!(describe(None, &[&asked, &fired]), expected);
     }
 }

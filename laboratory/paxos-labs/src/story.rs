@@ -44,7 +44,7 @@ impl Story {
     pub(crate) fn of_proposer(reports: &[Vote], own: char) -> Option<Self> {
         let (votes, highest) = (reports.iter().collect::<BTreeSet<_>>(), reports.iter().max_by_key(|it| it.ballot)?);
         let quorum = votes.iter().map(|vote| vote.ballot.node.0 / 2 + 1).fold(reports.len().max(2) as u8, u8::max);
-        let end = End::Call("The run ends here. The reported value is chosen, so each later ballot must propose it.");
+        let end = End::Call("The reported value is already chosen, so every later ballot must propose it.");
         let last = ballot(highest.ballot.round + 1, 1);
         let mut story = Self::new(2 * quorum - 1, votes.iter().map(|vote| vote.ballot).chain([last]), end);
         let reporters = || (1..).map(NodeId).zip(reports);
@@ -73,13 +73,9 @@ impl Story {
             return None;
         }
         let end = if reports {
-            End::Call(
-                "The run ends here. A client relies on this report, although these votes do not show that it is right.",
-            )
+            End::Call("A client will rely on this report, although these votes don't prove that the value is chosen.")
         } else {
-            End::Stall(
-                "So the value is chosen, but its client gets no answer from these votes. It waits for more, or for a new ballot.",
-            )
+            End::Stall("The value is chosen, but its client has to wait for more votes or a new ballot to find out.")
         };
         let mut story = Self::new(nodes, votes.iter().map(|vote| vote.ballot), end);
         // Usually, a vote goes only to the proposer of its ballot.

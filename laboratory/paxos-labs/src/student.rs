@@ -71,7 +71,7 @@ fn print_verdict(judge: impl FnOnce() -> Verdict + Send + 'static) -> ExitCode {
     verdict.shown = verdict.shown.filter(|shown| !shown.script.is_empty()); // a test can have no commands
     match &verdict.mistake {
         _ if for_program => print!("{}", report(secret.trim(), &verdict)),
-        None => println!("passed: {} states were searched", verdict.states),
+        None => println!("passed: explored {} states", verdict.states),
         Some(_) => println!("{}", verdict.text()),
     }
     ExitCode::from(u8::from(verdict.mistake.is_some()))
@@ -103,8 +103,8 @@ fn wait(verdict: &mpsc::Receiver<Verdict>, case: &Case, limit: Option<Duration>)
         }
         if limit.is_some_and(|limit| limit < start.elapsed()) {
             let consequence =
-                "Your function is very slow or prints very much, or the nodes send messages again and again.";
-            return Verdict::without_run("the judge did not finish in time", consequence);
+                "Your function may be very slow or print too much, or the nodes may never stop sending messages.";
+            return Verdict::without_run("the grader did not finish in time", consequence);
         }
     }
 }

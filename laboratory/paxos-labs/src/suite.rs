@@ -43,7 +43,7 @@ pub(crate) fn suite(rules: &'static Rules) -> Option<Failure> {
     }
     if fails(conformance::the_same_seed_is_the_same_run) || fails(conformance::every_step_is_deterministic) {
         let mistake = "your node did two different things in the same state";
-        return Some(other(mistake, "A node must always do the same, so that a run can be repeated."));
+        return Some(other(mistake, "A node must be deterministic so that its runs can be replayed."));
     }
     let forgets = fails(conformance::a_checkpoint_keeps_promises_and_votes);
     forgets.then(|| other("your node does not restore all of its promises and votes", RELIES))
@@ -70,11 +70,11 @@ fn explained(cluster: &Cluster, seed: u64) -> Option<Failure> {
         }
         Violation::WrongRecord(_) => RELIES,
         Violation::DoesNotRecover | Violation::Complaint(_) => {
-            "So some clients never get an answer after crashes and lost messages, although all nodes work again."
+            "After crashes and lost messages, some clients never get a response, although all nodes are running again."
         }
     };
     let same = || simulate(cluster, seed, &mut ()).violation.is_some_and(|again| again.is_like(&violation));
-    let unknown = || other("your node fails in a long run", consequence);
+    let unknown = || other("your node failed in a long simulated run", consequence);
     Some(cause(same).map_or_else(unknown, |fault| Failure::Other(fault, consequence)))
 }
 
@@ -145,7 +145,7 @@ impl Load<Node> for Clients {
     }
 }
 
-const RELIES: &str = "The other nodes rely on all promises and votes of a node, also after its restart.";
+const RELIES: &str = "Other nodes rely on every promise and vote that a node has sent, even after it restarts.";
 /// The cluster, in which each sync is a choice.
 const PLACE: Place = Place::CRASH;
 const SEEDS: Range<u64> = 0..200;

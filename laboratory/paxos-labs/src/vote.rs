@@ -59,17 +59,18 @@ pub(crate) fn faults(node: NodeId, before: &Acceptor, vote: &Vote, done: &Done) 
     let mut faults = Faults::<Done>::new();
     match (answer, forbids) {
         _ if is_repeated && before != after => {
-            let text = format!("{node} changed its state when the `Accept` of {ballot} arrived again after its vote");
+            let text =
+                format!("{node} changed its state on a duplicate `Accept` for {ballot}, in which it had already voted");
             faults.push(part(text, |done, right| done.2 = right.2));
         }
         _ if is_repeated => {}
         (Answer::Refuse, Some(_)) if before != after => {
-            let text = format!("{node} refused to vote in {ballot}, but it also changed its state");
+            let text = format!("{node} refused to vote in {ballot}, but still changed its state");
             faults.push(part(text, |done, right| done.2 = right.2));
         }
         (Answer::Refuse, Some(_)) => {}
         (Answer::Refuse, None) => {
-            let text = format!("{node} refused to vote in {ballot}, although it had promised no higher ballot");
+            let text = format!("{node} refused to vote in {ballot}, although it had not promised a higher ballot");
             faults.push(whole(text));
         }
         (Answer::Vote | Answer::VoteAfterSync, Some(promised)) => {
@@ -77,16 +78,17 @@ pub(crate) fn faults(node: NodeId, before: &Acceptor, vote: &Vote, done: &Done) 
         }
         (Answer::Vote | Answer::VoteAfterSync, None) => {
             if after.accepted.as_ref() != Some(vote) {
-                let text = format!("{node} voted for `{value}` in {ballot}, but it did not store this vote");
+                let text =
+                    format!("{node} voted for `{value}` in {ballot}, but did not record it in `acceptor.accepted`");
                 faults.push(part(text, |done, right| done.2.accepted = right.2.accepted));
             }
             if after.promised != Some(*ballot) {
                 let promised = match after.promised {
                     promised if promised != before.promised => format!("it {}", changed(before, after)),
-                    None => "it had still promised nothing".to_owned(),
+                    None => "`acceptor.promised` was still `None`".to_owned(),
                     Some(promised) => format!("its highest promise was still {promised}"),
                 };
-                let text = format!("{node} voted in {ballot}, but {promised}: a vote is a promise too");
+                let text = format!("{node} voted in {ballot}, but {promised} (a vote also counts as a promise)");
                 faults.push(part(text, |done, right| done.2.promised = right.2.promised));
             }
         }
@@ -105,17 +107,18 @@ fn disk_faults(node: NodeId, vote: &Vote, is_repeated: bool, (answer, disk, _): 
     let mut faults = Faults::<Done>::new();
     if *answer == Answer::Refuse {
         if !disk.written.is_empty() && !is_repeated {
-            let text = format!("{node} refused to vote in {ballot}, but it still wrote this vote to its disk");
+            let text = format!("{node} refused to vote in {ballot}, but still wrote the vote to disk");
             faults.push(part(text, |done, right| done.1 = right.1));
         }
         return faults;
     }
     if disk.written.is_empty() && !is_repeated || disk.written.iter().any(|written| written != vote) {
-        let text = format!("{node} voted for `{value}` in {ballot}, but it did not write this vote to its disk");
+        let wrote = if disk.written.is_empty() { "did not write the vote" } else { "wrote a different vote" };
+        let text = format!("{node} voted for `{value}` in {ballot}, but {wrote} to disk");
         faults.push(part(text, |done, right| done.1 = right.1));
     }
     if *answer == Answer::Vote {
-        let text = format!("{node} sent its vote for `{value}` in {ballot} before the vote was on its disk");
+        let text = format!("{node} sent its vote for `{value}` in {ballot} before the vote was synced to disk");
         faults.push(part(text, |done, right| done.0 = right.0));
     }
     faults

@@ -11,13 +11,13 @@ use std::collections::BTreeMap;
 
 use paxos_lab_log::once::Command;
 
-/// For each client, the number of its last command and the answer.
+/// For each client, the number of its last command and the reply.
 #[derive(Clone, Default)]
 pub struct Table {
     pub last: BTreeMap<char, (u64, String)>,
 }
 
-/// Executes a command unless it is a copy, and returns its answer.
+/// Executes a command unless it is a duplicate, and returns its reply.
 pub fn apply(table: &mut Table, _is_leader: bool, command: Command, text: &mut String) -> Option<String> {
     match table.last.get(&command.client) {
         Some((last, _)) if command.number < *last => None,

@@ -1,4 +1,4 @@
-//! Lab 10, Once: how is a repeated command executed only once?
+//! Lab 10, Once: how do you execute a retried command only once?
 //!
 //! The replicated state is a piece of text, and each command appends a letter to it. A client that gets no reply
 //! retries its command, possibly with a new leader, so the log can contain the same command twice.

@@ -10,13 +10,13 @@
 
 use paxos_lab_log::read::{Leader, NodeId, NodeSet, ReadId, Step};
 
-/// The reads that wait, each with its question and the nodes that have confirmed.
+/// The waiting reads, each with its question and the nodes that have confirmed.
 #[derive(Clone, Default)]
 pub struct Reads {
     pub waiting: Vec<(ReadId, u64, NodeSet)>,
 }
 
-/// A read arrives.
+/// Handles a new read.
 pub fn on_read(reads: &mut Reads, leader: &Leader, read: ReadId) -> Step {
     if leader.executed < leader.taken_over {
         return Step::Refuse;
@@ -25,7 +25,7 @@ pub fn on_read(reads: &mut Reads, leader: &Leader, read: ReadId) -> Step {
     Step::AskQuorum
 }
 
-/// Returns the reads that the leader answers now.
+/// Returns the reads that the leader can now serve.
 pub fn on_confirm(reads: &mut Reads, leader: &Leader, from: NodeId, question: u64) -> Vec<ReadId> {
     for (_, own_question, confirmed) in &mut reads.waiting {
         if *own_question <= question {

@@ -1,4 +1,4 @@
-//! Lab 11, Read: when may a leader answer a read?
+//! Lab 11, Read: when may a leader serve a read?
 //!
 //! A linearizable read must see every write that was acknowledged before the read started. A read doesn't need a slot
 //! in the log, because the leader can return its own copy of the text. That copy can be stale, though. Another node may

@@ -19,7 +19,7 @@ pub struct Acceptor {
     pub votes: BTreeMap<Slot, Vote>,
 }
 
-/// Answers a `Prepare`.
+/// Handles a `Prepare`.
 pub fn prepare(acceptor: &mut Acceptor, ballot: Ballot, from: Slot) -> Option<Vec<(Slot, Vote)>> {
     if Some(ballot) < acceptor.promised {
         return None;
@@ -28,7 +28,7 @@ pub fn prepare(acceptor: &mut Acceptor, ballot: Ballot, from: Slot) -> Option<Ve
     Some(acceptor.votes.range(from..).map(|(slot, vote)| (*slot, vote.clone())).collect())
 }
 
-/// Answers an `Accept`.
+/// Handles an `Accept`.
 pub fn accept(acceptor: &mut Acceptor, slot: Slot, vote: Vote) -> bool {
     if Some(vote.ballot) < acceptor.promised {
         return false;

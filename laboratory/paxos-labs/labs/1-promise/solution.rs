@@ -9,7 +9,7 @@
 
 use paxos_labs::promise::{Acceptor, Answer, Ballot};
 
-/// Answers `Prepare ballot`.
+/// Handles `Prepare ballot`.
 pub fn prepare(acceptor: &mut Acceptor, ballot: Ballot) -> Answer {
     if Some(ballot) < acceptor.promised {
         return Answer::Refuse;

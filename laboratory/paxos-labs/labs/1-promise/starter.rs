@@ -1,4 +1,4 @@
-//! Lab 1, Promise: what does an acceptor answer to a `Prepare`?
+//! Lab 1, Promise: how does an acceptor reply to a `Prepare`?
 //!
 //! A proposer sends `Prepare b` to all acceptors, asking each of them to promise: "I will not vote in a ballot lower
 //! than b." The promise also reports the acceptor's last vote, so that the proposer can find any value that may already

@@ -1,4 +1,4 @@
-//! Lab 2, Vote: when may an acceptor vote, and what must be on its disk before the vote leaves?
+//! Lab 2, Vote: when may an acceptor vote, and what must be on disk before the vote is sent?
 //!
 //! Once elected, a proposer sends `Accept` with its ballot and a value, asking each acceptor to vote for that value. If
 //! a majority votes for it in the same ballot, the value is chosen, and it must stay chosen forever.

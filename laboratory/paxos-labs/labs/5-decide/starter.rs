@@ -1,4 +1,4 @@
-//! Lab 5, Decide: how do three parts become a node that decides?
+//! Lab 5, Decide: how do the three roles combine into one node?
 //!
 //! A node consists of three parts: an acceptor, a proposer and a learner. They already contain the solutions to labs 1
 //! to 4, so your result depends only on this file. Each part keeps its own state and sends its own messages. You only

@@ -7,9 +7,9 @@
 //! P1 and P2 never choose a wrong value, so the only way to catch them is an expectation that states what must be
 //! chosen at that point.
 
-/// Each text is one test.
+/// Each string is one test.
 pub const TESTS: &[&str] = &[
-    // M7: one vote is taken for a decision.
+    // M7: a single vote is treated as a decision.
     "
     request n1 propose a
     deliver n1 n2 Prepare b1.1
@@ -71,8 +71,8 @@ pub const TESTS: &[&str] = &[
     deliver n1 n3 Accept b1.1 a
     expect chosen a
     ",
-    // P2: an acceptor that has voted promises no other ballot. Only n1 has voted, so n2 needs its promise and its
-    // report.
+    // P2: an acceptor that has voted never promises another ballot. Only n1 has voted, so n2 needs its promise and
+    // its report.
     "
     request n1 propose a
     deliver n1 n2 Prepare b1.1

@@ -1,4 +1,4 @@
-//! Lab 6, Catch the bug: which test finds a wrong version of Paxos?
+//! Lab 6, Catch the bug: which tests catch a buggy version of Paxos?
 //!
 //! In this lab, you write the tests. There are eight buggy versions of Basic Paxos, each of which breaks one rule. Six
 //! of them can choose a wrong value. The other two are safe, but refuse requests that they should accept. Your tests

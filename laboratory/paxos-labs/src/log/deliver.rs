@@ -22,7 +22,7 @@ pub(super) const LAB: Lab = Lab {
     scripts: &[],
     long,
     begins: &[],
-    danger: "Other nodes can execute another command in this slot, so their texts differ.",
+    danger: "Other nodes may execute a different command in this slot and end up with a different text.",
 };
 
 /// n2 must learn `many` slots from one mark, and n3 must fetch them. Or n1 learns them behind a hole.
@@ -44,7 +44,8 @@ fn watch(rules: Rules, remarks: Remarks) -> Rules {
                 let missing =
                     (0..below.0).map(Slot).find(|slot| !log.chosen().contains_key(slot) && !fetch.contains(slot))?;
                 // The leader sends all values from the first requested slot on.
-                let text = format!("neither learned nor fetched {missing} after the mark `chosen below {below}`");
+                let text =
+                    format!("neither learned nor fetched {missing} after receiving the mark `chosen below {below}`");
                 fetch.iter().all(|slot| missing < *slot).then_some((Idle, text))
             });
             fetch
@@ -52,7 +53,8 @@ fn watch(rules: Rules, remarks: Remarks) -> Rules {
         move |log| {
             let (before, known) = (log.next, log.chosen().len());
             let next = next_command(log);
-            let learned = (known < log.chosen().len()).then(|| (Unsafe, "learned a value without a mark".to_owned()));
+            let learned = (known < log.chosen().len())
+                .then(|| (Unsafe, "learned a value in `next_command`, without a mark".to_owned()));
             also.judge(|| learned.or_else(|| judge_next(before, log, next)));
             next
         },
@@ -62,9 +64,9 @@ fn watch(rules: Rules, remarks: Remarks) -> Rules {
 fn guessed(before: &Log, log: &Log, leader: Ballot, below: Slot) -> Finding {
     log.chosen().iter().filter(|(slot, _)| !before.chosen().contains_key(slot)).find_map(|(slot, value)| {
         let why = match log.votes().get(slot).filter(|vote| vote.value == *value) {
-            _ if below <= *slot => format!(", although the mark says only `chosen below {below}`"),
+            _ if below <= *slot => format!(", which the mark `chosen below {below}` doesn't cover"),
             Some(vote) if vote.ballot == leader => return None,
-            Some(vote) => format!(" from its vote in {}, although the mark is from {leader}", vote.ballot),
+            Some(vote) => format!(" from its vote in {}, although the mark came from ballot {leader}", vote.ballot),
             None => ", although it had not voted for this value".to_owned(),
         };
         Some((Unsafe, format!("learned {} in {slot}{why}", quoted(value))))
@@ -80,8 +82,8 @@ fn after_no_ops(from: Slot, log: &Log) -> Slot {
 fn moved(from: Slot, log: &Log) -> Finding {
     let due = after_no_ops(from, log);
     if log.next < from {
-        let harm = "So it executes the same slot again.".to_owned();
-        return Some((Harmful(harm), format!("had {} in `log.next` after it had executed this slot", log.next)));
+        let harm = "As a result, it executes the same slot again.".to_owned();
+        return Some((Harmful(harm), format!("left `log.next` at {}, a slot that it had already executed", log.next)));
     }
     (due < log.next).then(|| (Unsafe, format!("moved `log.next` past {due}, which it had not executed")))
 }
@@ -95,10 +97,12 @@ fn judge_next(before: Slot, log: &Log, next: Option<(Slot, Command)>) -> Finding
     };
     let (kind, why) = match log.chosen().get(&due) {
         _ if log.chosen().get(&slot) != Some(&Entry::Command(command)) => {
-            (Unsafe, "without learning it there".to_owned())
+            (Unsafe, "without having learned it in that slot".to_owned())
         }
         _ if slot == due => return moved(slot.next(), log),
-        _ if slot < due => (Harmful("So its text has this letter twice.".to_owned()), "a second time".to_owned()),
+        _ if slot < due => {
+            (Harmful("As a result, the letter is appended twice.".to_owned()), "a second time".to_owned())
+        }
         Some(value) => (Unsafe, format!("before {} in {due}", quoted(value))),
         None => (Unsafe, format!("before it had learned {due}")),
     };
@@ -129,7 +133,7 @@ fn cases(rules: &Rules, cases: &mut Cases) {
         // One command behind many no-ops.
         let chosen = (0..length as u64).map(|slot| (Slot(slot), Entry::Noop));
         let mut log = Log::new([].into(), chosen.chain([(Slot(length as u64), vote(0, 0).value)]).collect());
-        let describe = || format!("it has learned {length} no-ops, and then a command");
+        let describe = || format!("the node has learned {length} no-ops followed by a command");
         cases.ask(describe, || (0..=length).for_each(|_| _ = (rules.next_command)(&mut log)));
     }
 }
@@ -144,7 +148,7 @@ fn ask(rules: &Rules, cases: &mut Cases, slots: &[(Option<usize>, Option<usize>)
         let votes = log.votes().iter().map(|(slot, vote)| format!("{} ({slot})", named(vote)));
         let chosen = log.chosen().iter().map(|(slot, value)| format!("{} ({slot})", quoted(value)));
         let [votes, chosen] = [listed(votes, " and ", "nothing"), listed(chosen, " and ", "nothing")];
-        format!("it has voted for {votes}, has learned {chosen}, and {leader} says `chosen below s{below}`")
+        format!("the node has voted for {votes}, has learned {chosen}, and gets `chosen below s{below}` from {leader}")
     };
     cases.ask(describe, || {
         let execute = |log: &mut Log| (0..=slots.len()).for_each(|_| _ = (rules.next_command)(log));

@@ -225,8 +225,8 @@ impl<'a> Hunt<'a> {
     }
 }
 
-const DELAY: &str = "This gives no wrong value, but it costs time. At the end of this run, the solution has executed each \
-                     command at each node, and answered each read. Your rule needs more heartbeats.";
+const DELAY: &str = "This is safe but slow. By the end of this run, the reference solution has executed every command \
+                     on every node and served every read, whereas your code needs more heartbeats to finish.";
 
 fn rank(play: &Play) -> (bool, usize) {
     (play.harm.as_ref().is_none_or(|harm| harm.is_waiting), play.commands.len())
@@ -239,7 +239,7 @@ fn read(text: &str) -> Run {
 }
 
 fn whole(text: &str) -> Run {
-    let script = Script::parse(text).expect("a run of the judge can be read");
+    let script = Script::parse(text).expect("the grader's own scripts are valid");
     let lines = script.texts().1.into_iter().map(str::to_owned).collect();
     (script.header, lines)
 }

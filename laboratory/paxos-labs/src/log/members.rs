@@ -19,7 +19,7 @@ use super::remarks::{
 };
 use crate::{
     far::{Draw, LENGTHS},
-    notes::{listed, shortened},
+    notes::{listed, names, shortened},
 };
 
 pub(super) const LAB: Lab = Lab {
@@ -30,7 +30,8 @@ pub(super) const LAB: Lab = Lab {
     scripts: &[],
     long,
     begins: &[],
-    danger: "A majority of these nodes need not meet a majority of the real voters. So two leaders can get different values chosen in one slot.",
+    danger: "A majority of these nodes might not overlap with a majority of the actual voters, so two leaders could \
+             get different values chosen in the same slot.",
 };
 
 /// The voters change, and `many` commands follow. The old voters answer each of them first, or the new ones do.
@@ -91,10 +92,14 @@ fn watch(rules: Rules, remarks: Remarks) -> Rules {
             also.judge(|| match 2 * voters.intersection(promised).len() {
                 twice if may && twice < voters.len() => Some((
                     Unsafe,
-                    format!("took the promises of {promised} as enough for a slot whose voters are {voters}"),
+                    format!("treated promises from {} as enough for the voters {}", names(promised), names(voters)),
                 )),
                 twice if !may && voters.len() < twice => {
-                    Some((Idle, format!("waited for more promises than those of {promised}, for the voters {voters}")))
+                    let [promised, voters] = [promised, voters].map(names);
+                    Some((
+                        Idle,
+                        format!("kept waiting, although promises from {promised} are enough for the voters {voters}"),
+                    ))
                 }
                 _ => None,
             });
@@ -107,7 +112,8 @@ fn judge_voters(slot: Slot, log: &Log<'_>, alpha: u64, named: Option<NodeSet>) -
     // The slots below this one decide.
     let end = (slot.0 + 1).saturating_sub(alpha);
     let Some(named) = named else {
-        let text = format!("did not know the voters of {slot}, although with α = {alpha} no open slot can change them");
+        let text =
+            format!("did not know the voters for {slot}, although with α = {alpha} no open slot can change them");
         return (end <= log.first_hole.0).then_some((Idle, text));
     };
     let last = (0..end).rev().map(Slot).find(|at| log.chosen.get(at).is_none_or(|value| new_voters(value).is_some()));
@@ -115,30 +121,37 @@ fn judge_voters(slot: Slot, log: &Log<'_>, alpha: u64, named: Option<NodeSet>) -
     let early = log.chosen.range(Slot(end)..).find(|(_, value)| names_them(value));
     let why = match (last.map(|at| (at, log.chosen.get(&at).and_then(new_voters))), early) {
         (Some((at, None)), _) if log.votes.get(&at).is_some_and(|vote| names_them(&vote.value)) => {
-            format!("it had only voted for this change in {at}")
+            format!("it had only voted for this change in {at} and had not learned it")
         }
-        (Some((at, None)), _) => format!("it had not learned {at}, which can change them with α = {alpha}"),
+        (Some((at, None)), _) => format!("it had not learned {at}, which could change them with α = {alpha}"),
         (Some((_, Some(right))), _) if right == named => return None,
         (None, _) if log.first_voters == named => return None,
-        (_, Some((at, _))) => format!("with α = {alpha} the change in {at} counts only from s{} on", at.0 + alpha),
-        (Some((at, Some(right))), None) => format!("the change in {at} names {right} from s{} on", at.0 + alpha),
-        (None, None) => format!("no chosen change has replaced {}", log.first_voters),
+        (_, Some((at, _))) => format!("with α = {alpha} the change in {at} only takes effect at s{}", at.0 + alpha),
+        (Some((at, Some(right))), None) => {
+            format!("the change in {at} makes them {} from s{} on", names(right), at.0 + alpha)
+        }
+        (None, None) => format!("no chosen change has replaced {}", names(log.first_voters)),
     };
-    Some((Unsafe, format!("took {named} as the voters of {slot}, although {why}")))
+    Some((Unsafe, format!("used {} as the voters for {slot}, although {why}", names(named))))
+}
+
+/// Describes the arguments of `may_propose`.
+fn promises(voters: NodeSet, promised: NodeSet) -> String {
+    format!("the voters are {}, and the leader has promises from {}", names(voters), names(promised))
 }
 
 fn cases(rules: &Rules, cases: &mut Cases) {
     let [old, new, newer] = [1, 4, 7].map(|first| (first..first + 3).map(NodeId).collect::<NodeSet>());
     for voters in [old, new, NodeSet::first(1), NodeSet::first(4), NodeSet::first(5)] {
         for promised in NodeSet::first(6).subsets() {
-            let describe = || format!("the voters are {voters}, and {promised} have promised");
+            let describe = || promises(voters, promised);
             cases.ask(describe, || _ = (rules.may_propose)(voters, promised));
         }
     }
     for (_, mut draw) in Draw::for_lengths(200) {
         let [voters, promised] =
             [(); 2].map(|()| (1..=12).filter(|_| draw.below(2) == 0).map(NodeId).collect::<NodeSet>());
-        let describe = || format!("the voters are {voters}, and {promised} have promised");
+        let describe = || promises(voters, promised);
         cases.ask(describe, || _ = voters.is_empty() || (rules.may_propose)(voters, promised));
     }
     // For each slot, whether the node has learned its value or only voted for it, and the voters that this value names.
@@ -190,14 +203,14 @@ fn ask_all_slots(
         let Some((is_learned, voters)) = *known else { continue };
         let other = if slot.0 % 2 == 0 { Entry::Command(Command::Letter('x')) } else { Entry::Noop };
         let value = voters.map_or(other, |voters| Entry::Command(Command::Members { voters, window: alpha }));
-        let what = voters.map_or_else(|| format!("`{value}`"), |voters| format!("a change to {voters}"));
+        let what = voters.map_or_else(|| format!("`{value}`"), |voters| format!("a change to {}", names(voters)));
         texts.push(format!("has {} {what} in {slot}", if is_learned { "learned" } else { "voted for" }));
         if is_learned {
             chosen.insert(slot, value);
             if has_lost && slot == Slot(1) {
                 let value = Entry::Command(Command::Members { voters: NodeSet::only(NodeId(9)), window: alpha });
                 votes.insert(slot, Vote { ballot: BALLOTS[0], value });
-                texts.push("where its vote for a change to {n9} has lost".to_owned());
+                texts.push("where it had voted for a change to n9 that was not chosen".to_owned());
             }
         } else {
             votes.insert(slot, Vote { ballot: BALLOTS[0], value });
@@ -207,7 +220,7 @@ fn ask_all_slots(
     let log = Log { first_voters: NodeSet::first(3), votes: &votes, chosen: &chosen, first_hole };
     let knows = shortened(&listed(texts.iter(), ", ", "has an empty log"), 2);
     for slot in (0..=slots.len() as u64 + alpha).map(Slot) {
-        let describe = || format!("α is {alpha}, and the node {knows}, and needs the voters of {slot}");
+        let describe = || format!("α is {alpha}, and the node {knows}, and it needs the voters for {slot}");
         cases.ask_with_script(describe, || (rules.voters)(slot, &log, alpha), |named| stall(slot, &log, alpha, named));
     }
 }

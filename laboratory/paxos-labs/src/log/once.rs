@@ -38,7 +38,7 @@ fn watch(rules: Rules, remarks: Remarks) -> Rules {
             let mut right = text.clone();
             if first.is_none() {
                 right.push(command.letter);
-                let when = if is_leader { "" } else { ", after it had executed it as a follower" };
+                let when = if is_leader { "" } else { ", having first executed it as a follower" };
                 done.push(Done { command, answer: right.clone(), when });
             }
             let answer = apply(table, is_leader, command, text);
@@ -52,16 +52,17 @@ fn watch(rules: Rules, remarks: Remarks) -> Rules {
             let (mut table, mut restored) = (table.clone(), text.to_owned());
             restore(&mut table, &mut restored);
             also.judge(|| {
-                (restored != text).then(|| (differs(&restored, text), "changed its text in a snapshot".to_owned()))
+                (restored != text)
+                    .then(|| (differs(&restored, text), "saved a different text in its snapshot".to_owned()))
             });
-            let done = done.iter().map(|done| Done { when: ", after it went on from a snapshot", ..done.clone() });
+            let done = done.iter().map(|done| Done { when: ", after resuming from a snapshot", ..done.clone() });
             ((table, done.collect()), restored)
         },
     )
 }
 
 fn differs(text: &str, right: &str) -> super::remarks::Kind {
-    Harmful(format!("So its text is {text:?}, and not {right:?}."))
+    Harmful(format!("As a result, its text is {text:?} instead of {right:?}."))
 }
 
 /// A call of `apply`.
@@ -86,9 +87,9 @@ impl Call<'_> {
             }
             _ if !self.is_copy => format!("did not append exactly one `{}` for `{command}`", command.letter),
             _ if text.strip_suffix(command.letter) != Some(right) => {
-                format!("changed its text for a copy of `{command}`")
+                format!("changed its text for a duplicate of `{command}`")
             }
-            Some(later) => format!("executed a late copy of `{command}` after `{later}`"),
+            Some(later) => format!("executed a delayed duplicate of `{command}` after `{later}`"),
             None => format!("executed `{command}` a second time{when}"),
         };
         Some((differs(text, right), did))
@@ -96,18 +97,18 @@ impl Call<'_> {
 
     fn judge_answer(&self, answer: Option<&String>) -> Finding {
         let Done { command, answer: right, .. } = &self.since[0];
-        let (client, copy) = (command.client, if self.is_copy { "a copy of " } else { "" });
+        let (client, copy) = (command.client, if self.is_copy { "a duplicate of " } else { "" });
         match answer {
             _ if answer == Some(right) || self.later().is_some() => None,
             Some(answer) => Some((
                 Harmful(format!(
-                    "But the text right after this command was {right:?}, so client {client} gets a wrong answer."
+                    "The text right after this command was {right:?}, so client {client} gets the wrong reply."
                 )),
-                format!("answered {copy}`{command}` with {answer:?}"),
+                format!("replied to {copy}`{command}` with {answer:?}"),
             )),
             None => Some((
-                Harmful(format!("So client {client} may never get its answer.")),
-                format!("gave no answer to {copy}`{command}`"),
+                Harmful(format!("As a result, client {client} may never get a reply.")),
+                format!("did not reply to {copy}`{command}`"),
             )),
         }
     }
@@ -179,9 +180,9 @@ fn cases(rules: &Rules, cases: &mut Cases) {
         let text = |event: &Event| match event {
             Event::Deliver(command) => format!("gets `{command}`"),
             Event::Lead => "becomes the leader".to_owned(),
-            Event::Snapshot => "goes on from a snapshot".to_owned(),
+            Event::Snapshot => "resumes from a snapshot".to_owned(),
         };
-        let describe = || format!("a follower {}", listed(events.iter().map(text), ", ", "begins"));
+        let describe = || format!("a follower {}", listed(events.iter().map(text), ", ", "starts"));
         let calls = || {
             let (mut table, mut text, mut leads) = (rules.table.clone(), String::new(), false);
             for event in &events {

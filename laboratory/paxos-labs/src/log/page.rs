@@ -24,10 +24,12 @@ pub(crate) fn run(lab: &str, rules: Rules) -> ExitCode {
 fn board(head: &str) -> Result<Box<dyn Board>, String> {
     let header = Script::parse(head).map_err(|error| error.to_string())?.header;
     if header.protocol != PROTOCOL || header.mutant.is_some() {
-        return Err("this page shows only the log with your own rule: use `paxos play` for others".to_owned());
+        return Err(
+            "this page can only run the labs' log with your own rule. Use `paxos play` for anything else".to_owned()
+        );
     }
     if MOST_NODES < header.quorums.members().len() {
-        return Err(format!("the page shows at most {MOST_NODES} nodes"));
+        return Err(format!("the page can show at most {MOST_NODES} nodes"));
     }
     Ok(Box::new(game(header, RULES.get_or_init(Rules::correct), None)?.with_unknown_rule()))
 }

@@ -7,7 +7,7 @@ use paxos_messages::{
     Observed as _, Slot,
     multi::{Output as Told, Refusal, Request as Asked},
 };
-use paxos_process::NodeId;
+use paxos_process::{NodeId, NodeSet};
 use paxos_sim::{
     Choice, Happening, Header,
     Invariant::{self, Agreement, FreshReads, LogsArePrefixes, OnlyChosenIsLearned, Validity},
@@ -15,7 +15,7 @@ use paxos_sim::{
 };
 
 use super::remarks::{Kind, Lab, Remark, Remarks, named, quoted};
-use crate::notes::{listed, on_call};
+use crate::notes::{names, on_call};
 
 /// The invariants on which clients rely. The others are steps of one proof, which a correct answer need not follow.
 pub(super) const REQUIRED: [Invariant; 5] = [Agreement, Validity, OnlyChosenIsLearned, LogsArePrefixes, FreshReads];
@@ -49,7 +49,7 @@ pub(super) struct Play {
 
 /// The cluster of a script, whose rules make remarks.
 pub(super) fn world(lab: &Lab, rules: &Rules, header: &Header, remarks: &Remarks) -> World<Node> {
-    let cluster = Cluster::of(header).expect("the judge has only valid clusters");
+    let cluster = Cluster::of(header).expect("the grader's own clusters are valid");
     World::new(header.setting(), |id| Node::new(id, cluster, (lab.watch)(rules.clone(), remarks.of(id))))
 }
 
@@ -145,13 +145,18 @@ impl Play {
         let harm = |is_waiting, sentence| Harm { sentence, invariant, is_waiting, ending: Vec::new() };
         if let Some(invariant) = invariant {
             let sentence = self.violation(invariant, told);
-            return Some(harm(false, sentence.unwrap_or_else(|| format!("So the run violates {invariant}."))));
+            return Some(harm(
+                false,
+                sentence.unwrap_or_else(|| format!("As a result, the run violates {invariant}.")),
+            ));
         }
         let refused = told.iter().find_map(|(_, output)| match output {
             Output::Log(Told::Refused { value, why: Refusal::Busy }) => {
-                Some(format!("So it refuses `{value}`, although it has room for another slot in flight."))
+                Some(format!("As a result, it rejects `{value}` although it has room for another slot in flight."))
             }
-            Output::Log(Told::Unreadable { why: Refusal::Busy, .. }) => Some("So the client gets no value.".to_owned()),
+            Output::Log(Told::Unreadable { why: Refusal::Busy, .. }) => {
+                Some("As a result, the client's read fails.".to_owned())
+            }
             _ => None,
         });
         new.iter().find_map(|remark| match &remark.kind {
@@ -176,31 +181,32 @@ impl Play {
         if invariant == Agreement {
             return self.chosen().find_map(|(slot, one)| {
                 let other = chosen_in(slot).find(|other| other.value != one.value)?;
-                Some(format!("So two values are chosen in {slot}: {} and {}.", named(one), named(other)))
+                Some(format!("As a result, two values are chosen in {slot}: {} and {}.", named(one), named(other)))
             });
         }
         told.iter().find_map(|(node, output)| match (invariant, output) {
             (OnlyChosenIsLearned, Output::Log(Told::Chosen { slot, value })) => {
                 let truth = match chosen_in(*slot).next() {
                     Some(vote) if vote.value == *value => return None,
-                    Some(vote) => format!("{} is chosen there", quoted(&vote.value)),
-                    None => {
-                        "no majority of this slot's voters has chosen it, and the next leader can replace it".to_owned()
-                    }
+                    Some(vote) => format!("the value chosen there is {}", quoted(&vote.value)),
+                    None => "no majority of the slot's voters has voted for it, so the next leader can replace it"
+                        .to_owned(),
                 };
-                Some(format!("So {node} executes {} in {slot}. But {truth}.", quoted(value)))
+                Some(format!("As a result, {node} executes {} in {slot}, but {truth}.", quoted(value)))
             }
             (LogsArePrefixes, Output::Log(Told::Chosen { .. })) => {
                 let text = self.world.process(*node).text();
-                Some(format!("So the text of {node} is {text:?}, and lacks a slot that other nodes execute first."))
+                Some(format!(
+                    "As a result, {node}'s text is {text:?}, which skips a slot that other nodes execute first."
+                ))
             }
             (FreshReads, Output::Read { read, text }) => {
                 let next = self.world.process(*node).delivered();
                 let missed = self.reads.get(&(*node, *read))?.iter().filter(|(slot, _)| next <= *slot);
                 let (slot, value) = missed.min_by_key(|(_, value)| *value == Entry::Noop)?;
                 let missed =
-                    format!("{} in {slot}, which another node had executed before the read began", quoted(value));
-                Some(format!("So read {read} returns {text:?}. It misses {missed}."))
+                    format!("{} in {slot}, which another node had executed before the read started", quoted(value));
+                Some(format!("As a result, read {read} returns {text:?} and misses {missed}."))
             }
             _ => None,
         })
@@ -225,7 +231,7 @@ impl Play {
                 last.replace((executed, self.reads.len())).is_some_and(|last| last != (executed, self.reads.len()));
             if round == heartbeats {
                 // "Never" is true only if the last heartbeat has changed nothing.
-                let slow = || format!("So the nodes are slow: a client still waits after {heartbeats} heartbeats.");
+                let slow = || format!("As a result, a client is still waiting after {heartbeats} heartbeats.");
                 let sentence = if is_slow { slow() } else { sentence };
                 self.commands.truncate(before);
                 self.harm = Some(Harm { sentence, invariant: None, is_waiting: true, ending });
@@ -259,25 +265,25 @@ impl Play {
     fn complaint(&self) -> Option<String> {
         let Some(leader) = self.leader() else {
             let ballot = self.running().filter_map(|node| self.world.process(node).memory().promised).max()?;
-            let text = format!("So {} is never elected, although its messages arrive.", ballot.node);
+            let text = format!("As a result, {} is never elected, although its messages arrive.", ballot.node);
             return self.world.is_up(ballot.node).then_some(text);
         };
         if let Some((_, read)) = self.reads.keys().next() {
-            return Some(format!("So read {read} is never answered, although {leader} leads and its messages arrive."));
+            let although = format!("although {leader} is the leader and its messages arrive");
+            return Some(format!("As a result, read {read} is never served, {although}."));
         }
         let ballot = self.world.process(leader).leads()?;
         let proposed = self.world.history().proposals().iter().filter(|(_, own, _)| *own == ballot);
         let proposed = proposed.map(|(slot, _, value)| (*slot, value, "proposed"));
         let due = self.chosen().map(|(slot, vote)| (slot, &vote.value, "chosen")).chain(proposed);
         due.filter(|(_, value, _)| **value != Entry::Noop).find_map(|(slot, value, state)| {
-            let behind: Vec<NodeId> =
-                self.running().filter(|node| self.world.process(*node).delivered() <= slot).collect();
+            let behind: NodeSet = self.running().filter(|node| self.world.process(*node).delivered() <= slot).collect();
             let who = match behind.len() {
                 0 => return None,
                 all if all == self.running().count() => "no node ever executes it".to_owned(),
-                _ => format!("{} will never execute it", listed(behind.iter(), " and ", "")),
+                _ => format!("{} will never execute it", names(behind)),
             };
-            Some(format!("So `{value}` is {state} in {slot}, but {who}."))
+            Some(format!("As a result, `{value}` is {state} in {slot}, but {who}."))
         })
     }
 }

@@ -16,7 +16,10 @@ use super::remarks::{
     Kind::{Idle, Late, Unsafe},
     Lab, Remarks, sequences,
 };
-use crate::{far::Draw, notes::listed};
+use crate::{
+    far::Draw,
+    notes::{listed, names},
+};
 
 pub(super) const LAB: Lab = Lab {
     name: "read",
@@ -26,7 +29,7 @@ pub(super) const LAB: Lab = Lab {
     scripts: &[include_str!("scripts/two_nodes_down.script"), include_str!("scripts/leader_down.script")],
     long,
     begins: &[254, 65_534],
-    danger: "Another leader can have answered a write that this one has not executed. The read then misses this write.",
+    danger: "Another leader may have acknowledged a write that this one hasn't executed, and the read would miss it.",
 };
 
 /// Many reads wait. Or a read arrives during a long takeover, or at a replaced leader.
@@ -97,9 +100,9 @@ fn watch(rules: Rules, remarks: Remarks) -> Rules {
 
 fn judge_step(leader: &Leader, read: ReadId, step: Step) -> Finding {
     match step {
-        Step::Answer => Some((Unsafe, format!("answered read {read} without asking whether it still leads"))),
+        Step::Answer => Some((Unsafe, format!("served read {read} without confirming that it is still the leader"))),
         Step::Refuse if leader.taken_over <= leader.executed => {
-            Some((Idle, format!("refused read {read}, although it leads and has nothing left to take over")))
+            Some((Idle, format!("refused read {read}, although it is the leader and has finished its takeover")))
         }
         Step::Refuse | Step::AskQuorum => None,
     }
@@ -113,19 +116,22 @@ impl Waiting {
         } else if leader.is_quorum(self.confirmed.with(leader.id)) {
             return None;
         } else if question < self.question {
-            format!("when {from} confirmed q{question}, which was asked before this read began")
+            format!("when {from} confirmed q{question}, a question sent before this read started")
         } else if is_repeated {
-            format!("when {from} confirmed a second time, although {} is no majority", self.confirmed)
+            format!(
+                "when {from} confirmed a second time, still without a majority (confirmed by {})",
+                names(self.confirmed)
+            )
         } else {
-            format!("when only {} had confirmed a question since this read began", self.confirmed)
+            format!("when only {} had confirmed a question sent since this read started", names(self.confirmed))
         };
-        Some((Unsafe, format!("answered read {read} {when}")))
+        Some((Unsafe, format!("served read {read} {when}")))
     }
 
     fn late(&self, leader: &Leader, read: ReadId) -> Finding {
         let is_due = leader.taken_over <= leader.executed && leader.is_quorum(self.confirmed);
         is_due.then(|| {
-            (Late, format!("did not answer read {read}, although the majority {} had confirmed", self.confirmed))
+            (Late, format!("did not serve read {read}, although a majority ({}) had confirmed", names(self.confirmed)))
         })
     }
 }
@@ -190,7 +196,7 @@ fn ask_long(rules: &Rules, cases: &mut Cases, length: usize, mut draw: Draw) {
     let (confirms, step) = (draw.pick(&[0, 2, 8]), draw.pick(&[1, 1 << 8, 1 << 32]));
     let describe = || {
         let state = format!("`executed` is {executed} at first, `taken_over` is {taken_over}");
-        format!("n1 leads {nodes} nodes, {state}, and {length} reads arrive among late and repeated confirmations")
+        format!("n1 leads {nodes} nodes, {state}, and {length} reads arrive among late and duplicate confirmations")
     };
     cases.ask_with_end(describe, || {
         let (mut reads, mut waiting) = (rules.reads.clone(), BTreeMap::new());
@@ -219,7 +225,7 @@ fn ask_long(rules: &Rules, cases: &mut Cases, length: usize, mut draw: Draw) {
             }
         }
         let (read, _) = waiting.first_key_value()?;
-        Some((Idle, format!("never answered read {read}, although all nodes confirmed its question again and again")))
+        Some((Idle, format!("never served read {read}, although all nodes repeatedly confirmed its question")))
     });
 }
 

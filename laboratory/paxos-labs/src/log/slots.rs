@@ -23,7 +23,7 @@ pub(super) const LAB: Lab = Lab {
     scripts: &[],
     long: takeovers,
     begins: &[70_000],
-    danger: "A leader relies on each promise, and on the votes that it reports. So it can replace a chosen value.",
+    danger: "A leader relies on each promise and on the votes that it reports, so it could overwrite a chosen value.",
 };
 
 /// What an acceptor has told the proposers.
@@ -76,7 +76,7 @@ impl Said {
 
     fn judge_prepare(&self, ballot: Ballot, from: Slot, report: Option<&[(Slot, Vote)]>) -> Finding {
         let Some(report) = report else {
-            let text = format!("refused to promise {ballot}, although it knew no higher ballot");
+            let text = format!("refused to promise {ballot}, although it had not promised or voted in a higher ballot");
             return (self.highest() < Some(ballot)).then_some((Idle, text));
         };
         if let Some(promised) = self.promised_in(Slot::END).filter(|promised| ballot < *promised) {
@@ -90,10 +90,10 @@ impl Said {
             let text = match highest_in(*slot, report) {
                 Some(vote) if vote == cast => return None,
                 Some(vote) => {
-                    format!("reported {} for {slot}, and not its higher vote for {}", named(vote), named(cast))
+                    format!("reported {} for {slot} instead of its higher vote for {}", named(vote), named(cast))
                 }
                 None => {
-                    let again = if position < self.before_promise { ", from before its last promise" } else { "" };
+                    let again = if position < self.before_promise { ", cast before its previous promise" } else { "" };
                     format!("promised {ballot} without reporting its vote in {slot} for {}{again}", named(cast))
                 }
             };
@@ -111,13 +111,15 @@ impl Said {
         refuses_if_used: impl Fn(Ballot) -> bool,
     ) -> Finding {
         if !votes {
-            let text = format!("refused to vote in {slot} in {ballot}, although it knew no higher ballot");
+            let text = format!(
+                "refused to vote in {slot} in {ballot}, although it had not promised or voted in a higher ballot"
+            );
             return (self.highest() <= Some(*ballot)).then_some((Idle, text));
         }
         let promised = self.promised_in(slot).filter(|promised| ballot < promised)?;
         let (unused, why) = match highest_in(slot, &self.votes) {
             None if refuses_if_used(promised) => ("the unused slot ", ""),
-            _ if ballot.round == promised.round => ("", ", which has the same round and a higher node"),
+            _ if ballot.round == promised.round => ("", ", which has the same round but a higher node ID"),
             _ => ("", ""),
         };
         Some((Unsafe, format!("voted in {unused}{slot} in {ballot} after it had promised {promised}{why}")))
@@ -149,7 +151,7 @@ fn cases(rules: &Rules, cases: &mut Cases) {
                 format!("`Accept {} s{slot} {}`", nth_ballot(ballot), vote(slot, ballot).value)
             }
         };
-        let describe = || format!("a new acceptor gets {}", listed(calls.iter().map(text), ", then ", "nothing"));
+        let describe = || format!("a new acceptor receives {}", listed(calls.iter().map(text), ", then ", "nothing"));
         cases.ask(describe, || {
             let mut acceptor = rules.acceptor.clone();
             for call in &calls {

@@ -25,7 +25,7 @@ pub(super) const LAB: Lab = Lab {
     scripts: &[],
     long,
     begins: &[250, 70_000],
-    danger: "A reported vote can be the only sign of a chosen value. So this leader can replace a chosen value.",
+    danger: "A reported vote may be the only evidence of a chosen value, which this leader could then overwrite.",
 };
 
 /// A long takeover, or the ways in which a larger cluster reports a chosen value.
@@ -72,22 +72,24 @@ fn lost_vote(promises: &[Promise], values: &BTreeMap<Slot, Entry>) -> Finding {
         let moved = values.iter().find(is_moved).filter(|_| highest.value != Entry::Noop);
         let did = match (values.get(slot), moved) {
             (Some(value), _) if *value == highest.value => return None,
-            (_, Some((to, value))) => format!("proposed {} in {to} and not in {slot}", quoted(value)),
-            (None, None) => format!("took over nothing in {slot}"),
+            (_, Some((to, value))) => format!("proposed {} in {to} instead of {slot}", quoted(value)),
+            (None, None) => format!("left {slot} out of its takeover"),
             (Some(value), None) => match reports().find(|(_, vote)| vote.value == *value) {
-                Some((_, lower)) => format!("took {} from {} for {slot}", quoted(value), lower.ballot),
+                Some((_, lower)) => format!("picked {} from {} for {slot}", quoted(value), lower.ballot),
                 None => format!("proposed {} in {slot}", quoted(value)),
             },
         };
-        Some((Unsafe, format!("{did}, where {node} had reported a vote for {}", named(highest))))
+        Some((Unsafe, format!("{did}, although {node} had reported a vote in {slot} for {}", named(highest))))
     })
 }
 
 fn invented(from: Slot, promises: &[Promise], values: &BTreeMap<Slot, Entry>) -> Finding {
     values.iter().find_map(|(slot, value)| {
         let why = match value {
-            _ if *slot < from => format!("but it had asked only for the votes from {from} on"),
-            Entry::Command(_) if !has_vote(*slot, promises) => "where no client and no vote had put it".to_owned(),
+            _ if *slot < from => format!("although its takeover starts at {from}"),
+            Entry::Command(_) if !has_vote(*slot, promises) => {
+                "although no promise reported a vote in that slot".to_owned()
+            }
             _ => return None,
         };
         Some((Unsafe, format!("proposed {} in {slot}, {why}", quoted(value))))
@@ -101,7 +103,7 @@ fn hole(from: Slot, values: &BTreeMap<Slot, Entry>) -> Finding {
 
 fn waste(promises: &[Promise], values: &BTreeMap<Slot, Entry>) -> Finding {
     let unneeded = values.keys().rev().take_while(|slot| !has_vote(**slot, promises)).count();
-    let harm = || Harmful("So each election fills slots that no command waits for.".to_owned());
+    let harm = || Harmful("As a result, every election fills slots that no command is waiting on.".to_owned());
     (8 < unneeded).then(|| (harm(), format!("proposed in {unneeded} slots after the last reported vote")))
 }
 

@@ -49,7 +49,7 @@ pub fn judge_log(name: &str, rules: &Rules) -> Verdict {
         let verdict = hunt.remark.map(|remark| Verdict::without_run(&remark.text, &(case + &reasoned(lab, &remark))));
         return Verdict { states, ..verdict.unwrap_or_default() };
     };
-    let text = play.cause().map_or("the rule is broken in this run", |remark| &remark.text);
+    let text = play.cause().map_or("your code fails in this run", |remark| &remark.text);
     let mistake = twin.map_or_else(|| text.to_owned(), |twin| format!("{text}: {}", twin.does));
     let plays_alike = |wrong: &&Wrong| {
         let other = Hunt::new(lab, &(wrong.rules)()).harmful(&play.header, &play.commands);
@@ -67,12 +67,10 @@ fn reasoned(lab: &Lab, remark: &Remark) -> String {
     match &remark.kind {
         Kind::Harmful(harm) => harm.clone(),
         Kind::Unsafe => {
-            format!("{} The small clusters of the judge do not reach this case, so there is no run.", lab.danger)
+            format!("{} The grader's small clusters don't reach this case, so there is no run to show.", lab.danger)
         }
         Kind::Idle | Kind::Late => {
-            "This gives no wrong value. But a client waits or must try again, although the node \
-                                    could go on."
-                .to_owned()
+            "This is safe, but a client has to wait or retry although the node could make progress.".to_owned()
         }
     }
 }
@@ -93,15 +91,14 @@ fn shown(lab: &Lab, rules: &Rules, (play, harm): (&Play, &Harm), mistake: &str, 
         let header = Header { mutant: Some(wrong.name.to_owned()), expect: harm.invariant, ..play.header.clone() };
         let script = Script::parse(&written(&header, &format!("{mistake}.\n{}", harm.sentence))).ok()?;
         let text = script.replay(fresh(&(wrong.rules)()), &mut ()).ok()?.text;
-        Some((text, format!("It uses the wrong rule {}, which does the same in this run.", wrong.name)))
+        Some((text, format!("It uses the known bug {}, which behaves like your code in this run.", wrong.name)))
     });
     let (playable, plays) = as_known.or_else(|| {
-        let plays =
-            "It shows the same choices with the correct rules, because your mistake is not one of the known ones.";
+        let plays = "It shows the same steps with the correct rules, because your bug is not one of the known ones.";
         Some((crate::run::corrected(&script, || fresh(&Rules::correct())), plays.to_owned()))
     })?;
     Some(Shown {
-        title: "This run shows it".to_owned(),
+        title: "This run shows the bug".to_owned(),
         script: without_header(&replayed.text).lines().filter(|line| is_told(line)).collect::<Vec<_>>().join("\n"),
         drawing: drawing.finish(),
         own,

@@ -158,7 +158,6 @@ fn story(steps: &[Step], values: &BTreeMap<Ballot, char>, running: NodeId, end: 
 }
 
 const STALLS: &str =
-    "So no value is chosen in this ballot, although a majority of the nodes runs and its messages arrive.";
-const REFUSES: &str = "So a proposer that needs this node for its majority gets no value chosen in this ballot.";
-const RELIES: &str =
-    "The run ends here. Proposers rely on the promises and votes of this node to find a chosen value and to keep it.";
+    "As a result, no value is chosen in this ballot, although a majority is running and its messages arrive.";
+const REFUSES: &str = "A proposer that needs this node for its majority can't get a value chosen in this ballot.";
+const RELIES: &str = "Proposers rely on this node's promises and votes to find and preserve a chosen value.";

@@ -193,12 +193,14 @@ fn the_suite_judges_a_whole_node() {
     let forgets = judged("decide", Rules { replay: made_up::first_promises, ..CORRECT }, SHORT);
     let stops = judged("decide", Rules { step: made_up::first_rounds, ..CORRECT }, SHORT);
     let is_ignored = |mistake: Option<&str>, what: &str| {
-        mistake.is_some_and(|mistake| mistake.starts_with(what) && mistake.ends_with("but the node ignored this"))
+        // The sentence starts with the node.
+        let mistake = mistake.and_then(|mistake| Some(mistake.split_once(' ')?.1));
+        mistake.is_some_and(|mistake| mistake.starts_with(what) && mistake.ends_with("but your code ignored it"))
     };
-    assert!(is_ignored(forgets.mistake.as_deref(), "`Promised b"), "{:?}", forgets.mistake);
+    assert!(is_ignored(forgets.mistake.as_deref(), "restarted with `Promised b"), "{:?}", forgets.mistake);
     assert!(forgets.shown.is_some_and(|shown| shown.script.lines().count() < 40), "the run is short");
-    assert!(is_ignored(stops.mistake.as_deref(), "`Prepare b"), "{:?}", stops.mistake);
-    assert!(stops.consequence.contains("some clients never get an answer"), "{}", stops.consequence);
+    assert!(is_ignored(stops.mistake.as_deref(), "received `Prepare b"), "{:?}", stops.mistake);
+    assert!(stops.consequence.contains("some clients never get a response"), "{}", stops.consequence);
 }
 
 #[test]
@@ -234,11 +236,11 @@ fn the_tests_of_lab_6_catch_every_wrong_version() {
     // A test that shows the mistake, but not its consequence, is not finished.
     let promise = "request n1 propose a\nrequest n2 propose b\ndeliver n2 n3 Prepare\ndeliver n1 n3 Prepare";
     let begun = judge_tests(&[few_caught::TESTS[0], promise]).consequence;
-    assert!(begun.contains("Test 2 violates PromisesOnlyGrow with A1. But no wrong value"), "{begun}");
+    assert!(begun.contains("With A1, test 2 violates PromisesOnlyGrow, but no wrong value"), "{begun}");
     let few = judge_tests(few_caught::TESTS);
     assert_eq!(few.mistake.as_deref(), Some("no test catches A1: an acceptor promises every ballot, even a lower one"));
     let wrong = judge_tests(&["\nrequest n1 propose a\nsing n1"]);
-    assert!(wrong.mistake.is_some_and(|mistake| mistake.starts_with("test 1 is not a run: line 3")));
+    assert!(wrong.mistake.is_some_and(|mistake| mistake.starts_with("test 1 is not a valid script: line 3")));
 }
 
 #[test]
@@ -248,15 +250,15 @@ fn a_test_of_lab_6_must_pass_with_the_correct_rules() {
     let right = chosen("a").mistake.unwrap_or_default();
     assert!(right.starts_with("no test catches A1"), "{right}");
     let wrong = chosen("nothing");
-    let expected = "test 1 expects that nothing is chosen, but with the correct rules `a` is chosen there";
+    let expected = "test 1 expects nothing to be chosen, but with the correct rules `a` is chosen by then";
     assert_eq!(wrong.mistake.as_deref(), Some(expected));
     assert!(wrong.shown.is_some_and(|shown| shown.script.contains("output   n1 learned a")));
     let too_early = judge_tests(&["\nexpect chosen a\nrequest n1 propose a"]).mistake.unwrap_or_default();
-    assert!(too_early.starts_with("test 1 is not a run: line 2: the last line"), "{too_early}");
+    assert!(too_early.starts_with("test 1 is not a valid script: line 2: an expectation must"), "{too_early}");
 }
 
 #[test]
 fn a_command_that_is_never_possible_is_named() {
     let consequence = judge_tests(&["\nrequest n1 propose a\nfire n1 retry\ndeliver n1 n2 Prepare"]).consequence;
-    assert!(consequence.ends_with("so they were skipped: `fire n1 retry` in test 1."), "{consequence}");
+    assert!(consequence.ends_with("with any buggy version: `fire n1 retry` in test 1."), "{consequence}");
 }

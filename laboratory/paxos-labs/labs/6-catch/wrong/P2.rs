@@ -1,4 +1,4 @@
-//! An acceptor that has voted promises no other ballot.
+//! An acceptor that has voted never promises another ballot.
 
 use paxos_labs::promise::{Acceptor, Answer, Ballot};
 
