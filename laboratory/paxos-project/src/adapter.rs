@@ -249,7 +249,8 @@ fn debugged(value: &impl fmt::Debug) -> String {
         .unwrap_or_else(|panic| format!("(its `Debug` panicked{})", Pulse::describe(&*panic)))
 }
 
-pub(crate) const UNENCODED: &str = "does not survive its encoding";
+/// `outcome.rs` recognises this kind of panic by these words.
+pub(crate) const UNENCODED: &str = "cannot be serialised and then deserialised";
 /// The bits for each end of a length, and the longest length in milliseconds, which is 17 minutes.
 const BITS: u32 = 20;
 const LONGEST: u64 = (1 << BITS) - 1;

@@ -25,7 +25,7 @@ pub(crate) fn draw(story: &Story, nodes: NodeSet, failure: &Failure) -> String {
     let unit = story.clock.unit();
     sheet.row(
         "note",
-        &format!("…7 stands for 7 events that are left out. Times are in {unit}. ↺ is a message of a node to itself."),
+        &format!("…7 means that 7 events are omitted. Times are in {unit}. ↺ is a message from a node to itself."),
     );
     let (mut rows, mut down, mut next) = (BTreeMap::new(), NodeSet::EMPTY, 0);
     for position in drawn {
@@ -142,7 +142,7 @@ const STYLE: &str = "text { font: 11px monospace; fill: #1b1f24; white-space: pr
                      .arrow { stroke: #00707c } .lost { stroke: #b3261e; stroke-dasharray: 4 3 } \
                      .conflict { fill: #b3261e; font-weight: bold } .ring { fill: #ffe08a; stroke: #b3261e; stroke-width: 2px }";
 /// The notes at the wrong delivery, and at the one that it contradicts.
-const CONFLICT: [&str; 2] = ["this delivery breaks safety", "the last delivery contradicts this one"];
+const CONFLICT: [&str; 2] = ["this delivery violates safety", "the last delivery contradicts this one"];
 /// The number of lines that are drawn, without their causes.
 const ROWS: usize = 40;
 /// The letters in a line of text, and those before its second line.

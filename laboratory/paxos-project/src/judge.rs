@@ -77,7 +77,10 @@ impl Judge {
         let worker = thread::spawn(move || {
             send.send(catch_unwind(|| judge.verdict(stage, shortens)).unwrap_or_else(|panic| {
                 let mistake = format!("your code panicked outside of a step{}", Pulse::describe(&*panic));
-                Err(Failed::without_run(mistake, "The judge also calls `Drop` and `Deserialize` of your types."))
+                Err(Failed::without_run(
+                    mistake,
+                    "Check your types' `Drop` and `Deserialize`, which the grader also calls.",
+                ))
             }))
         });
         loop {
@@ -89,10 +92,11 @@ impl Judge {
                 break;
             }
         }
-        let story = "The repeated run stops in this step. Its last line is the event that the node handles.";
+        let story =
+            "A replay of the run hangs in the same step, and the last event it prints is the one being handled.";
         let saved =
             pulse.plan.lock().unwrap_or_else(PoisonError::into_inner).iter().map(|it| format!("{it}\n")).collect();
-        Err(Failed { saved, ..Failed::without_run("a step of your node does not end".to_owned(), story) })
+        Err(Failed { saved, ..Failed::without_run("a step of your node never finishes".to_owned(), story) })
     }
 
     /// Repeats a [saved](Failed::saved) run. `print` gets each event before the node handles it. Returns the mistake,
@@ -157,10 +161,13 @@ impl Judge {
         let needed = RUNS.min(stage.runs());
         if runs < needed {
             return Err(Failed::without_run(
-                format!("only {runs} of {needed} runs were tried: too many messages and timers, or no new leader"),
+                format!(
+                    "the grader completed only {runs} of the {needed} required runs, because your nodes use too many \
+                     messages and timers or fail to elect a new leader"
+                ),
                 &format!(
-                    "A stage has room for {EVENTS} events. Make your timers longer, or send less at each timeout.\n\
-                     A tick of 10 ms works. Runs are also long if a connected majority elects no leader."
+                    "Each stage is limited to {EVENTS} events. Use longer timers or send fewer messages per timeout.\n\
+                     A 10 ms tick is long enough. Runs also take longer if a connected majority elects no leader."
                 ),
             ));
         }
@@ -212,9 +219,8 @@ impl Judge {
     fn tell(&self, plan: &Plan) -> Failed {
         let Outcome { nodes, failure, story, .. } = self.run(plan, Story::recorded(self.design, plan.clock(), None));
         let Some(failure) = failure else {
-            let story =
-                "Does the node use a `HashMap`, a clock or random numbers? Without them, the judge can show the run.";
-            let mistake = "a run has failed, but the node behaves differently when the run is repeated".to_owned();
+            let story = "The grader can only show deterministic runs. Look for a `HashMap`, a clock or random numbers.";
+            let mistake = "a run failed, but your node behaved differently when it was replayed".to_owned();
             return Failed::without_run(mistake, story);
         };
         let faults = match plan.clock() {
@@ -223,7 +229,8 @@ impl Judge {
         };
         Failed {
             story: format!(
-                "{}\n{faults}\nA run with {} nodes, in {}. …7 stands for 7 events that are left out. Messages are shown when they arrive:\n{}",
+                "{}\n{faults}\nA run with {} nodes, timed in {} (! marks a fault, …7 means 7 omitted events). \
+                 Messages appear when they arrive:\n{}",
                 failure.promise,
                 nodes.len(),
                 plan.clock().unit(),

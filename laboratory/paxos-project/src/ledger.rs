@@ -105,7 +105,7 @@ impl Ledger {
         let is_sent = |client: &usize| *client < self.clients.len() && command(*client) == *delivered;
         let Some(client) = clients_in(&delivered.0).find(is_sent) else {
             let mistake = format!("{node} delivered {delivered:?}, which no client has sent");
-            return Err(Failure::new(Kind::Invented, mistake, "The log contains only commands of clients."));
+            return Err(Failure::new(Kind::Invented, mistake, "The log may contain only commands sent by clients."));
         };
         let (position, holders) = (self.delivered(node), self.clients[client].holders.with(node));
         match self.log.get(position) {
@@ -113,11 +113,12 @@ impl Ledger {
             Some(_) => {}
             // No design can deliver this safely, so the judge need not show the crash that would lose the command.
             None if holders.len() <= nodes.len() / 2 => {
-                let mistake = format!("{node} delivered {delivered:?} when only {holders} of {nodes} had received it");
+                let received = format!("{} of {} nodes ({})", holders.len(), nodes.len(), names(holders));
+                let mistake = format!("{node} delivered {delivered:?} when only {received} had received it");
                 let promise = format!(
-                    "A delivery promises the client that {delivered:?} stays in the log. But {} are a majority that can go on \
-                     without it.",
-                    nodes.difference(holders)
+                    "A delivered command must stay in the log, but {} form a majority that could continue without \
+                     {delivered:?}.",
+                    names(nodes.difference(holders))
                 );
                 return Err(Failure { about: Some(client), ..Failure::new(Kind::NoMajority, mistake, promise) });
             }
@@ -146,7 +147,7 @@ impl Ledger {
         let (command, number) = (command(client), position + 1);
         let (first, later) = if self.clock == Clock::Turns { ("In", "in") } else { ("At", "at") };
         let answer = match self.clients[client].answer {
-            Some((node, at)) => format!(" Its client got this answer from {node} {later} {}.", self.clock.time(at)),
+            Some((node, at)) => format!(" Its client got a response from {node} {later} {}.", self.clock.time(at)),
             None => String::new(),
         };
         let at = self.clock.time(at);
@@ -157,13 +158,19 @@ impl Ledger {
     fn disagreement(&self, node: NodeId, client: usize, position: usize) -> Failure {
         let ((first, promise, promised_in), number) = (self.promise(position), position + 1);
         let (delivered, first) = (command(client), command(first));
-        let mistake = format!("{node} delivered {delivered:?} as command {number} of the log, in place of {first:?}");
+        let mistake = format!("{node} delivered {delivered:?} as command {number} of the log, instead of {first:?}");
         Failure { kind: Kind::Disagreement, mistake, promise, promised_in, about: Some(client) }
     }
 
     fn delivered(&self, node: NodeId) -> usize {
         self.delivered.get(&node).copied().unwrap_or(0)
     }
+}
+
+/// `n1`, `n1 and n2`, or `n1, n2 and n3`.
+pub(crate) fn names(nodes: NodeSet) -> String {
+    let all: Vec<String> = nodes.iter().map(|node| node.to_string()).collect();
+    all.join(" and ").replacen(" and", ",", all.len().saturating_sub(2))
 }
 
 /// The command of a client. With its brackets, it can be found in the bytes of any message.

@@ -84,7 +84,10 @@ impl<N: Node> Out<N> {
     #[track_caller]
     pub fn set_timer(&mut self, timer: N::Timer, milliseconds: RangeInclusive<u64>) {
         let is_valid = 0 < *milliseconds.start() && !milliseconds.is_empty();
-        assert!(is_valid, "the timer {timer:?} has the length {milliseconds:?}, but needs at least 1 ms");
+        assert!(
+            is_valid,
+            "cannot set timer {timer:?} to {milliseconds:?}: expected a non-empty range that starts at 1 or more"
+        );
         self.counted().timers.push((timer, Some(milliseconds)));
     }
 
@@ -109,7 +112,7 @@ impl<N: Node> Out<N> {
     #[track_caller]
     fn counted(&mut self) -> &mut Self {
         self.count += 1;
-        assert!(self.count <= 1_000_000, "one step has more than a million effects");
+        assert!(self.count <= 1_000_000, "a single step produced more than a million effects");
         self
     }
 }

@@ -29,9 +29,9 @@ pub(crate) fn of_step(pulse: &Pulse, node: NodeId, step: impl FnOnce()) -> Resul
             return Failure::new(Kind::Panic, cut(&text.replace(char::is_control, " "), 300), NO_NAMES);
         }
         let mistake = format!("{node} panicked{}", Pulse::describe(&*panic));
-        Failure::new(Kind::Panic, mistake, "A node must handle each event, in any order.")
+        Failure::new(Kind::Panic, mistake, "A node must handle any event at any time without panicking.")
     })
 }
 
 const NO_NAMES: &str =
-    "The encoding has no names of fields. Remove attributes of serde such as `untagged` or `skip_serializing_if`.";
+    "The encoding doesn't store field names. Remove serde attributes such as `untagged` or `skip_serializing_if`.";

@@ -6,7 +6,7 @@ use paxos_process::NodeSet;
 
 use crate::{Stage, clock::Clock, faults, step::Step};
 
-/// All that decides a run, besides the node. Its text is the first line of a saved run.
+/// All that decides a run, besides the node. Its text is the first line of a saved run, so the format must not change.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Plan {
     pub(crate) stage: Stage,
@@ -112,6 +112,6 @@ impl FromStr for Plan {
                 noisy,
             })
         };
-        plan().ok_or("this is not a saved run of the project: expected a first line that begins with `stage=`")
+        plan().ok_or("not a saved run of lab 13: expected a valid first line starting with `stage=`")
     }
 }

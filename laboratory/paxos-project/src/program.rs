@@ -20,8 +20,8 @@ pub fn main(design: Design) -> ExitCode {
             let report = |(seed, stage)| report(&Judge::new(design, seed), stage, length == "short");
             seed.parse().ok().zip(stage).map(report).ok_or_else(|| "expected a seed and a stage".to_owned())
         }
-        [file] => repeat(&Judge::new(design, 0), file).map_err(|error| format!("cannot repeat {file}: {error}")),
-        _ => Err("expected the file of a saved run".to_owned()),
+        [file] => repeat(&Judge::new(design, 0), file).map_err(|error| format!("cannot replay {file}: {error}")),
+        _ => Err("expected the path of a saved run".to_owned()),
     };
     ExitCode::from(result.map_or_else(
         |error| {
@@ -37,7 +37,7 @@ fn repeat(judge: &Judge, file: &str) -> Result<bool, String> {
     let mistake = judge.repeat(&saved, |line| println!("{line}"))?;
     match &mistake {
         Some(mistake) => println!("\nThe run fails: {mistake}."),
-        None => println!("\nThis run has no mistake."),
+        None => println!("\nThis run passes."),
     }
     Ok(mistake.is_none())
 }

@@ -54,7 +54,7 @@ impl Pulse {
     pub(crate) fn listen() {
         panic::set_hook(Box::new(|about| {
             PLACE
-                .set(about.location().map(|at| format!(" in line {} of {}", at.line(), at.file())).unwrap_or_default());
+                .set(about.location().map(|at| format!(" at line {} of {}", at.line(), at.file())).unwrap_or_default());
         }));
     }
 

@@ -237,7 +237,7 @@ impl<'a> Run<'a> {
         let second = self.now / 1_000;
         self.effects = (second, effects.len() as u64 + if self.effects.0 == second { self.effects.1 } else { 0 });
         if FLOOD < self.effects.1 {
-            let mistake = format!("the nodes have more than {FLOOD} messages, records and timers in one second");
+            let mistake = format!("the nodes produced more than {FLOOD} messages, records and timers in one second");
             return Err(Failure::new(Kind::Flood, mistake, NO_TIME));
         }
         if PENDING < self.agenda.len() as u64 {
@@ -305,4 +305,4 @@ impl<'a> Run<'a> {
     }
 }
 
-const NO_TIME: &str = "A flood leaves no time for the commands of clients.";
+const NO_TIME: &str = "The nodes must not flood the cluster, or no time is left for clients' commands.";

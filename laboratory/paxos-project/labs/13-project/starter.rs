@@ -1,4 +1,4 @@
-//! Lab 13, Project: can you write a whole node?
+//! Lab 13, Project: can you write a complete node?
 //!
 //! All nodes must deliver the clients' commands in the same order, even when messages are lost and nodes crash. You
 //! design the messages, the disk records and the timers. The grader tests your node in five stages, which

@@ -5,7 +5,7 @@ use paxos_process::NodeSet;
 use super::Run;
 use crate::{
     bounds::{BYTES, COMMANDS, FAR, GROWTH, LATENCY, MESSAGES, PROGRESS, WINDOW},
-    ledger::{Failure, Kind},
+    ledger::{Failure, Kind, names},
     step::Step,
 };
 
@@ -30,15 +30,18 @@ impl Run<'_> {
             let bounds = [
                 (time, LATENCY, "ms", format!("One round trip takes {} ms.", 2 * FAR)),
                 (messages, MESSAGES, "messages", "Heartbeats count too.".to_owned()),
-                (bytes, BYTES, "bytes", "Messages and records count.".to_owned()),
-                (bytes, GROWTH * first, "bytes", format!("This is {GROWTH} times as much as for the first commands.")),
+                (bytes, BYTES, "bytes", "Both messages and disk records count.".to_owned()),
+                (bytes, GROWTH * first, "bytes", format!("That is {GROWTH} times the cost of the first commands.")),
             ];
             if let Some((cost, bound, unit, note)) = bounds.into_iter().find(|(cost, bound, ..)| bound < cost) {
-                let mut mistake = format!("after {} commands, a command takes {cost} {unit}", (window + 1) * WINDOW);
-                let mut promise = format!("A stable leader needs at most {bound} {unit}. {note}");
+                let mut mistake =
+                    format!("after {} commands, the mean cost per command is {cost} {unit}", (window + 1) * WINDOW);
+                let mut promise = format!("With a stable leader, a command may cost at most {bound} {unit}. {note}");
                 if LATENCY < time && 1 < self.leaders.len() {
-                    mistake += &format!(", and `leads` is true at {}", NodeSet::from_iter(self.leaders.clone()));
-                    promise += "\nA node leads only if it proposes commands itself, without forwarding.";
+                    mistake +=
+                        &format!(", and `leads` returns true on {}", names(NodeSet::from_iter(self.leaders.clone())));
+                    promise +=
+                        "\n`leads` should return true only on a node that proposes commands without forwarding them.";
                 }
                 return Err(Failure::new(Kind::Costly, mistake, promise));
             }

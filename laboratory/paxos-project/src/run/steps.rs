@@ -8,7 +8,7 @@ use crate::{
     Stage,
     bounds::{PROGRESS, SYNC},
     faults,
-    ledger::{Failure, Kind, command},
+    ledger::{Failure, Kind, command, names},
     plan::Method,
     step::{Lost, Moment, Role, Roles, Step, random},
     story::What,
@@ -48,21 +48,23 @@ impl Run<'_> {
         if self.until(PROGRESS, |run| waiting(run).is_none() && run.ledger.behind(running).is_none())? {
             return Ok(());
         }
-        let calm = format!("From {since} ms on, {running} run and their network works.");
+        let calm = format!("Since {since} ms, {} have been running on a healthy network", names(running));
         if let Some(client) = waiting(self) {
-            let why = if self.leaders.is_empty() { ", and no node leads" } else { "" };
-            let mistake =
-                format!("the client of {:?} has no answer after {PROGRESS} ms without a fault{why}", command(client));
-            let failure = Failure::new(Kind::Stalled, mistake, format!("{calm} So each client must get an answer."));
+            let why = if self.leaders.is_empty() { ", and there is no leader" } else { "" };
+            let mistake = format!(
+                "the client that sent {:?} has no response after {PROGRESS} ms without faults{why}",
+                command(client)
+            );
+            let failure = Failure::new(Kind::Stalled, mistake, format!("{calm}, so every client must get a response."));
             return Err(Failure { about: Some(client), ..failure });
         }
         let (node, position) = self.ledger.behind(running).expect("the run is not done");
         let (client, promise, promised_in) = self.ledger.promise(position);
-        let mistake = format!("{node} has not delivered {:?} after {PROGRESS} ms without a fault", command(client));
+        let mistake = format!("{node} has not delivered {:?} after {PROGRESS} ms without faults", command(client));
         Err(Failure {
             kind: Kind::Stalled,
             mistake,
-            promise: format!("{promise}\n{calm}"),
+            promise: format!("{promise}\n{calm}, so each of them must deliver the whole log."),
             promised_in,
             about: Some(client),
         })

@@ -67,7 +67,7 @@ fn verdict<N: Node>(stage: Stage) -> Failed {
     let judge = Judge::new(Design::of::<N>(), 0);
     let failed = judge.stage(stage, true, Duration::MAX).expect_err("the stage fails");
     let deliveries =
-        2 * usize::from(failed.mistake.contains("in place of")) + usize::from(failed.mistake.contains("when only"));
+        2 * usize::from(failed.mistake.contains("instead of")) + usize::from(failed.mistake.contains("when only"));
     assert!(
         failed.story.lines().count() <= 24 + 10 * deliveries && failed.drawing.starts_with("<svg"),
         "{}",

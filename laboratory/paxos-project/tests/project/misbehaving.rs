@@ -21,15 +21,15 @@ use crate::{
 fn each_gets_a_verdict() {
     let check = |mistake: String, expected: &str| assert!(mistake.contains(expected), "{mistake}");
     check(verdict::<Bad<'p'>>(Stage::Agree).mistake, "n1 panicked: `no plan`");
-    check(verdict::<Bad<'z'>>(Stage::Agree).mistake, "the timer 0 has the length 0..=0, but needs at least 1 ms");
-    check(verdict::<Bad<'l'>>(Stage::Agree).mistake, "one step has more than a million effects");
+    check(verdict::<Bad<'z'>>(Stage::Agree).mistake, "cannot set timer 0 to 0..=0: expected a non-empty range");
+    check(verdict::<Bad<'l'>>(Stage::Agree).mistake, "a single step produced more than a million effects");
     check(verdict::<Bad<'m'>>(Stage::Agree).mistake, "more than 10000 messages and timers are pending");
     check(verdict::<Bad<'t'>>(Stage::Agree).mistake, "more than 10000 messages and timers are pending");
     check(verdict::<Bad<'s'>>(Stage::Agree).mistake, "more than 100000 messages, records and timers in one second");
     check(verdict::<Bad<'i'>>(Stage::Agree).mistake, "which no client has sent");
     check(
         verdict::<Bad<'n'>>(Stage::Economy).mistake,
-        "has no answer after 10000 ms without a fault, and no node leads",
+        "has no response after 10000 ms without faults, and there is no leader",
     );
 }
 
@@ -37,7 +37,7 @@ fn each_gets_a_verdict() {
 fn an_endless_step_gets_a_verdict() {
     let failed =
         Judge::new(Design::of::<Bad<'e'>>(), 0).stage(Stage::Agree, true, Duration::from_millis(10)).unwrap_err();
-    assert_eq!(failed.mistake, "a step of your node does not end");
+    assert_eq!(failed.mistake, "a step of your node never finishes");
     assert!(failed.saved.starts_with("stage=1 "), "{}", failed.saved);
 }
 
@@ -51,7 +51,7 @@ fn too_few_runs_do_not_pass() {
 #[test]
 fn a_message_that_cannot_be_decoded_is_explained() {
     for failed in [verdict::<Sends<Untagged>>(Stage::Agree), verdict::<Sends<Skipping>>(Stage::Agree)] {
-        assert!(failed.mistake.contains("does not survive its encoding"), "{}", failed.mistake);
+        assert!(failed.mistake.contains("cannot be serialised and then deserialised"), "{}", failed.mistake);
         assert!(failed.story.contains("`untagged` or `skip_serializing_if`"), "{}", failed.story);
     }
 }
@@ -59,7 +59,7 @@ fn a_message_that_cannot_be_decoded_is_explained() {
 #[test]
 fn a_panic_outside_of_a_step_is_named() {
     let failed = verdict::<Sends<Unprintable>>(Stage::Agree);
-    assert!(failed.mistake.contains("has no answer") && failed.story.contains("`Debug` panicked"), "{failed:?}");
+    assert!(failed.mistake.contains("has no response") && failed.story.contains("`Debug` panicked"), "{failed:?}");
     let failed = Judge::new(Design::of::<Bad<'d'>>(), 0).stage(Stage::Agree, true, Duration::MAX).unwrap_err();
     assert_eq!(failed.mistake, "your code panicked outside of a step: `no end`");
 }

@@ -284,13 +284,13 @@ mistake!(sends_the_whole_log, Economy, Votes<Command>, |all, log, event, _| {
 fn each_cost_has_a_bound() {
     let promise = |failed: Failed| failed.story.lines().next().unwrap().to_owned();
     assert!(promise(verdict::<Wrapped<Chatty<30, 0>>>(Stage::Economy)).contains("at most 60 messages"));
-    assert!(promise(verdict::<Wrapped<Chatty<1, 20>>>(Stage::Economy)).contains("as for the first commands"));
+    assert!(promise(verdict::<Wrapped<Chatty<1, 20>>>(Stage::Economy)).contains("cost of the first commands"));
 }
 
 #[test]
 fn a_slow_command_is_explained_if_several_nodes_lead() {
     let failed = verdict::<Wrapped<Forwarding>>(Stage::Economy);
-    assert!(failed.mistake.ends_with("ms, and `leads` is true at {n1,n2,n3}"), "{}", failed.mistake);
+    assert!(failed.mistake.ends_with("ms, and `leads` returns true on n1, n2 and n3"), "{}", failed.mistake);
     assert!(failed.story.contains("without forwarding"), "{}", failed.story);
 }
 
