@@ -60,7 +60,7 @@ fn main() {
     for file in &files {
         let name = file.strip_prefix(&root).expect("a file of the workspace").to_string_lossy().replace('\\', "/");
         println!("cargo::rerun-if-changed={}", file.display());
-        let text = fs::read_to_string(file).expect("a file of the judge");
+        let text = fs::read_to_string(file).expect("a source file of the grader");
         _ = writeln!(list, "    ({name:?}, {text:?}),");
     }
     _ = writeln!(list, "    (\"Cargo.toml\", {:?}),\n]", manifest(&root));

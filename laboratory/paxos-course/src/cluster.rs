@@ -50,13 +50,17 @@ pub(super) fn run(flags: &Flags, folder: &Folder) -> anyhow::Result<ExitCode> {
     let (new, open, lab) = (labs(&[State::New]), labs(&[State::Begun, State::Changed]), lab());
     if let Some(first) = new.first().filter(|_| !flags.solutions) {
         let option = if is_project { " --project" } else { "" };
-        let advice =
-            format!("Run `{lab} next {first}`, or use their solutions with `{lab} cluster --solutions{option}`");
-        return Err(invalid(format_args!("you have not begun these labs: {}. {advice}", new.join(", "))).into());
+        let missing =
+            if new.len() == 1 { format!("the lab `{first}`") } else { format!("these labs: {}", new.join(", ")) };
+        let problem = format!(
+            "cannot run the cluster, because you haven't started {missing}\n\
+             help: run `{lab} next {first}`, or use the reference solutions with `{lab} cluster --solutions{option}`"
+        );
+        return Err(invalid(problem).into());
     }
     let tell: fn(&str) = if flags.json { |_| {} } else { |line| say(line) };
     tell(&format!("Your rules:    {}", if own.is_empty() { "none".to_owned() } else { own.join(", ") }));
-    for (title, labs) in [("To check:", &open), ("Solutions:", &new)] {
+    for (title, labs) in [("Not passed:", &open), ("Solutions:", &new)] {
         if !labs.is_empty() {
             tell(&format!("{title:<14} {}", labs.join(", ")));
         }
@@ -73,12 +77,12 @@ pub(super) fn run(flags: &Flags, folder: &Folder) -> anyhow::Result<ExitCode> {
             let nodes = Nodes::new(node, &place, Duration::from_secs(flags.patience), stop)?;
             run_story(&Story::new(nodes, tell), &place, &mut result)?
         }
-        Err(_) => Some("your answers do not compile: see the messages of the compiler".to_owned()),
+        Err(_) => Some("your code does not compile (see the compiler's errors)".to_owned()),
     };
     if let Some(history) = result["history"].as_str() {
         tell(&format!("\nHistory:       {} judge {}", called(), quoted(history)));
     }
-    tell("Not tried:     snapshots, and a change of voters");
+    tell("Not tested:    snapshots and membership changes");
     for open in &open {
         tell(&format!("Next:          {lab} check {open}"));
     }
@@ -145,7 +149,7 @@ paxos-project = { path = "../laboratory/paxos-project" }
 paxos-small = { path = "../crates/paxos-small", features = ["serde"] }
 serde = { version = "1", features = ["derive"] }
 "#;
-const PASSED: &str = "Passed. No acknowledged write is lost, and none was executed twice";
+const PASSED: &str = "Passed. No acknowledged write was lost or executed twice";
 /// Most starters survive one real run.
-const UNCHECKED: &str =
-    "This run shows no mistake. But most mistakes need a rare order of messages: `check` searches for it";
+const UNCHECKED: &str = "This run found no bug, but most bugs only appear with a rare ordering of messages. Use \
+                         `lab check` to search for one";

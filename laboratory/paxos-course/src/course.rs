@@ -80,7 +80,7 @@ fn of_starter(&(path, starter): &(&'static str, &'static str)) -> Option<Course>
 
 /// The text of one of the [`SOURCES`].
 pub(super) fn source(path: &str) -> &'static str {
-    SOURCES.iter().find(|(known, _)| *known == path).expect("the judge has all its files").1
+    SOURCES.iter().find(|(known, _)| *known == path).expect("`build.rs` embeds all of the grader's files").1
 }
 
 /// The hints of a file, with a line `---` between two hints. Lines end as on any system.

@@ -36,7 +36,7 @@ pub(super) fn utf8_or_latin1(bytes: &[u8]) -> String {
     text
 }
 
-const NO_TEXT: &str = "is not plain text in the encoding UTF-8, UTF-16 or Latin-1: save it as UTF-8";
+const NO_TEXT: &str = "is not plain text in UTF-8, UTF-16 or Latin-1. Save it as UTF-8";
 const ZEROS: usize = 3;
 /// The beginnings of documents that look like text.
 const FORMATS: [&str; 2] = ["{\\rtf", "%PDF"];

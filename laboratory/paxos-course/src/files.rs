@@ -60,7 +60,9 @@ pub(super) fn remove(files: &[PathBuf]) -> anyhow::Result<()> {
 
 /// A path as a string of TOML. A string of JSON is one, except for the sign DEL. But `{:?}` has other escapes.
 pub(super) fn as_toml(path: &Path) -> anyhow::Result<String> {
-    let text = path.to_str().with_context(|| format!("cargo needs a path in UTF-8: rename {}", path.display()))?;
+    let text = path.to_str().with_context(|| {
+        format!("cannot pass {} to cargo: the path is not valid UTF-8\nhelp: rename the folder", path.display())
+    })?;
     Ok(serde_json::to_string(text)?.replace('\u{7f}', "\\u007f"))
 }
 

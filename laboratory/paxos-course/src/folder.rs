@@ -17,7 +17,7 @@ use std::{
     time::SystemTime,
 };
 
-use anyhow::{Context as _, bail};
+use anyhow::{Context as _, anyhow, bail};
 use paxos_quick::output::{called, invalid};
 use paxos_server::cluster::is_empty;
 
@@ -65,7 +65,8 @@ impl Folder {
         if let Some(workspace) = workspace(&path).filter(|_| !is_own(&path)) {
             let [path, workspace] = [&path, workspace].map(Path::display);
             return Err(format!(
-                "{path} is inside the cargo workspace {workspace}: choose a folder outside with --dir"
+                "cannot use {path} for the labs: it is inside the cargo workspace {workspace}\n\
+                 help: use --dir to choose a folder outside the workspace"
             ));
         }
         Self::unused(path)
@@ -74,7 +75,11 @@ impl Folder {
     /// The folder with this path, if no other program uses it.
     fn unused(path: PathBuf) -> Result<Self, String> {
         if !is_empty(&path) && !is_own(&path) {
-            return Err(format!("{} has other files already: choose another folder with --dir", path.display()));
+            return Err(format!(
+                "cannot use {} for the labs: it already contains other files\n\
+                 help: use --dir to choose a new or empty folder",
+                path.display()
+            ));
         }
         Ok(Self { path })
     }
@@ -91,15 +96,18 @@ impl Folder {
         let mark = self.path.join(MARK);
         if !mark.exists() {
             let written = write(&mark, "This folder belongs to `paxos lab`. Your answers are in `src`.\n");
-            let advice = "choose a folder that you may write to, and name it in each command with --dir";
-            written.with_context(|| format!("the labs cannot use {}: {advice}", self.path.display()))?;
+            let help = "help: choose a folder that you can write to, and pass it to every `lab` command with --dir";
+            written.map_err(|error| anyhow!("cannot use {} for the labs: {error:#}\n{help}", self.path.display()))?;
         }
         let lock =
             File::options().write(true).open(&mark).with_context(|| format!("cannot open {}", mark.display()))?;
         match lock.try_lock() {
             Ok(()) => Ok(lock),
             Err(TryLockError::WouldBlock) => {
-                bail!("another `paxos lab` uses {}: try again when it has ended", self.path.display())
+                bail!(
+                    "another `paxos lab` command is using {}\nhelp: try again when it has finished",
+                    self.path.display()
+                )
             }
             Err(TryLockError::Error(error)) => Err(error).context("cannot lock the folder"),
         }
@@ -156,7 +164,10 @@ impl Folder {
         let (copy, passed) = self.copies(course);
         create(&copy, self.read(course)?)?;
         if self.state(course) == State::Changed {
-            create(&passed, fs::read(self.passed_copy(course)).context("cannot read the answer that has passed")?)?;
+            create(
+                &passed,
+                fs::read(self.passed_copy(course)).context("cannot read the copy of your passing answer")?,
+            )?;
         }
         write(&self.file(course), own_name(course.starter))?;
         remove(&[self.passed_copy(course), self.hints(course)])?;

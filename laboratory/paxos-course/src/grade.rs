@@ -53,7 +53,7 @@ pub(super) fn run(flags: &Flags, folder: &Folder) -> anyhow::Result<ExitCode> {
     let Found { submissions, others } = find(flags, folder, &wanted)?;
     let is_for_people = !flags.json && !flags.csv && wanted.is_empty();
     if is_for_people {
-        on_stderr("The answers run as your user. They can read your files and use the network.");
+        on_stderr("warning: the answers run with your permissions, so they can read your files and access the network");
     }
     let (_lock, stop) = (folder.lock()?, stop_on_interrupt()?);
     build_judges(&submissions, folder, &stop)?;
@@ -93,8 +93,9 @@ fn find(flags: &Flags, folder: &Folder, wanted: &[&'static Course]) -> anyhow::R
     if folder.overlaps(&flags.answers) {
         let judge = folder.path.display();
         let problem = format!(
-            "one of the folders {judge} and {shown} is inside the other, so an answer could replace the judge: choose \
-             another folder for the judge with --dir. For your own answers, use `{} check`",
+            "cannot grade {shown}: it overlaps with the grader's folder {judge}, so an answer could replace the \
+             grader\n\
+             help: use --dir to choose another folder for the grader, or run `{} check` to check your own answers",
             super::lab()
         );
         return Err(invalid(problem).into());
@@ -103,7 +104,8 @@ fn find(flags: &Flags, folder: &Folder, wanted: &[&'static Course]) -> anyhow::R
         on_stderr(not_graded(other).replace(char::is_control, " "));
     }
     if found.submissions.is_empty() && wanted.is_empty() {
-        return Err(invalid(format_args!("{shown} has no answers: see --help for their names")).into());
+        let help = "help: name the files after their labs, as in `ada/promise.rs` or `ada-promise.rs`";
+        return Err(invalid(format_args!("no answers found in {shown}\n{help}")).into());
     }
     if let Some(first) = wanted.first() {
         // Without a lab, the cause would be in no test.
@@ -114,7 +116,7 @@ fn find(flags: &Flags, folder: &Folder, wanted: &[&'static Course]) -> anyhow::R
 }
 
 fn not_graded(other: &Unused) -> String {
-    format!("{} is not graded: it {}.", other.file.display(), other.cause)
+    format!("{} was not graded: it {}.", other.file.display(), other.cause)
 }
 
 /// Builds the judge of each lab that has an answer, so that the time limits are only for the answers.
@@ -125,7 +127,7 @@ fn build_judges(submissions: &[Submission], folder: &Folder, stop: &Arc<AtomicBo
     for course in course::all().iter().filter(|course| answered.contains(&course.number)) {
         let solution = folder.program(course, course.solution.as_bytes(), stop)?;
         if !matches!(judge(&solution)?, Verdict::Passed { .. }) {
-            bail!("the judge does not accept its own solution of the lab {}", course.name);
+            bail!("cannot grade the lab `{}`: the grader rejects its own reference solution", course.name);
         }
     }
     Ok(())
@@ -164,7 +166,7 @@ fn grade(submission: &Submission, flags: &Flags, folder: &Folder, stop: &Arc<Ato
             graded.add(verdict, is_project);
         }
         Err(cause) => {
-            let mistake = format!("not judged: {cause}");
+            let mistake = format!("not graded: {cause}");
             if is_project {
                 project::add_no_points(&mut graded.fields, &mistake);
             }
@@ -214,7 +216,9 @@ fn save_run(
     let file = &submission.file;
     let name = file.strip_prefix(&flags.answers).unwrap_or(file).with_extension(course.run_extension());
     // The name of an answer can be too long, or be that of a folder.
-    let warn = |error: &anyhow::Error| on_stderr(format_args!("The run of {} is not saved: {error:#}", file.display()));
+    let warn = |error: &anyhow::Error| {
+        on_stderr(format_args!("warning: cannot save the run for {}: {error:#}", file.display()));
+    };
     folder.save_graded(&name, broken).inspect_err(warn).ok().map(|run| run.display().to_string())
 }
 

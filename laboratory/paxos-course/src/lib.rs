@@ -95,7 +95,8 @@ pub fn run(flags: &Lab) -> anyhow::Result<ExitCode> {
         Some(Task::Reset(name)) => {
             let course = begun(name, &folder)?;
             let copy = folder.reset(course)?;
-            say(format_args!("{} is the starter again. Your answer is in {}.", folder.answer(course), copy.display()));
+            let (file, copy) = (folder.answer(course), copy.display());
+            say(format_args!("Restored the starter code in {file}. Your previous answer is saved as {copy}."));
         }
         Some(Task::Check(Check { name, seed })) => {
             let (has_passed, _) = check(&folder, begun(name, &folder)?, *seed)?;
@@ -120,6 +121,9 @@ fn lab() -> String {
     format!("{} lab{}", called(), DIR.get().map_or("", String::as_str))
 }
 
+/// The verdict about an answer that does not compile.
+const NOT_COMPILED: &str = "Your code does not compile. See the compiler's errors above.";
+
 /// The option with the folder. Empty if the student has not given it.
 static DIR: OnceLock<String> = OnceLock::new();
 
@@ -139,7 +143,7 @@ fn named(name: &str) -> anyhow::Result<&'static Course> {
     all.iter().find(|course| course.name.eq_ignore_ascii_case(name) || name == course.number.to_string()).ok_or_else(
         || {
             let names: Vec<&str> = all.iter().map(|course| course.name).collect();
-            invalid(format_args!("there is no lab {name:?}: expected one of {}", names.join(", "))).into()
+            invalid(format_args!("unknown lab `{name}`: expected a lab number or one of {}", names.join(", "))).into()
         },
     )
 }
@@ -148,7 +152,8 @@ fn named(name: &str) -> anyhow::Result<&'static Course> {
 fn begun(name: &Name, folder: &Folder) -> anyhow::Result<&'static Course> {
     let course = find(name, folder)?;
     if folder.state(course) == State::New {
-        let problem = format!("you have not begun the lab {}: run `{} next {0}`", course.name, lab());
+        let problem =
+            format!("you haven't started the lab `{}`\nhelp: start it with `{} next {0}`", course.name, lab());
         return Err(invalid(problem).into());
     }
     Ok(course)
@@ -158,14 +163,14 @@ fn list(folder: &Folder) {
     for course in course::all() {
         let state = match folder.state(course) {
             State::New => "",
-            State::Begun => "begun",
+            State::Begun => "started",
             State::Passed => "passed",
             State::Changed => "changed",
         };
         say(format_args!("{:<2} {:<8} {state:<7} {}", course.number, course.name, course.question));
     }
-    say(format_args!("\nYour folder is {}. `{} next` begins the next lab.", folder.path.display(), lab()));
-    say(format_args!("The labs 7 to 12 are the rules of a log. `{} cluster` runs it as three real processes.", lab()));
+    say(format_args!("\nYour folder is {}. `{} next` starts the next lab.", folder.path.display(), lab()));
+    say(format_args!("Labs 7 to 12 build a replicated log. `{} cluster` runs it as three real processes.", lab()));
 }
 
 /// Begins the first lab that the student has not begun.
@@ -173,7 +178,8 @@ fn next(folder: &Folder) -> anyhow::Result<()> {
     let all = course::all();
     if let Some(open) = all.iter().find(|course| folder.state(course) == State::Begun) {
         let (name, file) = (open.name, folder.answer(open));
-        say(format_args!("First finish the lab {name}: edit {file}, and run `{} check {name}`.", lab()));
+        say(format_args!("You haven't passed the lab `{name}` yet. Edit {file} and run `{} check {name}`.", lab()));
+        say(format_args!("To start a different lab instead, run `{} next NAME`.", lab()));
     } else if let Some(course) = all.iter().find(|course| folder.state(course) == State::New) {
         begin(folder, course)?;
     } else {
@@ -190,9 +196,9 @@ fn begin(folder: &Folder, course: &Course) -> anyhow::Result<()> {
     say(format_args!("Lab {}, {}: {}\n", course.number, course.name, course.question));
     say(format_args!("1. Edit {}.", folder.answer(course)));
     let what = if course.name == "catch" {
-        "It runs your tests with each wrong version of Paxos."
+        "It runs your tests against each buggy version of Paxos."
     } else if course.is_project {
-        "It judges your node in five stages, which docs/src/project.md in the repository describes."
+        "It grades your node in five stages, described in docs/src/project.md in the repository."
     } else {
         "It searches for the shortest run that breaks your answer."
     };
@@ -211,7 +217,7 @@ fn check(folder: &Folder, course: &Course, seed: u64) -> anyhow::Result<(bool, V
         if folder.read(course)? == answer {
             return Ok((report(folder, course, &answer, verdict)?, answer));
         }
-        on_stderr(format_args!("You have saved {} during the check. It begins again.", folder.answer(course)));
+        on_stderr(format_args!("{} changed during the check. Checking it again.", folder.answer(course)));
     }
 }
 
@@ -224,10 +230,8 @@ fn report(folder: &Folder, course: &Course, answer: &[u8], verdict: Verdict) -> 
         Verdict::Broken(broken) if course.is_project => return project::report(folder, &broken).map(|()| false),
         Verdict::Broken(broken) => broken,
         Verdict::NotCompiled(_) => {
-            say("This does not compile: see the messages of the compiler above.");
-            say(
-                "The judge needs the public names and types of the starter, so keep them unchanged. It reads no other file.",
-            );
+            say(NOT_COMPILED);
+            say("note: the grader reads only this file and relies on the starter code's public names and types");
             return Ok(false);
         }
         Verdict::Passed { .. } if course.is_project => {
@@ -238,12 +242,11 @@ fn report(folder: &Folder, course: &Course, answer: &[u8], verdict: Verdict) -> 
         Verdict::Passed { states } => {
             folder.passed(course, answer)?;
             let (searched, lab, name) = (grouped(states), lab(), course.name);
-            let searched =
-                format!(" The checker has searched {searched} states, and found no run that breaks your rule.");
+            let searched = format!(" The grader explored {searched} states and found no run that breaks your rule.");
             say(format_args!("Passed.{}", if 0 < states { searched.as_str() } else { "" }));
             let has_log = course.is_log && course::of_log().all(|course| folder.state(course) == State::Passed);
             let (task, does) =
-                if has_log { ("cluster", "runs your whole log") } else { ("next", "begins the next lab") };
+                if has_log { ("cluster", "runs your whole log") } else { ("next", "starts the next lab") };
             say(format_args!("`{lab} solution {name}` explains a solution, and `{lab} {task}` {does}."));
             return Ok(true);
         }
@@ -259,7 +262,7 @@ fn report(folder: &Folder, course: &Course, answer: &[u8], verdict: Verdict) -> 
     }
     let chapter = if broken.chapter.is_empty() { course.chapter } else { &broken.chapter };
     say(format_args!("Read:          {chapter} in the repository"));
-    say(format_args!("Help:          {} hint {}", lab(), course.name));
+    say(format_args!("Hint:          {} hint {}", lab(), course.name));
     // A long run pushes the first sentence out of the terminal.
     say(format_args!("\n{}.", capital(&broken.mistake)));
     Ok(false)
@@ -292,7 +295,7 @@ fn watch(folder: &Folder, course: &Course) -> anyhow::Result<()> {
         if has_passed {
             return Ok(());
         }
-        say(format_args!("\nThe next check begins when you save {}. Ctrl-C ends.\n", folder.answer(course)));
+        say(format_args!("\nWaiting for you to save {}. Press Ctrl-C to stop.\n", folder.answer(course)));
         // An editor can replace the file, so it can be missing for a moment.
         while folder.read(course).map_or(true, |now| now == checked) {
             thread::sleep(Duration::from_millis(200));

@@ -26,15 +26,15 @@ pub(super) fn wait(child: &mut Child, limit: Duration, stop: &AtomicBool) -> any
     let mut ended = None;
     while ended.is_none() && Instant::now() < end && !stop.load(Ordering::Relaxed) {
         thread::sleep(Duration::from_millis(10));
-        ended = child.try_wait().context("cannot wait for a program")?;
+        ended = child.try_wait().context("cannot wait for a child process")?;
     }
     end_group(child);
     if ended.is_none() {
-        child.kill().context("cannot end a program")?;
-        child.wait().context("cannot wait for a program")?;
+        child.kill().context("cannot kill a child process")?;
+        child.wait().context("cannot wait for a child process")?;
     }
     if stop.load(Ordering::Relaxed) {
-        bail!("Ctrl-C has stopped the judge");
+        bail!("stopped with Ctrl-C");
     }
     Ok(ended)
 }

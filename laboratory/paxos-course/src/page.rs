@@ -37,11 +37,19 @@ use super::{
 /// compile.
 pub(super) fn play(folder: &Folder, course: &Course, page: &Page) -> anyhow::Result<Option<Verdict>> {
     if course.name == "catch" {
-        let problem = format!("the tests of the lab catch are no rule: `{} play` shows their runs", called());
+        let problem = format!(
+            "cannot play the lab `catch`, because it consists of tests rather than a rule\n\
+             help: use `{} play` to step through a run",
+            called()
+        );
         return Err(invalid(problem).into());
     }
     if course.is_project {
-        let problem = format!("the page does not know your messages: `{} replay` repeats your run", super::lab());
+        let problem = format!(
+            "cannot play the lab `project`, because the page can't display your own message types\n\
+             help: use `{} replay` to replay your last failing run",
+            super::lab()
+        );
         return Err(invalid(problem).into());
     }
     let stop = stop_on_interrupt()?;
@@ -51,7 +59,7 @@ pub(super) fn play(folder: &Folder, course: &Course, page: &Page) -> anyhow::Res
     let script = match judge_once(&program)? {
         Verdict::Broken(broken) if broken.own.is_empty() => {
             on_stderr(format_args!(
-                "{}. The judge has no run for this, so the page begins a new one.",
+                "{}. The grader has no run that shows this, so the page starts a new one.",
                 capital(&broken.mistake)
             ));
             String::new()
@@ -60,10 +68,16 @@ pub(super) fn play(folder: &Folder, course: &Course, page: &Page) -> anyhow::Res
             let mistake = capital(&broken.mistake);
             on_stderr(format_args!("{mistake}."));
             // The page shows the comment at the beginning of a script.
-            format!("# This run breaks your rule: {}. Take the next step.\n{}", mistake.replace('\n', " "), broken.own)
+            format!(
+                "# This run breaks your rule: {}. Step through it to see how.\n{}",
+                mistake.replace('\n', " "),
+                broken.own
+            )
         }
         Verdict::Passed { .. } => {
-            on_stderr("The search has found no run that breaks your rule. Try it yourself.");
+            on_stderr(
+                "The grader found no run that breaks your rule, so the page starts a new one for you to explore.",
+            );
             String::new()
         }
         failed @ Verdict::NotCompiled(_) => return Ok(Some(failed)),
@@ -109,10 +123,10 @@ impl Player {
                 }
                 Err(RecvTimeoutError::Timeout) if Instant::now() < end && is_wanted() => {}
                 Err(RecvTimeoutError::Timeout) => break "did not return in time",
-                Err(RecvTimeoutError::Disconnected) => break "ended the program",
+                Err(RecvTimeoutError::Disconnected) => break "made the program exit",
             }
         };
-        Err(format!("Your function {what}. Repair {}, and open the page again.", self.file))
+        Err(format!("Your function {what}. Fix {} and run `{} play` again.", self.file, super::lab()))
     }
 }
 

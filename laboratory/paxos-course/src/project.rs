@@ -19,7 +19,7 @@ use serde_json::{Value, json};
 
 pub(super) use self::rule::suspicious;
 use super::{
-    begun, capital,
+    NOT_COMPILED, begun, capital,
     course::{self, Course},
     files::{as_toml, write, write_new},
     folder::Folder,
@@ -38,7 +38,7 @@ pub(super) fn report(folder: &Folder, broken: &Broken) -> anyhow::Result<()> {
         Some("") => format!("{} {name}: passed", position + 1),
         Some(NEEDS_FAIL_OVER) => format!("{} {name}: needs stage 2", position + 1),
         Some(NEEDS_BAD_NETWORK) => format!("{} {name}: needs stage 3", position + 1),
-        None => format!("{} {name}: not judged", position + 1),
+        None => format!("{} {name}: not graded", position + 1),
         Some(_) => format!("{} {name}: FAILED", position + 1),
     };
     say(STAGES.iter().enumerate().map(result).collect::<Vec<_>>().join("   "));
@@ -48,9 +48,9 @@ pub(super) fn report(folder: &Folder, broken: &Broken) -> anyhow::Result<()> {
         if drawing.exists() {
             say(format_args!("Drawing:       {}", drawing.display()));
         }
-        say(format_args!("Whole run:     {lab} replay"));
+        say(format_args!("Full run:      {lab} replay"));
     }
-    say(format_args!("Help:          {lab} hint {}", course.name));
+    say(format_args!("Hint:          {lab} hint {}", course.name));
     Ok(())
 }
 
@@ -84,7 +84,8 @@ pub(super) fn replay(flags: &Replay, folder: &Folder) -> anyhow::Result<ExitCode
     let course = own(folder)?;
     let run = flags.file.clone().unwrap_or_else(|| folder.run(course));
     if !run.is_file() {
-        let problem = format!("there is no run {}: `{} check project` saves one that fails", run.display(), lab());
+        let help = format!("help: `{} check project` saves a run when a stage fails", lab());
+        let problem = format!("cannot find the saved run {}\n{help}", run.display());
         return Err(invalid(problem).into());
     }
     let lock = folder.lock()?;
@@ -95,7 +96,7 @@ pub(super) fn replay(flags: &Replay, folder: &Folder) -> anyhow::Result<ExitCode
     let [program, file] = [&built, &absolute(&run)?].map(|path| quoted(&path.display().to_string()).to_string());
     // This comes first, because a step of the node may have no end.
     on_stderr(format_args!(
-        "In a debugger: rust-gdb --args {program} {file}   (then, for example: break project.rs:50)"
+        "To debug this run: rust-gdb --args {program} {file}   (then, for example: break project.rs:50)"
     ));
     ended(Command::new(built).arg(run))
 }
@@ -103,10 +104,12 @@ pub(super) fn replay(flags: &Replay, folder: &Folder) -> anyhow::Result<ExitCode
 /// Builds the comparison with the node of the student, and runs it.
 pub(super) fn compare(flags: &Compare, folder: &Folder) -> anyhow::Result<ExitCode> {
     let course = own(folder)?;
-    let root =
-        paxos_quick::workspace::root().context("the comparison needs the sources: run `cargo paxos` in a clone")?;
+    let root = paxos_quick::workspace::root().context(
+        "cannot build the comparison without this program's source code\n\
+         help: run `cargo paxos lab compare` in a clone of the repository",
+    )?;
     let main = fs::read_to_string(root.join("laboratory/paxos-bench/examples/project.rs"));
-    let main = main.with_context(|| format!("cannot read the comparison in {}", root.display()))?;
+    let main = main.with_context(|| format!("cannot read the comparison's source code in {}", root.display()))?;
     let lock = folder.lock()?;
     folder.update()?;
     let package = folder.path.join("judge/comparison");
@@ -143,7 +146,7 @@ fn own(folder: &Folder) -> anyhow::Result<&'static Course> {
 /// Builds a program, and copies it to `place`, where no later check replaces it. `None` if the answer does not compile.
 fn kept(program: &Program, place: &Path) -> anyhow::Result<Option<PathBuf>> {
     let Ok(built) = build(program)? else {
-        say("This does not compile: see the messages of the compiler above.");
+        say(NOT_COMPILED);
         return Ok(None);
     };
     let place = place.with_extension(EXE_EXTENSION);
@@ -155,7 +158,7 @@ fn kept(program: &Program, place: &Path) -> anyhow::Result<Option<PathBuf>> {
 /// Runs a program, and returns its exit code. A panic of the node is a failure of the answer.
 fn ended(command: &mut Command) -> anyhow::Result<ExitCode> {
     let code = command.status().context("cannot start the program")?.code();
-    ensure!(code != Some(4), "the program has failed: see its message above");
+    ensure!(code != Some(4), "the command failed (see the error above)");
     Ok(ExitCode::from(if let Some(code @ (0 | 2)) = code { code as u8 } else { 1 }))
 }
 

@@ -199,7 +199,7 @@ fn run(program: &Program, built: &Path, arguments: &[&str]) -> anyhow::Result<Ve
     if program.is_graded {
         begin_group(&mut command);
     }
-    let mut child = command.spawn().context("cannot start the judge")?;
+    let mut child = command.spawn().context("cannot start the grader")?;
     let secret = secret();
     // The program can have ended already. Then it has no verdict.
     _ = writeln!(child.stdin.take().expect("it is a pipe"), "{secret}");
@@ -210,7 +210,7 @@ fn run(program: &Program, built: &Path, arguments: &[&str]) -> anyhow::Result<Ve
     let last = [printed, &errors].map(last_lines).concat();
     // In lab 13, these lines would belong to another run than that of the verdict.
     if !program.is_graded && !last.is_empty() && arguments.is_empty() {
-        on_stderr(format_args!("The last lines that your program has printed:\n{last}"));
+        on_stderr(format_args!("The last lines that your code printed:\n{last}"));
     }
     if let Some(verdict) = parse(&report, &secret) {
         return Ok(verdict);
@@ -222,17 +222,21 @@ fn run(program: &Program, built: &Path, arguments: &[&str]) -> anyhow::Result<Ve
 fn without_verdict(end: End, errors: &str, part: Part) -> anyhow::Result<Verdict> {
     let seconds = PROCESSOR.as_secs();
     match end {
-        End::TooLate => bail!("the judge did not finish in {} seconds: is the machine busy?", RUN.as_secs()),
-        End::ByMachine => bail!("a signal or a limit of this machine has ended the judge"),
+        End::TooLate => {
+            bail!("the grader did not finish within {} seconds. If the machine is busy, try again later", RUN.as_secs())
+        }
+        End::ByMachine => bail!("the grader was killed by a signal or by one of this machine's resource limits"),
         // This judge counts its steps, and finds an endless one itself.
         End::OutOfTime if matches!(part, Part::Stages { .. }) => {
-            bail!("a stage needs more than {seconds} seconds of processor time: the node or the machine is very slow")
+            bail!("a stage used more than {seconds} seconds of CPU time. Either the node or the machine is very slow")
         }
         End::OutOfTime => Ok(Verdict::only(&format!(
-            "the judge did not finish in {seconds} seconds of processor time: your function is very slow, or the nodes send \
-             messages again and again"
+            "the grader did not finish within {seconds} seconds of CPU time: either your function is very slow or the \
+             nodes never stop sending messages"
         ))),
-        End::ByItself if errors.contains("failed to spawn thread") => bail!("this machine has no room for a thread"),
+        End::ByItself if errors.contains("failed to spawn thread") => {
+            bail!("the grader cannot start a thread on this machine")
+        }
         End::ByItself => Ok(Verdict::only(&without_report(errors))),
     }
 }
@@ -270,11 +274,11 @@ fn parse(report: &str, secret: &str) -> Option<Verdict> {
 /// Why a program has ended without a verdict.
 pub(super) fn without_report(errors: &str) -> String {
     if errors.contains("memory allocation of") {
-        format!("your function needs more than {} GiB of memory", MEMORY >> 30)
+        format!("your code needs more than {} GiB of memory", MEMORY >> 30)
     } else if errors.contains("overflowed its stack") {
-        "your function calls itself too often, and the stack is full".to_owned()
+        "your code overflowed the stack, possibly through infinite recursion".to_owned()
     } else {
-        "your function ended the program before there was a verdict".to_owned()
+        "the program exited unexpectedly while running your code".to_owned()
     }
 }
 
@@ -287,7 +291,7 @@ pub(super) const COPY: &str = "judge/programs/judged/answer.rs";
 pub(super) const NEEDS_FAIL_OVER: &str = "this stage counts only if stage 2 passes";
 /// The verdict about stage 4 of a node that fails on a bad network.
 pub(super) const NEEDS_BAD_NETWORK: &str = "this stage counts only if stage 3 passes";
-const NO_CARGO: &str = "the labs need Rust (see https://rustup.rs), but cargo cannot be started";
+const NO_CARGO: &str = "cannot start cargo, which the labs need (see https://rustup.rs to install Rust)";
 /// The times on the clock after which an answer is not judged: for a run of the judge, and to compile the answer of
 /// another person.
 const RUN: Duration = Duration::from_secs(600);

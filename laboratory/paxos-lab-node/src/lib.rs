@@ -68,8 +68,9 @@ fn run_service<P: Answering>(
     durations: Durations<Timer>,
 ) -> ! {
     panic::set_hook(Box::new(|about| {
-        let place = about.location().map(|at| format!(" in line {} of {}", at.line(), at.file())).unwrap_or_default();
+        let place = about.location().map(|at| format!(" at line {} of {}", at.line(), at.file())).unwrap_or_default();
         let message = about.payload_as_str().unwrap_or_default().replace('\n', " ");
+        // `paxos lab cluster` recognises this line by its first word.
         eprintln!("\npanicked with the message `{message}`{place}");
         exit(1);
     }));
@@ -91,7 +92,7 @@ fn serve<P: Answering>(
     durations: Durations<Timer>,
 ) -> Result<(), Box<dyn Error>> {
     let [cluster, id, addresses @ ..] = &settings.split(' ').collect::<Vec<_>>()[..] else {
-        return Err("expected a line with the cluster, the number of this node, and all addresses".into());
+        return Err("expected a line with the cluster name, this node's ID and every node's address".into());
     };
     let id = NodeId(id.parse()?);
     let addresses = addresses.iter().map(|address| address.parse()).collect::<Result<Vec<SocketAddr>, _>>()?;
@@ -102,7 +103,7 @@ fn serve<P: Answering>(
     let (store, recovered) = Store::open(std::path::Path::new(&id.to_string()), identity.clone())?;
     let config = Config {
         identity,
-        listen: peers.remove(&id).ok_or("this node has no address")?,
+        listen: peers.remove(&id).ok_or("no address was given for this node")?,
         peers,
         durations,
         answers: Carried::new(|token, request: String| (token, request), Some),

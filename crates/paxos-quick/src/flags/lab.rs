@@ -26,7 +26,7 @@ Examples:
 
 In each of labs 1 to 4, you write one rule of Paxos, and in lab 5 you connect the parts of a node. The model checker \
 searches for the shortest run that breaks your answer. In lab 6 you write tests, and in labs 7 to 12 you write the \
-rules of a Multi-Paxos replicated log. Lab 13 is the project, in which you write a whole node.
+rules of a Multi-Paxos replicated log. Lab 13 is the project, in which you write a complete node.
 
 Your files are kept in the `paxos-labs` folder in the current directory. If you are inside a cargo workspace, the \
 folder is placed next to the workspace to keep your files separate from it.
@@ -147,7 +147,7 @@ pub struct Name {
     pub lab: Option<String>,
 }
 
-/// Judge the answer to a lab.
+/// Grade the answer to a lab.
 #[derive(Args)]
 pub struct Check {
     #[command(flatten)]
@@ -179,7 +179,7 @@ acknowledged letter must appear in the string exactly once, and the client histo
 and the disks are kept under `runs/cluster` in your folder until the next run.
 
 The node is built on first use, which takes about half a minute. This is a single run without snapshots or membership \
-changes, so a wrong answer can pass here even though `lab check` finds its bug.
+changes, so an incorrect answer can pass here even though `lab check` finds its bug.
 
 Exit code: 0 your log passed; 1 it returned a wrong result, stopped or does not compile; 2 invalid arguments, or you \
 haven't started one of the labs; 4 the command failed or was stopped with Ctrl-C.";
@@ -214,7 +214,7 @@ the same run in a debugger. If a step never finishes, press Ctrl-C.
 
 Exit code: 0 the run passed; 1 it failed, or your node does not compile; 2 invalid arguments; 4 the command failed.";
 
-/// Repeat a saved run of the project.
+/// Replay a saved run of the project.
 #[derive(Args)]
 #[command(after_help = REPLAY)]
 pub struct Replay {
@@ -281,7 +281,7 @@ only if stage 2 does. Its `suspicious` field lists words suggesting that an answ
 network, or use another file.
 
 An answer fails if a call never returns or, on Linux, if it needs more than 2 GiB of memory. In labs 1 to 12, it also \
-fails after 120 seconds of CPU time on Unix. An answer is reported as not judged if a stage of lab 13 reaches that \
+fails after 120 seconds of CPU time on Unix. An answer is reported as not graded if a stage of lab 13 reaches that \
 CPU limit, if compilation takes 300 seconds or a run takes 600, if the machine kills the compiler or the run, or if \
 no file can be read as the answer. In these cases, `judged` and `passed` are false and no points are awarded. The \
 compiler's memory is not limited.
@@ -295,7 +295,7 @@ An answer is a program that runs with your user's permissions. It can't use `uns
 access the network, even during compilation. If you don't trust the answers, run this command in a container or on a \
 machine that holds no secrets.
 
-Exit code: 0 every answer passed; 1 an answer failed or was not judged; 2 invalid arguments; 4 the command failed.";
+Exit code: 0 every answer passed; 1 an answer failed or was not graded; 2 invalid arguments; 4 the command failed.";
 
 /// Grade a folder of answers.
 #[derive(Args)]

@@ -51,10 +51,10 @@ impl History {
             Verdict::Linearizable { .. } => Ok(()),
             Verdict::NotLinearizable(_) => {
                 bail!(Mistake(
-                    "the history is not linearizable: no order of the requests explains their answers".into()
+                    "the history is not linearizable: no order of the requests explains the responses".into()
                 ))
             }
-            undecided @ Verdict::Undecided { .. } => bail!("the judge of the history is {undecided}"),
+            undecided @ Verdict::Undecided { .. } => bail!("cannot check the history for linearizability: {undecided}"),
         }
     }
 
@@ -65,10 +65,10 @@ impl History {
         let what = if let Some(twice) = letters.find(|letter| 1 < text.matches(*letter).count()) {
             format!("the write of `{twice}` was executed more than once")
         } else if let Some((lost, _)) = self.writes().find(|(letter, at)| at < sent && !text.contains(*letter)) {
-            format!("the acknowledged write of `{lost}` is missing in a later answer")
+            format!("the acknowledged write of `{lost}` is missing from a later response")
         } else {
             let letter = letter.filter(|letter| !text.ends_with(*letter))?;
-            format!("the answer to the write of `{letter}` does not end with this letter")
+            format!("the response to the write of `{letter}` does not end with that letter")
         };
         Some(format!("{what}: client {client} received {}", shown(text)))
     }
@@ -119,7 +119,7 @@ mod tests {
         check(["a", "ab", "ab"], "right");
         check(["a", "ab", "aba"], "the write of `a` was executed more than once");
         check(["a", "ab", "a"], "the acknowledged write of `b` is missing");
-        check(["", "a", "ab"], "the answer to the write of `a` does not end");
+        check(["", "a", "ab"], "the response to the write of `a` does not end");
         check(["a", "ab", "ba"], "the history is not linearizable");
     }
 }

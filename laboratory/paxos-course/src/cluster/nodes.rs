@@ -70,7 +70,7 @@ impl Nodes {
     /// Kills a node without a warning, and waits for its end. Returns its process ID.
     pub(super) fn kill(&self, node: NodeId) -> anyhow::Result<u32> {
         self.check()?;
-        Ok(lock(&self.running).remove(&node).context("the node does not run")?.process.id())
+        Ok(lock(&self.running).remove(&node).context("cannot kill a node that isn't running")?.process.id())
     }
 
     /// Sends a request once. `None` if the node refuses it, or does not answer soon.
@@ -92,22 +92,22 @@ impl Nodes {
         }
         let running: NodeSet = lock(&self.running).keys().copied().collect();
         let why = match running.iter().find(|node| self.ask(*node, "show").is_none()) {
-            Some(node) => format!("{node} answers nothing, so one of your functions probably does not return"),
-            None => "the nodes run, but the log makes no progress".to_owned(),
+            Some(node) => format!("{node} is not responding at all, so one of your functions may never return"),
+            None => "the nodes are running, but the log is making no progress".to_owned(),
         };
         bail!(Mistake(format!("{missing} after {} s: {why}", self.patience.as_secs())))
     }
 
     /// Fails after Ctrl-C, and if a node has ended by itself.
     fn check(&self) -> anyhow::Result<()> {
-        ensure!(!self.stop.load(Relaxed), "Ctrl-C has stopped the cluster");
+        ensure!(!self.stop.load(Relaxed), "the cluster was stopped with Ctrl-C");
         for (node, Running { process, errors, .. }) in lock(&self.running).iter_mut() {
             let Some(status) = process.ends_by(Instant::now()) else { continue };
             let errors = errors.finish();
             let last = errors.lines().last().unwrap_or_default();
-            ensure!(status.code() != Some(CANNOT_RUN), "{node} cannot run: {last}");
+            ensure!(status.code() != Some(CANNOT_RUN), "cannot run {node}: {last}");
             let why = if last.starts_with("panicked") { format!("it {last}") } else { without_report(&errors) };
-            bail!(Mistake(format!("{node} has stopped: {why}")));
+            bail!(Mistake(format!("{node} stopped: {why}")));
         }
         Ok(())
     }

@@ -47,22 +47,22 @@ impl Story {
         let mut clients = ['A', 'B', 'C'].map(|name| Client { name, number: 0, leader: NodeId(1) });
         for node in ALL.iter() {
             let (process, address) = self.nodes.start(node)?;
-            self.tell(format!("{node} starts: process {process}, {address}."));
+            self.tell(format!("{node} starts as process {process} on {address}."));
         }
-        self.tell("The clients A, B and C append the letters a to z at the same time, and read after each write.");
+        self.tell("Clients A, B and C concurrently append the letters a to z, reading the text after each write.");
         self.write_all(&mut clients, 'a'..='z')?;
         self.read(&mut clients[0])?;
 
         let killed = *self.killed.get().context("no leader was killed")?;
         let (process, _) = self.nodes.start(killed)?;
-        self.tell(format!("{killed} restarts from its disk: process {process}. The clients append A to Z."));
+        self.tell(format!("{killed} restarts from its disk as process {process}. The clients now append A to Z."));
         self.write_all(&mut clients, 'A'..='Z')?;
         self.all_have(&self.read(&mut clients[0])?)?;
-        self.tell(format!("{killed} has caught up: all three nodes have this text."));
+        self.tell(format!("{killed} has caught up, and all three nodes have the same text."));
 
         ALL.iter().try_for_each(|node| self.nodes.kill(node).map(drop))?;
         ALL.iter().try_for_each(|node| self.nodes.start(node).map(drop))?;
-        self.tell("All three nodes are killed, and restart from their disks.");
+        self.tell("All three nodes are killed and restart from their disks.");
         let text = self.read(&mut clients[0])?;
         self.all_have(&text)?;
         let history = self.history();
@@ -101,7 +101,7 @@ impl Story {
     /// Reads the text while no client writes, and judges the history so far.
     fn read(&self, client: &mut Client) -> anyhow::Result<String> {
         let text = self.call(client, None)?;
-        self.tell(format!("{} leads, and a read returns {}.", client.leader, shown(&text)));
+        self.tell(format!("A read from the leader, {}, returns {}.", client.leader, shown(&text)));
         self.history().check()?;
         Ok(text)
     }
@@ -112,7 +112,7 @@ impl Story {
             let is_final = |own: &String| own == text || !text.starts_with(own);
             let show = || self.nodes.ask(node, "show").filter(is_final);
             let own = self.nodes.wait(&format!("{node} has not caught up"), show)?;
-            ensure!(own == text, Mistake(format!("{node} has another text than the leader: {}", shown(&own))));
+            ensure!(own == text, Mistake(format!("{node}'s text differs from the leader's: {}", shown(&own))));
         }
         Ok(())
     }
@@ -141,12 +141,12 @@ impl Story {
         // its log.
         let leader = *self.killed.get_or_init(|| client.leader);
         let process = self.nodes.kill(leader)?;
-        self.tell(format!("{leader} leads, and executes {command}. Its answer is dropped on purpose."));
-        self.tell(format!("{leader} is killed in the middle of the writes: process {process}."));
+        self.tell(format!("The leader, {leader}, executes {command}. Its response is deliberately dropped."));
+        self.tell(format!("{leader} (process {process}) is killed in the middle of the writes."));
         let text = self.send(client, &command)?;
         let Client { name, leader, .. } = client;
         self.tell(format!(
-            "Client {name} sends {command} again. {leader} has taken over, and answers {}.",
+            "Client {name} retries {command}. {leader} has taken over and responds with {}.",
             shown(&text)
         ));
         Ok(text)
@@ -154,7 +154,7 @@ impl Story {
 
     /// Sends the same request to one node after the other, until a node answers.
     fn send(&self, client: &mut Client, request: &str) -> anyhow::Result<String> {
-        self.nodes.wait(&format!("client {} has no answer to `{request}`", client.name), || {
+        self.nodes.wait(&format!("client {} still has no response to `{request}`", client.name), || {
             let text = self.nodes.ask(client.leader, request);
             if text.is_none() {
                 client.leader = ALL.iter().find(|node| client.leader < *node).unwrap_or(NodeId(1));

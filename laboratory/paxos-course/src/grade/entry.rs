@@ -94,7 +94,7 @@ fn list(folder: &Path, depth: u8, paths: &mut Vec<(PathBuf, Option<&'static str>
 pub(super) fn read(file: &Path) -> Result<String, String> {
     let unreadable = |error| format!("{UNREADABLE}: {error}");
     if LONGEST < fs::metadata(file).map_err(unreadable)?.len() {
-        return Err(format!("has more than {} MiB", LONGEST >> 20));
+        return Err(format!("is larger than {} MiB", LONGEST >> 20));
     }
     decode(&fs::read(file).map_err(unreadable)?).map_err(str::to_owned)
 }
@@ -110,12 +110,12 @@ pub(super) fn imported_lab(answer: &str) -> Option<&'static Course> {
     labs.next().filter(|_| labs.next().is_none())
 }
 
-pub(super) const ARCHIVE: &str = "is an archive: unpack it into a folder";
+pub(super) const ARCHIVE: &str = "is an archive. Unpack it into a folder first";
 pub(super) const EMPTY: &str = "is an empty folder";
-const LINK: &str = "is a symbolic link or a device, and is not read";
-pub(super) const NO_LAB: &str = "shows no lab in its name or its imports";
+const LINK: &str = "is a symbolic link or a device, which the grader doesn't read";
+pub(super) const NO_LAB: &str = "can't be matched to a lab by its name or its imports";
 pub(super) const NOT_RUST: &str = "is not a Rust file";
-const TOO_DEEP: &str = "is inside more than four folders";
+const TOO_DEEP: &str = "is nested too deeply (the limit is four folders)";
 const UNREADABLE: &str = "cannot be read";
 /// What operating systems add to folders and archives, besides hidden files.
 const LITTER: [&str; 3] = ["__MACOSX", "Thumbs.db", "desktop.ini"];

@@ -13,11 +13,12 @@ pub(super) fn results(labs: &[&Course], graded: &[Graded], unused: &[String]) ->
     let mut output = Vec::new();
     for course in labs {
         let own = graded.iter().find(|graded| graded.fields["lab"] == course.name);
-        let missing = json!({ "mistake": format!("there is no file {}.rs", course.name) });
+        let missing = json!({ "mistake": format!("the submission doesn't contain {}.rs", course.name) });
         let grade = own.map_or(&missing, |own| &own.fields);
         let mut details = own.map_or("", |own| &own.details);
         output.extend(grade["note"].as_str().map(|note| format!("{note}.")));
-        output.extend((grade["copied"] == true).then(|| format!("The answer to {} copies the solution.", course.name)));
+        output
+            .extend((grade["copied"] == true).then(|| format!("The answer to `{}` copies the solution.", course.name)));
         if !course.is_project {
             let name = format!("Lab {}: {}", course.number, course.name);
             tests.push(test(&course.number.to_string(), &name, grade, &grade["mistake"], details));
@@ -58,7 +59,7 @@ mod tests {
 
     #[test]
     fn each_lab_and_each_stage_is_a_test() {
-        let mut project = json!({ "lab": "project", "seconds": 1.5, "note": "Project.rs was taken" });
+        let mut project = json!({ "lab": "project", "seconds": 1.5, "note": "Project.rs was used" });
         add_points(&mut project, &[String::new(), String::new()], "n1 is wrong");
         let promise = json!({ "lab": "promise", "mistake": null, "seconds": 1.0 });
         let graded = [project, promise].map(|fields| Graded { fields, details: "\nA run.".to_owned() });
@@ -70,8 +71,8 @@ mod tests {
         assert_eq!(column("score"), json!([1, 0, 1, 1, 0, 0, 0]));
         assert_eq!(column("status")[1], "failed");
         let outputs = [1, 4, 5].map(|test| tests[test]["output"].clone());
-        assert_eq!(outputs, ["There is no file vote.rs.", "n1 is wrong.\nA run.", "n1 is wrong."]);
+        assert_eq!(outputs, ["The submission doesn't contain vote.rs.", "n1 is wrong.\nA run.", "n1 is wrong."]);
         let whole = ["score", "execution_time", "output"].map(|field| results[field].clone());
-        assert_eq!(whole, [json!(3), json!(3), json!("Project.rs was taken.")]);
+        assert_eq!(whole, [json!(3), json!(3), json!("Project.rs was used.")]);
     }
 }

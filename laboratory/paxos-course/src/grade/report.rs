@@ -27,7 +27,7 @@ pub(super) fn line(grade: &Value) -> String {
         format!("\n    {} {:<12} {result}", stage["stage"], plain(&stage["name"]))
     };
     let (points, lines) = (&grade["points"], stages.iter().map(stage).collect::<String>());
-    let words = part("suspicious", ", look at its use of: ", "");
+    let words = part("suspicious", ", check its use of: ", "");
     format!("{student:<20} {lab:<8} {points} of {} points{error}{copied}{words}{lines}{run}", stages.len())
 }
 
@@ -60,7 +60,7 @@ pub(super) fn summary(student: &Value) -> String {
         let labs: Vec<&str> = student[field].as_array().into_iter().flatten().filter_map(Value::as_str).collect();
         if labs.is_empty() { String::new() } else { format!(", {title}: {}", labs.join(", ")) }
     };
-    let open = labs("missing", "missing") + &labs("not_judged", "not judged");
+    let open = labs("missing", "missing") + &labs("not_judged", "not graded");
     format!("{:<20} {} of {}{open}", plain(&student["student"]), student["passed"], student["of"])
 }
 
@@ -197,7 +197,7 @@ mod tests {
         project::add_no_points(&mut grade, "why");
         assert!(line(&grade).ends_with("project  why"), "{}", line(&grade));
         let students = students(&[grade.clone()]);
-        assert!(summary(&students[0]).ends_with("0 of 1, not judged: project"), "{}", summary(&students[0]));
+        assert!(summary(&students[0]).ends_with("0 of 1, not graded: project"), "{}", summary(&students[0]));
         let table = table(vec![grade], &students, &[]);
         assert!(table.contains(",points,stage_1,"), "{table}");
         assert!(table.ends_with(&format!(r#""why"{},"false","","""#, r#","""#.repeat(10))), "{table}");

@@ -149,10 +149,10 @@ impl Submission {
         let file = best.path.display();
         let text = answer(best, &others).map_err(|cause| format!("{file} {cause}"));
         let note = match (text.is_ok(), others.is_empty()) {
-            (true, true) => (!best.name.is_exact).then(|| format!("{file} was taken")),
-            (true, false) => Some(format!("{file} was taken, and not {}", names(&others))),
+            (true, true) => (!best.name.is_exact).then(|| format!("{file} was used")),
+            (true, false) => Some(format!("{file} was used instead of {}", names(&others))),
             (false, true) => None,
-            (false, false) => Some(format!("there is also {}", names(&others[..others.len().min(NAMED)]))),
+            (false, false) => Some(format!("also submitted: {}", names(&others[..others.len().min(NAMED)]))),
         };
         Some(Self { student: student.to_owned(), course: best.course, file: best.path.clone(), text, note })
     }
@@ -177,7 +177,7 @@ fn answer(best: &Entry, others: &[&Entry]) -> Result<String, String> {
     if rivals.is_empty() {
         return text;
     }
-    Err(format!("differs from {}, and no name shows the last upload: keep one", names(&rivals)))
+    Err(format!("differs from {}, and the names don't show which is the latest upload. Keep only one", names(&rivals)))
 }
 
 fn names(entries: &[&Entry]) -> String {

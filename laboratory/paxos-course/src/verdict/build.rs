@@ -58,21 +58,24 @@ pub(crate) fn build(program: &Program) -> anyhow::Result<Result<PathBuf, Verdict
     let built = read(child.stdout.take());
     let limit = if *is_graded { BUILD } else { FIRST_BUILD };
     let Some(status) = wait(&mut child, limit, stop)? else {
-        bail!("the compiler did not finish in {} seconds: is the machine busy?", limit.as_secs());
+        let seconds = limit.as_secs();
+        bail!("the compiler did not finish within {seconds} seconds. If the machine is busy, try again later");
     };
     let messages = built.finish();
     if !status.success() && !messages.contains(&format!("\"name\":\"{library}\"")) {
-        bail!("cargo cannot build the judge, so your file was not judged: see its messages above");
+        // With `grade`, cargo's errors are hidden, and this error goes into a table.
+        let help = if *is_graded { "" } else { "\nhelp: see cargo's errors above" };
+        bail!("cannot build the libraries that the lab needs, so the answer was not compiled{help}");
     }
     write(&mark, "")?;
     if !status.success() {
         let error = first_error(&messages);
         if *is_graded && error.is_none() {
-            bail!("the compiler has failed without an error in the answer: is the disk or the memory full?");
+            bail!("the compiler failed without reporting an error in the answer. Check for a full disk or low memory");
         }
         return Ok(Err(Verdict::NotCompiled(error)));
     }
-    executable(&messages).map(Ok).context("cargo does not name the program that it has built")
+    executable(&messages).map(Ok).context("cargo did not report the path of the program that it built")
 }
 
 /// The first error of the compiler in the messages of cargo, with its line. An error of the linker or the disk has no
@@ -130,7 +133,7 @@ fn fetch(program: &Program, features: &str) -> anyhow::Result<()> {
     };
     if !fetch(&["--offline"], Stdio::null())?.success() && !fetch(&[], Stdio::inherit())?.success() {
         bail!(
-            "cargo cannot get the crates that the judge needs: see its messages above, and check the network connection"
+            "cannot fetch the crates that the lab needs. See cargo's errors above, and check your network connection"
         );
     }
     Ok(())
@@ -160,7 +163,7 @@ fn forget_other_sources(program: &Program, target: &str) -> anyhow::Result<()> {
     clean.args(["--release", "--offline", "--package", name, "--target-dir", target]);
     let cleaned = clean.output().context(NO_CARGO)?;
     if !cleaned.status.success() {
-        bail!("cargo cannot remove the program with the last answer: {}", String::from_utf8_lossy(&cleaned.stderr));
+        bail!("cannot remove the previous build with `cargo clean`: {}", String::from_utf8_lossy(&cleaned.stderr));
     }
     write(&mark, hash)
 }
