@@ -158,8 +158,8 @@ impl Story {
             }
             let votes = list(votes.iter().map(|cast| format!("{} in {}", cast.node, cast.vote.ballot)));
             self.blame(&format!(
-                "A value is chosen only when a majority has voted for it in the same ballot. So far, {what} has only the \
-                 votes of {votes}. The learner must wait."
+                "A value is chosen only when a majority has voted for it in the same ballot. So far, {what} has \
+                 votes only from {votes}. The learner must wait."
             ));
         }
         self.steps.push(step);

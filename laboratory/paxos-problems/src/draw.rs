@@ -20,7 +20,7 @@ impl Draw {
 
     /// Repeats `attempt` until it has a result.
     pub(crate) fn until<T>(&mut self, mut attempt: impl FnMut(&mut Self) -> Option<T>) -> T {
-        (0..1_000_000).find_map(|_| attempt(self)).expect("such a problem exists")
+        (0..1_000_000).find_map(|_| attempt(self)).expect("a suitable problem is found within a million attempts")
     }
 
     pub(crate) fn below(&mut self, limit: usize) -> usize {

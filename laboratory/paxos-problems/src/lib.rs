@@ -54,7 +54,7 @@ pub fn run(flags: &Problems) -> anyhow::Result<ExitCode> {
     tell(
         flags.json,
         &json!({"seed": flags.seed, "problems": problems, "answers": answers, "scripts": scripts}),
-        format_args!("for the students: {problems}\nfor the teacher:  {answers}, and {} scripts", scripts.len()),
+        format_args!("for the students: {problems}\nfor the teacher:  {answers} and {} scripts", scripts.len()),
     );
     Ok(ExitCode::SUCCESS)
 }
@@ -102,7 +102,8 @@ const COUNT: usize = 8;
 
 const ASSUMPTIONS: &str = "\
 - A quorum is a majority of the acceptors. Each ballot has one proposer, and b1.1 < b1.2 < b1.3 and so on.
-- Messages can be lost, delayed or duplicated. Nodes can crash, but keep their promises and votes. A vote also promises its ballot.
+- Messages can be lost, delayed or duplicated. Nodes can crash, but keep their promises and votes.
+- A vote also counts as a promise for its ballot.
 - A proposer acts on the first majority of promises. Its clients can ask for any value.
 - In a log, one promise covers all slots. The proposer is the leader and fills holes with no-ops.
 ";

@@ -9,7 +9,7 @@ use crate::output::Directory;
 const EXAMPLES: &str = "\
 Examples:
   cargo paxos problems --seed 1                     write the sheets into problems-1
-  cargo paxos problems --seed 80417253 --out exam   other problems, in the directory exam
+  cargo paxos problems --seed 80417253 --out exam   write a different set of problems into exam
   cargo paxos run problems-1/1.script               replay the run behind an answer
 
 The command writes problems.md, answers.md with explanations, and the scripts that the answers refer to. There are \
