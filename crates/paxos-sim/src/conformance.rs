@@ -84,8 +84,11 @@ pub fn the_same_seed_is_the_same_run<S: System<Process: Observed<Decree: Display
     for seed in seeds {
         let (one, two) = (traced(seed), traced(seed));
         let same = one.0.iter().zip(&two.0).take_while(|(one, two)| one == two).count();
-        assert!(one.0 == two.0, "seed {seed}: the second run makes another choice after {same} equal ones");
-        assert!(one.1 == two.1, "seed {seed}: the second run makes the same choices, but has another trace");
+        assert!(one.0 == two.0, "seed {seed}: two runs with this seed diverge at choice {}", same + 1);
+        assert!(
+            one.1 == two.1,
+            "seed {seed}: two runs with this seed make the same choices but write different traces"
+        );
     }
 }
 
@@ -99,11 +102,11 @@ pub fn every_run_holds_and_recovers<S: System>(system: &S, seeds: Range<u64>) {
     let mut counts = Counts::new();
     for seed in seeds {
         let run = simulate(system, seed, &mut ());
-        assert_eq!(run.violation, None, "seed {seed}");
+        assert_eq!(run.violation, None, "the run with seed {seed} failed");
         counts.merge(&run.counts);
     }
     for kind in [Kind::Lost, Kind::Copied, Kind::Crashed, Kind::Recovered, Kind::Learned] {
-        assert!(0 < counts.of(kind), "{kind} never happened: more seeds are needed");
+        assert!(0 < counts.of(kind), "no run tested \"{kind}\". Use more seeds");
     }
 }
 
@@ -120,7 +123,7 @@ pub fn every_step_is_deterministic<S: System>(system: &S, seeds: Range<u64>) {
         for choice in &run.path {
             let [one, other] = twins.each_mut().map(|world| {
                 let obstacle = world.obstacle(choice);
-                assert!(obstacle.is_none(), "seed {seed}: {choice:?} is not deterministic: {obstacle:?}");
+                assert!(obstacle.is_none(), "seed {seed} is not deterministic: cannot replay {choice:?}: {obstacle:?}");
                 let mut effects = EffectsOf::<S::Process>::new();
                 let mut watch = |happening: Happening<'_, S::Process>| match happening {
                     Happening::Sent(packet) => effects.send(NodeSet::only(packet.to), packet.message.clone()),
@@ -132,14 +135,21 @@ pub fn every_step_is_deterministic<S: System>(system: &S, seeds: Range<u64>) {
                 world.apply(choice, &mut watch as &mut dyn Watch<S::Process>);
                 effects
             });
-            assert!(one == other, "seed {seed}: {choice:?} is not deterministic: its effects are {one:?} or {other:?}");
+            assert!(
+                one == other,
+                "seed {seed}: {choice:?} is not deterministic: its effects were {one:?} in one run and {other:?} in \
+                 another"
+            );
             for id in system.setting().quorums.members() {
                 let [one, other] = &twins;
                 let same = one.process(id) == other.process(id) && one.timers(id) == other.timers(id);
-                assert!(same, "seed {seed}: {id} is not deterministic: it has two possible states after {choice:?}");
+                assert!(
+                    same,
+                    "seed {seed}: {id} is not deterministic: its state after {choice:?} differs between runs"
+                );
             }
         }
-        assert!(twins[0] == twins[1], "seed {seed} is not deterministic: it has two possible final states");
+        assert!(twins[0] == twins[1], "seed {seed} is not deterministic: the final state differs between runs");
     }
 }
 
@@ -165,7 +175,7 @@ pub fn a_checkpoint_keeps_promises_and_votes<S: System>(system: &S, seeds: Range
                 if number == last || number.is_multiple_of(STRIDE) {
                     let (found, said) = (replayed(blank, world.process(*id)), world.process(*id).memory());
                     let stands = stands_by(&found, &said);
-                    assert!(stands, "seed {seed}: a checkpoint of {id} restores {found:?} instead of {said:?}");
+                    assert!(stands, "seed {seed}: {id}'s checkpoint restores {found:?} instead of {said:?}");
                 }
             }
         }

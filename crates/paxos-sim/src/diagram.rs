@@ -99,17 +99,22 @@ where
                 self.arrow(packet.from, packet.to, P::phase(&packet.message), &packet.message.to_string());
             }
             Happening::Asked(node, request) => self.mark(node, '?', &format!("request to {node}: {request}")),
-            Happening::Fired(node, timer) => self.mark(node, '◷', &format!("{timer} timer fires")),
-            Happening::Synced(node) => self.mark(node, '▣', &format!("{node} synced")),
+            Happening::Fired(node, timer) => self.mark(node, '◷', &format!("{node}'s {timer} timer fires")),
+            Happening::Synced(node) => self.mark(node, '▣', &format!("{node} syncs its disk")),
             Happening::Told(node, output) => self.mark(node, '★', &format!("{node} {output}")),
             Happening::Dropped(packet) => {
                 self.mark(packet.from, '╳', &format!("lost: {} → {}  {}", packet.from, packet.to, packet.message));
             }
             Happening::Crashed(node, lost) => {
-                self.mark(node, '✗', &format!("{node} crashes and loses {lost} unsynced records"));
+                let loss = match lost {
+                    0 => String::new(),
+                    1 => " and loses 1 unsynced record".to_owned(),
+                    _ => format!(" and loses {lost} unsynced records"),
+                };
+                self.mark(node, '✗', &format!("{node} crashes{loss}"));
                 self.down.insert(node);
             }
-            Happening::Lost(node) => self.mark(node, '✗', "loses its disk"),
+            Happening::Lost(node) => self.mark(node, '✗', &format!("{node} loses its disk")),
             Happening::Restarted(node, _) => {
                 self.down = self.down.without(node);
                 self.mark(node, '○', &format!("{node} restarts"));

@@ -17,20 +17,24 @@ use crate::{
 ///
 /// If a script cannot be read or replayed, violates an invariant that it does not expect, or gives other lines.
 pub fn golden<P: Scriptable>(folder: impl AsRef<Path>, fresh: impl Fn(&Header) -> World<P>) -> usize {
-    let entries = fs::read_dir(folder).expect("a folder of scripts");
-    let mut scripts: Vec<_> = entries.map(|entry| entry.expect("an entry").path()).collect();
+    let entries = fs::read_dir(folder).expect("cannot read the folder of scripts");
+    let mut scripts: Vec<_> = entries.map(|entry| entry.expect("cannot list the scripts").path()).collect();
     scripts.sort();
     for path in &scripts {
         let name = path.display();
-        let text = fs::read_to_string(path).expect("a script can be read");
+        let text = fs::read_to_string(path).unwrap_or_else(|error| panic!("cannot read {name}: {error}"));
         let script = Script::parse(&text).unwrap_or_else(|error| panic!("{name}: {error}"));
         let told = script.replay(fresh(&script.header), &mut ()).unwrap_or_else(|error| panic!("{name}: {error}"));
         let violated: Vec<_> = told.violated.into_iter().map(|(invariant, _)| invariant).collect();
-        assert_eq!(violated, Vec::from_iter(script.header.expect), "{name}");
+        assert_eq!(
+            violated,
+            Vec::from_iter(script.header.expect),
+            "{name}: the violations differ from its `expect` line"
+        );
         if env::var_os("UPDATE_GOLDEN").is_some() {
-            fs::write(path, told.text).expect("a script can be written");
+            fs::write(path, told.text).unwrap_or_else(|error| panic!("cannot write {name}: {error}"));
         } else if !is_respelling(&text, &told.text) {
-            assert_eq!(told.text, text, "{name}: to update the script, set UPDATE_GOLDEN=1");
+            assert_eq!(told.text, text, "{name}: the replay differs. To update the script, set UPDATE_GOLDEN=1");
         }
     }
     scripts.len()

@@ -122,7 +122,7 @@ impl<'a, P: Observed + Clone + Hash> Search<'a, P> {
         };
         let named: Vec<_> = path.iter().map(name).collect();
         let (named, fails) = replay(initial, invariant, named.iter(), Match::Same);
-        assert!(fails, "the whole path violates the invariant");
+        assert!(fails, "cannot minimise a run that doesn't violate {invariant}");
         Self { initial, invariant, named, effort, go_on, is_over: false }
     }
 

@@ -52,6 +52,7 @@
 //! In a message of a log, `chosen below s3` means that s0, s1 and s2 are chosen. The short spelling `chosen s3` selects
 //! the same message. Likewise, `has 0 bytes of the snapshot to s2` selects a `Fetch` that `has the value of s2`.
 
+mod missing;
 mod parse;
 mod replay;
 mod write;

@@ -211,7 +211,7 @@ fn meta(members: NodeSet) -> Json {
 
 /// The minimal quorums: without any one of its members, such a set is no longer enough.
 fn smallest(members: NodeSet, is_enough: impl Fn(NodeSet) -> bool) -> Vec<Vec<String>> {
-    assert!(members.len() <= 16, "cannot list the quorums of {} nodes: expected at most 16", members.len());
+    assert!(members.len() <= 16, "cannot list the quorums of {} nodes: the limit is 16 nodes", members.len());
     let is_smallest = |nodes: &NodeSet| is_enough(*nodes) && nodes.iter().all(|node| !is_enough(nodes.without(node)));
     members.subsets().filter(is_smallest).map(names).collect()
 }

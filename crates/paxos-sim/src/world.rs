@@ -137,31 +137,32 @@ impl<P: Observed + Clone + Hash> World<P> {
         let must_be = |up: bool, id: &NodeId| match self.position(*id) {
             None => Some(format!("there is no node {id}")),
             Some(position) if self.nodes[position].up == up => None,
-            Some(_) => Some(format!("{id} is {}", if up { "down" } else { "up" })),
+            Some(_) => Some(format!("{id} {}", if up { "is down" } else { "hasn't crashed" })),
         };
         match choice {
             Choice::Deliver(index) | Choice::Duplicate(index) | Choice::Drop(index) => match self.network.get(*index) {
-                None => Some(format!("no message {index}: {} are in flight", self.network.len())),
+                None => Some(no_such_message(*index, self.network.len())),
                 Some(_) if matches!(choice, Choice::Drop(_)) => None,
                 Some(Packet { from, to, .. }) if self.is_cut(*from, *to) => {
                     Some(format!("the link {from} → {to} is cut"))
                 }
                 Some(packet) => must_be(true, &packet.to),
             },
-            Choice::Fire(id, timer) => must_be(true, id)
-                .or_else(|| (!self.timers(*id).contains(timer)).then(|| format!("{id} has not set {timer:?}"))),
+            Choice::Fire(id, timer) => must_be(true, id).or_else(|| {
+                (!self.timers(*id).contains(timer)).then(|| format!("{id} has not set the timer {timer:?}"))
+            }),
             Choice::Sync(id) => {
                 must_be(true, id).or_else(|| (!self.has_unsynced(*id)).then(|| format!("{id} has nothing to sync")))
             }
             Choice::Request(id, _) | Choice::Crash(id) => must_be(true, id),
             Choice::CrashKeeping(id, kept) => must_be(true, id).or_else(|| {
                 let unsynced = self.unsynced(*id);
-                (unsynced < *kept).then(|| format!("{id} cannot keep {kept} unsynced records: it has {unsynced}"))
+                (unsynced < *kept).then(|| format!("{id} doesn't have that many unsynced records (it has {unsynced})"))
             }),
             Choice::Restart(id) => must_be(false, id),
             Choice::Lose(id) => must_be(false, id).or_else(|| {
                 let rule = self.disk(*id).without_memory(0);
-                rule.is_none().then(|| "the protocol has no recovery rule for a lost disk".to_owned())
+                rule.is_none().then(|| "this protocol can't recover from a lost disk".to_owned())
             }),
             Choice::Cut(from, to) | Choice::Heal(from, to) => self.link_obstacle(choice, *from, *to),
         }
@@ -337,6 +338,15 @@ impl<P: Observed + Clone + Hash> World<P> {
         let nodes = self.nodes.iter().fold(0u64, |sum, node| sum.wrapping_add(node.fingerprint.of(&**node)));
         fingerprint(&(nodes, self.flying, &*self.history, self.spent))
     }
+}
+
+fn no_such_message(index: usize, in_flight: usize) -> String {
+    let why = match in_flight {
+        0 => "no messages are in flight".to_owned(),
+        1 => "only message 0 is in flight".to_owned(),
+        _ => format!("the messages in flight are numbered 0 to {}", in_flight - 1),
+    };
+    format!("there is no message {index}: {why}")
 }
 
 impl<P: Observed> Clone for World<P> {

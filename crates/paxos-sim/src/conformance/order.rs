@@ -45,7 +45,7 @@ impl Environment<Promiser> for Fragile {
 
     fn send(&mut self, messages: &mut Vec<Outgoing<u64>>) {
         for Outgoing { message, .. } in messages.drain(..) {
-            assert!(message <= self.stable, "promise {message} has left, but its record is not stable yet");
+            assert!(message <= self.stable, "promise {message} was sent before its record was synced");
             self.promises += 1;
         }
     }
@@ -87,7 +87,11 @@ pub fn a_driver_keeps_the_order(
     for batch in [vec![1], vec![1], vec![2, 2], vec![3, 1], vec![], vec![4]] {
         turn(&mut process, batch.into_iter().map(received).collect(), &mut out, &mut fragile);
     }
-    assert_eq!((fragile.promises, out.is_empty()), (7, true), "seven promises must leave, and no effect may remain");
+    assert_eq!(
+        (fragile.promises, out.is_empty()),
+        (7, true),
+        "the driver must send all 7 promises and carry out every effect"
+    );
 }
 
 #[cfg(test)]
@@ -95,7 +99,7 @@ mod tests {
     use super::*;
 
     #[test]
-    #[should_panic(expected = "promise 1 has left")]
+    #[should_panic(expected = "promise 1 was sent before")]
     fn a_driver_that_sends_first_is_found() {
         a_driver_keeps_the_order(|process, events, out, environment| {
             process.step_all(events, out);
@@ -107,7 +111,7 @@ mod tests {
 
     /// It syncs once for several steps. But a promise without a record of its own leaves at once.
     #[test]
-    #[should_panic(expected = "promise 2 has left")]
+    #[should_panic(expected = "promise 2 was sent before")]
     fn a_driver_that_waits_only_for_the_records_of_the_same_step_is_found() {
         a_driver_keeps_the_order(|process, events, out, environment| {
             let mut waiting = Vec::new();

@@ -33,7 +33,8 @@ pub fn a_checkpoint_answers_like<P: Process>(mut original: P, mut new: P, later:
         });
         assert!(
             found == expected,
-            "a restored process answers {event:?}\nwith {found:?}\ninstead of {expected:?}.\nIts checkpoint is {checkpoint:?}"
+            "a restored process responds to {event:?}\nwith {found:?}\ninstead of {expected:?}\nnote: it was restored \
+             from the checkpoint {checkpoint:?}"
         );
     }
 }
@@ -73,7 +74,7 @@ pub fn a_checkpoint_answers_like_the_log<S: System>(
             }
         }
     }
-    assert!(0 < restarts, "no restart was tested: more seeds are needed");
+    assert!(0 < restarts, "no run tested a restart. Use more seeds");
 }
 
 /// The lives of each node, in order.

@@ -20,7 +20,8 @@ impl Script {
     /// the script is too long, the line is 0.
     pub fn parse(text: &str) -> Result<Self, ScriptError> {
         if text.len() > MOST_BYTES {
-            return Err(ScriptError { line: 0, what: format!("expected a script of at most {MOST_BYTES} bytes") });
+            let what = format!("the script is too long: expected at most {} MiB", MOST_BYTES >> 20);
+            return Err(ScriptError { line: 0, what });
         }
         let (mut head, mut lines) = (Head::new(), Vec::new());
         for (number, line) in paxos_text::lines(text) {
@@ -41,7 +42,7 @@ impl Script {
                 [first, ..] if first.starts_with('#') => None,
                 words if head.read(words).map_err(at)? => {
                     if lines.iter().any(|line: &Line| line.command.is_some()) {
-                        return Err(at(format!("`{}` must be above the first command", words[0])));
+                        return Err(at(format!("`{}` must be in the header, before the first command", words[0])));
                     }
                     None
                 }
@@ -105,7 +106,7 @@ impl Head {
             ["nodes", count] => {
                 let count = number(count)?;
                 if !(1..NodeId::LIMIT).contains(&count) {
-                    return Err(format!("a cluster has 1 to {} nodes", NodeId::LIMIT - 1));
+                    return Err(format!("the number of nodes must be between 1 and {}", NodeId::LIMIT - 1));
                 }
                 self.nodes = Some(count);
             }
@@ -115,7 +116,7 @@ impl Head {
             ["option", name, value] => _ = header.options.insert((*name).to_owned(), number(value)?),
             ["option", ..] => return Err("`option` takes a name and a number".to_owned()),
             ["protocol" | "mutant" | "expect" | "nodes" | "disk" | "loopback", ..] => {
-                return Err(format!("`{}` takes one word", words[0]));
+                return Err(format!("`{}` takes exactly one value", words[0]));
             }
             _ => return Ok(false),
         }
@@ -124,9 +125,10 @@ impl Head {
 
     fn finish(self) -> Result<Header, String> {
         if self.header.protocol.is_empty() {
-            return Err("the protocol is missing: add a line such as `protocol basic`".to_owned());
+            return Err("the protocol is missing from the header\nhelp: add a line such as `protocol basic`".to_owned());
         }
-        let members = NodeSet::first(self.nodes.ok_or("the number of nodes is missing: add a line such as `nodes 3`")?);
+        let missing = "the number of nodes is missing from the header\nhelp: add a line such as `nodes 3`";
+        let members = NodeSet::first(self.nodes.ok_or(missing)?);
         let rule = self.quorums.map_or(Ok(Rule::Majority), |rule| rule.parse::<Rule>());
         let quorums = rule.map_err(|error| format!("invalid quorums: {error}"))?.of(members);
         Ok(Header { quorums: quorums.map_err(|error| error.to_string())?, ..self.header })
@@ -162,25 +164,23 @@ fn command(words: &[&str], line: &str) -> Result<Command, String> {
         ["cut", nodes @ ..] if !nodes.is_empty() => Command::Cut(links(nodes)?),
         ["heal", nodes @ ..] => Command::Heal(links(nodes)?),
         ["stabilize"] => Command::Stabilize,
-        _ => {
-            return Err(format!(
-                "invalid command `{}`: expected request n1 …, deliver [n1 n2 MESSAGE | NUMBER], duplicate …, drop …, \
-                 sync [n1], fire n1 TIMER, crash n1 [keeping 3], restart n1, lose n1, cut n1 [n2], heal [n1 [n2]], \
-                 stabilize, hold n1 …, begin sync n1, checkpoint n1, copy n1 or restore n1",
-                words.join(" ")
-            ));
-        }
+        _ => return Err(format!("invalid command `{}`\nhelp: {COMMANDS}", words.join(" "))),
     })
 }
+
+const COMMANDS: &str = "the commands are `request n1 REQUEST`, `deliver [n1 n2 MESSAGE]`, `duplicate n1 n2 MESSAGE`, \
+    `drop n1 n2 MESSAGE`, `sync [n1]`, `fire n1 TIMER`, `crash n1 [keeping COUNT]`, `restart n1`, `lose n1`, \
+    `cut n1 [n2]`, `heal [n1 [n2]]`, `stabilize`, `hold n1 REQUEST`, `begin sync n1`, `checkpoint n1`, `copy n1` and \
+    `restore n1`. Parts in brackets are optional, and a message's number can replace `n1 n2 MESSAGE`";
 
 fn which(words: &[&str], line: &str) -> Result<Which, String> {
     match words {
         [index] => Ok(Which::Number(number(index)?)),
         // A value in the message can contain spaces, so the text of the message is used unchanged too.
         [from, to, ..] => Ok(Which::Like { from: node(from)?, to: node(to)?, text: rest(line, 3).to_owned() }),
-        [] => {
-            Err("expected a message: its number, or its sender, its receiver and the beginning of its text".to_owned())
-        }
+        [] => Err("expected a message after the command\nhelp: specify its sender, its receiver and the start of its \
+                   text, such as `n1 n2 Prepare`, or its number"
+            .to_owned()),
     }
 }
 
@@ -189,18 +189,20 @@ fn links(nodes: &[&str]) -> Result<Links, String> {
         [] => Ok(Links::All),
         [id] => Ok(Links::Of(node(id)?)),
         [from, to] => Ok(Links::One(node(from)?, node(to)?)),
-        _ => Err("expected two nodes for one link, or one node for all its links".to_owned()),
+        _ => Err("too many nodes: specify two nodes for one link, or one node for all its links".to_owned()),
     }
 }
 
 fn node(word: &str) -> Result<NodeId, String> {
-    let digits =
-        word.strip_prefix(['n', 'N']).ok_or_else(|| format!("invalid node {word:?}: expected a name such as n1"))?;
-    NodeId::try_from(number::<u8>(digits)?).map_err(|error| error.to_string())
+    let invalid = || format!("invalid node {word:?}: expected a name such as n1");
+    let digits = word.strip_prefix(['n', 'N']).ok_or_else(invalid)?;
+    NodeId::try_from(number::<u8>(digits).map_err(|_| invalid())?).map_err(|error| error.to_string())
 }
 
 fn number<N: std::str::FromStr>(word: &str) -> Result<N, String> {
-    word.parse().map_err(|_| format!("invalid number {word:?}: expected a whole number in range"))
+    let is_whole = word.bytes().all(|byte| byte.is_ascii_digit());
+    let why = if is_whole { "it is too large" } else { "expected a whole number" };
+    word.parse().map_err(|_| format!("invalid number {word:?}: {why}"))
 }
 
 /// The setting that `word` names: `at-once`, or `other`.

@@ -4,7 +4,9 @@ use std::fmt::Write as _;
 
 use paxos_process::{NodeId, NodeSet};
 
-use super::{Command, Header, Line, Links, Order, Script, ScriptError, Which, short_spelling, snapshot_spelling};
+use super::{
+    Command, Header, Line, Links, Order, Script, ScriptError, Which, missing, short_spelling, snapshot_spelling,
+};
 use crate::{Choice, ChoiceOf, Happening, Invariant, Scriptable, Step, Watch, World};
 
 /// The result of replaying a script.
@@ -41,8 +43,8 @@ impl Script {
         let about_the_mutant = |line: &&Line| {
             line.command.is_none() && matches!(line.text.split_whitespace().next(), Some("mutant" | "expect"))
         };
-        let mutant = self.header.mutant.as_deref().unwrap_or("no mutant");
-        let text = format!("# The choices of {mutant} with the correct protocol.");
+        let of = self.header.mutant.as_ref().map_or_else(String::new, |mutant| format!(" of mutant {mutant}"));
+        let text = format!("# The script{of}, replayed with the correct protocol.");
         let mut lines = vec![Line { number: 1, text, command: None }];
         for line in head.filter(|line| !about_the_mutant(line)) {
             lines.push(if line.command.as_ref().is_none_or(&mut *is_carried_out) {
@@ -118,7 +120,8 @@ impl Script {
             }
         }
         if let Some(expected) = self.header.expect.filter(|e| violated.iter().all(|(failed, _)| failed != e)) {
-            let what = format!("the script expects a violation of {expected}, but this invariant held to the end");
+            let what =
+                format!("the script expects a violation of {expected}, but that invariant held throughout the run");
             return Err(ScriptError { line: 0, what });
         }
         Ok((text, violated))
@@ -198,7 +201,7 @@ fn choose<P: Scriptable>(
         Command::Request(id, words) => Choice::Request(*id, words.parse().map_err(|error| format!("{error}"))?),
         Command::Fire(id, name) => {
             let timer = world.timers(*id).iter().find(|timer| timer.to_string() == *name);
-            Choice::Fire(*id, *timer.ok_or_else(|| format!("{id} has not set a timer {name}"))?)
+            Choice::Fire(*id, *timer.ok_or_else(|| missing::timer(world, *id, name))?)
         }
         Command::Sync(Some(id)) => Choice::Sync(*id),
         Command::Crash(id, 0) => Choice::Crash(*id),
@@ -238,22 +241,14 @@ fn ends(links: Links, members: NodeSet) -> Result<Vec<(NodeId, NodeId)>, String>
 /// The position of the message that `which` refers to.
 pub(super) fn find<P: Scriptable>(which: &Which, world: &World<P>) -> Result<usize, String> {
     match which {
-        Which::All => Err("this command needs one message".to_owned()),
+        Which::All => Err("this command must specify a single message".to_owned()),
         Which::Number(index) => Ok(*index),
         Which::Like { from, to, text } => {
             let between = world.network().iter().enumerate().filter(|(_, p)| p.from == *from && p.to == *to);
             let (indices, flying): (Vec<usize>, Vec<String>) =
                 between.map(|(index, packet)| (index, packet.message.to_string())).unzip();
-            select(text, &flying).map(|position| indices[position]).ok_or_else(|| {
-                let there =
-                    if flying.is_empty() { "the link is empty".to_owned() } else { format!("there are {flying:?}") };
-                let waits = if world.is_up(*from) && world.has_unsynced(*from) {
-                    format!("; {from} sends its votes only after it has synced its records: `sync {from}`")
-                } else {
-                    String::new()
-                };
-                format!("no message {text:?} is in flight from {from} to {to}; {there}{waits}")
-            })
+            let found = select(text, &flying).map(|position| indices[position]);
+            found.ok_or_else(|| missing::message(world, (*from, *to), text, &flying))
         }
     }
 }

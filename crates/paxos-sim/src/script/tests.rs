@@ -22,13 +22,15 @@ fn commands(text: &str) -> Vec<Command> {
 fn an_error_names_the_line_and_the_reason() {
     let check = |text: &str, expected| assert!(error(text).contains(expected), "{text:?} says {:?}", error(text));
     check("", "the protocol is missing");
-    check("protocol\nnodes 3\n", "line 1: `protocol` takes one word");
+    check("protocol\nnodes 3\n", "line 1: `protocol` takes exactly one value");
     check(&"#".repeat(17 << 20), "at most");
     for (lines, expected) in [
         ("", "the number of nodes is missing"),
-        ("nodes 0", "line 2: a cluster has 1 to 63 nodes"),
-        ("nodes 64", "line 2: a cluster has 1 to 63 nodes"),
-        ("nodes many", "line 2: invalid number \"many\""),
+        ("nodes 0", "line 2: the number of nodes must be between 1 and 63"),
+        ("nodes 64", "line 2: the number of nodes must be between 1 and 63"),
+        ("nodes many", "line 2: invalid number \"many\": expected a whole number"),
+        ("nodes 300", "line 2: invalid number \"300\": it is too large"),
+        ("nodes 3\ncrash node1", "line 3: invalid node \"node1\""),
         ("nodes 4\nquorums flexible 2 2", "{n1,n2} could elect a proposer and {n3,n4} could choose a value"),
         ("nodes 3\nquorums of-one", "quorums: expected majority"),
         ("nodes 3\nfly n1", "line 3: invalid command `fly n1`"),
@@ -36,11 +38,11 @@ fn an_error_names_the_line_and_the_reason() {
         ("nodes 3\ncrash n99", "line 3: node 99 is out of range"),
         ("nodes 3\ndrop", "line 3: expected a message"),
         ("nodes 3\ncut", "line 3: invalid command `cut`"),
-        ("nodes 3\ncut n1 n2 n3", "line 3: expected two nodes for one link"),
+        ("nodes 3\ncut n1 n2 n3", "line 3: too many nodes"),
         ("nodes 3\nheal all", "line 3: invalid node \"all\""),
         ("nodes 3\ndisk maybe", "line 3: invalid value \"maybe\": expected `at-once` or `manual`"),
         ("nodes 3\nexpect Peace", "line 3: invalid invariant \"Peace\""),
-        ("nodes 3\nsync\nnodes 4", "line 4: `nodes` must be above"),
+        ("nodes 3\nsync\nnodes 4", "line 4: `nodes` must be in the header"),
     ] {
         check(&format!("protocol basic\n{lines}\n"), expected);
     }

@@ -78,7 +78,10 @@ impl<'a, S: System + ?Sized> Engine<'a, S> {
     #[inline(never)]
     pub fn new(system: &'a S, conditions: Conditions, seed: u64, watch: &'a mut dyn Watch<S::Process>) -> Self {
         let (setting, hardware) = (system.setting(), system.hardware());
-        assert!(setting.disk == Disk::Manual, "a timed simulation decides when a disk syncs");
+        assert!(
+            setting.disk == Disk::Manual,
+            "a timed simulation requires `Disk::Manual`, because it schedules the syncs"
+        );
         let members = setting.quorums.members();
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
         let has_rule = members.iter().next().is_some_and(|id| system.make(id).without_memory(0).is_some());
@@ -159,7 +162,7 @@ impl<'a, S: System + ?Sized> Engine<'a, S> {
     fn begin(&mut self) {
         for position in 0..self.nodes.len() {
             let id = self.nodes[position].id;
-            assert!(!self.world.has_unsynced(id), "a node writes nothing before its first event");
+            assert!(!self.world.has_unsynced(id), "{id} must not write a record when it first starts");
             for timer in self.world.timers(id).to_vec() {
                 self.nodes[position].timers.insert(timer, 1);
                 self.set_timer(position, timer);

@@ -77,14 +77,14 @@ impl<S: System + ?Sized> Engine<'_, S> {
             match paxos_codec::decode(record) {
                 Ok(record) => process.replay(record),
                 Err(error) => {
-                    self.violation = Some(Violation::WrongRecord(format!("{id}: {error}")));
+                    self.violation = Some(Violation::WrongRecord(format!("{id} cannot decode a record: {error}")));
                     return;
                 }
             }
         }
         let (found, said) = (process.memory(), self.world.process(*id).memory());
         if !stands_by(&found, &said) {
-            self.violation = Some(Violation::WrongRecord(format!("{id} restores {found:?} instead of {said:?}")));
+            self.violation = Some(Violation::WrongRecord(format!("{id} restored {found:?} instead of {said:?}")));
         }
     }
 

@@ -216,7 +216,7 @@ impl<S: System + ?Sized> Engine<'_, S> {
     ///
     /// If the speed is 0. To stop a link, [`cut`](Self::cut) it.
     pub fn set_rate(&mut self, node: usize, rate: Option<u64>) {
-        assert!(rate != Some(0), "a link without any speed must be cut");
+        assert!(rate != Some(0), "a link's rate must not be 0. To stop a link, use `cut`");
         self.links.set_rate(node, rate);
     }
 
@@ -227,7 +227,7 @@ impl<S: System + ?Sized> Engine<'_, S> {
     ///
     /// If the probability is not between 0 and 1.
     pub fn set_loss(&mut self, from: usize, to: usize, probability: f64) {
-        assert!((0.0..=1.0).contains(&probability), "a probability is between 0 and 1");
+        assert!((0.0..=1.0).contains(&probability), "the probability must be between 0 and 1, but is {probability}");
         *self.links.loss(from, to) = probability;
     }
 

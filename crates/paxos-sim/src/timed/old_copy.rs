@@ -86,7 +86,9 @@ impl<S: System + ?Sized> Engine<'_, S> {
         if self.has_old_copies()
             && let Some((peer, missing)) = self.missing_past(id, self.world.process(id))
         {
-            let what = format!("{id} has its own disk, but it would stop, because {peer} knows {missing}");
+            let what = format!(
+                "{id} would wrongly stop as an outdated copy: {peer} knows of {missing}, which {id}'s disk lacks"
+            );
             self.violation.get_or_insert(Violation::WrongRecord(what));
         }
     }

@@ -30,7 +30,10 @@ impl<S: System + ?Sized> Engine<'_, S> {
         let allowed = timeout * timeouts * self.excused.stretch + BETWEEN_REQUESTS;
         if allowed < outage && self.violation.is_none() {
             let (since, allowed) = (Duration::from_nanos(self.excused.at).as_millis(), allowed.as_millis());
-            let what = format!("an outage: no fault and no decision since {since} ms, for more than {allowed} ms");
+            let what = format!(
+                "an outage lasted too long: from {since} ms into the run, no new slot was learned for more than \
+                 {allowed} ms, although no fault was active"
+            );
             self.violation = Some(Violation::Complaint(what));
         }
     }

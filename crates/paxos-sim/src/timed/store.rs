@@ -177,12 +177,16 @@ impl Store {
             Ok((image, recovered)) => (image, recovered.records),
             Err(WalError::Corrupt { .. } | WalError::Version { .. }) if may_be_refused => return Found::Refused,
             Err(error) => {
-                return Found::Wrong(format!("the log is rejected after a crash without other damage: {error}"));
+                return Found::Wrong(format!(
+                    "the log was rejected after a crash, although the disk wasn't damaged: {error}"
+                ));
             }
         };
         if records.len() < self.synced || self.ends.len() < records.len() {
             let (found, synced, all) = (records.len(), self.synced, self.ends.len());
-            return Found::Wrong(format!("found {found} records, but {all} were written and {synced} synced"));
+            return Found::Wrong(format!(
+                "the log has the wrong number of records after a crash ({found} found, {all} written, {synced} synced)"
+            ));
         }
         if let Some(wrong) = (0..records.len()).find(|position| self.record(*position) != records[*position]) {
             return Found::Wrong(format!("record {wrong} differs from the record that was written"));

@@ -17,13 +17,16 @@ impl<P: Observed + Clone + Hash> World<P> {
             Step::Hold(id, _) => self.obstacle(&Choice::Crash(*id)), // both need a running node
             Step::Copy(id) => self.position(*id).is_none().then(|| format!("there is no node {id}")),
             Step::Restore(id) => self.obstacle(&Choice::Restart(*id)).or_else(|| {
-                self.nodes[self.known(*id)].copy.is_none().then(|| format!("there is no copy of {id}: `copy {id}`"))
+                let is_missing = self.nodes[self.known(*id)].copy.is_none();
+                is_missing.then(|| format!("there is no copy of {id}'s disk\nhelp: make one earlier with `copy {id}`"))
             }),
             Step::Checkpoint(id) => self.obstacle(&Choice::Crash(*id)).or_else(|| {
-                self.has_unsynced(*id).then(|| format!("{id} has records that are not synced: `sync {id}`"))
+                self.has_unsynced(*id)
+                    .then(|| format!("{id} has unsynced records\nhelp: add `sync {id}` before this line"))
             }),
             Step::BeginSync(id) => self.obstacle(&Choice::Sync(*id)).or_else(|| {
-                self.nodes[self.known(*id)].syncing.map(|_| format!("the last sync of {id} has not ended: `sync {id}`"))
+                let syncing = self.nodes[self.known(*id)].syncing;
+                syncing.map(|_| format!("{id} is already syncing\nhelp: finish that sync with `sync {id}` first"))
             }),
         }
     }

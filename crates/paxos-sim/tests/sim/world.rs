@@ -72,14 +72,18 @@ fn timers_fire_in_every_run_of_a_protocol_that_needs_them() {
 fn a_script_that_cannot_be_replayed_gives_its_reason() {
     let head = "protocol basic\nnodes 3\n";
     for (commands, expected) in [
-        ("deliver 0", "no message 0: 0 are in flight"),
-        ("deliver n1 n2 Prepare", "no message \"Prepare\" is in flight from n1 to n2"),
+        ("deliver 0", "there is no message 0: no messages are in flight"),
+        ("deliver n1 n2 Prepare", "no message is in flight from n1 to n2"),
+        ("deliver n1 n9 Prepare", "there is no node n9"),
+        ("request n1 propose a\nsync n1\ndeliver 3", "the messages in flight are numbered 0 to 2"),
         ("sync n1", "n1 has nothing to sync"),
-        ("restart n1", "n1 is up"),
+        ("restart n1", "n1 hasn't crashed"),
         ("crash n1\ncrash n1", "n1 is down"),
         ("crash n1\nrequest n1 propose a", "n1 is down"),
         ("crash n9", "there is no node n9"),
-        ("fire n1 Retry", "n1 has not set a timer Retry"),
+        ("fire n1 Retry", "n1 has not set any timer"),
+        ("request n1 propose a\nfire n1 Tick", "n1 has not set a timer called `Tick`\nnote: it has set `Retry`"),
+        ("request n1 propose a\ncrash n1\nfire n1 Retry", "n1 is down"),
         ("cut n1 n1", "n1 has no link to itself"),
         ("cut n9", "there is no node n9"),
         ("heal n1 n2", "the link n1 → n2 is not cut"),
@@ -92,6 +96,34 @@ fn a_script_that_cannot_be_replayed_gives_its_reason() {
         let script = Script::parse(&format!("{head}{commands}\n")).expect("the script can be read");
         let error = script.replay(world(), &mut ()).expect_err(commands).to_string();
         assert!(error.contains(expected), "{commands:?} says {error:?}, not {expected:?}");
+    }
+}
+
+#[test]
+fn a_sync_is_recommended_only_if_it_would_send_the_missing_message() {
+    for (commands, expected) in [
+        (
+            "deliver n1 n2 Prepare",
+            "no message is in flight from n1 to n2\nhelp: the message is waiting for n1's disk. Add `sync n1` before \
+             this line",
+        ),
+        (
+            "deliver n1 n2 Accept",
+            "no message is in flight from n1 to n2\nnote: after `sync n1`, n1 will send `Prepare b1.1` to n2",
+        ),
+        (
+            "cut n1 n2\ndeliver n1 n2 Prepare",
+            "no message is in flight from n1 to n2\nnote: the link is cut, so any message that n1 sends on it is lost",
+        ),
+        (
+            "sync n1\ndeliver n1 n2 Accept",
+            "no message that starts with `Accept` is in flight from n1 to n2\nnote: this link is carrying `Prepare \
+             b1.1`",
+        ),
+    ] {
+        let script = Script::parse(&format!("protocol basic\nnodes 3\nrequest n1 propose a\n{commands}\n"));
+        let error = script.expect("the script can be read").replay(world(), &mut ()).expect_err(commands);
+        assert_eq!(error.what, expected);
     }
 }
 
@@ -109,16 +141,19 @@ fn a_trace_says_what_its_quorums_are() {
 
 #[test]
 fn diagrams_draw_what_arrives() {
-    let script = "protocol basic\nnodes 3\nrequest n3 learn\nsync n3\ndeliver 0\ncrash n2\nsync n1";
+    let script = "protocol basic\nnodes 3\nrequest n3 learn\nsync n3\ndeliver 0\ncrash n2\nsync n1\n\
+                  deliver n3 n3 Prepare\ncrash n3";
     let mut diagram = Diagram::new(NodeSet::first(3), false);
     Script::parse(script).and_then(|script| script.replay(world(), &mut diagram)).expect("the script can be replayed");
     let expected = [
         " n1      n2      n3",
         " │       │       ?            request to n3: learn",
-        " │       │       ▣            n3 synced",
+        " │       │       ▣            n3 syncs its disk",
         " │◀──────┼───────┤   elect    Prepare b1.3",
-        " │       ✗       │            n2 crashes and loses 0 unsynced records",
-        " ▣       ┊       │            n1 synced",
+        " │       ✗       │            n2 crashes",
+        " ▣       ┊       │            n1 syncs its disk",
+        " │       ┊       ↺   elect    Prepare b1.3",
+        " │       ┊       ✗            n3 crashes and loses 1 unsynced record",
     ];
     assert_eq!(diagram.text(), expected.join("\n") + "\n");
 }
