@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::{Action, Call, End};
+use crate::{Action, Call, End, call::counted};
 
 /// The result of [`check_appends`].
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -61,7 +61,8 @@ pub fn check_appends<'a>(history: impl IntoIterator<Item = &'a Call>) -> Appends
                 End::Returned(_) | End::Unknown => times <= 1,
             };
             if !is_right {
-                found.wrong.push(format!("{call} appears {times} times in the last read of {}", call.key));
+                let times = counted(times, "time");
+                found.wrong.push(format!("{call} appears {times} in the last read of {}", call.key));
             }
         }
     }

@@ -140,5 +140,10 @@ impl fmt::Display for Shown<'_> {
     }
 }
 
+/// A number followed by its noun, such as `1 key` or `2 keys`.
+pub(crate) fn counted(count: usize, noun: &str) -> String {
+    format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
+}
+
 /// The maximum number of characters of a value that are shown.
 const SHOWN: usize = 48;

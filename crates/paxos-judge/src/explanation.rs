@@ -4,7 +4,7 @@ use std::fmt;
 
 use crate::{
     Action, Call, End,
-    call::Shown,
+    call::{Shown, counted},
     search::{Found, search},
 };
 
@@ -68,13 +68,18 @@ fn known_at(calls: &[Call], (now, last): (u64, usize)) -> Vec<Call> {
 impl fmt::Display for Explanation {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { key, prefix, value, misfit } = self;
-        writeln!(f, "key {key:?} is not linearizable. {} calls have a valid order:", prefix.len())?;
+        write!(f, "the history of key {key:?} is not linearizable.")?;
+        if !prefix.is_empty() {
+            write!(f, " It starts with {} in this valid order:", counted(prefix.len(), "operation"))?;
+        }
+        writeln!(f)?;
         let left_out = prefix.len().saturating_sub(SHOWN);
         if 0 < left_out {
-            writeln!(f, "  … {left_out} earlier calls")?;
+            writeln!(f, "  … {}", counted(left_out, "earlier operation"))?;
         }
         prefix[left_out..].iter().try_for_each(|call| writeln!(f, "  {call}"))?;
-        writeln!(f, "The value is then {}. This call fits nowhere in the order:", Shown(value.as_deref()))?;
+        let (when, value) = (if prefix.is_empty() { "Initially" } else { "At that point" }, Shown(value.as_deref()));
+        writeln!(f, "{when} the value is {value}. No valid order explains the response to this operation:")?;
         write!(f, "  {misfit}")
     }
 }

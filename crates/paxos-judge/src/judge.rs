@@ -4,6 +4,7 @@ use std::{collections::BTreeMap, error::Error, fmt};
 
 use crate::{
     Action, Call, End, Explanation,
+    call::counted,
     search::{Found, search},
 };
 
@@ -31,9 +32,14 @@ pub enum Verdict {
 impl fmt::Display for Verdict {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Linearizable { calls, keys } => write!(f, "linearizable: {calls} calls on {keys} keys"),
+            Self::Linearizable { calls, keys } => {
+                write!(f, "linearizable: {} on {}", counted(*calls, "operation"), counted(*keys, "key"))
+            }
             Self::NotLinearizable(why) => why.fmt(f),
-            Self::Undecided { key } => write!(f, "undecided: too many calls on key {key:?} overlap"),
+            Self::Undecided { key } => write!(
+                f,
+                "undecided: the checker reached its memory limit, because too many operations on key {key:?} overlap"
+            ),
         }
     }
 }
@@ -126,8 +132,9 @@ impl fmt::Display for MisuseError {
         let Self { first, second } = self;
         write!(
             f,
-            "a client has two calls at the same time: {first} (key {:?}) has not ended when {second} (key {:?}) begins",
-            first.key, second.key
+            "a client must run one operation at a time, but {second} (key {:?}) starts before {first} (key {:?}) has \
+             finished",
+            second.key, first.key
         )
     }
 }

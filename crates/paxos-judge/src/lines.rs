@@ -110,7 +110,7 @@ impl TryFrom<Line> for Call {
         let Line { client, op, key, value, expect, invoke_ns, return_ns, outcome, result, swapped, existed, has_prev } =
             line;
         if matches!((op, outcome), (Op::Get, Outcome::Ok)) && value.is_some() && result.is_none() {
-            return Err("`result` is missing: a get reports there what it found, and has no `value`".to_owned());
+            return Err("`result` is missing: a get must report what it read in `result`, not in `value`".to_owned());
         }
         let before = Before { existed, value: has_prev.then(|| result.clone()) };
         let value = value.ok_or("`value` is missing");
@@ -121,11 +121,11 @@ impl TryFrom<Line> for Call {
             Op::Append => Action::Append { suffix: value?, before },
             Op::Cas => {
                 let said = swapped.or((outcome != Outcome::Ok).then_some(false));
-                let swapped = said.ok_or("`swapped` is missing: a cas with the outcome `ok` needs it")?;
+                let swapped = said.ok_or("`swapped` is missing: it is required for a cas whose outcome is `ok`")?;
                 Action::CompareAndSwap { expect, value: value?, swapped, before }
             }
         };
-        let returned = return_ns.ok_or("`return_ns` is missing: an operation that has ended needs it");
+        let returned = return_ns.ok_or("`return_ns` is missing: it is required unless the outcome is `unknown`");
         let end = match outcome {
             Outcome::Ok => End::Returned(returned?),
             Outcome::Fail => End::Failed(returned?),

@@ -110,8 +110,8 @@ impl Seen {
         for read in &self.reads {
             let known = keys.0.keys().filter(|key| read.keys.contains(**key));
             let right: Vec<_> = known.filter_map(|key| keys.at(key, read.revision)).collect();
-            require!(read.revision <= last, "read: {read:?} is after the last revision {last}");
-            require!(read.found.iter().eq(right.iter().copied()), "read: {read:?} must find {right:?}");
+            require!(read.revision <= last, "read: {read:?} returned a revision beyond the last one, {last}");
+            require!(read.found.iter().eq(right.iter().copied()), "read: {read:?} should have found {right:?}");
             if let Some((begin, end)) = read.time {
                 timed.extend([(begin, false, read.revision), (end, true, read.revision)]);
             }
@@ -121,7 +121,8 @@ impl Seen {
         for (time, is_end, revision) in timed {
             require!(
                 is_end || known <= revision,
-                "real time: a request that began at {time} found revision {revision}, but an earlier answer had {known}"
+                "real time: a request that started at {time} saw revision {revision}, but an earlier response had \
+                 already shown revision {known}"
             );
             known = if is_end { known.max(revision) } else { known };
         }
@@ -134,7 +135,7 @@ impl Seen {
         let (mut puts, mut timed) = (BTreeMap::new(), Vec::new());
         for change in self.changes.iter().filter(|change| change.version != 0) {
             let earlier = puts.insert((&change.key, &change.value), change.revision);
-            require!(earlier.is_none(), "once: {change:?} repeats a write");
+            require!(earlier.is_none(), "once: {change:?} duplicates an earlier write");
         }
         for write in &self.writes {
             let found: Vec<i64> =
@@ -146,18 +147,23 @@ impl Seen {
                     let there = there.map(|it| (it.key.clone(), (it.version != 0).then(|| it.value.clone())));
                     let is_empty = write.changes.is_empty();
                     let is_there = write.revision <= last && (is_empty || there.eq(write.changes.iter().cloned()));
-                    require!(is_there, "durable: {write:?} is not at its revision");
+                    require!(is_there, "durable: {write:?} was acknowledged, but is missing from its revision");
                     timed.push((write.begin, false, write.revision - i64::from(!is_empty)));
                     timed.push((end, true, write.revision));
                 }
-                End::Failed(_) => require!(found.is_empty(), "refused: {write:?} was executed"),
+                End::Failed(_) => {
+                    require!(found.is_empty(), "refused: {write:?} was reported as failed, but was executed");
+                }
                 End::Unknown => {
-                    require!(found.iter().min() == found.iter().max(), "once: {write:?} has the revisions {found:?}");
+                    require!(
+                        found.iter().min() == found.iter().max(),
+                        "once: {write:?} took effect in several revisions: {found:?}"
+                    );
                     timed.extend(found.first().map(|revision| (write.begin, false, revision - 1)));
                 }
             }
         }
-        require!(puts.is_empty(), "written: no client has written {:?}", puts.keys().next());
+        require!(puts.is_empty(), "written: the store contains {:?}, which no client wrote", puts.keys().next());
         Ok(timed)
     }
 
@@ -171,27 +177,40 @@ impl Seen {
             for (change, before) in events {
                 let revision = change.revision;
                 require!(wants(change), "filter: the client did not ask for {change:?}");
-                require!(watch.start <= revision, "resumable: {change:?} is before the start {}", watch.start);
-                require!(previous != change, "unique: {change:?} came twice");
-                require!(previous.revision <= revision, "ordered: {change:?} came after {previous:?}");
+                require!(watch.start <= revision, "resumable: {change:?} precedes start revision {}", watch.start);
+                require!(previous != change, "unique: {change:?} was reported twice");
+                require!(previous.revision <= revision, "ordered: {change:?} was reported after {previous:?}");
                 let next = due.next();
-                require!(next == Some(change), "reliable: {change:?} came in place of {next:?}");
+                require!(next == Some(change), "reliable: {change:?} was reported instead of {next:?}");
                 let right = keys.at(&change.key, revision - 1).filter(|_| watch.with_before);
                 let may_be_gone = before.is_none() && revision <= self.compacted;
-                require!(may_be_gone || before.as_ref() == right, "prev_kv: {before:?} came in place of {right:?}");
+                require!(
+                    may_be_gone || before.as_ref() == right,
+                    "prev_kv: {before:?} was reported instead of {right:?}"
+                );
                 previous = change;
             }
             let is_split = |next: &&Version| next.revision == previous.revision;
-            require!(due.peek().is_none_or(|next| !is_split(next)), "atomic: revision {} was split", previous.revision);
+            require!(
+                due.peek().is_none_or(|next| !is_split(next)),
+                "atomic: revision {} was split across responses",
+                previous.revision
+            );
             let passed = due.peek().filter(|next| next.revision <= *header);
-            require!(passed.is_none(), "bookmarkable: progress up to {header} came before {passed:?}");
+            require!(passed.is_none(), "bookmarkable: progress up to revision {header} was reported before {passed:?}");
             let least = previous.revision.max(reached);
-            require!((least..=last).contains(header), "bookmarkable: progress {header} is not in {least}..={last}");
+            require!(
+                (least..=last).contains(header),
+                "bookmarkable: progress revision {header} is not between {least} and {last}"
+            );
             reached = *header;
         }
         let needed = watch.start.max(reached + 1);
         let is_gone = |compacted| needed < compacted && compacted <= self.compacted;
-        require!(watch.compacted.is_none_or(is_gone), "resumable: revision {needed} was not compacted");
+        require!(
+            watch.compacted.is_none_or(is_gone),
+            "resumable: the watch was cancelled for a compaction, but revision {needed} wasn't compacted"
+        );
         Ok(())
     }
 }
@@ -204,16 +223,19 @@ impl<'a> Keys<'a> {
     fn of(changes: &'a [Version]) -> Result<Self, String> {
         let (mut keys, mut last) = (Self(BTreeMap::new()), 1);
         for change @ Version { key, revision, .. } in changes {
-            require!(last.max(2) <= *revision, "ordered: {change:?} is after revision {last}");
+            require!(last.max(2) <= *revision, "ordered: {change:?} was reported after revision {last}");
             require!(*revision <= last + 1, "reliable: revision {} is missing", last + 1);
             let newest = keys.0.get(key).and_then(|versions| versions.last());
-            require!(newest.is_none_or(|newest| newest.revision < *revision), "unique: {change:?} came twice");
+            require!(newest.is_none_or(|newest| newest.revision < *revision), "unique: {change:?} was reported twice");
             let right = match (keys.at(key, *revision), change.version) {
                 (Some(_), 0) => (0, 0),
                 (Some(old), _) => (old.created, old.version + 1),
                 (None, _) => (*revision, 1),
             };
-            require!((change.created, change.version) == right, "is-create: {change:?} must have {right:?}");
+            require!(
+                (change.created, change.version) == right,
+                "is-create: {change:?} should have (created, version) = {right:?}"
+            );
             keys.0.entry(key).or_default().push(change);
             last = *revision;
         }

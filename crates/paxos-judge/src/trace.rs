@@ -106,30 +106,33 @@ impl Spec {
             Event::Opens(ballot) => self.open(node, *ballot),
             Event::Promises(ballot, report) if *again => {
                 let same = self.promises.get(&(*ballot, node.clone())) == Some(report);
-                ensure(same, || format!("{node} repeats a promise for {} that it has not given", shown(*ballot)))
+                ensure(same, || format!("{node} resends a promise for {} that it never made", shown(*ballot)))
             }
             Event::Promises(ballot, report) => self.promise(node, *ballot, report, meta),
             Event::Proposes { ballot, slot, value, quorum } if *again => {
                 let same = self.proposals.get(&(*ballot, *slot)) == Some(&(value.clone(), quorum.clone()));
-                ensure(same, || format!("{node} repeats a proposal in {} that it has not made", shown(*ballot)))
+                ensure(same, || format!("{node} resends a proposal in {} that it never made", shown(*ballot)))
             }
             Event::Proposes { ballot, slot, value, quorum } => self.propose(node, *ballot, *slot, value, quorum, meta),
             Event::Votes { ballot, slot, value } if *again => {
                 let same =
                     self.votes.get(&(*slot, *ballot)).is_some_and(|(cast, by)| cast == value && by.contains(node));
-                ensure(same, || format!("{node} repeats a vote in {} that it has not cast", shown(*ballot)))
+                ensure(same, || format!("{node} resends a vote in {} that it never cast", shown(*ballot)))
             }
             Event::Votes { ballot, slot, value } => {
                 let fresh =
                     self.max_vote.get(node).and_then(|votes| votes.get(slot)) != Some(&(*ballot, value.clone()));
-                ensure(fresh, || format!("{node} casts the same vote again, but the line has no `dup`"))?;
+                ensure(fresh, || format!("{node} casts the same vote again, but the line isn't marked `dup`"))?;
                 self.vote(node, *ballot, *slot, value)
             }
             Event::Chosen { slot, value, ballot } => {
                 let chosen =
                     self.chosen(*slot, meta).any(|(at, chosen)| chosen == value && ballot.is_none_or(|b| b == at));
                 self.told.insert(*slot);
-                ensure(chosen, || format!("no quorum has voted for {value:?} in slot {slot} in one ballot"))
+                ensure(chosen, || {
+                    let ballot = ballot.map_or_else(|| "any one ballot".to_owned(), shown);
+                    format!("{node} learns {value:?} in slot {slot}, but no quorum has voted for it in {ballot}")
+                })
             }
             Event::Restarts(promised, report) => self.restart(node, *promised, report, meta),
         }
@@ -138,13 +141,13 @@ impl Spec {
     /// Phase 1a. A proposer may open its ballot again, but no other proposer may open it.
     fn open(&mut self, node: &str, ballot: Ballot) -> Result<(), String> {
         let by = self.opened.entry(ballot).or_insert_with(|| node.to_owned());
-        ensure(by == node, || format!("{} is opened by {node}, but {by} has already opened it", shown(ballot)))
+        ensure(by == node, || format!("{node} opens {}, but {by} has already opened that ballot", shown(ballot)))
     }
 
     /// Phase 1b. The ballot must be higher than every ballot that the node has promised, and the promise must report
     /// all votes of the node.
     fn promise(&mut self, node: &str, ballot: Ballot, report: &Report, meta: &Meta) -> Result<(), String> {
-        ensure(self.opened.contains_key(&ballot), || format!("no proposer has opened {}", shown(ballot)))?;
+        ensure(self.opened.contains_key(&ballot), || unopened(node, ballot))?;
         if let Some(promised) = self.max_ballot.get(node).filter(|promised| ballot <= **promised) {
             return Err(format!("{node} promises {}, but has already promised {}", shown(ballot), shown(*promised)));
         }
@@ -167,35 +170,41 @@ impl Spec {
         meta: &Meta,
     ) -> Result<(), String> {
         ensure(self.opened.get(&ballot).is_some_and(|by| by == node), || {
-            format!("{node} has not opened {}", shown(ballot))
+            format!("{node} proposes in {}, but has not opened that ballot", shown(ballot))
         })?;
-        ensure(meta.is_quorum(1, quorum), || format!("{quorum:?} is not a quorum of phase 1"))?;
+        ensure(meta.is_quorum(1, quorum), || {
+            let names = Vec::from_iter(quorum.iter().map(String::as_str)).join(", ");
+            format!("{node} proposes without a phase 1 quorum (promises: {names})")
+        })?;
         let promises = quorum.iter().map(|acceptor| {
             let promise = self.promises.get(&(ballot, acceptor.clone()));
-            promise.ok_or_else(|| format!("{acceptor} has not promised {}", shown(ballot)))
+            promise.ok_or_else(|| format!("{node} proposes in {}, but {acceptor} has not promised it", shown(ballot)))
         });
         let promises: Vec<&Report> = promises.collect::<Result<_, _>>()?;
         if promises.iter().any(|promise| slot < promise.from) {
             let other = self.chosen(slot, meta).find(|(_, chosen)| *chosen != value);
-            ensure(other.is_none(), || format!("{value:?} is proposed in slot {slot}, where another value is chosen"))?;
+            ensure(other.is_none(), || {
+                format!("{node} proposes {value:?} in slot {slot}, where another value is already chosen")
+            })?;
         }
         if let Some((at, safe)) = promises.iter().filter_map(|promise| promise.votes.get(&slot)).max() {
             ensure(safe == value, || {
                 format!(
-                    "{value:?} is proposed in slot {slot}, but {safe:?} must be proposed, because it has a vote in {}",
+                    "{node} proposes {value:?} in slot {slot}, but must propose {safe:?}, the value of the highest \
+                     reported vote (in {})",
                     shown(*at)
                 )
             })?;
         }
         let before = self.proposals.insert((ballot, slot), (value.to_owned(), quorum.clone()));
-        ensure(before.is_none(), || format!("a second proposal in {} for slot {slot}", shown(ballot)))
+        ensure(before.is_none(), || format!("{node} makes a second proposal for slot {slot} in {}", shown(ballot)))
     }
 
     /// Phase 2b. The value must have been proposed in this ballot, and the node must not have promised a higher ballot.
     fn vote(&mut self, node: &str, ballot: Ballot, slot: Slot, value: &str) -> Result<(), String> {
         let proposed = self.proposals.get(&(ballot, slot)).is_some_and(|(proposed, _)| proposed == value);
         ensure(proposed, || {
-            format!("{node} votes for {value:?} in {}, but this value was not proposed there", shown(ballot))
+            format!("{node} votes for {value:?} in {}, but that value was not proposed in that ballot", shown(ballot))
         })?;
         if let Some(promised) = self.max_ballot.get(node).filter(|promised| ballot < **promised) {
             return Err(format!("{node} votes in {}, but has already promised {}", shown(ballot), shown(*promised)));
@@ -220,11 +229,14 @@ impl Spec {
         let known = self.max_ballot.get(node).copied();
         if let Some(known) = known.filter(|known| promised < Some(*known)) {
             let found = promised.map_or("no promise".to_owned(), shown);
-            return Err(format!("amnesia: {node} had promised {}, but finds {found} after its restart", shown(known)));
+            return Err(format!(
+                "amnesia: {node} had promised {}, but remembers {found} after its restart",
+                shown(known)
+            ));
         }
         self.remembers(node, report, meta).map_err(|what| format!("after a restart, {what}"))?;
         if let Some(promised) = promised.filter(|promised| known < Some(*promised)) {
-            ensure(self.opened.contains_key(&promised), || format!("no proposer has opened {}", shown(promised)))?;
+            ensure(self.opened.contains_key(&promised), || unopened(node, promised))?;
             self.max_ballot.insert(node.to_owned(), promised);
             self.promises.insert((promised, node.to_owned()), report.clone());
         }
@@ -245,14 +257,17 @@ impl Spec {
         }
         let settled = self.settled;
         ensure(report.from <= settled, || {
-            format!("{node} reports no votes below slot {}, but slot {settled} is not chosen", report.from)
+            format!("{node} omits its votes below slot {}, although slot {settled} is not chosen yet", report.from)
         })?;
         let none = Votes::new();
         let cast = self.max_vote.get(node).unwrap_or(&none);
-        let missing = cast.range(report.from..).find(|(slot, vote)| report.votes.get(slot) != Some(vote));
-        ensure(missing.is_none(), || format!("{node} does not report its vote {missing:?}"))?;
-        let invented = report.votes.iter().find(|(slot, vote)| cast.get(slot) != Some(vote));
-        ensure(invented.is_none(), || format!("{node} reports a vote that it has not cast: {invented:?}"))
+        if let Some(vote) = cast.range(report.from..).find(|(slot, vote)| report.votes.get(slot) != Some(vote)) {
+            return Err(format!("{node} does not report its vote {}", shown_vote(vote)));
+        }
+        match report.votes.iter().find(|(slot, vote)| cast.get(slot) != Some(vote)) {
+            Some(vote) => Err(format!("{node} reports a vote {} that it never cast", shown_vote(vote))),
+            None => Ok(()),
+        }
     }
 }
 
@@ -262,6 +277,14 @@ fn ensure(holds: bool, what: impl FnOnce() -> String) -> Result<(), String> {
 
 fn shown((round, proposer): Ballot) -> String {
     format!("b{round}.{proposer}")
+}
+
+fn shown_vote((slot, (ballot, value)): (&Slot, &Vote)) -> String {
+    format!("for {value:?} in slot {slot} and ballot {}", shown(*ballot))
+}
+
+fn unopened(node: &str, ballot: Ballot) -> String {
+    format!("{node} promises {}, but no proposer has opened that ballot", shown(ballot))
 }
 
 fn has_null(json: &Json) -> bool {

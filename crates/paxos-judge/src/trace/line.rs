@@ -21,16 +21,20 @@ pub(super) struct Meta {
 impl Meta {
     pub(super) fn read(line: &Json) -> Result<Self, String> {
         if line["ev"] != "meta" || line["format"] != "paxos-trace/1" {
-            return Err("expected a `meta` line with the format paxos-trace/1 at the beginning".to_owned());
+            return Err("expected a `meta` line with the format paxos-trace/1 as the first line".to_owned());
         }
         let acceptors = names(&line["acceptors"])?;
-        let stride = line["stride"].as_u64().filter(|stride| 0 < *stride).ok_or("expected a `stride` above 0")?;
+        let stride =
+            line["stride"].as_u64().filter(|stride| 0 < *stride).ok_or("`stride` must be a positive whole number")?;
         let listed = |name: &str| -> Result<Option<Vec<Nodes>>, String> {
             let Some(list) = line.get(name) else { return Ok(None) };
             let quorums: Vec<Nodes> =
                 list.as_array().ok_or("expected a list of quorums")?.iter().map(names).collect::<Result<_, _>>()?;
             let strange = quorums.iter().any(|quorum| quorum.is_empty() || !quorum.is_subset(&acceptors));
-            if strange { Err(format!("`{name}` has an empty quorum, or a non-acceptor")) } else { Ok(Some(quorums)) }
+            if strange {
+                return Err(format!("`{name}` contains an empty quorum or a node that is not an acceptor"));
+            }
+            Ok(Some(quorums))
         };
         let quorums = match (listed("quorums")?, listed("quorums1")?, listed("quorums2")?) {
             (None, None, None) => None,
@@ -58,7 +62,10 @@ impl Meta {
                 let small = round.checked_mul(self.stride).is_some_and(|number| number < (1 << 31) - proposer);
                 if small { Ok(Some((*round, *proposer))) } else { Err(format!("the ballot {ballot} is too high")) }
             }
-            _ => Err(format!("invalid ballot {ballot}: expected [round, proposer below {}]", self.stride)),
+            _ => Err(format!(
+                "invalid ballot {ballot}: expected [round, proposer], with a proposer below the stride of {}",
+                self.stride
+            )),
         }
     }
 
@@ -127,7 +134,7 @@ impl Step {
 }
 
 fn number(line: &Json, name: &str) -> Result<u64, String> {
-    line[name].as_u64().ok_or_else(|| format!("invalid `{name}`: expected a whole number from 0 on"))
+    line[name].as_u64().ok_or_else(|| format!("invalid `{name}`: expected a non-negative whole number"))
 }
 
 fn text(line: &Json, name: &str) -> Result<String, String> {

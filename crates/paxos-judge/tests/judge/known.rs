@@ -24,8 +24,9 @@ fn a_stale_read_is_found() {
     assert_eq!(why.value.as_deref(), Some("new"));
     assert_eq!(
         why.to_string(),
-        "key \"k\" is not linearizable. 2 calls have a valid order:\n  client 1 [1..2]: put \"old\"\n  client 1 [3..4]: \
-         put \"new\"\nThe value is then \"new\". This call fits nowhere in the order:\n  client 2 [5..6]: get = \"old\""
+        "the history of key \"k\" is not linearizable. It starts with 2 operations in this valid order:\n  client 1 \
+         [1..2]: put \"old\"\n  client 1 [3..4]: put \"new\"\nAt that point the value is \"new\". No valid order \
+         explains the response to this operation:\n  client 2 [5..6]: get = \"old\""
     );
 }
 
@@ -72,7 +73,7 @@ fn keys_are_judged_one_by_one() {
 fn a_client_that_overlaps_itself_is_refused() {
     let check = |first: Call, second: Call| {
         let error = judge(&[second, first]).unwrap_err().to_string();
-        assert!(error.contains("two calls at the same time"), "{error}");
+        assert!(error.contains("a client must run one operation at a time"), "{error}");
     };
     check(ok(1, 1, 5, put("a")), ok(1, 4, 6, get(Some("a"))));
     check(call(1, 1, End::Unknown, put("a")), ok(1, 8, 9, get(Some("a"))));
