@@ -103,11 +103,14 @@ impl<M: StateMachine> Application<M> {
         let (name, slot, state) = (M::NAME, self.next, self.copy.state().view());
         let is_earlier = self.version() < M::VERSION;
         if is_earlier && state != self.copy.state().view() {
-            return Err(format!("`upgrade` of {name} must depend only on the old state, but has two results for one"));
+            return Err(format!(
+                "`upgrade` of {name} must depend only on the old state, but gave two different results for the same \
+                 state"
+            ));
         }
         let Some((invariant, _)) = self.invariants.iter().find(|(_, holds)| !holds(&state)) else { return Ok(()) };
         let after = if is_earlier && self.is_updated { "an upgrade in" } else { "a command in" };
-        Err(format!("the invariant \"{invariant}\" does not hold after {after} {slot}: {state:?}"))
+        Err(format!("the invariant \"{invariant}\" does not hold after {after} slot {slot}. The state is {state:?}"))
     }
 
     fn check(&mut self, node: NodeId, output: &Output) -> Result<(), String> {
@@ -128,7 +131,7 @@ impl<M: StateMachine> Application<M> {
                 if self.is_updated && !self.newest.contains(node) {
                     Ok(())
                 } else {
-                    Err(format!("a query of {} has panicked", M::NAME))
+                    Err(format!("a query of {} panicked", M::NAME))
                 }
             }
             _ => Ok(()),
@@ -193,21 +196,20 @@ fn is_newest<M: StateMachine, P: NodePart<M>>(node: &Node<M, P>) -> bool {
 /// If a node could not decode it.
 pub(crate) fn readable<T: Serialize + DeserializeOwned>(request: T, what: &str, number: u64) -> T {
     if let Some(mistake) = encoding_mistake(&request) {
-        panic!("the {what} for the number {number} is invalid: {mistake}");
+        panic!("the {what} generated from the number {number} is invalid: {mistake}");
     }
     request
 }
 
 fn check_answer<M: StateMachine>(answer: Option<&Bytes>, what: &str) -> Result<(), String> {
     let name = type_name::<M::Answer>();
-    let answer =
-        answer.ok_or_else(|| format!("the answer to a {what} is longer than 256 KiB, or cannot be encoded"))?;
+    let answer = answer.ok_or_else(|| format!("the answer to a {what} is longer than 256 KiB or cannot be encoded"))?;
     let decoded = decode::<M::Answer>(answer.as_slice());
     decoded.map(drop).map_err(|error| format!("the answer to a {what} cannot be decoded as {name}: {error}. {ADVICE}"))
 }
 
-const ADVICE: &str = "The encoding has no names of fields or types, so do not use `skip_serializing_if`, `flatten`, \
-                      untagged or internally tagged enums, or `serde_json::Value`";
+const ADVICE: &str = "The encoding doesn't store field or type names, so it can't support `skip_serializing_if`, \
+                      `flatten`, untagged or internally tagged enums, or `serde_json::Value`";
 /// After this many refusals, the next update is due, because a version may know none of the commands.
 const REFUSALS: u32 = 100;
 /// A run lasts until the newest version has had this many commands.

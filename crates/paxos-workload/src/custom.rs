@@ -146,7 +146,7 @@ impl<M: StateMachine> CustomLoad<M> {
         self.commands += u64::from(again == 0);
         // The number of the command is also the random number for it, so a repeated command is the same command.
         let operation = Custom::<M>::operation(&(self.examples.command)(sequence.wrapping_mul(FACTOR) >> 16))
-            .expect("a short command");
+            .expect("cannot encode the generated command");
         Command::Do { session, sequence, acknowledged: sequence.saturating_sub(100), operation }
     }
 
@@ -156,8 +156,8 @@ impl<M: StateMachine> CustomLoad<M> {
         if *self.states.entry(applied).or_insert(state) != state {
             self.wrong.get_or_insert_with(|| {
                 format!(
-                    "{id} has a wrong state after all slots below {applied}: `apply` of {} must depend only on the state and \
-                     the command",
+                    "{id}'s state after applying all slots below {applied} differs from the state first seen at that \
+                     point. `apply` of {} must depend only on the state and the command",
                     M::NAME
                 )
             });
@@ -175,7 +175,7 @@ impl<M: StateMachine, N: OwnNode<Machine = M>> Load<N> for CustomLoad<M> {
         let ask = |node| (node, Request::client(self.commands, Ask::Execute(command.clone())));
         requests.extend(self.leads.iter().map(ask));
         if let Some(query) = (self.examples.query)(self.rng.random()) {
-            let query = Custom::<M>::query(&query).expect("a short query");
+            let query = Custom::<M>::query(&query).expect("cannot encode the generated query");
             let ask = if self.rng.random() { Ask::Read(query) } else { Ask::ReadStale(query) };
             let (node, token) = (random_node(self.members, &mut self.rng), self.rng.random::<u64>() / 2);
             self.reads.extend(matches!(ask, Ask::Read(_)).then_some((token, self.newest)));
@@ -218,7 +218,7 @@ impl<M: StateMachine, N: OwnNode<Machine = M>> Load<N> for CustomLoad<M> {
                 let applied = self.applied.get(id).copied().unwrap_or(Slot(0));
                 if self.reads.remove(token).is_some_and(|needed| applied < needed) {
                     self.wrong.get_or_insert_with(|| {
-                        format!("{id} has answered a read without {applied}, which was applied")
+                        format!("{id} served a stale read: it lacked slot {applied}, which had already been applied")
                     });
                 }
             }

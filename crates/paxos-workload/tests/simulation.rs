@@ -77,7 +77,7 @@ fn a_panic_names_its_seed() {
 }
 
 #[test]
-#[should_panic(expected = "seed 0: a query of sum has panicked")]
+#[should_panic(expected = "seed 0: a query of sum panicked")]
 fn a_query_that_panics_fails() {
     adding::<Sum>().queries(|_| Request::Panic).run(0..1);
 }
@@ -173,7 +173,7 @@ fn the_newest_version_runs_after_all_upgrades() {
 }
 
 #[test]
-#[should_panic(expected = "with `upgrade` from version 1: a query of sum has panicked")]
+#[should_panic(expected = "with `upgrade` from version 1: a query of sum panicked")]
 fn a_query_that_panics_only_after_an_upgrade_fails() {
     adding::<Second>().queries(|_| Request::Add(2)).run(0..3);
 }

@@ -107,7 +107,7 @@ impl CasLoad {
     fn answered(&mut self, now: Duration, id: NodeId, key: char, change: &Edit, found: Option<Option<&String>>) {
         let first = self.waiting.get_mut(&(id, key)).and_then(VecDeque::pop_front);
         let Some(mut call) = first.filter(|call| call.action == action(change, None)) else {
-            let what = format!("{id} answers {key} {change}, but no client waits for this answer");
+            let what = format!("{id} responded to `{key} {change}`, but no client was waiting for that response");
             return self.history.complain(what);
         };
         if let Some(found) = found {

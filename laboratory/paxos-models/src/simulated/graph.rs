@@ -103,7 +103,9 @@ impl GraphLoad {
         let Some(key) = note.access().key().copied() else { return };
         let first = self.waiting.get_mut(&(id, key)).and_then(VecDeque::pop_front);
         let Some(mut call) = first.filter(|call| call.action == action(note, None)) else {
-            return self.history.complain(format!("{id} answers {note}, but no client waits for this answer"));
+            return self
+                .history
+                .complain(format!("{id} responded to `{note}`, but no client was waiting for that response"));
         };
         if text.is_some() {
             (call.action, call.end) = (action(note, text), End::Returned(self.history.time(now)));

@@ -258,7 +258,10 @@ impl KvLoad {
             _ => {
                 let Some(Doing { task, .. }) = &client.doing else { return };
                 let Some(action) = answered(&task.action, reply) else {
-                    return self.record.history.complain(format!("{:?} has the wrong answer {reply:?}", task.action));
+                    return self
+                        .record
+                        .history
+                        .complain(format!("unexpected response to {:?}: {reply:?}", task.action));
                 };
                 self.generator.store(&task.key, &action);
                 let end = End::Returned(self.record.history.time(now));

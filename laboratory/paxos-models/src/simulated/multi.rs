@@ -177,7 +177,7 @@ where
             Happening::Told(id, Output::Installed { upto, state })
                 if self.mix.unlike && state.as_slice().first() != state.as_slice().last() =>
             {
-                self.complaint = Some(format!("{id} has joined parts of two snapshots of the slots below {upto}"));
+                self.complaint = Some(format!("{id} mixed parts of two different snapshots of the slots below {upto}"));
             }
             Happening::Told(id, Output::Follows { .. }) => self.leads = self.leads.without(*id),
             Happening::Crashed(id, _) => {

@@ -48,7 +48,7 @@ fn a_state_machine_with_a_mistake_is_found() {
     MISTAKE.set(1);
     let found = (0..20).find_map(|seed| simulate(&custom::<Sum>(3), seed, &mut ()).violation);
     let Some(Violation::Complaint(problem)) = found else { panic!("{found:?}") };
-    assert!(problem.contains("has a wrong state after all slots below"), "{problem}");
+    assert!(problem.contains("differs from the state first seen at that point"), "{problem}");
 }
 
 #[test]

@@ -212,5 +212,5 @@ fn a_snapshot_that_is_half_received() {
 fn a_checkpoint_without_votes_is_noticed() {
     let panic = catch_unwind(|| a_checkpoint_answers_like_the_log(&wrong(Fault::LeavesOutVotes), 0..20, |_| false))
         .unwrap_err();
-    assert!(panic_message(&*panic).contains("a restored process answers"));
+    assert!(panic_message(&*panic).contains("a restored process responds to"));
 }

@@ -79,7 +79,9 @@ impl Record {
         }
         let state = BuildHasherDefault::<DefaultHasher>::new().hash_one(machine);
         if *self.states.entry(applied).or_insert(state) != state {
-            self.wrong.get_or_insert_with(|| format!("state: {id} differs after all slots below {applied}"));
+            self.wrong.get_or_insert_with(|| {
+                format!("state: after all slots below {applied}, {id}'s state differs from the one first seen there")
+            });
         }
     }
 
@@ -139,7 +141,9 @@ impl Record {
         let least = Duration::from_secs(TTL.into()).mul_f64(1.0 - self.haste.div_duration_f64(TICK));
         for (id, Lease { renewed, ended, is_revoked }) in &self.leases {
             if let Some(ended) = ended.filter(|ended| !is_revoked && *ended < *renewed + least) {
-                return Err(format!("lease: {id} was renewed at {renewed:?} for {TTL} s, but had ended at {ended:?}"));
+                return Err(format!(
+                    "lease: {id} was renewed at {renewed:?} for {TTL} s, but had already expired at {ended:?}"
+                ));
             }
         }
         self.seen.judge()

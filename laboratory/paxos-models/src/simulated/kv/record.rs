@@ -79,7 +79,8 @@ impl Record {
             let operation = operation_of(token);
             let first = *self.answers.entry(operation).or_insert(*written);
             if first != *written {
-                self.history.complain(format!("operation {operation} has two answers: {first:?} and {written:?}"));
+                self.history
+                    .complain(format!("operation {operation} got two different responses: {first:?} and {written:?}"));
             }
         }
     }
