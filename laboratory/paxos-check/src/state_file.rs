@@ -102,8 +102,8 @@ impl StateFile {
                 Ok(None)
             }
             Read::Whole { .. } | Read::Damaged => {
-                let advice = "The data before it is valid: a search can continue with a copy that ends there";
-                Err(refused(&self.path, &format!("is damaged at byte {}. {advice}", self.end)))
+                let help = "the data before that byte is valid, so the search can resume from a copy truncated there";
+                Err(refused(&self.path, &format!("is damaged at byte {}\nhelp: {help}", self.end)))
             }
         }
     }
@@ -133,7 +133,7 @@ impl StateFile {
         self.open.clear();
         // An incomplete batch at the end stays in the file until there is a complete one to replace it.
         let (file, path) = (self.file.get_mut(), &self.path);
-        file.set_len(self.end).map_err(|error| failed("cut", path, &error))?;
+        file.set_len(self.end).map_err(|error| failed("truncate", path, &error))?;
         let there = file.seek(SeekFrom::Start(self.end));
         there.and_then(|_| file.write_all(&bytes)).map_err(|error| failed("write", path, &error))?;
         self.end += bytes.len() as u64;
@@ -153,7 +153,9 @@ impl StateFile {
     /// The error for a file that other code has written. With this code, `state` leads to other states than in the
     /// file.
     pub(crate) fn of_other_code(&self, state: usize) -> io::Error {
-        let what = format!("was written by other code: state {state} now leads to different states. Use a new file");
+        let what = format!(
+            "was written by a different version of the code: state {state} now leads to different states\n{START_AGAIN}"
+        );
         refused(&self.path, &what)
     }
 }
@@ -242,20 +244,24 @@ fn header(text: &str) -> Vec<u8> {
 fn difference(there: &[u8], text: &str) -> String {
     let word = |at: usize| there.get(at..at + 4).map(|word| u32::from_le_bytes(word.try_into().expect("four bytes")));
     let (Some(version), Some(length), true) = (word(8), word(12), there.starts_with(MAGIC)) else {
-        return "is not a state file: use a new file, or one that a search has written".to_owned();
+        return "is not a state file\nhelp: specify a new file, or one that an earlier search wrote".to_owned();
     };
     if version != VERSION {
-        return format!("has format {version}, which is unknown: use a new file");
+        return format!("uses format version {version}, which this program doesn't support\n{START_AGAIN}");
     }
     let found = there[16..].get(..length as usize).and_then(|found| str::from_utf8(found).ok());
     let Some(found) = found.filter(|found| there.starts_with(&header(found))) else {
-        return "is damaged at its beginning: use a new file".to_owned();
+        return format!("has a damaged header\n{START_AGAIN}");
     };
     let differ = found.lines().zip(text.lines()).find(|(found, asked)| found != asked);
     let (found, asked) = differ.unwrap_or((found, text));
-    format!("belongs to another search: it contains {found:?}, but this search has {asked:?}")
+    format!(
+        "belongs to a different search\nnote: the file was written for {found:?}, but this search has {asked:?}\n\
+         {START_AGAIN}"
+    )
 }
 
+const START_AGAIN: &str = "help: specify a new file to start the search from scratch";
 const MAGIC: &[u8] = b"PXSTATES";
 /// The version of the file format. A file with another version is refused.
 const VERSION: u32 = 1;

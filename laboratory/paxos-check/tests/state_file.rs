@@ -141,8 +141,8 @@ fn a_file_of_another_search_is_refused_and_not_changed() {
     let length = bytes.len();
     let cases = [
         (b"a letter to a friend, longer than any header".repeat(99), "is not a state file"),
-        (with(8, 3), "has format 2"),
-        (with(20, 1), "damaged at its beginning"),
+        (with(8, 3), "uses format version 2"),
+        (with(20, 1), "has a damaged header"),
         (with(length / 2, 1), "damaged at byte"),
         (with(length / 3, 128), "damaged at byte"),
     ];
@@ -179,7 +179,9 @@ fn a_file_that_other_code_wrote_is_refused() {
         other[at] ^= byte;
         let checksum = crc32fast::hash(&other[states.clone()]);
         other[states.end..states.end + 4].copy_from_slice(&checksum.to_le_bytes());
-        assert_refused(&file, &other, "was written by other code: state 0", || search(&file, &Limits::default()));
+        assert_refused(&file, &other, "was written by a different version of the code: state 0", || {
+            search(&file, &Limits::default())
+        });
     }
 }
 

@@ -36,7 +36,7 @@ impl Mermaid {
         self.close();
         if Self::is_too_long(&self.text) {
             let first = "sequenceDiagram\n".len();
-            self.text.insert_str(first, "    %% Mermaid draws this only if its `maxTextSize` is more than 50000\n");
+            self.text.insert_str(first, "    %% To render this diagram, raise `maxTextSize` in Mermaid above 50000\n");
         }
         self.text
     }
@@ -85,7 +85,9 @@ where
             Happening::Fired(node, timer) => self.note(node, &format!("{timer} timer fires")),
             Happening::Told(node, output) => self.note(node, &output.to_string()),
             Happening::Synced(node) => self.note(node, "synced"),
-            Happening::Crashed(node, lost) => self.note(node, &format!("crashes, loses {lost} records")),
+            Happening::Crashed(node, 0) => self.note(node, "crashes"),
+            Happening::Crashed(node, 1) => self.note(node, "crashes, loses 1 unsynced record"),
+            Happening::Crashed(node, lost) => self.note(node, &format!("crashes, loses {lost} unsynced records")),
             Happening::Lost(node) => self.note(node, "loses its disk"),
             Happening::Restarted(node, _) => self.note(node, "restarts"),
             Happening::Cut(from, to) => self.note(to, &format!("link from {from} cut")),

@@ -47,7 +47,7 @@ impl fmt::Display for ReplayError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match (self.node, self.line) {
             (_, 0) => f.write_str(&self.what),
-            (Some(node), line) => write!(f, "run of {node}, line {line}: {}", self.what),
+            (Some(node), line) => write!(f, "{node}'s recording, line {line}: {}", self.what),
             (None, line) => write!(f, "line {line}: {}", self.what),
         }
     }
@@ -115,9 +115,11 @@ pub fn replay_first<P: Scriptable<Message: DeserializeOwned>>(
 fn check(runs: &[Run]) -> Result<(), ReplayError> {
     let nodes: BTreeSet<NodeId> = runs.iter().filter_map(|run| run.node).collect();
     let what = match runs {
-        [] => "there are no runs",
-        [first, ..] if runs.iter().any(|run| run.header != first.header) => "the runs come from different clusters",
-        [_, _, ..] if nodes.len() < runs.len() => "runs can only be merged if each comes from a different node",
+        [] => "there are no runs to replay",
+        [first, ..] if runs.iter().any(|run| run.header != first.header) => {
+            "cannot merge the runs: their protocols, nodes or options differ"
+        }
+        [_, _, ..] if nodes.len() < runs.len() => "cannot merge the runs unless each comes from a different node",
         _ => return Ok(()),
     };
     Err(ReplayError { node: None, line: 0, what: what.to_owned() })
@@ -187,7 +189,7 @@ impl<'a, P: Scriptable<Message: DeserializeOwned>> Source<'a, P> {
         };
         if self.packet.is_none() {
             let message = P::Message::deserialize(message)
-                .map_err(|error| self.error(format!("not a message of this protocol: {error}")))?;
+                .map_err(|error| self.error(format!("invalid message for this protocol: {error}")))?;
             self.packet = Some(Packet { from, to: input.node, message });
         }
         let flying = self.packet.as_ref().is_some_and(|packet| cluster.world.network().binary_search(packet).is_ok());
@@ -196,13 +198,18 @@ impl<'a, P: Scriptable<Message: DeserializeOwned>> Source<'a, P> {
     }
 
     fn why_blocked(&self, cluster: &Cluster<P>) -> String {
-        let Some(Packet { from, to, message }) = &self.packet else { return "no event is possible".to_owned() };
+        let Some(Packet { from, to, message }) = &self.packet else { return "the replay cannot continue".to_owned() };
         let on_link = cluster.world.network().iter().filter(|packet| packet.from == *from && packet.to == *to);
         let near = on_link.filter(|packet| P::phase(&packet.message) == P::phase(message));
-        let near: Vec<String> = near.rev().take(3).map(|packet| packet.message.to_string()).collect();
+        let near: Vec<String> = near.rev().take(3).map(|packet| format!("`{}`", packet.message)).collect();
+        let near = if near.is_empty() {
+            "No message of that phase is in flight on that link".to_owned()
+        } else {
+            format!("Messages of that phase in flight on that link include {}", near.join(", "))
+        };
         format!(
-            "{to} receives {message} from {from}, but {from} has not sent this message yet. Is the run of a node \
-             missing, or does it come from another program? Messages of this phase in flight: {near:?}"
+            "{to} receives `{message}` from {from}, but {from} has not sent this message yet. {near}. Check that no \
+             node's recording is missing and that this version of the program made the recordings"
         )
     }
 
@@ -227,7 +234,7 @@ impl<'a, P: Scriptable<Message: DeserializeOwned>> Source<'a, P> {
                     None => Choice::Deliver(index),
                     Some(copied) if copied == packet => Choice::Duplicate(index),
                     Some(copied) => {
-                        return Err(format!("{} was duplicated, but another message is received", copied.message));
+                        return Err(format!("`{}` was duplicated, but another message is received", copied.message));
                     }
                 };
                 cluster.apply(choice, watch)?;
@@ -263,8 +270,8 @@ impl<'a, P: Scriptable<Message: DeserializeOwned>> Source<'a, P> {
             Does::Cut { from } => cluster.apply(Choice::Cut(*from, node), watch)?,
             Does::Healed { from } => cluster.apply(Choice::Heal(*from, node), watch)?,
             Does::Wrote { .. } | Does::Told { .. } if cluster.of(node).just_begun => return Ok(()),
-            Does::Wrote { text } => return same(text, "writes", &mut cluster.of(node).wrote),
-            Does::Told { text } => return same(text, "reports", &mut cluster.of(node).told),
+            Does::Wrote { text } => return same(node, text, "writes", &mut cluster.of(node).wrote),
+            Does::Told { text } => return same(node, text, "reports", &mut cluster.of(node).told),
         }
         cluster.of(node).just_begun = false;
         self.keep(node, cluster, watch)
@@ -282,11 +289,16 @@ impl<'a, P: Scriptable<Message: DeserializeOwned>> Source<'a, P> {
         let written = stable + cluster.world.unsynced(node) as u64;
         match (just_begun, records) {
             (true, 0) => Ok(()),
-            (true, _) => {
-                Err(format!("{node} has {records} records on disk when its run begins: record it from its first start"))
+            (true, _) => Err(format!(
+                "{node}'s disk was not empty when its recording started (records found: {records}). A replay needs a \
+                 recording that goes back to the node's first start"
+            )),
+            _ if records < stable => {
+                Err(format!("amnesia: {node} lost synced records in a restart ({stable} synced, {records} found)"))
             }
-            _ if records < stable => Err(format!("amnesia: {node} finds {records} records, but {stable} were stable")),
-            _ if written < records => Err(format!("{node} finds {records} records, but has written only {written}")),
+            _ if written < records => Err(format!(
+                "{node} found more records after a restart than it had written ({written} written, {records} found)"
+            )),
             _ => {
                 // The unsynced records reach the disk in their order. So the node has found the first ones, and the
                 // crash loses the others.
@@ -330,7 +342,7 @@ impl<P: Scriptable> Cluster<P> {
         let first = self.world.network().partition_point(|other| other < packet);
         let found = self.world.network().get(first).filter(|found| *found == packet).map(|_| first);
         found.ok_or_else(|| {
-            format!("the message {} is not in flight from {} to {}", packet.message, packet.from, packet.to)
+            format!("the message `{}` is not in flight from {} to {}", packet.message, packet.from, packet.to)
         })
     }
 
@@ -371,10 +383,10 @@ impl<P: Scriptable> Cluster<P> {
 }
 
 /// Checks that the next record or output of a node in the replay is the same as in the run.
-fn same(text: &str, does: &str, replayed: &mut VecDeque<String>) -> Result<(), String> {
+fn same(node: NodeId, text: &str, does: &str, replayed: &mut VecDeque<String>) -> Result<(), String> {
     match replayed.pop_front() {
         Some(same) if same == text => Ok(()),
-        Some(other) => Err(format!("the node {does} {text:?} in the run, but {other:?} in the replay")),
-        None => Err(format!("the node {does} {text:?} in the run, but nothing in the replay")),
+        Some(other) => Err(format!("{node} {does} {text:?} in the recording, but {other:?} in the replay")),
+        None => Err(format!("{node} {does} {text:?} in the recording, but nothing in the replay")),
     }
 }

@@ -84,16 +84,21 @@ impl Run {
                     match &run {
                         None => run = Some((header, node)),
                         Some((first, of)) if *of == node && first.options != header.options => {
-                            let why = "the node has restarted here with other options or another version";
-                            return Err(wrong(format!("{why}: replay a copy with only the lines before this one")));
+                            let what = "the node restarted here with different options or a different version\nhelp: \
+                                        replay a copy of the file that ends before this line";
+                            return Err(wrong(what.to_owned()));
                         }
                         Some(first) if *first == (header, node) => {}
-                        Some(_) => return Err(wrong("this part comes from another node or cluster".to_owned())),
+                        Some(_) => {
+                            return Err(wrong(
+                                "from here on, the file was recorded by a different node or cluster".to_owned(),
+                            ));
+                        }
                     }
                 }
                 (false, Some(torn)) => return Err(torn),
                 (false, None) if run.is_none() => {
-                    return Err(wrong("expected a `meta` line at the beginning".to_owned()));
+                    return Err(wrong("expected a `meta` line at the start of the file".to_owned()));
                 }
                 (false, None) if line["ev"] == "syncing" => syncing = Some((inputs.len(), line["at_ns"].as_u64())),
                 (false, None) => {

@@ -94,7 +94,7 @@ impl Sheet {
         }
         if self.has_left_out {
             self.row += ROW;
-            let note = "Routine heartbeats and their answers are left out.";
+            let note = "Routine heartbeats and their replies are left out.";
             _ = writeln!(self.words, "<text class=\"note\" x=\"4\" y=\"{}\">{note}</text>", self.row);
         }
         let (width, height) = (self.width(), self.row + ROW + ROW / 2);

@@ -112,9 +112,12 @@ fn the_replay_keeps_the_records_that_a_killed_node_finds_again() {
     assert!(!promised(1), "only the round was stable");
     assert!(promised(2), "the promise was on the disk before its sync");
     let error = killed(false, 0).unwrap_err();
-    assert!(error.contains("amnesia: n1 finds 0 records, but 1 were stable"), "{error}");
+    assert!(error.contains("amnesia: n1 lost synced records in a restart (1 synced, 0 found)"), "{error}");
     let error = killed(false, 3).unwrap_err();
-    assert!(error.contains("n1 finds 3 records, but has written only 2"), "{error}");
+    assert!(
+        error.contains("n1 found more records after a restart than it had written (2 written, 3 found)"),
+        "{error}"
+    );
 }
 
 /// n1 opens one ballot before its sync begins, and another one during the sync. Then it is killed.
@@ -155,7 +158,7 @@ fn outputs_of_a_second_start_are_checked_although_nothing_happened_after_the_fir
     };
     assert!(replay_with_output_after(1).is_ok());
     let error = replay_with_output_after(2).unwrap_err();
-    assert!(error.contains("the node reports \"a\" in the run, but nothing in the replay"), "{error}");
+    assert!(error.contains("n1 reports \"a\" in the recording, but nothing in the replay"), "{error}");
 }
 
 #[test]
