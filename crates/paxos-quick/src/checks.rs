@@ -1,9 +1,23 @@
 //! The checks at the end of a run with real nodes, and their verdict.
 
+use std::fmt::Display;
+
 use paxos_judge::{Call, judge};
 use serde_json::{Value, json};
 
 use crate::output::UNDECIDED;
+
+/// A number followed by its noun, such as `1 run`, `2 crashes` or `0 retries`.
+#[must_use]
+pub fn counted(count: impl Display, noun: &str) -> String {
+    let count = count.to_string();
+    match noun.strip_suffix("ry") {
+        _ if count == "1" => format!("1 {noun}"),
+        Some(stem) => format!("{count} {stem}ries"),
+        None if noun.ends_with("sh") => format!("{count} {noun}es"),
+        None => format!("{count} {noun}s"),
+    }
+}
 
 /// The results of all checks of a run.
 #[derive(Default)]
@@ -25,8 +39,10 @@ impl Checks {
         use paxos_judge::Verdict::{Linearizable, Undecided};
         let judged = judge(history).map_err(|error| error.to_string());
         let (held, checked) = match &judged {
-            Ok(Linearizable { calls, keys }) => (Some(true), format!(" ({calls} calls on {keys} keys)")),
-            Ok(Undecided { .. }) => (None, String::new()),
+            Ok(Linearizable { calls, keys }) => {
+                (Some(true), format!(" ({} on {})", counted(calls, "operation"), counted(keys, "key")))
+            }
+            Ok(Undecided { .. }) => (None, " (undecided: too hard to check)".to_owned()),
             _ => (Some(false), String::new()),
         };
         if held != Some(true) {
@@ -58,7 +74,11 @@ impl Checks {
 
     /// Each check as a line of text.
     pub fn lines(&self) -> impl Iterator<Item = String> {
-        let word = |held| if held == Some(true) { "yes" } else { "NO" };
+        let word = |held: Option<bool>| match held {
+            Some(true) => "yes",
+            Some(false) => "NO",
+            None => "?",
+        };
         self.answers.iter().map(move |(held, text)| format!("  {:<3}  {text}", word(*held)))
     }
 
@@ -78,7 +98,25 @@ impl Checks {
         let failed = self.answers.iter().filter(|(held, _)| *held != Some(true)).map(|(_, text)| text.as_str());
         let failed: Vec<&str> = failed.collect();
         let are_expected = failed.iter().zip(words).all(|(text, words)| text.contains(words));
-        assert!(failed.len() == words.len() && are_expected, "{failed:?} instead of {words:?}");
+        assert!(failed.len() == words.len() && are_expected, "the failed checks are {failed:?}, not {words:?}");
         assert_eq!(self.code(), u8::from(!words.is_empty()));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn nouns_agree_with_their_numbers() {
+        let texts = [(1, "crash"), (2, "crash"), (0, "retry"), (11, "key")].map(|(count, noun)| counted(count, noun));
+        assert_eq!(texts, ["1 crash", "2 crashes", "0 retries", "11 keys"]);
+    }
+
+    #[test]
+    fn an_undecided_check_is_not_shown_as_failed() {
+        let answers = [Some(true), Some(false), None].map(|held| (held, "check".to_owned())).to_vec();
+        let lines: Vec<String> = Checks { answers, why: Vec::new() }.lines().collect();
+        assert_eq!(lines, ["  yes  check", "  NO   check", "  ?    check"]);
     }
 }

@@ -13,7 +13,10 @@ use paxos_judge::{LineError, MAX_LINE, TraceVerdict, Verdict, judge, judge_trace
 use paxos_text::{as_utf8, json_value};
 use serde_json::json;
 
-use crate::output::{UNDECIDED, invalid, tell};
+use crate::{
+    checks::counted,
+    output::{UNDECIDED, called, invalid, quoted, tell},
+};
 
 /// Check a client history for linearizability, or a trace against the Paxos specification
 #[derive(Args)]
@@ -38,12 +41,17 @@ impl Judge {
             Kind::Trace => ("paxos-trace/1", trace(judge_trace(whole))),
             Kind::History => ("paxos-history/1", history(read_history(whole))),
             Kind::Run => {
-                let other = format!("`paxos trace {name}` checks it, and `--format tla` converts it to a trace");
-                return Err(invalid(format_args!("{name} is a recorded run (paxos-run/1): {other}")).into());
+                let name = name.to_string();
+                let (paxos, file) = (called(), quoted(&name));
+                let problem = format!(
+                    "{name} is a recorded run (paxos-run/1), not a history or a trace\nhelp: check it with `{paxos} \
+                     trace {file}`, or add `--format tla` to that command to convert it to a trace"
+                );
+                return Err(invalid(problem).into());
             }
         };
         let (word, text, code) =
-            judged.map_err(|problem| invalid(format_args!("{name} is not a valid {kind}: {problem}")))?;
+            judged.map_err(|problem| invalid(format_args!("{name} is not a valid {kind} file: {problem}")))?;
         tell(self.json, &json!({ "verdict": word, "format": kind, "text": text }), &text);
         Ok(ExitCode::from(code))
     }
@@ -79,9 +87,10 @@ type Judged = anyhow::Result<(&'static str, String, u8)>;
 
 fn trace(judged: Result<TraceVerdict, LineError>) -> Judged {
     Ok(match judged? {
-        TraceVerdict::Allowed { lines: 0, .. } => bail!("it has no steps"),
+        TraceVerdict::Allowed { lines: 0, .. } => bail!("it contains no steps"),
         TraceVerdict::Allowed { lines, runs, chosen } => {
-            ("allowed", format!("allowed: {lines} steps in {runs} runs, with a chosen value in {chosen} slots"), 0)
+            let (steps, runs, slots) = (counted(lines, "step"), counted(runs, "run"), counted(chosen, "slot"));
+            ("allowed", format!("allowed: the trace follows the specification ({steps} in {runs}, {slots} chosen)"), 0)
         }
         TraceVerdict::Forbidden { line, what } => ("not allowed", format!("not allowed: line {line}: {what}"), 1),
     })
@@ -90,7 +99,7 @@ fn trace(judged: Result<TraceVerdict, LineError>) -> Judged {
 /// Checks a client history.
 fn history(read: Result<Vec<paxos_judge::Call>, LineError>) -> Judged {
     let history = read?;
-    ensure!(!history.is_empty(), "it has no calls");
+    ensure!(!history.is_empty(), "it contains no operations");
     let verdict = judge(&history)?;
     let (word, code) = match verdict {
         Verdict::Linearizable { .. } => ("linearizable", 0),

@@ -8,7 +8,7 @@ use paxos_catalogue::StoreNode;
 use paxos_process::NodeSet;
 use paxos_server::logging::colours;
 use paxos_sim::{Diagram, Header, Invariant, Script, ScriptError, Scriptable, World};
-use paxos_text::{MAX_TEXT, lines, read_file};
+use paxos_text::{MAX_TEXT, lines, read_file, without_comment};
 use serde::{Serialize, de::DeserializeOwned};
 use serde_json::json;
 
@@ -44,8 +44,8 @@ impl Run {
             read_file(&self.file, MAX_TEXT).map_err(|error| invalid(format_args!("cannot read {name}: {error}")))?;
         if is_about_a_disk(&text) {
             if self.correct {
-                let why = "is about one disk: --correct works only with the script of a cluster";
-                return Err(invalid(format_args!("{name} {why}")).into());
+                let why = "it describes a single disk (`protocol store`), and --correct only applies to a cluster";
+                return Err(invalid(format_args!("cannot use --correct with {name}: {why}")).into());
             }
             return (laboratory.replay)(&self, &text);
         }
@@ -90,7 +90,7 @@ impl Run {
     ) -> anyhow::Result<ExitCode> {
         if !script.has_commands() {
             let name = self.file.display();
-            let problem = format!("{name} has no commands: add a line such as `request n1 propose a`");
+            let problem = format!("{name} has no commands\nhelp: add a line such as `request n1 propose a`");
             return Err(invalid(problem).into());
         }
         let coloured = colours(&io::stdout()) && !self.json;
@@ -111,7 +111,7 @@ impl Run {
                     on_stderr(format_args!("{}: {error}", self.file.display()));
                     return Ok(ExitCode::from(1));
                 }
-                return Err(error).with_context(|| format!("{}", self.file.display()));
+                return Err(naming_the_command(script, error)).with_context(|| format!("{}", self.file.display()));
             }
         };
         let code = ExitCode::from(u8::from(!replayed.violated.is_empty()));
@@ -125,14 +125,49 @@ impl Run {
         if !self.no_diagram {
             say(diagram.text());
             if replayed.violated.is_empty() {
-                say("held: every invariant, after every command");
+                say(HELD);
             }
         }
         for (invariant, line) in &replayed.violated {
-            on_stderr(format_args!("violated: {invariant}, first after line {line}"));
+            on_stderr(format_args!("violated: {invariant}, starting at line {line}\n{}", note_on(*invariant)));
         }
         Ok(code)
     }
+}
+
+/// The verdict for a script that violates no invariant. The output of `paxos run` is itself a script, whose parser
+/// skips this line because it starts with `held:`.
+pub const HELD: &str = "held: every invariant was satisfied after every command";
+
+/// Adds the command that couldn't be executed to the error from replaying `script`.
+#[must_use]
+pub fn naming_the_command(script: &Script, error: ScriptError) -> ScriptError {
+    let replayed = script.before(error.line + 1);
+    let (_, commands) = replayed.texts();
+    let Some(command) = commands.last() else { return error };
+    ScriptError {
+        line: error.line,
+        what: format!("cannot execute `{}`: {}", without_comment(command).trim(), error.what),
+    }
+}
+
+/// A line that tells the reader of a violation what the invariant means.
+#[must_use]
+pub fn note_on(invariant: Invariant) -> String {
+    let rule = match invariant {
+        Invariant::Agreement => "at most one value is chosen in each slot",
+        Invariant::Validity => "every chosen value is one that a client asked for, or a no-op",
+        Invariant::OnlyChosenIsLearned => "a node learns a value only after that value is chosen",
+        Invariant::PromisesOnlyGrow => "an acceptor never promises or votes in a lower ballot than it has before",
+        Invariant::OneValuePerBallot => "only one value is proposed and voted for in each slot and ballot",
+        Invariant::ChosenStaysChosen => "once a value is chosen, every higher ballot proposes that value",
+        Invariant::DurableBeforeVote => "a promise or vote is on disk before it is sent, and survives every restart",
+        Invariant::LogsArePrefixes => "every node delivers the slots in order and without gaps",
+        Invariant::FreshReads => "a read reflects everything that any node had delivered when it was requested",
+        Invariant::Visibility => "if two committed commands conflict, at least one depends on the other",
+        Invariant::SameOrder => "all nodes execute conflicting commands in the same order",
+    };
+    format!("note: {invariant} requires that {rule}")
 }
 
 /// A [`paxos_sim::Replayed`] without its world, whose type depends on the protocol.
@@ -185,5 +220,24 @@ impl InWorld for WithoutStores<'_> {
 
     fn run_stores<P: StoreNode>(self, _: impl Fn() -> World<P>, _: &Kind) -> Self::Output {
         None
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_verdict_can_be_read_back_as_part_of_a_script() {
+        let script = Script::parse(&format!("protocol basic\nnodes 3\n{HELD}\n")).unwrap();
+        assert!(!script.has_commands());
+    }
+
+    #[test]
+    fn an_error_names_its_command() {
+        let script = Script::parse("protocol basic\nnodes 3\nsync\nrestart n1 # too early\nstabilize\n").unwrap();
+        let named = |line| naming_the_command(&script, ScriptError { line, what: "why".to_owned() }).to_string();
+        assert_eq!(named(4), "line 4: cannot execute `restart n1`: why");
+        assert_eq!(named(0), "why");
     }
 }

@@ -61,7 +61,7 @@ pub fn enter<W: InWorld>(header: &Header, what: W) -> Result<W::Output, String> 
     }
     let options = Options::of(header)?;
     if name == "fast" && !setting.quorums.is_fast(setting.quorums.members()) {
-        return Err("Fast Paxos needs larger quorums: write `quorums fast` into the head of the script".to_owned());
+        return Err("Fast Paxos needs larger quorums\nhelp: add `quorums fast` to the script's header".to_owned());
     }
     let Some((entry, is_store)) = find(name) else {
         return Err(format!("invalid protocol {name:?}: expected {}", protocols()));
@@ -153,7 +153,10 @@ impl<W: InWorld> Visitor<String> for Correct<W> {
 fn protocols() -> String {
     let listed = |names: Vec<&str>| names.iter().map(|name| format!("`{name}`")).collect::<Vec<_>>().join(", ");
     let alone = listed(ENTRIES.iter().map(|entry| entry.name).collect());
-    format!("{alone}, or a store on one of them: {}", listed(Protocol::ALL.map(Protocol::world).to_vec()))
+    format!(
+        "{alone}, or one of the key-value stores built on them: {}",
+        listed(Protocol::ALL.map(Protocol::world).to_vec())
+    )
 }
 
 /// The Rust expression that creates a replica. `acceptors` is the expression for its quorums.

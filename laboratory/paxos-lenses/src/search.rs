@@ -93,7 +93,7 @@ pub(crate) fn until_one_fails(mut codes: impl Iterator<Item = anyhow::Result<u8>
 /// Describes the memory for the states of a search, the memory of the process if the system reports it, and the size of
 /// the state file if there is one.
 pub(crate) fn memory(progress: &Progress) -> String {
-    let resident = progress.resident.map_or_else(String::new, |bytes| format!(" ({} resident)", bytes >> 20));
+    let resident = progress.resident.map_or_else(String::new, |bytes| format!(" ({} MiB resident)", bytes >> 20));
     let file =
         progress.file_bytes.map_or_else(String::new, |bytes| format!(", {} MiB on disk", bytes.div_ceil(1 << 20)));
     format!("{} MiB{resident}{file}", progress.bytes.div_ceil(1 << 20))
@@ -120,7 +120,8 @@ pub(crate) fn save(script: &str, file: Option<&Path>, default: &str, json: bool)
         None => match save_new(default, script) {
             Ok(saved) => saved,
             Err(error) => {
-                on_stderr(format_args!("the run was not saved in {default}: {error}. Use --save FILE"));
+                let help = "choose another location with --save FILE";
+                on_stderr(format_args!("warning: cannot save the run to {default}: {error}\nhelp: {help}"));
                 return Ok(());
             }
         },
@@ -150,8 +151,8 @@ fn save_new(name: &str, text: &str) -> io::Result<PathBuf> {
 /// Says how to open this script in the browser, or why the page cannot show it.
 pub(crate) fn say_how_to_play(script: &str, file: &str) {
     match Replay::new(OFFER).show(script, Some(0), &[]) {
-        Ok(_) => say(format_args!("play it in the browser: {} play {}", called(), quoted(file))),
-        Err(why) => say(format_args!("the browser cannot play {}: {why}", quoted(file))),
+        Ok(_) => say(format_args!("to step through the saved run in the browser: {} play {}", called(), quoted(file))),
+        Err(why) => say(format_args!("the run was saved to {}, but the browser can't show it: {why}", quoted(file))),
     }
 }
 

@@ -11,9 +11,11 @@ use paxos_models::{claims, simulated::graph_bounds};
 use paxos_mutants::Mutant;
 use paxos_process::{NodeId, NodeSet, Value};
 use paxos_quick::{
+    checks::counted,
     flags::sim::{Basic, Epaxos, Kv, Log, Options, Sim, What},
     output::{UNDECIDED, say},
     progress,
+    replay::note_on,
 };
 use paxos_quorums::{Quorums, Rule};
 use paxos_sim::{Bounds, Happening, Header, Invariant, Random, Scriptable, Setting, Tally, Trace, Watch, World};
@@ -167,7 +169,7 @@ impl<Q: Value + Display + FromStr<Err: Display>> Simulation<'_, Q> {
             bar.inc(1);
             if let Some(invariant) = violated {
                 let header = Header { expect: Some(invariant), ..header };
-                let about = format!("Seed {seed} violates {invariant}.");
+                let about = format!("The run with seed {seed} violates {invariant}.");
                 failed = Some((seed, invariant, search::script(&header, &about, &fresh(), &path)?));
                 break;
             }
@@ -191,11 +193,13 @@ impl<Q: Value + Display + FromStr<Err: Display>> Simulation<'_, Q> {
         let [runs, learned, slots, steps, delivered, dropped, duplicated, fired, crashes, cuts] = totals;
         let Options { seed, runs: wanted, json, .. } = *self.options;
         let (verdict, code, text) = match failed {
-            Some((seed, invariant, _)) => ("violated", 1, format!("violated: {invariant}, with seed {seed}")),
-            None if (*runs as u64) < wanted => {
-                ("stopped", UNDECIDED, format!("stopped after {runs} of {wanted} runs, without a violation"))
+            Some((seed, invariant, _)) => {
+                ("violated", 1, format!("violated: {invariant}, with seed {seed}\n{}", note_on(*invariant)))
             }
-            None => ("held", 0, "held: every invariant, after every choice".to_owned()),
+            None if (*runs as u64) < wanted => {
+                ("stopped", UNDECIDED, format!("stopped after {runs} of {wanted} runs: no violation was found"))
+            }
+            None => ("held", 0, "held: every invariant was satisfied after every choice".to_owned()),
         };
         if json {
             let violated = failed.map(
@@ -212,13 +216,22 @@ impl<Q: Value + Display + FromStr<Err: Display>> Simulation<'_, Q> {
             say(script);
         }
         // A log has more numbers to report than a single decision.
-        let (more, cuts, timers) = match self.protocol {
-            "basic" | "fast" => (String::new(), String::new(), "retries"),
-            _ => (format!(", {slots} slots in total"), format!(", {cuts} links cut"), "timeouts"),
+        let (more, cuts, timer) = match self.protocol {
+            "basic" | "fast" => (String::new(), String::new(), "retry"),
+            _ => (
+                format!(" ({} in total)", counted(slots, "slot")),
+                format!(", {} cut", counted(cuts, "link")),
+                "timeout",
+            ),
         };
+        let (runs, learned) = (counted(runs, "run"), counted(learned, "run"));
+        say(format_args!("{runs} from seed {seed}: a value was learned in {learned}{more}"));
         say(format_args!(
-            "{runs} runs from seed {seed}: {learned} with a learned value{more}; {steps} choices, {delivered} messages \
-             delivered, {dropped} lost, {duplicated} duplicated, {fired} {timers}, {crashes} crashes{cuts}"
+            "{}: {} delivered, {dropped} lost, {duplicated} duplicated, {}, {}{cuts}",
+            counted(steps, "choice"),
+            counted(delivered, "message"),
+            counted(fired, timer),
+            counted(crashes, "crash")
         ));
         say(text);
         code

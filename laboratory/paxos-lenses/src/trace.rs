@@ -10,8 +10,10 @@ use std::{
 use anyhow::{Context as _, bail};
 use paxos_judge::{TraceVerdict, judge_trace};
 use paxos_quick::{
+    checks::counted,
     flags::trace::{Form, NO_PAXOS, TraceCommand, has_traces},
     output::{self, invalid, on_stderr},
+    replay::{HELD, naming_the_command, note_on},
     worlds::{InWorld, Kind},
 };
 use paxos_quorums::Quorums;
@@ -34,7 +36,7 @@ pub(crate) fn run(flags: &TraceCommand) -> anyhow::Result<ExitCode> {
         Source::Runs(runs) => runs[0].header.clone(),
         Source::Script(script) => script.header.clone(),
     };
-    let about = format!("From {}.", flags.files.iter().map(|file| name(file)).collect::<Vec<_>>().join(", "));
+    let about = format!("Converted from {}.", flags.files.iter().map(|file| name(file)).collect::<Vec<_>>().join(", "));
     let (form, header, first_file) = (flags.to, Header { expect: None, ..header }, flags.files[0].display());
     let members = header.quorums.members();
     if form == Form::Tla && !has_traces(&header.protocol) {
@@ -42,8 +44,8 @@ pub(crate) fn run(flags: &TraceCommand) -> anyhow::Result<ExitCode> {
     }
     if form == Form::Tla && MOST_LISTED < members.len() && Quorums::majority(members) != Ok(header.quorums) {
         let problem = format!(
-            "{first_file}: a trace lists all quorums, unless they are majorities. It can do this for at most \
-             {MOST_LISTED} nodes, not for {}",
+            "{first_file}: cannot write a trace for {} nodes with these quorums\nnote: unless the quorums are \
+             majorities, a trace must list them all, which is possible for at most {MOST_LISTED} nodes",
             members.len()
         );
         return Err(invalid(problem).into());
@@ -53,7 +55,7 @@ pub(crate) fn run(flags: &TraceCommand) -> anyhow::Result<ExitCode> {
     // requests. So these formats cannot contain a run with the correct protocol.
     let is_of_the_mutant = form == Form::Run || (form == Form::Script && header.protocol == "kv");
     if flags.correct && header.mutant.is_some() && is_of_the_mutant {
-        let problem = "--correct cannot be used with this format: use it with --format svg, text, mermaid or tla";
+        let problem = "cannot use --correct with this format\nhelp: use --format text, svg, mermaid or tla";
         return Err(invalid(problem).into());
     }
     let make = Make { form, header: &header, source, about, first, correct: flags.correct };
@@ -65,11 +67,16 @@ pub(crate) fn run(flags: &TraceCommand) -> anyhow::Result<ExitCode> {
     }
     if made.violated.is_empty() {
         match made.choices {
-            Some(choices) => on_stderr(format_args!("held: every invariant, in {choices} choices")),
-            None => on_stderr("held: every invariant, after every command"),
+            Some(choices) => {
+                let choices = counted(choices, "choice");
+                on_stderr(format_args!("held: every invariant was satisfied in a run of {choices}"));
+            }
+            None => on_stderr(HELD),
         }
     }
-    made.violated.iter().for_each(|invariant| on_stderr(format_args!("violated: {invariant}")));
+    for invariant in &made.violated {
+        on_stderr(format_args!("violated: {invariant}\n{}", note_on(*invariant)));
+    }
     Ok(ExitCode::from(u8::from(!made.violated.is_empty())))
 }
 
@@ -88,7 +95,7 @@ pub(crate) fn judge_nodes(runs: Vec<PathBuf>, directory: &Path) -> anyhow::Resul
     let bytes: u64 = runs.iter().filter_map(|run| fs::metadata(run).ok()).map(|run| run.len()).sum();
     let source = source(&TraceCommand { files: runs, correct: false, to: Form::Tla, output: None, first: None });
     let source = source.map_err(anyhow::Error::msg)?;
-    let Source::Runs(runs) = &source else { bail!("a script is not the recorded run of a node") };
+    let Source::Runs(runs) = &source else { bail!("expected a node's recorded run, but found a script") };
     let header = runs[0].header.clone();
     let form = if has_traces(&header.protocol) { Form::Tla } else { Form::Nothing };
     let make = Make { form, header: &header, source, about: String::new(), first: usize::MAX, correct: false };
@@ -100,15 +107,15 @@ pub(crate) fn judge_nodes(runs: Vec<PathBuf>, directory: &Path) -> anyhow::Resul
     }
     if !violated.is_empty() {
         let names: Vec<_> = violated.iter().map(ToString::to_string).collect();
-        bail!("violated in the replay: {}", names.join(", "));
+        bail!("the replay violates {}", names.join(", "));
     }
     let size = format!("{} MiB, {choices} choices", bytes >> 20);
     if form == Form::Nothing {
         return Ok(size);
     }
-    match judge_trace(text.as_slice()).context("cannot check the trace of the nodes")? {
+    match judge_trace(text.as_slice()).context("cannot check the nodes' trace")? {
         TraceVerdict::Forbidden { line, what } => bail!("{TRACE}, line {line}: {what}"),
-        TraceVerdict::Allowed { lines, .. } => Ok(format!("{size}, {lines} steps of Lamport's specification")),
+        TraceVerdict::Allowed { lines, .. } => Ok(format!("{size}, {lines} steps allowed by Lamport's specification")),
     }
 }
 
@@ -119,12 +126,15 @@ fn source(flags: &TraceCommand) -> Result<Source, String> {
     let mut runs = Vec::new();
     for path in &flags.files {
         let said = |error: &dyn std::fmt::Display| format!("{}: {error}", path.display());
-        if is_script(path).map_err(|error| said(&error))? {
-            let text = read_file(path, MAX_TEXT).map_err(|error| said(&error))?;
+        let cannot_read = |error: std::io::Error| format!("cannot read {}: {error}", path.display());
+        if is_script(path).map_err(cannot_read)? {
+            let text = read_file(path, MAX_TEXT).map_err(cannot_read)?;
             let script =
                 Script::parse(&text).map_err(|error| said(&format!("neither a recorded run nor a script: {error}")))?;
-            return if 1 < flags.files.len() || flags.first.is_some() {
-                Err(said(&"a script must be the only file, and --steps works only with recorded runs"))
+            return if 1 < flags.files.len() {
+                Err(said(&"a script must be the only input file"))
+            } else if flags.first.is_some() {
+                Err(said(&"--steps works only with recorded runs, but this file is a script"))
             } else if script.has_commands() {
                 Ok(Source::Script(script))
             } else {
@@ -132,9 +142,9 @@ fn source(flags: &TraceCommand) -> Result<Source, String> {
             };
         }
         if flags.correct {
-            return Err(said(&"--correct works only with a script"));
+            return Err(said(&"--correct works only with a script, but this file is a recorded run"));
         }
-        let file = File::open(path).map_err(|error| said(&error))?;
+        let file = File::open(path).map_err(cannot_read)?;
         runs.push(Run::read(BufReader::new(file)).map_err(|error| said(&error))?);
     }
     Ok(Source::Runs(runs))
@@ -147,8 +157,8 @@ fn is_script(path: &Path) -> std::io::Result<bool> {
 }
 
 /// The message for a drawing that is too long. Mermaid would show an error instead of it.
-const TOO_LONG: &str = "Mermaid draws at most 50,000 characters, and this drawing is longer. Use --steps to draw only the \
-     beginning of a recorded run, use --format svg, or raise `maxTextSize` in the configuration of Mermaid";
+const TOO_LONG: &str = "Mermaid renders at most 50,000 characters, and this diagram is longer\nhelp: use --format svg, \
+    use --steps to draw only the start of a recorded run, or raise `maxTextSize` in Mermaid's configuration";
 /// The maximum number of nodes whose quorums are listed: see `Trace::with_quorums`.
 const MOST_LISTED: usize = 16;
 
@@ -240,7 +250,8 @@ impl Make<'_> {
             Source::Script(script) => {
                 let corrected = self.correct.then(|| script.corrected(fresh()));
                 let script = corrected.as_ref().unwrap_or(script);
-                let replayed = script.replay_judged(fresh(), &kind.judged, watch)?;
+                let replayed = script.replay_judged(fresh(), &kind.judged, watch);
+                let replayed = replayed.map_err(|error| naming_the_command(script, error))?;
                 let violated = replayed.violated.iter().map(|(invariant, _)| *invariant).collect();
                 return Ok(Made { text: replayed.text.into(), choices: None, violated });
             }
@@ -254,10 +265,10 @@ impl Make<'_> {
             let header = Header { expect: violated.first().copied(), ..self.header.clone() };
             let bare = write_path(&header, &self.about, fresh(), &replayed.choices);
             let script = Script::parse(&bare)
-                .context("the run is too long for a script: use --steps to replay only its first choices")?;
+                .context("cannot convert the run to a script (if it is too long, use --steps to shorten it)")?;
             let told = script.replay_judged(fresh(), &kind.judged, &mut ())?;
             if told.world != replayed.world {
-                bail!("the new script does not repeat the run: please report this bug");
+                bail!("the generated script doesn't reproduce the run\nnote: this is a bug, so please report it");
             }
             text = told.text;
         }

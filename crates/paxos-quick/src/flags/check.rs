@@ -118,7 +118,7 @@ impl Check {
             What::Raft(flags) => flags.setting("raft").map(drop),
             What::Epaxos(flags) => flags.setting().map(drop),
             What::Claims(flags) if flags.state_file.is_some() && flags.names.len() != 1 => {
-                Err("--state-file works with one search only: name one claim".to_owned())
+                Err("--state-file can hold only one search\nhelp: specify exactly one claim".to_owned())
             }
             What::Claims(_) | What::Lamport(_) | What::Members(_) => Ok(()),
         }
@@ -155,7 +155,7 @@ impl Basic {
         let usual = if protocol == "fast" { Rule::Fast } else { Rule::Majority };
         let setting = self.search.setting(self.acceptors, usual)?;
         if self.proposers > self.acceptors {
-            return Err("--proposers must not be larger than --nodes: each proposer is one of these nodes".to_owned());
+            return Err("--proposers must not be larger than --nodes, because each proposer is a node".to_owned());
         }
         names::check_protocol(self.mutant, protocol)?;
         Ok(setting)
@@ -198,11 +198,11 @@ impl Multi {
         let setting = self.search.setting(self.nodes, Rule::Majority)?;
         names::check_protocol(self.mutant, protocol)?;
         if 0 < self.losses && protocol != "multi" {
-            let title = if protocol == "raft" { "Raft" } else { "the small log" };
-            return Err(format!("{title} has no recovery rule for a lost disk: leave out --losses"));
+            let title = if protocol == "raft" { "Raft" } else { "paxos-small" };
+            return Err(format!("{title} can't recover from a lost disk\nhelp: remove --losses"));
         }
         if self.leaders > self.nodes {
-            return Err("--leaders must not be larger than --nodes: each leader is one of the nodes".to_owned());
+            return Err("--leaders must not be larger than --nodes, because each leader is a node".to_owned());
         }
         Ok(setting)
     }
@@ -240,7 +240,8 @@ pub struct Search {
     #[command(flatten)]
     pub threads: Threads,
     /// Save the search's progress to this file, and resume from it if it exists. If the search is interrupted by
-    /// Ctrl-C, killed or stopped by a limit, run the same command to resume it. The file takes 14 bytes per state
+    /// Ctrl-C or killed, run the same command to resume it. If it reached a limit, also raise that limit. The file
+    /// takes 14 bytes per state
     #[arg(long, value_name = "FILE")]
     pub state_file: Option<PathBuf>,
     /// Save the counterexample to this file, as a script for `cargo paxos run` and `cargo paxos play` [default:

@@ -93,7 +93,7 @@ pub struct Basic {
 impl Basic {
     fn check(&self, protocol: &str) -> Result<(), String> {
         if self.proposers > self.options.nodes {
-            return Err("--proposers must not be larger than --nodes: each proposer is one of the nodes".to_owned());
+            return Err("--proposers must not be larger than --nodes, because each proposer is a node".to_owned());
         }
         self.options.check(self.mutant, protocol)
     }
@@ -207,7 +207,7 @@ Examples:
   cargo paxos sim kv --seed 1 --runs 50 --trace t.ndjson && cargo paxos judge t.ndjson
 
 Three to five clients issue appends, puts, compare-and-swaps, deletes and reads. Each client has its own session and \
-retries a request on another node if it gets no reply. Meanwhile, messages are lost, duplicated and delayed, links \
+retries a request on another node if it gets no response. Meanwhile, messages are lost, duplicated and delayed, links \
 are cut, nodes pause and crash, and disks fail. Then all faults stop, and the store must become available again. The \
 client history must be linearizable, and nodes that have applied the same slots must have the same state.
 
@@ -251,5 +251,8 @@ fn check_runs(first: u64, runs: u64, has_trace: bool, protocol: &str) -> Result<
     if has_trace && !has_traces(protocol) {
         return Err(NO_PAXOS.to_owned());
     }
-    first.checked_add(runs).map(drop).ok_or_else(|| "--seed plus --runs is too large: use a smaller seed".to_owned())
+    first
+        .checked_add(runs)
+        .map(drop)
+        .ok_or_else(|| "--seed plus --runs is too large\nhelp: use a smaller seed".to_owned())
 }

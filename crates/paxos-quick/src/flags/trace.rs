@@ -35,9 +35,9 @@ pub fn has_traces(protocol: &str) -> bool {
 }
 
 /// The error message for a protocol without traces.
-pub const NO_PAXOS: &str = "a trace is checked against the specification of Paxos, which does not allow every run of \
-     Raft, Fast Paxos, CASPaxos, Egalitarian Paxos or a log without a leader. Runs of these protocols, and of the small log, are \
-     checked by the invariants only";
+pub const NO_PAXOS: &str = "traces are available only for the protocols basic, multi and kv\nnote: a trace is checked \
+    against the specification of Paxos, which does not allow every run of Raft, Fast Paxos, CASPaxos, Egalitarian \
+    Paxos or a leaderless log. Runs of those protocols and of paxos-small are checked only against the invariants";
 
 /// Replay a recorded run, check it and convert it to another format
 #[derive(Args)]

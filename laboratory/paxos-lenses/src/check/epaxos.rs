@@ -30,9 +30,8 @@ pub(super) fn run(flags: &Epaxos) -> anyhow::Result<ExitCode> {
         let request = words.parse().map_err(|error| invalid(format_args!("--request: {error}")))?;
         let owner = if let Request::Recover(command) = &request { command.owner } else { *id };
         if let Some(node) = [*id, owner].into_iter().find(|node| !setting.quorums.members().contains(*node)) {
-            return Err(
-                invalid(format_args!("--request: there is no node {node}. c2.1 is the second command of n1")).into()
-            );
+            let note = "in a command ID, the node comes last, so c2.1 is n1's second command";
+            return Err(invalid(format_args!("--request: there is no node {node}\nnote: {note}")).into());
         }
         requests.push((*id, request));
     }
@@ -51,7 +50,7 @@ fn read(file: &Path) -> Result<(Script, Option<Mutant>, Options), String> {
     let script = Script::parse(&text).map_err(|error| error.to_string())?.before(usize::MAX);
     let mutant = script.header.mutant.as_deref().map(str::parse::<Mutant>).transpose()?;
     if script.header.protocol != "epaxos" || mutant.is_some_and(|mutant| mutant.protocol() != "epaxos") {
-        return Err("expected a script with `protocol epaxos`, and without a mutant of another protocol".to_owned());
+        return Err("the script must use `protocol epaxos`, and any mutant must be an EPaxos mutant".to_owned());
     }
     let options = acceptors(&script.header).and_then(|_| Options::of(&script.header))?;
     Ok((script, mutant, options))

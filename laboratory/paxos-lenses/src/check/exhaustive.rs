@@ -1,16 +1,18 @@
 //! Searches all runs of one protocol, and prints the limits and the verdict.
 
-use std::{fmt::Display, process::ExitCode, str::FromStr};
+use std::{fmt::Display, process::ExitCode, str::FromStr, sync::atomic::Ordering};
 
 use paxos_catalogue::{Decision, Graph, Log, Make, Subject, Visitor};
-use paxos_check::{Limits, Report, Verdict, check, check_with_file};
+use paxos_check::{Limits, Progress, Report, Verdict, check, check_with_file};
 use paxos_messages::{multi, single};
 use paxos_mutants::Mutant;
 use paxos_process::Value;
 use paxos_quick::{
+    checks::counted,
     flags::check::{Own, Search},
     output::{UNDECIDED, grouped, invalid, say},
     progress,
+    replay::note_on,
 };
 use paxos_sim::{Bounds, Header, Invariant, Loopback, Script, Setting, World, write_path};
 use serde_json::json;
@@ -89,7 +91,7 @@ impl<Q: Value + Display + FromStr<Err: Display> + Send + Sync> Searching<'_, Q> 
                 let (options, expect) =
                     (self.from.as_ref().map(|from| from.header.options.clone()).unwrap_or_default(), Some(*invariant));
                 let header = Header { protocol, quorums, disk, loopback, mutant, options, expect };
-                let about = format!("A shortest run that violates {invariant}: {} choices.", path.len());
+                let about = format!("A shortest run that violates {invariant}: {}.", counted(path.len(), "choice"));
                 // The commands of the first script come between the head and the choices that were found.
                 let first = self.from.iter().flat_map(|from| from.texts().1).map(|command| format!("{command}\n"));
                 let text = write_path(&header, &about, world, path).replacen(
@@ -102,7 +104,7 @@ impl<Q: Value + Display + FromStr<Err: Display> + Send + Sync> Searching<'_, Q> 
             Verdict::Holds => (None, 0),
             Verdict::NotExhaustive => (None, UNDECIDED),
         };
-        self.print(&report, script.as_deref());
+        self.print(&report, &limits, script.as_deref());
         if let Some(script) = script {
             let default = format!("{}.script", mutant.map_or(*name, |mutant| mutant.name()));
             search::save(&script, flags.save.as_deref(), &default, flags.json)?;
@@ -110,34 +112,28 @@ impl<Q: Value + Display + FromStr<Err: Display> + Send + Sync> Searching<'_, Q> 
         Ok(ExitCode::from(code))
     }
 
-    fn print<C>(&self, report: &Report<C>, script: Option<&str>) {
+    fn print<C>(&self, report: &Report<C>, limits: &Limits, script: Option<&str>) {
         let (flags, progress) = (self.search, &report.progress);
         let own = if self.setting.loopback == Loopback::AtOnce { Own::AtOnce } else { Own::InFlight };
         let (verdict, invariant, length, text) = match &report.verdict {
             Verdict::Violated { invariant, path } => {
-                let text = format!("violated: {invariant}, after {} choices", path.len());
+                let choices = counted(path.len(), "choice");
+                let text = format!("violated: {invariant}, after {choices}\n{}", note_on(*invariant));
                 ("violated", Some(invariant.name()), Some(path.len()), text)
             }
             Verdict::Holds => {
                 let only = match own {
-                    Own::InFlight => "",
+                    Own::InFlight => String::new(),
                     Own::AtOnce if self.from.is_some() => {
-                        " in which a node receives its own messages at once, as the line `loopback` of the script says"
+                        format!("\n{AT_ONCE}, as the script's `loopback` line specifies")
                     }
-                    Own::AtOnce => {
-                        " in which a node receives its own messages at once; use --own in-flight to search all other \
-                         runs too"
-                    }
+                    Own::AtOnce => format!("\n{AT_ONCE}\nhelp: use --own in-flight to search the other runs too"),
                 };
-                ("holds", None, None, format!("holds: in every run within these bounds{only}"))
+                let which = if flags.invariants.is_empty() { "an invariant" } else { "an invariant that you selected" };
+                ("holds", None, None, format!("holds: no run within these bounds violates {which}{only}"))
             }
             Verdict::NotExhaustive => {
-                let more = if flags.state_file.is_some() { "; the same command continues this search" } else { "" };
-                let text = format!(
-                    "not exhaustive: no violation was found, but the search was stopped or reached a limit before it \
-                     had covered all runs; try --max-states, --max-memory, another --steps, or smaller bounds{more}"
-                );
-                ("not exhaustive", None, None, text)
+                ("not exhaustive", None, None, not_exhaustive(progress, limits, flags.state_file.is_some()))
             }
         };
         if flags.json {
@@ -169,5 +165,60 @@ impl<Q: Value + Display + FromStr<Err: Display> + Send + Sync> Searching<'_, Q> 
             progress.collision_chance()
         ));
         say(text);
+    }
+}
+
+const AT_ONCE: &str = "note: the search covered only runs in which a node receives its own messages immediately";
+
+/// The verdict of a search that ended early: what ended it, and how to get further.
+fn not_exhaustive(progress: &Progress, limits: &Limits, has_file: bool) -> String {
+    let (why, help) = if limits.states <= progress.states {
+        ("reached its limit on the number of states", "raise --max-states, or use smaller bounds")
+    } else if limits.depth <= progress.depth {
+        ("reached its limit on the length of a run", "raise or remove --steps to search longer runs")
+    } else if !limits.stop.load(Ordering::Relaxed) {
+        ("reached its memory limit", "raise --max-memory, or use smaller bounds")
+    } else if has_file {
+        ("was interrupted", "run the same command to continue")
+    } else {
+        ("was interrupted", "use --state-file FILE to make a search resumable")
+    };
+    let saved = if has_file { "\nnote: a search with the same bounds will resume from the state file" } else { "" };
+    format!(
+        "not exhaustive: no violation was found, but the search {why} before it had covered every run\nhelp: \
+         {help}{saved}"
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use super::*;
+
+    #[test]
+    fn an_incomplete_search_names_the_limit_that_ended_it() {
+        let elapsed = Duration::ZERO;
+        let progress = Progress {
+            states: 9,
+            choices: 9,
+            depth: 3,
+            frontier: 1,
+            bytes: 99,
+            resident: None,
+            elapsed,
+            file_bytes: None,
+        };
+        let interrupted = Limits::default();
+        interrupted.stop.store(true, Ordering::Relaxed);
+        for (limits, help) in [
+            (Limits { states: 9, ..Limits::default() }, "help: raise --max-states"),
+            (Limits { depth: 3, ..Limits::default() }, "help: raise or remove --steps"),
+            (Limits { bytes: 99, ..Limits::default() }, "help: raise --max-memory"),
+            (interrupted, "help: run the same command"),
+        ] {
+            let text = not_exhaustive(&progress, &limits, true);
+            assert!(text.contains(help), "{text}");
+        }
     }
 }

@@ -30,7 +30,8 @@ pub(super) fn lamport(flags: &Lamport) -> ExitCode {
             "known_states": states, "known_depth": depth,
         }));
         text += &format!(
-            "3 acceptors, 2 values, ballots 0..{}: {}{} states, depth {} (TLC on Paxos.tla: {}, {depth})\n",
+            "3 acceptors, 2 values, ballots 0 to {}: {}{} states, depth {} (TLC on Paxos.tla: {} states, depth \
+             {depth})\n",
             ballots - 1,
             if counted.states > states + TOO_MANY { "more than " } else { "" },
             grouped(counted.states),
@@ -39,7 +40,7 @@ pub(super) fn lamport(flags: &Lamport) -> ExitCode {
         );
     }
     text += if same {
-        "same result as TLC"
+        "same result as TLC, the model checker for Lamport's specification"
     } else {
         "DIFFERENT from TLC: these rules do not match Lamport's specification"
     };
@@ -68,7 +69,7 @@ pub(super) fn members(flags: &Members) -> ExitCode {
         "states": states, "depth": depth, "holds": holds, "run": run,
     });
     let searched = format!(
-        "{servers} servers, {terms} terms, logs of up to {length} entries: {} states, depth {depth}",
+        "{servers} nodes, {terms} terms, logs of up to {length} entries: {} states, depth {depth}",
         grouped(states)
     );
     let verdict = if holds {
@@ -116,8 +117,8 @@ pub(super) fn claims(flags: &Claims) -> anyhow::Result<ExitCode> {
     if flags.json {
         say(json!({"as_claimed": !differs && !undecided, "claims": rows}));
     } else if !flags.markdown {
-        say("* only runs in which a node receives its own messages at once");
-        say(format_args!("To check one claim again: {} check claims NAME", called()));
+        say("* covers only runs in which a node receives its own messages immediately");
+        say(format_args!("To rerun a single search: {} check claims NAME", called()));
     }
     Ok(match (differs, undecided) {
         (true, _) => ExitCode::from(1),
@@ -144,8 +145,8 @@ fn row(flags: &Claims, claim: &Claim, progress: &Progress, kept: Option<bool>) -
     let verdict = match (kept, claim.depth) {
         (Some(true), None) => "holds".to_owned(),
         (Some(true), Some(depth)) => format!("holds in runs of up to {depth} choices"),
-        (Some(false), _) => format!("NOT as claimed: the claim is {} states and no violation", grouped(claim.states)),
-        (None, _) => "undecided: stopped, or a limit was reached".to_owned(),
+        (Some(false), _) => format!("NOT as claimed: expected {} states and no violation", grouped(claim.states)),
+        (None, _) => "undecided: the search was interrupted or reached a limit".to_owned(),
     };
     let (what, states, seconds) = (claim.what, grouped(progress.states), progress.elapsed.as_secs_f64());
     let (depth, mebibytes) = (progress.depth, progress.bytes.div_ceil(1 << 20));
@@ -181,8 +182,9 @@ fn update(file: &Path, claim: &Claim, progress: &Progress) -> anyhow::Result<()>
     let text = fs::read_to_string(file).with_context(|| format!("cannot read {shown}"))?;
     let last = format!("| `{}` |", claim.name);
     let row = text.lines().find(|line| line.starts_with("| ") && line.ends_with(&last));
-    let row = row
-        .with_context(|| format!("{shown} has no row that ends with {last}: add one, and this command fills it in"))?;
+    let row = row.with_context(|| {
+        format!("cannot find this claim's row in {shown}\nhelp: add a table row that ends with {last} and try again")
+    })?;
     let text = text.replace(row, &markdown(claim, progress));
     fs::write(file, text).with_context(|| format!("cannot write {shown}"))
 }

@@ -4,6 +4,7 @@
 use std::process::ExitCode;
 
 use paxos_quick::{
+    checks::counted,
     flags::sim::Kv,
     output::{UNDECIDED, called, say},
     progress,
@@ -48,16 +49,16 @@ fn report(flags: &Kv, total: &Total) -> u8 {
             ("violated", 1, text)
         }
         None if runs < *wanted => {
-            ("stopped", UNDECIDED, format!("stopped after {runs} of {wanted} runs, without a violation"))
+            ("stopped", UNDECIDED, format!("stopped after {runs} of {wanted} runs: no violation was found"))
         }
         None if 0 < undecided => {
-            let text =
-                format!("no violation found, but the client histories of {undecided} runs were too hard to check");
+            let runs = counted(undecided, "run");
+            let text = format!("undecided: no violation was found, but the history was too hard to check in {runs}");
             ("undecided", UNDECIDED, text)
         }
         None => {
-            let text = "held: every invariant, after every choice; every cluster recovered; every client history is \
-                        linearizable";
+            let text = "held: every invariant was satisfied after every choice, every cluster recovered, and every \
+                        client history is linearizable";
             ("held", 0, text.to_owned())
         }
     };
@@ -74,13 +75,21 @@ fn report(flags: &Kv, total: &Total) -> u8 {
         return code;
     }
     say(format_args!(
-        "{runs} runs from seed {seed}: {answered} operations answered, {refused} refused, {unknown} with an unknown \
-         outcome; {asked_again} requests sent again, {twice} commands twice in the log, {expired} sessions expired"
+        "{} from seed {seed}: {} completed, {refused} rejected, {unknown} with an unknown outcome; {} retried, {} \
+         duplicated in the log, {} expired",
+        counted(runs, "run"),
+        counted(answered, "operation"),
+        counted(asked_again, "request"),
+        counted(twice, "command"),
+        counted(expired, "session")
     ));
     say(format_args!(
-        "{} choices, {} messages delivered, {lost} lost, {copied} duplicated, {crashed} crashes, {replaced} disks \
-         replaced, {restored} snapshots installed",
-        counts.choices, counts.delivered
+        "{}: {} delivered, {lost} lost, {copied} duplicated, {}, {} replaced, {} installed",
+        counted(counts.choices, "choice"),
+        counted(counts.delivered, "message"),
+        counted(crashed, "crash"),
+        counted(replaced, "disk"),
+        counted(restored, "snapshot")
     ));
     say(text);
     code

@@ -65,11 +65,11 @@ impl Epaxos {
         Protocol::Epaxos.entry().allows(self.search.quorums.unwrap_or(Rule::Majority))?;
         names::check_protocol(self.mutant, "epaxos")?;
         if self.nodes < self.commands {
-            return Err("--commands must not be larger than --nodes: for more commands, add --request".to_owned());
+            return Err("--commands must not be larger than --nodes\nhelp: add more commands with --request".to_owned());
         }
         if self.commands < self.recoveries {
             return Err(
-                "--recoveries must not be larger than --commands: for more recoveries, add --request".to_owned()
+                "--recoveries must not be larger than --commands\nhelp: add more recoveries with --request".to_owned()
             );
         }
         self.search.setting(self.nodes, Rule::Majority)
