@@ -28,12 +28,16 @@ fn main() -> ExitCode {
     let pairs = Mutant::all().filter(asked).flat_map(|mutant| layers.map(|layer| (mutant, layer)));
     let pairs: Vec<_> = pairs.filter(|(mutant, layer)| layer.blind_to(*mutant).is_none()).collect();
     let (never, mut rare) = (AtomicBool::new(false), 0);
+    println!("{:<5} {:<16} {:>14} {:<9} {:>8}  first seeds and last failure", "", "layer", "failing seeds", "", "time");
     let print = |(line, is_rare): (String, bool)| {
         println!("{line}");
         rare += usize::from(is_rare);
     };
     thread::scope(|scope| in_order(scope, &pairs, &never, |(mutant, layer)| count(*mutant, *layer), print));
-    println!("{rare} of {} that must die do so in fewer than {ENOUGH} of the seeds of the tests", pairs.len());
+    println!(
+        "{rare} of {} rows are RARE: the layer must catch the mutant, but fewer than {ENOUGH} seeds do",
+        pairs.len()
+    );
     ExitCode::from(u8::from(0 < rare))
 }
 
@@ -46,7 +50,7 @@ fn count(mutant: Mutant, layer: Layer) -> (String, bool) {
     let (must, is_rare) = match mutant.must_die_by(layer) {
         true if seeds.len() < ENOUGH => ("RARE", true),
         true => ("", false),
-        false => ("may live", false),
+        false => ("may miss", false),
     };
     let first = seeds.iter().take(5).map(u64::to_string).collect::<Vec<_>>().join(" ");
     let many = if seeds.len() == MANY { format!("{MANY} by {}", seeds[MANY - 1]) } else { seeds.len().to_string() };

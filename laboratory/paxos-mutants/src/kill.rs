@@ -101,7 +101,7 @@ impl Visitor<char> for Searching<'_> {
 
     /// Without this method, the checker would be compiled for six stores, also into the page of the book.
     fn store<P: StoreNode>(self, _: impl Make<P>) -> Found {
-        panic!("a scenario names a protocol, and not a store")
+        panic!("a scenario must specify a protocol, not a store")
     }
 
     fn any<P: Subject>(self, make: impl Make<P>) -> Found {

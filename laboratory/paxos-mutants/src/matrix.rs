@@ -44,22 +44,49 @@ impl Layer {
         }
     }
 
-    /// The reason why this layer cannot see `mutant`. `None` if it can.
+    /// The reason why this layer cannot see `mutant`, as `paxos mutants --json` reports it. `None` if it can.
     #[must_use]
     pub fn blind_to(self, mutant: Mutant) -> Option<&'static str> {
+        self.blindness(mutant).map(|[json, _]| json)
+    }
+
+    /// The same reason, worded for a reader.
+    #[must_use]
+    pub fn why_blind(self, mutant: Mutant) -> Option<&'static str> {
+        self.blindness(mutant).map(|[_, shown]| shown)
+    }
+
+    fn blindness(self, mutant: Mutant) -> Option<[&'static str; 2]> {
         let why = match (self, mutant.home()) {
-            (Self::Checker, Home::Story(..)) => "its shortest run is too long: there are too many runs of this length",
-            (Self::Linearizability, _) if mutant.changes_members() => "the members of this store do not change",
+            (Self::Checker, Home::Story(..)) => [
+                "its shortest run is too long: there are too many runs of this length",
+                "exposing it takes a long run, and there are too many runs of that length to search",
+            ],
+            (Self::Linearizability, _) if mutant.changes_members() => [
+                "the members of this store do not change",
+                "it only appears during a membership change, and these runs don't have any",
+            ],
             (Self::Simulation, Home::Clients) if mutant == Mutant::S2 => return None, // the states of its nodes differ
-            (Self::Checker | Self::Simulation, Home::Clients) => "the invariants do not check the answers to clients",
-            (Self::Checker | Self::Linearizability, Home::Clocks(_)) => {
-                "a lease needs clocks, and these runs have none"
-            }
-            (Self::Checker, Home::Time(_)) => "no message is wrong, and an endless run has no last state",
-            (Self::Linearizability, Home::Disk) => {
-                "one node and its disk have no clients; L1 shows the effect on clients"
-            }
-            (Self::Linearizability, Home::Time(_)) => "a client that waits has not received a wrong answer",
+            (Self::Checker | Self::Simulation, Home::Clients) => [
+                "the invariants do not check the answers to clients",
+                "the invariants don't cover the responses to clients",
+            ],
+            (Self::Checker | Self::Linearizability, Home::Clocks(_)) => [
+                "a lease needs clocks, and these runs have none",
+                "leases depend on clocks, which these runs don't model",
+            ],
+            (Self::Checker, Home::Time(_)) => [
+                "no message is wrong, and an endless run has no last state",
+                "it only prevents progress, so no reachable state violates an invariant",
+            ],
+            (Self::Linearizability, Home::Disk) => [
+                "one node and its disk have no clients; L1 shows the effect on clients",
+                "these runs have one node and its disk but no clients (mutant L1 shows the effect on clients)",
+            ],
+            (Self::Linearizability, Home::Time(_)) => [
+                "a client that waits has not received a wrong answer",
+                "it only prevents progress, so clients wait but never get a wrong response",
+            ],
             _ => return None,
         };
         Some(why)
@@ -72,7 +99,8 @@ impl fmt::Display for Layer {
     }
 }
 
-/// The result of a layer for one mutant.
+/// The result of a layer for one mutant. `paxos mutants --json` prints these texts, so their wording is fixed.
+/// `mutants/words.rs` in `paxos-play` rewords them for the tables.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Outcome {
     /// The layer kills the mutant in this way.
@@ -97,17 +125,6 @@ impl Outcome {
     #[must_use]
     pub const fn is_dead(&self) -> bool {
         matches!(self, Self::Dies(_))
-    }
-}
-
-/// Displays the way in which the mutant dies, `survives`, or `-`.
-impl fmt::Display for Outcome {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Dies(how) => f.pad(how),
-            Self::Survives(_) => f.pad("survives"),
-            Self::Blind(_) => f.pad("-"),
-        }
     }
 }
 
@@ -233,7 +250,7 @@ const DEPTH: usize = 7;
 /// Tests the correct replicas with `layer`. Returns a line for each failure, so the result must be empty.
 #[must_use]
 pub fn put_references(layer: Layer, effort: Effort) -> Vec<String> {
-    unless_stopped(|| references(layer, effort)).unwrap_or_else(|words| vec![format!("the node stops: {words}")])
+    unless_stopped(|| references(layer, effort)).unwrap_or_else(|words| vec![format!("a node panics: {words}")])
 }
 
 fn references(layer: Layer, effort: Effort) -> Vec<String> {
@@ -246,7 +263,10 @@ fn references(layer: Layer, effort: Effort) -> Vec<String> {
         }
         // The scenarios of the mutants are not searched here. The function `spare` does this, because it needs the
         // lengths of the counterexamples.
-        Layer::Checker => dead.extend(search_store(None, DEPTH).0.map(|path| format!("a disk loses data: {path:?}"))),
+        Layer::Checker => dead.extend(search_store(None, DEPTH).0.map(|path| {
+            let steps: Vec<String> = path.iter().map(ToString::to_string).collect();
+            format!("a node loses data from its disk after these steps: {}", steps.join(", "))
+        })),
         // Mutants with the same cluster have the same correct replica, which is tested once. The mutants of the store
         // are skipped in the layer with clients: there, the mutants of Multi-Paxos already use the same store.
         Layer::Simulation | Layer::Linearizability => {

@@ -162,14 +162,20 @@ impl Scenario {
     }
 }
 
-/// Displayed as `basic, 3 nodes, 2 requests, 0 timers, 0 duplicates, 1 crashes`.
+/// Displayed as `basic, 3 nodes, 2 requests, 0 timers, 0 duplicates, 1 crash`.
 impl Display for Scenario {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { protocol, nodes, fires, duplicates, .. } = self;
         let (requests, crashes) = (self.requests.len(), u8::from(self.crash != Crash::Never));
-        write!(
-            f,
-            "{protocol}, {nodes} nodes, {requests} requests, {fires} timers, {duplicates} duplicates, {crashes} crashes"
-        )
+        write!(f, "{protocol}, {nodes} nodes")?;
+        for (count, one, several) in [
+            (requests, "request", "requests"),
+            (usize::from(*fires), "timer", "timers"),
+            (usize::from(*duplicates), "duplicate", "duplicates"),
+            (usize::from(crashes), "crash", "crashes"),
+        ] {
+            write!(f, ", {count} {}", if count == 1 { one } else { several })?;
+        }
+        Ok(())
     }
 }

@@ -105,7 +105,7 @@ fn one_log<P: Subject>(seed: u64, scenario: &Scenario, world: &mut World<P>) -> 
             return violated;
         }
         for leader in leaders(world) {
-            let value = char::from_u32(u32::from('A') + turn).expect("a letter, or a sign that can be read");
+            let value = char::from_u32(u32::from('A') + turn).expect("60 turns should stay within ASCII");
             // If the seed is odd, reads are rare. In every third seed, there are periods without proposals.
             let read = (seed.is_multiple_of(2) || turn % 5 == 4).then(|| parse_request(format_args!("read {turn}")));
             let proposed = (!seed.is_multiple_of(3) || turn % 9 < 4).then(|| P::wants(value));

@@ -1,4 +1,5 @@
-//! The golden scripts of the protocols, which show how the correct replica behaves. The output calls them stories.
+//! The golden scripts of the protocols, which show how the correct replica behaves. The text output calls them the
+//! regular test scripts, and the JSON output calls them stories.
 //!
 //! These scripts were not written for mutants. The tests of each protocol replay them and compare the results. If a
 //! mutant gives another result, these tests would also detect the same mistake in the real replica.
@@ -69,7 +70,7 @@ impl Visitor<String> for Replays<'_> {
     type Output = bool;
 
     fn any<P: Subject>(self, make: impl Make<P>) -> bool {
-        let script = Script::parse(self.0).expect("a script can be read");
+        let script = Script::parse(self.0).expect("a golden script should parse");
         let quorums = script.header.quorums;
         let world = || World::new(script.header.setting(), |id| make(id, quorums));
         let replayed = unless_stopped(|| script.replay(world(), &mut ()));

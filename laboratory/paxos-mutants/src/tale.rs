@@ -58,8 +58,7 @@ pub(crate) fn of_the_reference(mutant: Mutant) -> Option<String> {
         // The script of a mutant that prevents progress shows its mistake only at its end.
         Ok(Tale { shows: tale.shows.filter(|_| !matches!(mutant.home(), Home::Time(_))), ..tale })
     });
-    replayed
-        .map_or_else(|error: ScriptError| Some(format!("the script cannot be replayed: {error}")), |tale| tale.shows)
+    replayed.map_or_else(|error: ScriptError| Some(format!("cannot replay the script: {error}")), |tale| tale.shows)
 }
 
 fn disk(text: &str, wrong: Option<Mutant>) -> Result<Tale, ScriptError> {

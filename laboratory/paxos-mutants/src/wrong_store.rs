@@ -146,7 +146,8 @@ impl WrongStore {
             Happens::Accept(round, value) => self.hears(Message::Accept { ballot: ballot(round), value }, tell),
             Happens::Compact => {
                 let records = self.node.as_ref().map(Process::checkpoint).unwrap_or_default();
-                tell(format!("the log is {} records", records.len()));
+                let noun = if records.len() == 1 { "record" } else { "records" };
+                tell(format!("the log is replaced by a new file with {} {noun}", records.len()));
                 self.files.replace(records);
                 if rules::syncs_the_directory(self.wrong) {
                     self.files.sync_directory();
@@ -203,7 +204,7 @@ impl WrongStore {
 
     fn restart(&mut self, tell: &mut impl FnMut(String)) {
         let Some(records) = rules::recover(self.wrong, self.files.read()) else {
-            tell("does not start: its log is damaged".to_owned());
+            tell("does not start: its log is corrupt".to_owned());
             self.refuses = true;
             return;
         };
@@ -213,9 +214,10 @@ impl WrongStore {
         }
         let mut node = fresh();
         records.into_iter().for_each(|record| node.replay(record));
-        let promised = node.acceptor().promised().map_or_else(|| "nothing".to_owned(), |ballot| ballot.to_string());
-        let voted = node.acceptor().accepted().map_or_else(|| "no vote".to_owned(), |vote| format!("{}", vote.value));
-        tell(format!("remembers {promised}, {voted}"));
+        let promised = node.acceptor().promised().map(|ballot| format!("its promise for {ballot}"));
+        let voted = node.acceptor().accepted().map(|vote| format!("its vote for {}", vote.value));
+        let (promised, voted) = (promised.as_deref().unwrap_or("no promise"), voted.as_deref().unwrap_or("no vote"));
+        tell(format!("remembers {promised} and {voted}"));
         self.node = Some(node);
     }
 }

@@ -1,6 +1,7 @@
 //! `paxos mutants`: shows which layers of tests kill which mutants.
 
 mod single;
+mod words;
 
 use std::{
     panic,
@@ -20,7 +21,7 @@ use serde_json::json;
 
 /// The mutant with this name. A test checks that the laboratory has all mutants of the command line.
 pub fn mutant(named: Option<names::Mutant>) -> Option<Mutant> {
-    named.map(|named| named.name().parse().expect("a mutant of the laboratory"))
+    named.map(|named| named.name().parse().expect("every mutant on the command line should exist"))
 }
 
 /// A mutant, and its result in each layer.
@@ -108,19 +109,18 @@ fn row(flags: &Mutants, mutant: Mutant) -> Row {
 fn all(flags: &Mutants) -> anyhow::Result<ExitCode> {
     let layers = layers(flags);
     if !flags.json {
-        let heads: Vec<String> = layers.iter().map(|layer| cell(*layer, layer.name())).collect();
-        say(format!("{:<6} {}", "", heads.join("  ")).trim_end());
+        introduce(&layers);
     }
     let (stop, mutants) = (stop_on_interrupt()?, Mutant::all().collect::<Vec<_>>());
     // Text output shows its progress with each row. JSON output comes only at the end, so it needs a progress bar.
-    let bar = bar("killing", "mutants", mutants.len() as u64, !flags.json);
+    let bar = bar("testing", "mutants", mutants.len() as u64, !flags.json);
     let (mut rows, mut spared, mut dead) = (Vec::new(), Vec::new(), Vec::new());
     thread::scope(|scope| {
         let show = |row: Row| {
             bar.inc(1);
             if !flags.json {
-                let cells: Vec<String> =
-                    row.outcomes.iter().map(|(layer, outcome)| cell(*layer, &outcome.to_string())).collect();
+                let brief = |(layer, outcome): &(Layer, Outcome)| cell(*layer, &words::brief(*layer, outcome));
+                let cells: Vec<String> = row.outcomes.iter().map(brief).collect();
                 say(format!("{:<6} {}", row.mutant, cells.join("  ")).trim_end());
             }
             rows.push(row);
@@ -145,6 +145,18 @@ fn all(flags: &Mutants) -> anyhow::Result<ExitCode> {
     })
 }
 
+/// Prints the key to the matrix and its header. The key comes first because the rows take minutes to appear.
+fn introduce(layers: &[Layer]) {
+    say("Each row is a mutant, a version of a protocol with one deliberate bug. Each column is a layer of tests, and");
+    say("each cell shows how that layer caught the bug:\n");
+    for layer in layers {
+        say(format_args!("  {layer:<16} {}", words::key(*layer)));
+    }
+    say("\n`missed` means that the layer could have caught the bug but didn't, and `n/a` that it can't see the bug.\n");
+    let heads: Vec<String> = layers.iter().map(|layer| cell(*layer, layer.name())).collect();
+    say(format!("mutant {}", heads.join("  ")).trim_end());
+}
+
 fn verdict(flags: &Mutants, rows: &[Row], stopped: bool, spared: &[Spared], dead: &[String]) {
     let killed = rows.iter().filter(|row| row.is_dead()).count();
     if flags.json {
@@ -159,45 +171,46 @@ fn verdict(flags: &Mutants, rows: &[Row], stopped: bool, spared: &[Spared], dead
     say("");
     if 0 < searched {
         say(format_args!(
-            "The references were searched to the depth at which the checker kills the mutants: {} states in {} \
-             simulated clusters",
+            "The model checker also searched the correct protocols to the depth at which it catches the mutants: {} \
+             states in {} simulated {}.",
             output::grouped(searched),
-            spared.len()
+            spared.len(),
+            if spared.len() == 1 { "cluster" } else { "clusters" }
         ));
     }
     for how in dead {
-        say(format_args!("A reference is KILLED: {how}"));
+        say(format_args!("A correct protocol FAILED a test: {how}"));
     }
     for row in rows.iter().filter(|row| !row.is_dead()) {
-        say(format_args!("{} SURVIVES a layer that must kill it", row.mutant));
+        say(format_args!("{} was MISSED by a layer that must catch it.", row.mutant));
     }
     if stopped {
         let all = Mutant::all().count();
         say(format_args!(
-            "Stopped after {} of {all} mutants: {killed} were killed. The same command starts from the beginning",
+            "Stopped after testing {} of {all} mutants and catching {killed}. Running the command again starts from \
+             the beginning.",
             rows.len()
         ));
     } else {
-        let references = if dead.is_empty() { "survive" } else { "DO NOT survive" };
-        say(format_args!("{killed} of {} mutants killed; the references {references}", rows.len()));
+        let passed = if dead.is_empty() { "passed" } else { "FAILED" };
+        say(format_args!(
+            "{killed} of {} mutants were caught by every layer that must catch them. The correct protocols {passed} \
+             the same tests.",
+            rows.len()
+        ));
     }
     let paxos = output::called();
-    say(format_args!(
-        "`-`: this layer cannot find the mistake; `{paxos} mutants S1` shows a reason. To see one mutant: {paxos} \
-         mutants M2"
-    ));
-    say("`2 of 7 stories`: 2 of the 7 golden scripts of the protocol also find the mistake, besides the mutant's own \
-         script");
+    say(format_args!("help: to see one mutant's bug and the reason for each result, run `{paxos} mutants M2`"));
 }
 
 /// A cell of the matrix with the width of its column.
 fn cell(layer: Layer, text: &str) -> String {
     let width = match layer {
         Layer::Unit => 48,
-        Layer::Script => 55,
+        Layer::Script => 58,
         Layer::Checker => 10,
-        Layer::Simulation => 31,
-        Layer::Linearizability => 23,
+        Layer::Simulation => 36,
+        Layer::Linearizability => 40,
     };
     let text: String = if text.chars().count() <= width {
         text.to_owned()

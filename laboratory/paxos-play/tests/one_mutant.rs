@@ -23,15 +23,31 @@ fn row(output: &str, layer: Layer) -> (&str, &str) {
     (verdict, details.trim_start())
 }
 
+fn numbers(text: &str) -> Vec<u64> {
+    text.split([' ', ':', '(']).filter_map(|word| word.parse().ok()).collect()
+}
+
 /// The number of seeds that a randomised layer ran, according to its row.
 fn seeds_run(details: &str) -> u64 {
-    let mut numbers = details.split([' ', ':']).filter_map(|word| word.parse::<u64>().ok());
-    let first = numbers.next().expect("a seed or a number of seeds");
+    let first = *numbers(details).first().expect("a seed or a number of seeds");
     match details {
         _ if details.contains("known seed") => 1,
-        _ if details.starts_with("seed ") => first + 1, // a search starts at seed 0
+        _ if details.contains("with seed ") => first + 1, // a search starts at seed 0
         _ => first,
     }
+}
+
+#[test]
+fn the_table_explains_each_result() {
+    let output = mutants("M2");
+    assert!(output.contains("\nlayer            result    details\n"), "{output}");
+    let script = "its own script violates Agreement at line 67; 0 of the 7 regular test scripts catch it";
+    assert_eq!(row(&output, Layer::Script), ("caught", script));
+    let checker = "the model checker finds a violation after 11 steps (replayed the stored counterexample)";
+    assert_eq!(row(&output, Layer::Checker), ("caught", checker));
+
+    let blind = "this layer can't see the bug: the invariants don't cover the responses to clients";
+    assert_eq!(row(&mutants("S1"), Layer::Checker), ("n/a", blind));
 }
 
 #[test]
@@ -62,12 +78,12 @@ fn no_mutant_needs_a_long_search() {
             let (verdict, details) = row(&output, layer);
             if mutant.must_die_by(layer) {
                 assert!(
-                    verdict == "dies" && details.contains("known seed"),
+                    verdict == "caught" && details.contains("known seed"),
                     "{mutant} {layer}: {details}\nhelp: to update seeds.txt, run \
                      `UPDATE_GOLDEN=1 cargo test --workspace --test matrix the_kill_matrix`"
                 );
             } else if layer.blind_to(mutant).is_none() {
-                assert!(verdict != "survives" && seeds_run(details) <= MAX_SEEDS, "{mutant} {layer}: {details}");
+                assert!(verdict != "missed" && seeds_run(details) <= MAX_SEEDS, "{mutant} {layer}: {details}");
             }
         }
     }
@@ -96,9 +112,10 @@ fn full_searches_find_the_runs_that_are_replayed() {
     for layer in [Layer::Checker, Layer::Simulation, Layer::Linearizability] {
         let searched = mutants(&format!("M7 --layer {layer}"));
         let (verdict, found) = row(&searched, layer);
-        assert_eq!(verdict, "dies");
+        assert_eq!(verdict, "caught");
         assert!(row(&replayed, layer).1.starts_with(&format!("{found} (")), "{found}: {replayed}");
-        assert_eq!(json["layers"][layer.name()]["by"], found);
+        let by = json["layers"][layer.name()]["by"].as_str().expect("a text");
+        assert!(!numbers(by).is_empty() && numbers(by) == numbers(found), "{by}: {found}");
     }
 
     // Only a search can provide these fields.

@@ -14,18 +14,20 @@ Examples:
   cargo paxos mutants --quick          use fewer seeds, as the project's own tests do
   cargo paxos run laboratory/paxos-mutants/scripts/M2.script
 
-A mutant is a variant of a protocol with one deliberately wrong rule. A layer of tests kills a mutant if it detects \
-the bug. The correct protocols serve as references and must survive every layer.
+A mutant is a variant of a protocol with one deliberately wrong rule. The tests form five layers, from unit tests to \
+linearizability checking, and the table shows which layers catch each mutant's bug. The correct protocols run through \
+the same layers and must pass them all. In the JSON output, a caught mutant is called killed, and a correct protocol a \
+reference.
 
 Producing the whole table takes several minutes. With --json, it is printed at the end. Ctrl-C stops the command and \
 prints the results so far.
 
 Testing a single mutant takes only a few seconds, because the command replays the counterexample and the seeds that \
-are known to kill it. A layer without a known seed tries the first few seeds and reports `undecided` if none of them \
-kills the mutant. With --layer or --json, the searches run in full, which can take many minutes.
+are known to catch it. A layer without a known seed tries the first few seeds and reports `undecided` if none of them \
+catches the bug. With --layer or --json, the searches run in full, which can take many minutes.
 
-Exit code: 0 every mutant was killed by all the layers that must detect it, and the references survived; 1 a mutant \
-survived or a reference was killed; 2 invalid arguments; 3 stopped before all tests had run.";
+Exit code: 0 every mutant was caught by all the layers that must catch it, and the correct protocols passed; 1 such a \
+layer missed a mutant or a correct protocol failed; 2 invalid arguments; 3 stopped before all tests had run.";
 
 /// Check that the tests catch every mutant, a variant of Paxos with one deliberate bug
 #[derive(Args)]
@@ -49,9 +51,9 @@ pub struct Mutants {
 pub enum Layer {
     /// Unit tests that check one rule by sending a few messages to one node
     Unit,
-    /// One saved run, replayed from its script
+    /// The mutant's own script and the protocol's regular test scripts
     Script,
-    /// All runs of a small simulated cluster
+    /// The model checker, which searches all runs of a small simulated cluster
     Checker,
     /// Random runs, in which all invariants must hold
     Simulation,

@@ -82,7 +82,12 @@ impl FromStr for Happens {
                 _ => return None,
             })
         };
-        parse().ok_or_else(|| format!("invalid command {line:?}"))
+        parse().ok_or_else(|| {
+            format!(
+                "invalid command {line:?}: expected `prepare ROUND`, `accept ROUND LETTER`, `damage POSITION`, \
+                 `compact`, `fail`, `stop`, `power-cut` or `restart`"
+            )
+        })
     }
 }
 
@@ -96,7 +101,7 @@ pub fn store_script(about: &str, wrong: Mutant, path: &[Happens]) -> String {
     let mut text: String = about.lines().map(|line| format!("# {line}").trim_end().to_owned() + "\n").collect();
     _ = writeln!(text, "protocol store\nmutant {wrong}\n");
     path.iter().for_each(|happens| _ = writeln!(text, "{happens}"));
-    play(&text, Some(wrong)).expect("the written script can be read").text
+    play(&text, Some(wrong)).expect("a generated script should parse").text
 }
 
 /// The events that are possible next. Each kind of event can happen twice, but a compaction, a failed sync and a

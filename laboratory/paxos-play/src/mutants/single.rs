@@ -20,7 +20,7 @@ use paxos_quick::{
 };
 use paxos_sim::Script;
 
-use super::{Row, effort, layers};
+use super::{Row, effort, layers, words};
 
 /// Lines of the form `MUTANT LAYER SEED`, with the first seed that kills the mutant in that layer.
 const KNOWN_SEEDS: &str = include_str!("../../../paxos-mutants/seeds.txt");
@@ -36,10 +36,11 @@ const REDRAW_INTERVAL: Duration = Duration::from_millis(500);
 pub(super) fn run(flags: &Mutants, mutant: Mutant) -> ExitCode {
     if !flags.json {
         say(mutant.script());
-        say(
-            "Each kind of test now runs with this mutant, which *dies* if the test finds its mistake. The *stories* are the\n\
-             scripts of the correct protocol.",
-        );
+        say(format_args!(
+            "The script above exposes the deliberate bug in mutant {mutant}. The table shows which kinds of test, \
+             called layers,\ncatch this bug.\n"
+        ));
+        say(format_args!("{:<16} {:<9} details", "layer", "result"));
     }
 
     let may_shorten = flags.layer.is_none() && !flags.json;
@@ -55,13 +56,13 @@ pub(super) fn run(flags: &Mutants, mutant: Mutant) -> ExitCode {
             suggested_layer = Some(layer);
         }
         if !flags.json {
-            let (verdict, details) = match &outcome {
-                Outcome::Dies(how) => ("dies", how.as_str()),
-                Outcome::Survives(bound) if is_shortened => ("undecided", bound.as_str()),
-                Outcome::Survives(bound) => ("survives", bound.as_str()),
-                Outcome::Blind(why) => ("-", *why),
+            let verdict = if is_shortened && !outcome.is_dead() { "undecided" } else { words::verdict(&outcome) };
+            let shortcut = match layer {
+                _ if !is_shortened || !mutant.must_die_by(layer) => "",
+                Layer::Checker => " (replayed the stored counterexample)",
+                _ => " (reran a known seed)",
             };
-            say(format_args!("{layer:<16} {verdict:<9} {details}"));
+            say(format_args!("{layer:<16} {verdict:<9} {}{shortcut}", words::details(mutant, layer, &outcome)));
         }
         row.outcomes.push((layer, outcome));
     }
@@ -101,14 +102,13 @@ fn replay_counterexample(mutant: Mutant) -> Option<Outcome> {
 
     let script = Script::parse(mutant.script()).ok()?;
     let (_, choices) = script.texts();
-    Some(Outcome::Dies(format!("{} choices (replayed the stored counterexample without searching)", choices.len())))
+    Some(Outcome::Dies(format!("{} choices", choices.len())))
 }
 
 fn rerun_known_seed(mutant: Mutant, layer: Layer) -> Option<Outcome> {
     let prefix = format!("{mutant} {layer} ");
     let seed = KNOWN_SEEDS.lines().find_map(|line| line.strip_prefix(&prefix)?.parse().ok())?;
-    let how = try_seed(seed, mutant, layer)?;
-    Some(Outcome::Dies(format!("{how} (reran this known seed without searching)")))
+    try_seed(seed, mutant, layer).map(Outcome::Dies)
 }
 
 fn sample(mutant: Mutant, layer: Layer, effort: Effort) -> Outcome {
