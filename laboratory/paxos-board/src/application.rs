@@ -13,7 +13,7 @@ use paxos_process::NodeId;
 
 use crate::{
     Call, Caller, Client,
-    words::{NO_OP, last},
+    words::{NO_OP, SKIPS, last},
 };
 
 pub(crate) use senders::{Progress, Sender};
@@ -106,10 +106,10 @@ impl Application {
     fn harm(&self, call: &Call, length_before: usize) -> Option<String> {
         let answer = call.answer.as_ref()?;
         if self.is_wrong(answer) {
-            return Some(format!("wrong: the log gives “{}”", self.correct.text));
+            return Some(format!("wrong: executing the log gives “{}”", self.correct.text));
         }
         let lacks = self.correct.text.get(answer.len()..length_before).filter(|it| call.is_read && !it.is_empty())?;
-        Some(format!("stale: it lacks “{}”", lacks.trim()))
+        Some(format!("stale: “{}” is missing", lacks.trim()))
     }
 
     fn last_command(&self, client: char) -> Option<String> {
@@ -158,7 +158,7 @@ impl Application {
         let mut sentence = None;
         for call in self.waiting(node).filter(|call| call.what == what && call.is_read == is_read) {
             call.answer = Some(answer.clone());
-            sentence = Some(format!("{node} answers {what} with “{answer}”."));
+            sentence = Some(format!("{node} responds to {what} with “{answer}”."));
         }
         sentence
     }
@@ -181,7 +181,10 @@ impl Application {
     /// A sentence about a delivered value, if the node must not execute it.
     pub(crate) fn why_it_skips(&self, node: NodeId, slot: Slot, value: &str) -> Option<String> {
         let (client, last) = self.copies.get(&node)?.repeats(value)?;
-        Some(format!("{node} has already executed command {last} of client {client}, so it skips {value} in {slot}."))
+        Some(format!(
+            "{node} has already executed command {last} of client {client}, so it {SKIPS} {value} in {slot} as a \
+             duplicate."
+        ))
     }
 
     pub(crate) fn install(&mut self, node: NodeId, upto: Slot) {
@@ -193,7 +196,7 @@ impl Application {
     /// A crash destroys the text, and the connections to the clients.
     pub(crate) fn crash(&mut self, node: NodeId) {
         self.copies.remove(&node);
-        self.waiting(node).for_each(|call| call.failure = Some(format!("no answer: {node} has crashed")));
+        self.waiting(node).for_each(|call| call.failure = Some(format!("no response: {node} crashed")));
     }
 }
 

@@ -151,39 +151,40 @@ impl Proposed {
         let Self { node, ballot, value, .. } = self;
         let Some(voted) = self.voted("has", "have") else {
             return format!(
-                "{node} has enough promises, and none of them reports a vote. So it proposes its own value: it asks all nodes \
-                 to vote for {value} in {ballot}."
+                "{node} has enough promises, and none of them reports a vote, so it is free to propose its own value. \
+                 It asks all nodes to vote for {value} in {ballot}."
             );
         };
         let why = match self.shows {
-            Shows::Chosen => "These votes have chosen it.".to_owned(),
-            Shows::Perhaps(others) if others.is_empty() => "It may already be chosen.".to_owned(),
+            Shows::Chosen => "Those votes form a quorum, so the value is already chosen.".to_owned(),
+            Shows::Perhaps(others) if others.is_empty() => "That value may already have been chosen.".to_owned(),
             Shows::Perhaps(others) => {
-                format!("It may already be chosen: {node} does not know the vote of {}.", list(others))
+                format!("That value may already have been chosen, since {node} can't tell how {} voted.", list(others))
             }
-            Shows::NotChosen => TOO_FEW.to_owned(),
+            Shows::NotChosen => NOT_CHOSEN.to_owned(),
         };
-        format!("{voted}. So {node} must propose {value} in {ballot}, and no other value. {why}")
+        format!("{voted}, so {node} must propose {value} in {ballot}. {why}")
     }
 
     /// Why the proposer has not proposed the value that a client wanted. `None` if no promise has reported a vote.
     pub(crate) fn result(&self, wanted: &str) -> Option<String> {
         let (Self { node, value, .. }, voted) = (self, self.voted("had", "had")?);
         let why = match (self.was_chosen, self.shows) {
-            (true, _) => format!("{value} was already chosen, and a chosen value never changes."),
-            (false, Shows::NotChosen) => TOO_FEW.to_owned(),
-            (false, _) => format!("{value} was not chosen yet, but {node} could not know this."),
+            (true, _) => "That value was already chosen, and a chosen value never changes.".to_owned(),
+            (false, Shows::NotChosen) => NOT_CHOSEN.to_owned(),
+            (false, _) => format!("That value had not been chosen yet, but {node} couldn't know that."),
         };
-        Some(format!("You asked {node} to propose {wanted}. But {voted}. So {node} had to propose {value}. {why}"))
+        Some(format!("You asked {node} to propose {wanted}, but {voted}, so {node} had to propose {value}. {why}"))
     }
 
     /// Names the nodes that have voted for the value before, as the beginning of a sentence.
     fn voted(&self, one: &str, several: &str) -> Option<String> {
         let (voters, ballot) = self.vote?;
         let verb = if voters.len() == 1 { one } else { several };
-        Some(format!("{} {verb} already voted for {}, in {ballot}", list(voters), self.value))
+        Some(format!("{} {verb} already voted for {} in {ballot}", list(voters), self.value))
     }
 }
 
 /// Why a proposer takes a reported value that cannot be chosen yet.
-const TOO_FEW: &str = "Here, too few nodes can have voted to choose it, but the rule does not count votes.";
+const NOT_CHOSEN: &str =
+    "That value can't have enough votes to be chosen yet, but the rule applies however few votes there are.";

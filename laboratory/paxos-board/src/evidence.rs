@@ -9,30 +9,30 @@ use paxos_sim::{History, Invariant};
 use crate::{
     Chosen, Evidence, Question,
     seen::{Decision, Decree, Proposal, Seen, Votes},
-    words::{list, names},
+    words::{joined, list, names},
 };
 
 /// What must always be true, in one sentence. A log makes a decision in each slot. With `promises_each_slot`, a promise
 /// is valid in one slot only.
 pub(crate) fn says(invariant: Invariant, is_log: bool, promises_each_slot: bool) -> String {
-    let slot = if is_log { " in one slot" } else { "" };
+    let slot = if is_log { " in the same slot" } else { "" };
     match invariant {
-        Invariant::Agreement => format!("Two different values are never chosen{slot}."),
-        Invariant::Validity if is_log => "Only a value of a client is chosen, or an empty one (no-op).".to_owned(),
-        Invariant::Validity => "Only a value that a client has proposed is chosen.".to_owned(),
-        Invariant::OnlyChosenIsLearned => "A node only learns a value that is chosen.".to_owned(),
+        Invariant::Agreement => format!("No two different values are ever chosen{slot}."),
+        Invariant::Validity if is_log => "Every chosen value is a client's value or a no-op.".to_owned(),
+        Invariant::Validity => "Every chosen value was proposed by a client.".to_owned(),
+        Invariant::OnlyChosenIsLearned => "A node learns a value only if that value is chosen.".to_owned(),
         Invariant::PromisesOnlyGrow => {
             let slot = if promises_each_slot { " in the same slot" } else { "" };
-            format!("A node never promises, or votes in, a lower ballot than before{slot}.")
+            format!("A node never promises or votes in a ballot lower than its earlier ones{slot}.")
         }
-        Invariant::OneValuePerBallot => format!("In one ballot, only one value is proposed{slot}."),
+        Invariant::OneValuePerBallot => format!("A ballot never proposes two different values{slot}."),
         Invariant::ChosenStaysChosen => {
-            format!("When a value is chosen, every higher ballot proposes this value{slot}.")
+            format!("Once a value is chosen, every higher ballot proposes that value{slot}.")
         }
-        Invariant::DurableBeforeVote => "When a promise or a vote is sent, it is already on the disk.".to_owned(),
+        Invariant::DurableBeforeVote => "Every promise and vote is on disk before it is sent.".to_owned(),
         Invariant::LogsArePrefixes => "Every node learns the log in order and without gaps.".to_owned(),
-        Invariant::FreshReads => "A read returns everything that a client has seen before.".to_owned(),
-        Invariant::Visibility => "Of two committed commands that conflict, one depends on the other.".to_owned(),
+        Invariant::FreshReads => "A read reflects everything that any client saw before it started.".to_owned(),
+        Invariant::Visibility => "If two committed commands conflict, one depends on the other.".to_owned(),
         Invariant::SameOrder => "All nodes execute conflicting commands in the same order.".to_owned(),
     }
 }
@@ -62,20 +62,21 @@ pub(crate) fn question<V: Decree>(seen: &Seen<V>, chosen: &[Chosen]) -> Question
             is_so: false,
             is_open: !seen.kind.is_log(),
             since: None,
-            why: "No node has stored a vote.".to_owned(),
+            why: "No node has stored a vote yet.".to_owned(),
         };
     };
     let Chosen { slot, value, ballot, voters, .. } = described(seen, newest);
     let is_meant = |it: &&Chosen| slot.is_none() || (&it.slot, &it.value) == (&slot, &value);
     let mut meant: Vec<&Chosen> = chosen.iter().filter(is_meant).collect();
     meant.dedup_by_key(|it| &it.value);
-    let votes = meant.iter().map(|it| format!("{} voted for {} in {}.", it.voters.join(", "), it.value, it.ballot));
+    let votes =
+        meant.iter().map(|it| format!("{} voted for {} in {}.", joined(&it.voters, "and"), it.value, it.ballot));
     let why = if !meant.is_empty() {
-        format!("{} This is a quorum.", votes.collect::<Vec<_>>().join(" "))
+        format!("{} That is a quorum.", votes.collect::<Vec<_>>().join(" "))
     } else if seen.kind.name == "raft" {
-        format!("No leader has stored {value}, and an entry of its own term, on a majority of the voters.")
+        format!("No leader has stored both {value} and an entry from its own term on a majority of the voters.")
     } else {
-        format!("Only {} voted for {value} in {ballot}.", voters.join(", "))
+        format!("Only {} voted for {value} in {ballot}.", joined(&voters, "and"))
     };
     let text = slot.as_ref().map_or(any, |slot| format!("Is {value} chosen in {slot} now?"));
     let is_learned =
@@ -102,7 +103,7 @@ pub(crate) fn contradiction<V: Decree>(history: &History<V>, invariant: Invarian
         Invariant::Visibility => history.unordered().map(|[one, other]| {
             let [one, other] = [one, other].map(|slot| seen.voters.name(slot));
             [(&one, &other), (&other, &one)]
-                .map(|(one, other)| now(format!("{one} is committed, and does not depend on {other}.")))
+                .map(|(one, other)| now(format!("{one} is committed and doesn't depend on {other}.")))
         }),
         Invariant::SameOrder => history.two_answers().map(|(slot, answers)| {
             answers
@@ -114,26 +115,25 @@ pub(crate) fn contradiction<V: Decree>(history: &History<V>, invariant: Invarian
         Invariant::ChosenStaysChosen => another_is_proposed(seen),
         Invariant::PromisesOnlyGrow => seen.lowered.clone(),
         Invariant::DurableBeforeVote if matches!(last_change(seen, violators), Some(Change::Settle(_))) => Some([
-            now(format!("{who} has voted that the old voters may stop.")),
-            now(format!("The disk of {who} does not have the chosen values of all their slots.")),
+            now(format!("{who} voted to let the old voters shut down.")),
+            now(format!("Some chosen values from the old voters' slots are not on disk at {who}.")),
         ]),
         Invariant::DurableBeforeVote => {
-            let sent = now(format!("{who} has promised a ballot, or has voted."));
+            let sent = now(format!("{who} made a promise or cast a vote."));
             let at = seen.last_promise(violators).unwrap_or(sent.at);
-            Some([Evidence { at, ..sent }, now(format!("The disk of {who} does not contain this."))])
+            Some([Evidence { at, ..sent }, now(format!("That promise or vote is not on disk at {who}."))])
         }
         Invariant::LogsArePrefixes => Some([
-            now(format!("{who} has delivered a slot to its application.")),
-            now(format!("{who} has not delivered an earlier slot.")),
+            now(format!("{who} delivered a slot to the application.")),
+            now(format!("An earlier slot had not been delivered at {who}.")),
         ]),
         Invariant::FreshReads => {
             let news = violators.iter().find_map(|node| seen.nodes[&node].before_read.clone());
-            news.map(|news| {
-                [news, now(format!("Later, {who} was asked for a read, and answered it without this value."))]
-            })
+            news.map(|news| [news, now(format!("Later, {who} received a read and responded without that value."))])
         }
     };
-    facts.unwrap_or_else(|| [now("This step has broken the rule.".to_owned()), now("The drawing shows it.".to_owned())])
+    let unexplained = ["This step violated the invariant.", "See the diagram of the run."];
+    facts.unwrap_or_else(|| unexplained.map(|text| now(text.to_owned())))
 }
 
 /// The change of members for which one of these nodes has voted in the last command.
@@ -146,8 +146,8 @@ fn last_change<V: Decree>(seen: &Seen<V>, nodes: NodeSet) -> Option<Change> {
 pub(crate) fn unanswerable<V: Decree>(why: &Explanation, seen: &Seen<V>) -> [Evidence; 2] {
     let value = why.value.as_ref().map_or_else(|| "no value".to_owned(), |value| format!("the value {value}"));
     [
-        format!("After all earlier answers, the key {} must have {value}.", why.key),
-        format!("But request {} got this answer: {}.", why.misfit.client, why.misfit.action),
+        format!("Given all earlier responses, the key {} must have {value}.", why.key),
+        format!("Request {} nevertheless received this response: {}.", why.misfit.client, why.misfit.action),
     ]
     .map(|text| seen.evidence(NodeSet::EMPTY, text))
 }

@@ -81,7 +81,7 @@ impl<V: Decree> Game<V> {
         // `apply` replays each command as a script of its own. Most commands do not violate the invariant that the
         // whole script expects to be violated.
         let head = write_path(&Header { expect: None, ..header }, "", world.clone(), &[]);
-        let script = Script::parse(&head).expect("the written head can be read");
+        let script = Script::parse(&head).expect("a generated header should parse");
         let judged: Vec<Invariant> = script.checkable(&kind.judged()).collect();
         let shows_chosen = judged.contains(&Invariant::OnlyChosenIsLearned);
         let (effects, ends, broken) = (Vec::new(), Vec::new(), Vec::new());
@@ -107,7 +107,7 @@ impl<V: Decree> Board for Game<V> {
     fn apply(&mut self, command: &str) -> Result<(), String> {
         let script = Script::parse(&format!("{}\n{command}", self.head)).map_err(|error| error.what)?;
         if script.texts().1.len() != 1 {
-            return Err("this is not a command".to_owned());
+            return Err("expected exactly one script command".to_owned());
         }
         let new_clock = Stamp::of(command).filter(|_| self.clock.is_none()).map(|_| self.clock().into_owned());
         self.seen.begin_command(self.ends.len() + 1);
@@ -288,7 +288,7 @@ impl<V: Decree> Game<V> {
     fn lights(&self) -> Vec<Light> {
         let invariants =
             self.judged.iter().map(|it| (it.name(), says(*it, self.kind.is_log(), self.seen.promises_each_slot)));
-        let answers = "The clients get the answers of a single store that does one request after the other.";
+        let answers = "Clients get the same responses as from a single store that executes one request at a time.";
         let answers = self.world.has_clients().then(|| (LINEARIZABLE, answers.to_owned()));
         invariants.chain(answers).map(|(name, says)| self.light(name, says)).collect()
     }

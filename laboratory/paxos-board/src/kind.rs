@@ -59,20 +59,20 @@ impl Kind {
     }
 
     pub(crate) fn about(&self) -> String {
-        format!("{}{}", self.about, if self.is_store { ", and a key-value store on it" } else { "" })
+        format!("{}{}", self.about, if self.is_store { ", with a key-value store on top" } else { "" })
     }
 
     pub(crate) fn task(&self) -> String {
         let agree = match self.name {
             "basic" if !self.is_store => {
-                "The nodes must agree on one value, although messages can be lost and nodes can crash. A node that proposes a \
-                 value first collects promises, and then collects votes."
+                "The nodes must agree on one value, even though messages can be lost and nodes can crash. To get a \
+                 value chosen, a node collects promises and then votes."
             }
             "epaxos" => {
-                "The nodes must agree on the dependencies of each command: the conflicting commands that may come before it. \
-                 A node executes a command when its dependencies are committed too."
+                "The nodes must agree on each command's dependencies, the conflicting commands that may be executed \
+                 before it. A node executes a command once its dependencies are also committed."
             }
-            _ => "The nodes must agree, although messages can be lost and nodes can crash.",
+            _ => "The nodes must agree, even though messages can be lost and nodes can crash.",
         };
         format!("{agree} You decide what happens, step by step.")
     }
@@ -107,11 +107,11 @@ pub(crate) fn sizes(quorums: &Quorums) -> String {
         (1..=members.len()).find(|count| is_enough(members.iter().take(*count).collect()))
     };
     let sizes = [least(&|nodes| quorums.is_phase1(nodes)), least(&|nodes| quorums.is_phase2(nodes))];
-    let [elect, choose] = sizes.map(|count| count.expect("all members are a quorum"));
+    let [elect, choose] = sizes.map(|count| count.expect("all members together should form a quorum"));
     let fast = least(&|nodes| quorums.is_fast(nodes)).filter(|fast| *fast != choose);
-    let fast = fast.map_or_else(String::new, |fast| format!(", and in ballot b0.0 any {fast}"));
+    let fast = fast.map_or_else(String::new, |fast| format!(", but the fast ballot b0.0 requires {fast}"));
     if elect == choose {
-        format!("Any {choose} of {} nodes are a quorum{fast}", members.len())
+        format!("Any {choose} of {} nodes form a quorum{fast}", members.len())
     } else {
         format!("Any {elect} of {} nodes can elect a proposer, and any {choose} can choose a value", members.len())
     }

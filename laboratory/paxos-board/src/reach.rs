@@ -94,7 +94,7 @@ impl Reach {
         });
         Side {
             nodes: names(nodes),
-            count: self.count(able) + if able == nodes { "" } else { " work" },
+            count: self.count(able) + if able == nodes { "" } else { " working" },
             has_quorum: self.quorums.is_some() && (goes_on || self.is_quorum(able)),
             verdict,
         }

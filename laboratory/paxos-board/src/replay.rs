@@ -77,11 +77,12 @@ impl Answer {
         let mut guide = board.guide(commands.get(at).map(String::as_str), held);
         if problem.is_some() {
             // A step from here would replace the rest of the run. Only the student may decide this.
-            let hint = "This run cannot go on here. Go back, or do something else.".to_owned();
+            let hint = "The run can't continue from here. Go back or take a different step.".to_owned();
             guide = Guide { next: None, hint };
         } else if let Some(light) = view.invariants.iter().find(|light| light.broken_by == Some(at)) {
             let facts: Vec<&str> = light.facts.iter().map(|fact| fact.text.as_str()).collect();
-            guide.hint = format!("{} But here: {}", light.says, facts.join(" "));
+            let (name, says, facts) = (&light.name, &light.says, facts.join(" "));
+            guide.hint = format!("{name} is violated. The invariant says: “{says}” But in this run: {facts}");
         }
         Self { head, commands, comments, at, problem, is_pending, guide, view }
     }
@@ -122,7 +123,7 @@ impl Replay {
             && let Some(step) = board.pending(held)
         {
             if parts.commands.len() == MOST_COMMANDS {
-                problem = Some(format!("the page shows at most {MOST_COMMANDS} commands"));
+                problem = Some(format!("the page can show at most {MOST_COMMANDS} commands"));
                 break;
             }
             let command = if is_any_held { step } else { "stabilize".to_owned() };
@@ -180,7 +181,7 @@ impl Replay {
             let due = || board.due(timing, &held).filter(|(due, _)| Some(*due) <= until).map(|(_, command)| command);
             let Some(command) = next.or_else(due) else { break };
             if is_new && (is_full || MOST_COMMANDS <= self.commands.len()) {
-                problem = Some("The page cannot show a longer run. Go back, or begin a new run.".to_owned());
+                problem = Some("This run is as long as the page can show. Go back or start a new run.".to_owned());
                 break;
             }
             if let Err(why) = board.apply(&command) {
@@ -258,7 +259,7 @@ impl Replay {
 
     fn split(&self, script: &str) -> Result<Parts, String> {
         if MOST_BYTES < script.len() {
-            return Err(format!("the script has {} bytes, and the page shows at most {MOST_BYTES}", script.len()));
+            return Err(format!("the script has {} bytes, but the page can open at most {MOST_BYTES}", script.len()));
         }
         let parsed;
         let (head, commands) = match (self.offer.texts)(script) {
@@ -270,7 +271,7 @@ impl Replay {
         };
         if MOST_COMMANDS < commands.len() {
             return Err(format!(
-                "the script has {} commands, and the page shows at most {MOST_COMMANDS}",
+                "the script has {} commands, but the page can open at most {MOST_COMMANDS}",
                 commands.len()
             ));
         }

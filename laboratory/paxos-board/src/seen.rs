@@ -307,10 +307,10 @@ impl<V: Decree> Seen<V> {
             Some(before) if ballot < before.ballot => {
                 let fact = |Promise { ballot, done, at }: Promise, when: &str| {
                     let within = within.map_or_else(String::new, |slot| self.within(slot));
-                    let text = format!("{when}{node} has {done} {}{within}.", self.kind.ballot(ballot));
+                    let text = format!("{when}{node} {done} {}{within}.", self.kind.ballot(ballot));
                     Evidence { at, ..self.evidence(NodeSet::only(node), text) }
                 };
-                let lowered = [fact(before, ""), fact(now, "Later: ")];
+                let lowered = [fact(before, ""), fact(now, "Later, ")];
                 self.lowered.get_or_insert(lowered);
             }
             _ => _ = self.node(node).promises.insert(slot, now),

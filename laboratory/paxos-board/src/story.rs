@@ -16,6 +16,7 @@ use self::message::Message;
 use crate::{
     Kind, Reply,
     application::{Application, numbered},
+    words::REJECTED_READ,
 };
 
 /// What has happened in a log with a leader. Values are text here, so that all protocols share this code.
@@ -152,9 +153,9 @@ impl Story {
             if !self.serves(node)
                 && let Some(call) = self.application.refused(node, at)
             {
-                call.failure = Some(format!("refused: {node} is still taking over"));
+                call.failure = Some(format!("rejected: {node} is still taking over"));
                 self.reasons.push(format!(
-                    "{node} is elected, but has not finished taking over the log. It refuses {}.",
+                    "{node} has been elected but is still taking over the log. It rejects {}.",
                     call.what
                 ));
             }
@@ -175,9 +176,9 @@ impl Story {
         match Message(text) {
             message if !self.is_for_read(message) => message.meaning(),
             message if message.is_heartbeat() || message.kind() == "Question" => {
-                Some("asks whether it still leads, before it answers a read".to_owned())
+                Some("checks that it is still the leader before serving a read".to_owned())
             }
-            _ => Some("confirms the leader, for a read".to_owned()),
+            _ => Some("confirms the leadership so that a read can be served".to_owned()),
         }
     }
 
@@ -264,11 +265,11 @@ impl Story {
             self.node(node).serves = output.starts_with("leads");
             self.node(node).follows = output.strip_prefix("follows ").map(str::to_owned);
         }
-        let refusal = output.strip_prefix("refuses ").or_else(|| output.strip_prefix("may not answer "));
+        let refusal = output.strip_prefix("refuses ").or_else(|| output.strip_prefix(REJECTED_READ));
         if let Some((what, why)) = refusal.and_then(|refusal| refusal.rsplit_once(": "))
             && let Some(call) = self.application.waiting(node).filter(|call| call.what == what).last()
         {
-            call.failure = Some(format!("refused: {why}"));
+            call.failure = Some(format!("rejected: {why}"));
         }
     }
 

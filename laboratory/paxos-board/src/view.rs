@@ -170,7 +170,7 @@ pub struct Caller {
     pub node: Option<String>,
     /// `asks`, `answered`, or `waits` if no node of its side can answer.
     pub state: &'static str,
-    /// Its state in a few words, such as `waits with A2:y`.
+    /// Its state in a few words, such as `waiting on A2:y`.
     pub says: String,
     /// See [`Client::next`].
     pub next: String,
@@ -206,9 +206,9 @@ pub struct Call {
     pub at: usize,
     /// The text that the node has returned.
     pub answer: Option<String>,
-    /// Why no answer will come, such as `refused: n2 leads`.
+    /// Why no answer will come, such as `rejected: n2 leads`.
     pub failure: Option<String>,
-    /// What is wrong with the answer, such as `stale: it lacks “y”`. `None` if it is right.
+    /// What is wrong with the answer, such as `stale: “y” is missing`. `None` if it is right.
     pub harm: Option<String>,
 }
 
@@ -274,7 +274,7 @@ pub struct Envelope {
     pub to: String,
     /// The message as text, such as `Prepare b1.1`.
     pub text: String,
-    /// What the message does, such as `n1 has voted`.
+    /// What the message does, such as `n1 has voted in s0`.
     pub says: String,
     /// Whether it is a heartbeat of a leader or the answer to one, and no read waits for it.
     pub is_routine: bool,

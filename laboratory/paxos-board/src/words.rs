@@ -9,9 +9,9 @@ pub(crate) fn names(nodes: NodeSet) -> Vec<String> {
     nodes.iter().map(|node| node.to_string()).collect()
 }
 
-/// The names of the nodes, in order, with commas.
+/// The names of the nodes as a part of a sentence, such as `n1, n2 and n3`.
 pub(crate) fn list(nodes: NodeSet) -> String {
-    names(nodes).join(", ")
+    joined(&names(nodes), "and")
 }
 
 /// The items as a part of a sentence, such as `n1, n2 and n3` with the word `and`.
@@ -31,7 +31,7 @@ pub(crate) fn last<T>(items: &[T], most: usize) -> &[T] {
 #[must_use]
 pub fn until_synced(disk: &[Record]) -> &'static str {
     let is_unsynced = disk.iter().any(|record| !record.synced && record.text.starts_with("Accepted"));
-    if is_unsynced { ", not on the disk yet" } else { "" }
+    if is_unsynced { ", not on disk yet" } else { "" }
 }
 
 /// A message of a log as the page shows it. No slot is below s0, so the page leaves out the fields with this limit.
@@ -54,51 +54,51 @@ pub(crate) fn summary(effects: &[String]) -> Vec<String> {
 /// message. In a log without a leader, the slot comes before it.
 pub(crate) fn meaning(text: &str) -> &'static str {
     match text.split(' ').find(|word| word.starts_with(char::is_uppercase)).unwrap_or_default() {
-        "Prepare" => "asks for the promise to ignore lower ballots",
-        "Promise" => "promises",
+        "Prepare" => "asks for a promise to refuse lower ballots",
+        "Promise" => "promises to refuse lower ballots",
         "Accept" => "asks for a vote for this value",
-        "Accepted" => "has voted",
-        "Refused" => "has promised a higher ballot",
+        "Accepted" => "has voted for the proposal",
+        "Refused" => "refuses because it has promised a higher ballot",
         "Learn" => "reports a chosen value",
         "Heartbeat" if text.starts_with("Heartbeat known") => "reports which commands it has",
-        "Heartbeat" => "reports that it leads",
-        "Alive" => "answers the leader",
-        "Fetch" => "asks for missing values",
-        "Probe" => "looks for a leader",
-        "Willing" => "sees no leader",
-        "Campaign" | "TimeoutNow" => "hands over the leadership",
-        "Snapshot" | "InstallSnapshot" => "sends a part of a snapshot",
-        "Recall" => "has lost its disk, and asks what it may have promised",
-        "Remind" => "reports the highest ballot that it knows",
+        "Heartbeat" => "reports that it is still the leader",
+        "Alive" => "replies to the leader's heartbeat",
+        "Fetch" => "asks for the values that it is missing",
+        "Probe" => "asks whether the others have also lost contact with the leader (pre-vote)",
+        "Willing" => "has no leader either and is willing to support an election",
+        "Campaign" | "TimeoutNow" => "asks the receiver to take over as leader (leadership transfer)",
+        "Snapshot" | "InstallSnapshot" => "sends part of a snapshot",
+        "Recall" => "has lost its disk and asks what it may have promised",
+        "Remind" => "reports the highest ballot that it knows of",
         // Raft
-        "PreVote" => "asks who would vote for it",
-        "RequestVote" => "asks for a vote to lead",
+        "PreVote" => "asks whether the others would vote for it (pre-vote)",
+        "RequestVote" => "asks for a vote to become the leader",
         "Vote" => "votes for this candidate",
-        "AppendEntries" if text.contains(": nothing, ") => "reports that it leads",
-        "AppendEntries" => "asks to store this entry",
-        "Appended" => "has the same log up to this slot",
-        "Behind" => "has another log before this entry, and refuses it",
+        "AppendEntries" if text.contains(": nothing, ") => "reports that it is still the leader",
+        "AppendEntries" => "asks the follower to store this entry",
+        "Appended" => "confirms that its log matches the leader's up to this slot",
+        "Behind" => "refuses the entry because its log doesn't match the leader's before that slot",
         "Received" => "has received this part of the snapshot",
         // CASPaxos
         "AcceptEmpty" => "asks for a vote for an empty register",
         "Forget" => "reports that the empty register can be removed",
-        "Settled" => "begins to use new acceptors",
+        "Settled" => "starts using the new acceptors",
         // Egalitarian Paxos
-        "PreAccept" => "proposes this command, with the conflicts that it knows",
-        "PreAcceptOk" => "has added the conflicts that it knows",
-        "AcceptOk" => "has voted",
+        "PreAccept" => "proposes this command and lists the conflicts that it knows of",
+        "PreAcceptOk" => "has added the conflicts that it knows of",
+        "AcceptOk" => "has voted for the proposal",
         "Commit" | "Commits" => "reports chosen dependencies",
-        "Recover" => "asks for the promise to ignore lower ballots",
-        "RecoverOk" => "promises",
+        "Recover" => "starts recovering this command and asks for a promise to refuse lower ballots",
+        "RecoverOk" => "promises to refuse lower ballots",
         "Validate" => "asks whether these dependencies would be safe",
-        "ValidateOk" => "reports the commands that would have no order with this one",
-        "Waiting" => "waits until other commands are committed",
+        "ValidateOk" => "reports the commands that would be left unordered relative to this one",
+        "Waiting" => "is waiting for other commands to be committed",
         "Gone" => "has executed and forgotten this command",
-        "FetchPage" => "asks for a part of a snapshot",
-        "Page" => "sends a part of a snapshot",
+        "FetchPage" => "asks for part of a snapshot",
+        "Page" => "sends part of a snapshot",
         // Logs without a leader
         "Ask" => "asks which slots have votes",
-        "Heard" => "reports the slots with votes",
+        "Heard" => "reports which slots have votes",
         "Learned" => "reports how many slots it has learned",
         _ => "has sent this message",
     }
@@ -106,3 +106,15 @@ pub(crate) fn meaning(text: &str) -> &'static str {
 
 /// The text of the value that changes nothing.
 pub(crate) const NO_OP: &str = "no-op";
+
+// The timeline uses these words to pick out the explanations that it shows while the clock runs.
+pub(crate) const IGNORES: &str = "ignores";
+pub(crate) const SKIPS: &str = "skips";
+pub(crate) const AGAIN: &str = "again.";
+pub(crate) const PROPOSES_NO_OP: &str = "proposes a no-op";
+pub(crate) const APPENDS_NO_OP: &str = "appends a no-op";
+pub(crate) const TOO_FEW: &str = "too few";
+
+/// The start of a node's output when it rejects a read. Recorded runs contain this output, so the protocols keep its
+/// wording.
+pub(crate) const REJECTED_READ: &str = "may not answer ";

@@ -4,7 +4,7 @@
  * scripts know it. */
 const COUNT = /^# (\d+) lines\n/;
 
-export const CUT_SHORT = "This link was cut short, so the end of its run is missing. A mail program can cause this. Ask for the run as a file: “Copy script” gives its text.";
+export const CUT_SHORT = "This link was cut short, so the end of its run is missing. Some mail programs truncate long links. Ask the sender to use “Copy script” and send you the run as a file.";
 export const MAY_BE_CUT = CUT_SHORT.replace("was cut short, so the end of its run is", "seems to be cut short, so the end of its run may be");
 
 /** @param {string} text */

@@ -27,7 +27,7 @@ export const isNext = ({ name }, { next }) => ["deliver", "duplicate", "drop"].s
 
 /** What a node is doing, in a few words. @param {Member} node */
 export function state({ up, leads, role, is_taking_over: isTakingOver }) {
-  const elected = isTakingOver ? `elected in ${leads}, still taking over the log` : `leads in ${leads}`;
+  const elected = isTakingOver ? `elected in ${leads}, still taking over the log` : `leader in ${leads}`;
   const activity = up ? (leads === null ? "running" : elected) : "down";
   return role === null ? activity : `${role}, ${activity}`;
 }
@@ -53,13 +53,13 @@ function envelope(message, hands) {
   const { from, to, text, says, phase, name, why_not } = message;
   const label = `${text} from ${from} to ${to}`;
   const isHeld = hands.held.has(words(message));
-  const shown = el("p", {}, `${from} → ${to} `, el("b", {}, text), el("small", {}, `${isHeld ? "held back: " : ""}${says}`));
+  const shown = el("p", {}, `${from} → ${to} `, el("b", {}, text), el("small", {}, `${isHeld ? "held: " : ""}${says}`));
   const hold = () => hands.hold(words(message));
   return el("li", { class: `envelope ${phase}${isHeld ? " held" : ""}` },
     shown, button("Deliver", { command: `deliver ${name}`, why_not }, hands, `Deliver ${label}: ${says}`),
-    button("Lose", { command: `drop ${name}`, why_not: null }, hands, `Lose ${label}`),
+    button("Drop", { command: `drop ${name}`, why_not: null }, hands, `Drop ${label}`),
     el("button", { type: "button", click: hold, hidden: !hands.needs("hold"), "data-key": `hold ${words(message)}`, "aria-pressed": String(isHeld), "aria-label": `Hold ${label}` }, "Hold"),
-    button("Double", { command: `duplicate ${name}`, why_not }, hands, `Double ${label}: a copy arrives now`));
+    button("Duplicate", { command: `duplicate ${name}`, why_not }, hands, `Duplicate ${label}: a copy arrives now`));
 }
 
 /** What the application of a node can ask for. All values are typed into one field.
@@ -92,13 +92,13 @@ function requests({ name, requests }, hands) {
 /** A button for each direction of a link. @param {Action[]} actions @param {Hands} hands */
 const links = (actions, hands) => el("div", { class: "actions" }, actions.map((action) => {
   const [verb, from, to] = action.command.split(" ");
-  return button(`${verb === "cut" ? "Cut" : "Repair"} ${from} → ${to}`, action, hands);
+  return button(`${verb === "cut" ? "Cut" : "Heal"} ${from} → ${to}`, action, hands);
 }));
 
 /** @param {Member} node @param {View} view @param {Hands} hands */
 function member(node, view, hands) {
   const names = new Map([["sync", "Sync the disk"], ["crash", "Crash"], ["keeping", "Crash after the write"], ["restart", "Restart"], ["lose", "Lose the disk"], ["power-cut", "Cut the power"],
-    ["stop", "Stop the process"], ["fail", "Let the next sync fail"], ["damage", "Damage the first record"], ["compact", "Shorten the log"]]);
+    ["stop", "Stop the process"], ["fail", "Make the next sync fail"], ["damage", "Corrupt the first record"], ["compact", "Compact the log"]]);
   const unsynced = node.disk.filter((record) => !record.synced).map((record) => record.text);
   const synced = node.disk.filter((record) => record.synced).map((record) => record.text);
   const actions = node.actions.map((action) => {
@@ -108,24 +108,24 @@ function member(node, view, hands) {
   });
   const waiting = view.messages.filter((message) => message.to === node.name && !node.up);
   const promised = `Promised: ${listed(node.promised) || "nothing yet"}.`;
-  return panel(`Buttons of ${node.name}`, hands, [node.name, " ", el("small", {}, `${state(node)}. ${promised}`)],
+  return panel(`Controls for ${node.name}`, hands, [node.name, " ", el("small", {}, `${state(node)}. ${promised}`)],
     view.table === null && el("p", { class: "note" }, `Accepted: ${listed(node.accepted) || "nothing yet"}`),
     node.requests.length > 0 && requests(node, hands),
     el("div", { class: "actions" }, actions),
-    view.time !== null && hands.needs("cut") && el("details", { "data-key": "own links" }, el("summary", {}, `Cut or repair a link of ${node.name}`),
+    view.time !== null && hands.needs("cut") && el("details", { "data-key": "own links" }, el("summary", {}, `Cut or heal ${node.name}'s links`),
       links(view.links.filter(({ command }) => command.split(" ").includes(node.name)), hands)),
     waiting.length > 0 && el("p", { class: "note" }, "These messages can still arrive after a restart:"), waiting.length > 0 && inbox(waiting, hands),
-    unsynced.length > 0 && el("p", { class: "note" }, el("b", { class: "bad" }, "Not on the disk yet: "), unsynced.join(", ")),
-    node.waiting.length > 0 && el("p", { class: "note" }, `Sent after the sync: ${node.waiting.join(", ")}`),
+    unsynced.length > 0 && el("p", { class: "note" }, el("b", { class: "bad" }, "Not on disk yet: "), unsynced.join(", ")),
+    node.waiting.length > 0 && el("p", { class: "note" }, `To be sent after the sync: ${node.waiting.join(", ")}`),
     Boolean(node.text) && el("p", { class: "note" }, `Text: “${node.text}”`),
     synced.length > 0 && el("details", { "data-key": `disk ${node.name}` },
-      el("summary", {}, `On the disk: ${synced.length} ${synced.length === 1 ? "record" : "records"}`),
+      el("summary", {}, `On disk: ${synced.length} ${synced.length === 1 ? "record" : "records"}`),
       el("ol", { start: String(Math.max(synced.length - 19, 1)) }, synced.slice(-20).map((record) => el("li", {}, record)))));
 }
 
 /** @param {string} name @param {Hands} hands @param {(string | Node)[]} title @param {...(Node | false)} parts */
 const panel = (name, hands, title, ...parts) => el("article", { class: "card", "aria-label": name, tabindex: "-1", "data-key": name }, el("h2", {}, title), parts,
-  el("button", { type: "button", class: "close", click: () => hands.select(null), "aria-label": "Close the buttons", "data-key": "close" }, "✕"));
+  el("button", { type: "button", class: "close", click: () => hands.select(null), "aria-label": "Close the controls", "data-key": "close" }, "✕"));
 
 /** @param {Envelope[]} messages @param {Hands} hands */
 const inbox = (messages, hands) => el("ul", { class: "inbox" }, messages.map((message) => envelope(message, hands)));
@@ -135,7 +135,7 @@ export function selection(view, hands) {
   if (hands.selected === null) return null;
   const node = view.nodes.find(({ name }) => name === hands.selected);
   if (node) return member(node, view, hands);
-  const title = `On the way from ${hands.selected.replace(" ", " to ")}`;
+  const title = `In flight from ${hands.selected.replace(" ", " to ")}`;
   return panel(title, hands, [title], inbox(view.messages.filter((message) => link(message) === hands.selected), hands));
 }
 
@@ -145,8 +145,8 @@ export function network(view, hands) {
   const [flying, waiting] = [true, false].map((is) => view.messages.filter((message) => hasReceiver(message, view) === is));
   return view.table && el("div", { class: "card", role: "group", "aria-label": "Messages in flight", tabindex: "-1", "data-key": "messages" },
     el("h2", {}, `Messages in flight: ${view.messages.length || "none"}`), inbox(flying, hands),
-    waiting.length > 0 && el("details", { "data-key": "waiting" }, el("summary", {}, `To nodes that are down: ${waiting.length}`), inbox(waiting, hands)),
+    waiting.length > 0 && el("details", { "data-key": "waiting" }, el("summary", {}, `Addressed to nodes that are down: ${waiting.length}`), inbox(waiting, hands)),
     el("details", { "data-key": "links" },
-      el("summary", {}, cut.length === 0 ? "Links between nodes: all work" : `Links between nodes: ${cut.length} of ${view.links.length} directions cut`),
+      el("summary", {}, cut.length === 0 ? "Links between nodes: all working" : `Links between nodes: ${cut.length} of ${view.links.length} directions cut`),
       links(view.links, hands)));
 }

@@ -34,7 +34,7 @@ function present(children) {
 /** An element of the page. @param {string} id @returns {HTMLElement} */
 export function get(id) {
   const element = document.getElementById(id);
-  if (!element) throw new Error(`the page has no element ${id}`);
+  if (!element) throw new Error(`cannot find the element #${id}`);
   return element;
 }
 
@@ -53,6 +53,9 @@ export function label(id, text, children = [text]) {
 
 /** The text that `label` last wrote into an element. @param {string} id */
 export const labelOf = (id) => written.get(id) ?? "";
+
+/** A number with its noun, such as “1 election” or “2 elections”. @param {number} count @param {string} what */
+export const counted = (count, what) => `${count} ${what}${count === 1 ? "" : "s"}`;
 
 /** Whether the student has asked for less motion. */
 export const prefersStill = () => Boolean(window.matchMedia?.("(prefers-reduced-motion: reduce)").matches);

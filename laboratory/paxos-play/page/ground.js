@@ -42,7 +42,7 @@ function side(side, { x, width }, chips) {
   const place = `left: ${x - width / 2}px; width: ${width}px`;
   if (!side) return el("div", { style: place }, el("p", { class: "clients" }, chips));
   const { nodes, count, verdict, has_quorum: hasQuorum } = side;
-  return el("div", { class: `side ${hasQuorum ? "quorum" : verdict === null ? "unknown" : ""}`, style: place, role: "group", "aria-label": `The side of ${nodes.join(", ")}` },
+  return el("div", { class: `side ${hasQuorum ? "quorum" : verdict === null ? "unknown" : ""}`, style: place, role: "group", "aria-label": `Side with ${nodes.join(", ")}` },
     el("p", {}, el("span", {}, count), " ", verdict !== null && el("b", {}, `${hasQuorum ? "✓" : "✗"} ${verdict}`)), el("p", { class: "clients" }, chips));
 }
 

@@ -75,12 +75,12 @@ export const LESSONS = [
     goal: "Get a value chosen.",
     hint: "A proposer first collects promises from a majority, and then votes from a majority. Two of the three nodes form a majority, and the proposer can count itself.",
     script: QUICK,
-    solution: `# n1 asks all nodes for promises, also itself.
+    solution: `# n1 asks all nodes, including itself, for promises.
 request n1 propose blue
 deliver n1 n2 Prepare
-# n1 and n2 are a majority. With the promise of n2, n1 may ask for votes.
+# n1 and n2 form a majority, so once n1 has n2's promise it may ask for votes.
 deliver n2 n1 Promise
-# n1 has already voted for blue. Watch what the vote of n2 changes.
+# n1 has already voted for blue. Watch what changes when n2 votes too.
 deliver n1 n2 Accept`,
     isAsked: true,
     missing: (answer) => (chosen(answer).length > 0 ? null : "No value has a majority of the votes in one ballot yet."),
@@ -99,10 +99,10 @@ deliver n2 n1 Promise
 # n2 votes for blue. Now blue is chosen, but no node knows it.
 deliver n1 n2 Accept
 crash n1
-# A client asks n3 for another value.
+# A client asks n3 to propose a different value.
 request n3 propose green
 deliver n3 n2 Prepare
-# The promise of n2 reports its vote for blue. Watch which value n3 proposes.
+# n2's promise reports its vote for blue. Watch which value n3 proposes.
 deliver n2 n3 Promise
 deliver n3 n2 Accept
 deliver n2 n3 Accepted`,
@@ -162,7 +162,7 @@ deliver n2 n3 Prepare b1.2
 # n3 has promised b1.2, so it refuses to vote in b1.1.
 deliver n1 n3 Accept b1.1
 deliver n3 n2 Promise b1.2
-# n1 tries again, with a higher ballot than n2.
+# n1 tries again with a ballot higher than n2's.
 fire n1 Retry
 deliver n1 n3 Prepare b2.1
 # Now n2 is too late.
@@ -188,10 +188,10 @@ deliver n1 n3 Accept b2.1`,
     hint: "A record is durable only after the disk has synced (fsync). Sync n1's disk so that n1 sends its messages, but don't sync n2's.",
     script: "protocol basic\nnodes 3\nloopback at-once\n",
     solution: `request n1 propose blue
-# n1 sends its first message only after this.
+# n1 sends its first message only after its disk has synced.
 sync n1
 deliver n1 n2 Prepare
-# n2 has written its promise, but has not sent it yet.
+# n2 has written its promise but hasn't synced or sent it yet.
 crash n2`,
     missing: ({ view: { effects, nodes: [, n2] } }) => {
       if (effects.some((effect) => /n2 forgets [1-9]/.test(effect))) return null;
@@ -205,7 +205,7 @@ crash n2`,
     needs: "steps propose deliver sync crash restart",
     page: "crash-and-disk",
     goal: "These acceptors reply before syncing their state to disk. Get two different values chosen in at most 12 steps.",
-    hint: "Let a node promise n2 that it will ignore n1's lower ballot. Then crash that node, so that it forgets the promise while n2 still relies on it.",
+    hint: "Let a node promise n2 that it will refuse n1's lower ballot. Then crash that node, so that it forgets the promise while n2 still relies on it.",
     script: "protocol basic\nnodes 3\nloopback at-once\nmutant M1\n",
     solution: `request n1 propose a
 request n2 propose b
@@ -215,13 +215,13 @@ deliver n1 n2 Prepare b1.1
 deliver n2 n1 Promise b1.1
 sync n2
 deliver n2 n3 Prepare b1.2
-# n3 has promised to ignore b1.1. The promise is not on its disk.
+# n3 has promised to refuse b1.1, but that promise isn't on its disk.
 deliver n3 n2 Promise b1.2
 deliver n2 n3 Accept b1.2 b
-# The crash destroys the promise and the vote of n3.
+# The crash destroys n3's promise and its vote.
 crash n3
 restart n3
-# n3 does not know its promise, so it votes in the lower ballot.
+# n3 has forgotten its promise, so it votes in the lower ballot.
 deliver n1 n3 Accept b1.1 a`,
     missing: (answer) => {
       if (answer.at > 12) return `This run has taken ${answer.at} steps, but the limit is 12.`;
@@ -244,7 +244,7 @@ deliver n1 n2 Accept
 crash n1
 request n2 campaign
 deliver n2 n3 Prepare
-# With this promise, n2 leads. It proposes its own old vote again.
+# This promise makes n2 the leader. It proposes the value of its own earlier vote again.
 deliver n3 n2 Promise
 stabilize`,
     missing: foundByAnother,
@@ -263,7 +263,7 @@ deliver n1 n2 Accept
 # Two nodes have voted for blue and two for red, so neither can get three votes.
 deliver n4 n3 Accept
 deliver n2 n1 Accepted
-# With the vote of n3 for red, n1 sees the collision. Watch what it proposes, and in which ballot.
+# n3's vote for red reveals the collision to n1. Watch what it proposes, and in which ballot.
 deliver n3 n1 Accepted
 deliver n1 n2 Accept b0.1
 deliver n1 n3 Accept b0.1

@@ -145,7 +145,7 @@ function show(answer) {
 /** Draws all that a student needs to act by hand. @param {Answer} answer */
 function showAll(answer) {
   const { view, at, commands, is_pending, guide: { next, hint } } = answer;
-  get("about").textContent = view.broken_rule === null ? `${view.about}.` : `${view.about}. One rule is wrong here: ${view.broken_rule}.`;
+  get("about").textContent = view.broken_rule === null ? `${view.about}.` : `${view.about}. These nodes have a bug: ${view.broken_rule}.`;
   get("about").classList.toggle("wrong", view.broken_rule !== null);
   label("hint", hint);
   label("move", hint);
@@ -172,7 +172,7 @@ function showAll(answer) {
 function showReasons(reasons) {
   const [earlier, last] = [reasons.slice(0, -MOST_REASONS), reasons.slice(-MOST_REASONS)].map((some) => some.map((reason) => el("li", {}, reason)));
   label("reasons", reasons.slice(-MOST_REASONS).join(""), last);
-  fill(get("earlier"), earlier.length > 0 && el("details", {}, el("summary", {}, `${earlier.length} earlier in this step`), el("ul", {}, earlier)));
+  fill(get("earlier"), earlier.length > 0 && el("details", {}, el("summary", {}, `${earlier.length} earlier ${earlier.length === 1 ? "explanation" : "explanations"} for this step`), el("ul", {}, earlier)));
 }
 
 /** The height of the drawing down to which it can show which values are chosen. In a lesson, this is a part of the task.
@@ -209,7 +209,7 @@ function effects({ view, at, commands }) {
   const all = view.summary.length > 0 ? view.summary : view.effects;
   const lines = [...all].sort((one, other) => isBroken(other) - isBroken(one)).slice(0, most).map((effect) => {
     const [kind, text] = effect.split(/\s+(.*)/s);
-    return el("li", { class: kind }, isBroken(effect) ? `✗ ${text} is broken` : text);
+    return el("li", { class: kind }, isBroken(effect) ? `✗ ${text} is violated` : text);
   });
   return [at > 0 && el("li", {}, el("code", {}, commands[at - 1])), ...lines,
     all.length > most && el("li", {}, `and ${all.length - most} more`)];
@@ -256,10 +256,10 @@ function play() {
 async function copy(text, what, note = "") {
   try {
     await navigator.clipboard.writeText(text);
-    tell(`${what} is in the clipboard. ${note}`);
+    tell(`${what} has been copied to the clipboard. ${note}`);
   } catch {
     const field = /** @type {HTMLTextAreaElement} */ (el("textarea", { readonly: true, rows: "12", "aria-labelledby": "dialog-title" }, text));
-    fill(dialog, el("h2", { id: "dialog-title" }, what), el("p", {}, `This browser does not let the page use the clipboard. Copy the text yourself. ${note}`),
+    fill(dialog, el("h2", { id: "dialog-title" }, what), el("p", {}, `This browser doesn't let the page use the clipboard, so copy the text below by hand. ${note}`),
       field, el("button", { type: "button", click: () => dialog.close() }, "Close"));
     dialog.showModal();
     field.select();
@@ -306,7 +306,7 @@ const buttons = {
   copy: () => void copy(run.text, "The script"),
   test: () => void run.program.ask({ test: { script: run.text } }).then((text) => copy(text, "The script with the effects of each step"), (error) => tell(error.message)),
   link: () => void copy(new URL(run.hash, location.href).href, "The link",
-    isOnlyHere ? "It opens only on this machine. To show the run to others, send them the script: “Copy script”." : ""),
+    isOnlyHere ? "It opens only on this machine. To share the run, use “Copy script” and send the script instead." : ""),
 };
 for (const [id, click] of Object.entries(buttons)) {
   get(id).addEventListener("click", () => get(id).getAttribute("aria-disabled") !== "true" && click());

@@ -46,7 +46,7 @@ export function stuck({ view, is_pending: isPending }) {
   const leader = view.nodes.findIndex(({ up, leads }) => up && leads !== null);
   const [hole, ...later] = columns(view).map(({ slot, cells }) => ({ slot, ...cells[leader] })).filter((cell) => !cell.is_delivered);
   const waiting = later.flatMap(({ learned }) => learned ?? []).filter((value) => value !== "no-op");
-  return isPending || waiting.length === 0 ? null : `${list(waiting)} are chosen but can't be executed, because the leader never fills ${hole.slot}.`;
+  return isPending || waiting.length === 0 ? null : `${list(waiting)} ${waiting.length === 1 ? "is" : "are"} chosen but can't be executed, because the leader never fills ${hole.slot}.`;
 }
 
 /** @param {Answer} answer */
@@ -71,7 +71,7 @@ export function sidesDiffer({ view }) {
 export function answeredLate({ view }) {
   const last = view.client?.calls.at(-1);
   const first = view.client?.calls.find(({ what, answer }) => what === last?.what && answer === null);
-  return first && last?.answer ? `${first.node} never replied to ${last.what}. After the partition healed, ${last.node} replied with “${last.answer}”.` : null;
+  return first && last?.answer ? `${first.node} never responded to ${last.what}. After the partition healed, ${last.node} responded with “${last.answer}”.` : null;
 }
 
 /** @param {Answer} answer */
@@ -83,7 +83,7 @@ export function executedTwice({ view }) {
 /** @param {Answer} answer */
 export function oldValue({ view }) {
   const [read, write] = [true, false].map((isRead) => view.client?.calls.findLast((call) => call.is_read === isRead));
-  return read && write && breaks(view, "FreshReads") ? `${read.node} returned the stale text “${read.answer}” after ${write.node} had replied to a write with “${write.answer}”.` : null;
+  return read && write && breaks(view, "FreshReads") ? `${read.node} returned the stale text “${read.answer}” after ${write.node} had responded to a write with “${write.answer}”.` : null;
 }
 
 /** @param {Answer} answer */
@@ -104,6 +104,6 @@ export const cost = ({ view }) => view.cost && `Replicating “${view.nodes[0].t
 /** The first leader has just refused a command. @param {Answer} answer */
 export function windowFull({ view }) {
   const open = columns(view).filter(({ cells: [cell] }) => cell.vote !== null && cell.learned === null).map(({ slot }) => String(slot));
-  const [refusal] = /n1 refuses \w+/.exec(view.effects.join()) ?? [];
-  return refusal ? `${refusal} while only ${list(open)} is in flight.` : null;
+  const [, command] = /n1 refuses (\w+)/.exec(view.effects.join()) ?? [];
+  return command ? `n1 rejects ${command} while only ${list(open)} is in flight.` : null;
 }

@@ -6,7 +6,7 @@ import { el, fill, get, recall, remember } from "./dom.js";
 /** The elements that a pause folds, and their names. */
 const PANELS = new Map([
   ["guide", "Reasons for each step"], ["network", "Messages and links"], ["client", "Commands and reads"],
-  ["settings", "Timeout and delay"], ["truth", "Invariants and cost"], ["drawing", "Drawing of the run"],
+  ["settings", "Timeout and delay"], ["truth", "Invariants and cost"], ["drawing", "Diagram of the run"],
 ]);
 const KEY = "paxos-panels";
 

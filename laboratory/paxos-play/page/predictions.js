@@ -38,7 +38,7 @@ const ONE_ELECTION = {
 
 const LATE_ACCEPT = `deliver n1 n3 Accept
 deliver n3 n1
-# No promise has reported a vote in s2, so n2 takes this slot for its next command.
+# No promise has reported a vote in s2, so n2 uses that slot for its next command.
 request n2 propose y
 ${vote("n2", "n3", "b1.2 s2")}`;
 
@@ -175,7 +175,7 @@ deliver n3 n2 Alive
       ["nothing", null],
     ],
   }],
-  right: { steps: `${MARK}\n# n1 has learned z, and asks for the value of s0.\ndeliver n1 n2 Alive\ndeliver n2 n1 Learn\nstabilize`, outcome: sameText },
+  right: { steps: `${MARK}\n# n1 has learned z and asks for the value of s0.\ndeliver n1 n2 Alive\ndeliver n2 n1 Learn\nstabilize`, outcome: sameText },
   rule: "Below s2, a vote cast in the leader's ballot is for the chosen value, but an older vote may be for a value that lost. n1 therefore fetched the value of s0 before executing z.",
 };
 
@@ -188,7 +188,7 @@ const SENT_TWICE = {
   needs: "client",
   page: "exactly-once",
   lab: "once",
-  goal: "You are client A and want to append x once. You sent A1:x, your command number 1, but n1 crashed without replying.",
+  goal: "You are client A and want to append x once. You sent A1:x, your command number 1, but n1 crashed without responding.",
   hint: "You can't know whether your command was chosen. How can a node tell a retry from a new command?",
   script: `${led("n1")}
 request n1 propose A1:x
@@ -213,14 +213,14 @@ crash n1
     },
   ],
   right: { steps: sendAgain("A1:x"), outcome: sameText },
-  rule: "A1:x was chosen in two slots but executed only once. Every node stores each client's latest sequence number and reply, so all nodes skip the same duplicates.",
+  rule: "A1:x was chosen in two slots but executed only once. Every node stores each client's latest sequence number and response, so all nodes skip the same duplicates.",
 };
 
-const REPLACED = `# n2 and n3 elect n2, and choose a write. No message of n2 reaches n1.
+const REPLACED = `# n2 and n3 elect n2 and choose a write. None of n2's messages reaches n1.
 ${elect("n2", "n3")}
 request n2 propose A2:y
 ${vote("n2", "n3", "b1.2 s1")}
-# The write is answered. Only now does a client ask n1 for the text.`;
+# The write has completed. Only now does a client ask n1 for the text.`;
 
 /** @type {Way} */
 const AT_ONCE = { mutant: "read-at-once", steps: `${REPLACED}\nrequest n1 read 1`, outcome: oldValue, why: "A leader doesn't notice immediately that it has been replaced." };
@@ -241,7 +241,7 @@ const OLD_LEADER = {
       picks: [
         ["it counts", {
           mutant: "read-earlier",
-          steps: `request n1 read 1\n# The answer of n3 is slow.\ndeliver n1 n3 Question\n${REPLACED}\nrequest n1 read 2\ndeliver n3 n1 Confirm`,
+          steps: `request n1 read 1\n# n3's reply is delayed.\ndeliver n1 n3 Question\n${REPLACED}\nrequest n1 read 2\ndeliver n3 n1 Confirm`,
           outcome: oldValue,
           why: "n3 sent that confirmation before n2 was elected.",
         }],
@@ -251,7 +251,7 @@ const OLD_LEADER = {
   ],
   right: { steps: `${REPLACED}\nrequest n1 read 1\ndeliver n1 n3 Question\ndeliver n3 n1 Refused`, outcome: readRefused },
   rule: "n1 asked for confirmation after the read started. Every majority includes a node that elected n2 and therefore refuses to confirm, so n1 could not return its stale text.",
-  others: [["Let n1 answer at once", AT_ONCE]],
+  others: [["Let n1 respond at once", AT_ONCE]],
 };
 
 /** Three voters and three other nodes. @param {number} alpha */
@@ -261,7 +261,7 @@ const [OLD, NEW, UNKNOWN] = ["n1 n2 n3", "n4 n5 n6", "not known yet"];
 /** @type {Way["outcome"]} */
 const oldAgainstNew = (answer) => twoQuorums(answer, [OLD.split(" "), NEW.split(" ")]);
 
-const CATCH_UP = `# n1 fetches the earlier slots, and then executes its own value.
+const CATCH_UP = `# n1 fetches the earlier slots and then executes its own value.
 fire n2 Heartbeat
 deliver n2 n1 Heartbeat
 deliver n1 n2 Alive`;
@@ -289,7 +289,7 @@ const TOO_BOLD = {
   mutant: "members-bold",
   steps: `${TWO_IN_FLIGHT}
 ${["s2", "s0", "s1"].map((slot) => vote("n1", "n2", `b1.1 ${slot}`)).join("\n")}
-# n4 learns s0 and s1. So it knows that n4, n5 and n6 vote in s2.
+# n4 learns s0 and s1, so it knows that n4, n5 and n6 vote in s2.
 deliver n1 n4 Accept b1.1 s0
 deliver n1 n4 Accept b1.1 s1
 fire n1 Heartbeat
@@ -324,7 +324,7 @@ const WHO_VOTES = {
     { text: "Who votes in s2?", picks: [[OLD, TOO_BOLD], [NEW, tooEarly(2, "members-proposed")], [UNKNOWN, null]] },
   ],
   right: {
-    steps: `${TWO_IN_FLIGHT}\n# n1 has refused y. It knows the voters of s2 only when it has learned s0.\n${vote("n1", "n2", "b1.1 s0")}\nrequest n1 propose y\n${settle("n1")}`,
+    steps: `${TWO_IN_FLIGHT}\n# n1 has rejected y, because it can't know the voters of s2 until it has learned s0.\n${vote("n1", "n2", "b1.1 s0")}\nrequest n1 propose y\n${settle("n1")}`,
   },
   rule: "The value in s0 determines who votes in s2, so n1 waited until it had learned that value. In the meantime, up to α = 2 slots could be in flight.",
   others: [

@@ -2,8 +2,8 @@
 // of the book is one file: it contains the program as WebAssembly, and runs it in a worker.
 
 /** The answers when the program stops. */
-const STOPPED = "A node has stopped, because one of its assertions failed. Go back, or begin a new run.";
-const ENDED = "The program behind this page has ended. Start it again in the terminal.";
+const STOPPED = "A node has stopped because one of its assertions failed. Go back or start a new run.";
+const ENDED = "The page can't reach its server. Run the command that opened this page again in your terminal.";
 
 /** The WebAssembly in this file. `null` if a server runs the program. */
 const inFile = document.getElementById("program")?.textContent?.trim() ?? null;

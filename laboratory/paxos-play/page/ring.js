@@ -109,7 +109,7 @@ function pile(all, top, hands, place) {
   return el("button", {
     type: "button", click, style: at(place), "data-key": link(top), title: `${top.text}: ${top.says}`,
     class: `pile ${top.phase}${isHeld ? " held" : ""}${isNext(top, hands) ? " next" : ""}`,
-    "aria-label": `Envelope from ${top.from} to ${top.to}: ${top.text}${all.length > 1 ? `, and ${all.length - 1} more` : ""}${isHeld ? ", held back" : ""}`,
+    "aria-label": `Envelope from ${top.from} to ${top.to}: ${top.text}${all.length > 1 ? `, and ${all.length - 1} more` : ""}${isHeld ? ", held" : ""}`,
     "aria-expanded": String(isSelected), "aria-controls": "selected",
   }, el("b", {}, kindOf(top.text)), el("small", {}, isHeld ? "held" : detailOf(top.text)), icon(), all.length > 1 && el("i", {}, String(all.length)));
 }

@@ -122,7 +122,7 @@ export class Run {
       const tick = { at: old.at, recorded: later < 0 ? further : further.slice(0, later), until: later < 0 ? until : null, timing, held: [...this.held] };
       const ask = () => /** @type {Promise<Ticked | null>} */ (this.program.ask({ tick: { tick, window: this.window } }));
       const answer = await ask() ?? await this.program.ask(this.question(this.text, old.at)).then(ask);
-      if (answer === null) throw new Error("Too many windows show this page. Close some of them.");
+      if (answer === null) throw new Error("This page is open in too many windows. Close some of them.");
       const { at, view } = answer;
       const appended = [...(added ?? []).slice(0, at - old.at), ...answer.appended];
       const [commands, comments] = [old.commands.slice(0, end).concat(appended), old.comments.slice(0, end).concat(appended.map(() => ""))];
@@ -182,7 +182,7 @@ export class Run {
     const before = this.answer;
     await this.open(script, { at, lesson, isLink: true });
     const isOpen = this.answer !== before;
-    if (damage === CUT_SHORT && !isOpen) this.complain(`${damage} What has arrived is too short to open.`);
+    if (damage === CUT_SHORT && !isOpen) this.complain(`${damage} What is left of the link is too short to open.`);
     else if (damage !== null || (isOpen && (this.answer?.commands.length ?? at) < at)) this.complain(`${damage ?? MAY_BE_CUT} ${this.problem}`.trim());
   }
 

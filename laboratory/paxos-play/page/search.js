@@ -1,4 +1,4 @@
-// "Find a run that breaks it": the model checker searches all runs of a small cluster, shortest runs first.
+// "Find a run that violates one…": the model checker searches all runs of a small cluster, shortest runs first.
 
 import { el, fill } from "./dom.js";
 import { Program } from "./program.js";
@@ -16,11 +16,11 @@ function verdict({ breaks, cluster, states, depth, end, blind }) {
   const what = breaks ?? "an invariant";
   const searched = `${states.toLocaleString("en")} states (${cluster})`;
   switch (end) {
-    case "found": return `Found after ${searched}. No shorter run breaks ${what}.`;
-    case "complete": return `No run was found in which an invariant breaks: ${searched}. In this search, a node receives its own messages at once.`;
-    case "limit": return `No run of up to ${depth} steps breaks ${what}: ${searched}. The page does not search further.`;
-    case "written": return `The checker cannot find this mistake: ${blind}. A stored run shows it.`;
-    default: return `No run of up to ${depth} steps breaks ${what}: ${searched}. Still searching…`;
+    case "found": return `Found a counterexample after searching ${searched}. No shorter run violates ${what}.`;
+    case "complete": return `No violation was found after searching all ${searched}. In this search, a node's messages to itself arrive immediately.`;
+    case "limit": return `No run of up to ${depth} steps violates ${what}. The page has reached its limit after searching ${searched}.`;
+    case "written": return `The model checker can't find this bug: ${blind}. You can play a stored run that exposes it.`;
+    default: return `No run of up to ${depth} steps violates ${what}. Searched ${searched} so far…`;
   }
 }
 
@@ -30,8 +30,8 @@ export async function find(dialog, { head, view }, open) {
   const mutant = /^mutant (\S+)/m.exec(head)?.[1] ?? null;
   const status = el("p", { role: "status" }, "Searching…");
   const close = el("button", { type: "button", click: () => dialog.close() }, "Stop");
-  const about = view.broken_rule === null ? "No rule is broken here, so the checker should find nothing. To see a mistake, first choose a broken rule in “New run…”." : `The broken rule: ${view.broken_rule}.`;
-  fill(dialog, el("h2", { id: "dialog-title" }, "Find a run that breaks an invariant"), el("p", {}, about), status, close);
+  const about = view.broken_rule === null ? "These nodes follow the correct protocol, so the model checker should find nothing. To see a violation, first select a bug in “New run…”." : `The bug: ${view.broken_rule}.`;
+  fill(dialog, el("h2", { id: "dialog-title" }, "Find a run that violates an invariant"), el("p", {}, about), status, close);
   dialog.onclose = () => checker.stop();
   dialog.showModal();
   try {

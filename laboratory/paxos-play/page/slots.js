@@ -29,7 +29,7 @@ const isUsed = (cell) => cell.vote !== null || cell.learned !== null || cell.is_
 function cell({ vote, learned, is_delivered: isDelivered, is_in_snapshot: isInSnapshot }, isHole, isUp, hasRivals, chosen) {
   const box = (/** @type {string} */ look, /** @type {string} */ says, value = "", note = "") => el("td", { class: hasRivals && "clash" },
     el("div", { class: `cell ${look}`, role: "img", "aria-label": says, title: says, style: colour(value) }, el("b", {}, short(value)), el("small", {}, note)));
-  const voted = vote && `voted for ${vote.value} in ${vote.ballot}${vote.is_synced ? "" : ", not on the disk yet"}`;
+  const voted = vote && `voted for ${vote.value} in ${vote.ballot}${vote.is_synced ? "" : ", not on disk yet"}`;
   if (isInSnapshot) return box("snapshot", "in a snapshot", "", "snapshot");
   if (learned !== null) {
     const waits = isUp && !isDelivered;
@@ -46,7 +46,7 @@ function voters(columns) {
   const texts = columns.map((column) => `${column.voters?.join(" ")}${column.may_change ? " ?" : ""}`);
   const starts = texts.flatMap((text, index) => (text === texts[index - 1] ? [] : index));
   const span = (/** @type {number} */ start, /** @type {number} */ index) => {
-    const says = columns[start].may_change && `${columns[start].voters?.join(" ")}, unless an open slot changes the voters`;
+    const says = columns[start].may_change && `${columns[start].voters?.join(" ")}, unless a membership change is chosen in an earlier slot that is still open`;
     return el("td", { colspan: String((starts[index + 1] ?? texts.length) - start), class: says ? "open" : "", title: says, "aria-label": says }, el("span", {}, texts[start]));
   };
   return el("tfoot", { id: "voters" }, el("tr", {}, el("th", { scope: "row" }, "voters"), starts.map(span)));
@@ -92,11 +92,11 @@ export function slots(view, isAnswered) {
   fill(parent, el("table", {}, el("thead", {}, rows[0]), el("tbody", {}, rows.slice(1)), columns[0]?.voters && voters(columns)));
   const key = (/** @type {string} */ look, /** @type {string} */ text) => el("span", {}, el("i", { class: `cell ${look}` }), text);
   const isRaft = protocol.endsWith("raft");
-  fill(get("legend"), key("vote", isRaft ? "stored" : "voted"), known && key("vote chosen", "chosen"), key("learned", isRaft ? "known as committed" : "learned"),
-    parent.querySelector(".unsafe") && key("vote unsafe", "not on the disk yet"), parent.querySelector(".hole") && key("hole", "hole at this node"),
-    parent.querySelector(".open") && el("span", { class: "open" }, "? can still change"),
-    parent.querySelector(".clash") && el("b", { class: "bad" }, "✗ two values in one slot"), parent.querySelector(".harm") && el("b", { class: "bad" }, "✗ a text that the log does not give"),
-    time && client && el("span", {}, "A1:x is command 1 of client A: append x"), earlier > 0 && el("span", {}, `${earlier} earlier slots are left out`));
+  fill(get("legend"), key("vote", isRaft ? "stored" : "voted"), known && key("vote chosen", "chosen"), key("learned", isRaft ? "known to be committed" : "learned"),
+    parent.querySelector(".unsafe") && key("vote unsafe", "not on disk yet"), parent.querySelector(".hole") && key("hole", "hole at this node"),
+    parent.querySelector(".open") && el("span", { class: "open" }, "? voters can still change"),
+    parent.querySelector(".clash") && el("b", { class: "bad" }, "✗ two values in one slot"), parent.querySelector(".harm") && el("b", { class: "bad" }, "✗ text doesn't match the log"),
+    time && client && el("span", {}, "A1:x is client A's command 1: append x"), earlier > 0 && el("span", {}, `${earlier} earlier ${earlier === 1 ? "slot" : "slots"} not shown`));
   const changed = heads.find((head) => head.matches(".clash")) ?? heads[columns.findLastIndex(({ slot, cells }) => cells.some(isUsed) && before.get(slot) !== JSON.stringify(cells))];
   before = new Map(columns.map(({ slot, cells }) => [slot, JSON.stringify(cells)]));
   if (!changed) return;

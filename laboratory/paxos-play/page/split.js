@@ -23,10 +23,10 @@ deliver`;
 /** @type {Quiz} */
 export const SPLIT = {
   title: "Two sides, two leaders",
-  topic: "A split network",
+  topic: "Network partitions",
   needs: "client",
   page: "fail-over",
-  goal: "The network has split. n1 still thinks it is the leader, but n3, n4 and n5 have elected n3.",
+  goal: "The network is partitioned. n1 still thinks it is the leader, but n3, n4 and n5 have elected n3.",
   hint: "n1 can't tell a network partition from the crash of three nodes. What would n3, n4 and n5 do in each case?",
   script: `${led("n1", "nodes 5")}\nrequest n1 propose A1:x\n${settle("n1")}\n${CUTS.join("\n")}\nrequest n3 campaign\nstabilize\n`,
   questions: [
@@ -38,7 +38,7 @@ export const SPLIT = {
       ],
     },
     {
-      text: "n3 has replied to client B, but A is still waiting. May n1 serve a read?",
+      text: "n3 has responded to client B, but A is still waiting. May n1 serve a read?",
       scene: WRITES,
       picks: [
         ["yes, a read changes nothing", { mutant: "read-at-once", steps: `${WRITES}\nrequest n1 read 1`, outcome: oldValue, why: "n1 can't know what the other side has chosen." }],
@@ -54,6 +54,6 @@ export const SPLIT = {
       ],
     },
   ],
-  right: { steps: `${HEALING}\nstabilize\n# Client A still has no reply, so it retries with the new leader.\nrequest n3 propose A2:y\ndeliver\ndeliver`, outcome: answeredLate },
+  right: { steps: `${HEALING}\nstabilize\n# Client A still has no response, so it retries with the new leader.\nrequest n3 propose A2:y\ndeliver\ndeliver`, outcome: answeredLate },
   rule: "At most one side can hold a majority of all nodes, and only that side serves clients. The other waits, and catches up once the partition heals.",
 };

@@ -28,9 +28,9 @@ export function choose(dialog, { protocols, rules }, begin) {
     /** @type {HTMLSelectElement} */ (el("select", { name, change }, options));
   const protocol = select("protocol", protocols.map(({ name, about }) => option(name, about)), () => offer());
   const nodes = select("nodes", ["3", "4", "5", "6", "7"].map((count) => option(count, count)));
-  const quorums = select("quorums", [option("", "majorities"), option("flexible", "flexible: promises from all nodes but one, and only two votes")]);
-  const disk = select("disk", [option("manual", "you decide when a disk syncs"), option("at-once", "every write is on the disk at once")]);
-  const changing = option("", "can change: n1, n2 and n3 begin, and the others are spare");
+  const quorums = select("quorums", [option("", "majorities"), option("flexible", "flexible: all but one node must promise, and two must vote")]);
+  const disk = select("disk", [option("manual", "you decide when a disk syncs"), option("at-once", "every write is synced immediately")]);
+  const changing = option("", "can change: n1, n2 and n3 start as voters, and the others are spares");
   const members = select("members", [option("", "are fixed"), changing], () => {
     if (members.value !== "" && nodes.value === "3") nodes.value = "4";
   });
@@ -45,8 +45,8 @@ export function choose(dialog, { protocols, rules }, begin) {
   /** Offers the rules of the protocol. Fast Paxos and Egalitarian Paxos have their own quorums. */
   const offer = () => {
     fill(broken, option("", "none: the protocol is correct"), rules.filter((rule) => rule.script === null && rule.protocol === protocol.value).map(named),
-      el("optgroup", { label: "Stored runs of a store, a disk, or a leader with a lease" }, rules.filter((rule) => rule.script !== null && rule.protocol !== "lab").map(named)),
-      el("optgroup", { label: "Stored runs of wrong answers to the labs 7 to 12" }, rules.filter((rule) => rule.protocol === "lab").map(named)));
+      el("optgroup", { label: "Stored runs: bugs in the key-value store, disk storage or leader leases" }, rules.filter((rule) => rule.script !== null && rule.protocol !== "lab").map(named)),
+      el("optgroup", { label: "Stored runs: incorrect solutions to labs 7 to 12" }, rules.filter((rule) => rule.protocol === "lab").map(named)));
     quorums.disabled = protocol.value.endsWith("fast") || protocol.value === "epaxos";
     prepare();
   };
@@ -73,7 +73,7 @@ export function choose(dialog, { protocols, rules }, begin) {
   };
   offer();
   fill(dialog, el("form", { method: "dialog", submit }, el("h2", { id: "dialog-title" }, "New run"), el("label", {}, "Protocol ", protocol),
-    rules.length > 0 && el("label", {}, "Broken rule ", broken), settings, loopback,
-    el("p", {}, el("button", { value: "begin", class: "primary" }, "Begin"), " ", el("button", { value: "cancel" }, "Cancel"))));
+    rules.length > 0 && el("label", {}, "Bug ", broken), settings, loopback,
+    el("p", {}, el("button", { value: "begin", class: "primary" }, "Start"), " ", el("button", { value: "cancel" }, "Cancel"))));
   dialog.showModal();
 }

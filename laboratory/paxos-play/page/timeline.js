@@ -35,11 +35,11 @@ export function timeline({ time, client, invariants, messages }, go) {
   fill(get("marks"), moments.flatMap(({ at, again, kind }) => [at, ...again].map((time) => mark(time, kind))));
   const count = (/** @type {string} */ name, /** @type {number} */ number, look = "") => el("span", { class: look }, `${name}: `, el("b", {}, String(number)));
   fill(get("counts"), client && [count("Elections", elections), count("needless", needless, needless > 0 ? "bad" : "")],
-    el("b", { class: isSafe ? "good" : "bad" }, isSafe ? "✓ All invariants hold" : "✗ An invariant is broken"));
+    el("b", { class: isSafe ? "good" : "bad" }, isSafe ? "✓ All invariants hold" : "✗ An invariant is violated"));
   const said = (/** @type {Moment} */ { at, step, kind, text, times, again }) => el("li", { class: kind },
     el("button", { type: "button", click: () => go(step), "data-key": `moment ${step} ${text}`, "aria-label": `Go back to ${at} ms` }, `${at} ms`),
     el("span", { class: "symbol", "aria-hidden": "true" }, MARKS.get(kind) ?? ""),
-    el("span", {}, text, " ", times > 1 && el("i", {}, `(${times - 1} more like it, until ${again.at(-1)} ms)`)));
+    el("span", {}, text, " ", times > 1 && el("i", {}, `(${times - 1} more like this, until ${again.at(-1)} ms)`)));
   // The present cause of an outage stays below the picture, however much happens.
   label("status", status);
   get("status").className = client && outages.at(-1)?.ended !== null ? "up" : "down";

@@ -1,6 +1,7 @@
 // The lessons about failure detection. The student sets the clock and predicts. Then the page measures the run, so a verdict
 // is right with all settings.
 
+import { counted } from "./dom.js";
 import { withLeader } from "./living.js";
 
 /** @import { Trial } from "./lessons.js" */
@@ -20,8 +21,6 @@ const sum = (numbers) => numbers.reduce((one, other) => one + other);
 const limits = ({ timeout, delay }) => [timeout, 2 * timeout + 7 * delay];
 /** @param {View} view */
 const isSafe = (view) => view.invariants.every((light) => light.broken_by === null);
-/** @param {number} count @param {string} what */
-const counted = (count, what) => `${count} ${what}${count === 1 ? "" : "s"}`;
 
 /** @type {Trial} */
 const OUTAGE = {
@@ -80,8 +79,8 @@ const TOO_SHORT = {
   end: () => LENGTH,
   outcome: ({ outages, elections, needless }, view) => {
     const down = sum([0, ...outages.map(({ since, ended }) => Math.max(Math.min(ended ?? LENGTH, LENGTH) - since, 0))]);
-    const begun = elections === 0 ? "No election began, because every reply to a probe arrived after the next timeout."
-      : `${counted(elections, "election")} began, ${needless} of them needlessly.`;
+    const begun = elections === 0 ? "No election started, because every reply to a probe arrived after the next timeout."
+      : `${counted(elections, "election")} started, ${needless} of them needlessly.`;
     return `${begun} The service was down for ${down.toLocaleString("en")} of 2,000 ms${isSafe(view) ? ", but all invariants held" : ""}.`;
   },
   lacks: ({ timing: { timeout, delay }, needless }) => {

@@ -56,7 +56,7 @@ export class Tutor {
     /** @type {HTMLFieldSetElement} */ (get("settings")).disabled = this.predicted.length > 0;
     if (!answer.isGlance) fill(get("help"), lesson && el("details", { "data-key": `hint ${title}` }, el("summary", {}, "Hint for this lesson"), el("p", {}, lesson.hint),
       el("p", {}, chapter(lesson)),
-      "solution" in lesson && button("Show one way", () => void this.solve(lesson))));
+      "solution" in lesson && button("Show a solution", () => void this.solve(lesson))));
     if (!lesson) return false;
     if ("predictions" in lesson) {
       this.showTrial(lesson, answer);

@@ -35,7 +35,7 @@ pub fn board(head: &str) -> Result<Box<dyn Board>, String> {
     }
     let header = Script::parse(head).map_err(|error| error.to_string())?.header;
     if MOST_NODES < header.quorums.members().len() {
-        return Err(format!("the page shows at most {MOST_NODES} nodes"));
+        return Err(format!("the page can show at most {MOST_NODES} nodes"));
     }
     if header.protocol == PROTOCOL {
         return lab::board(header);
@@ -48,11 +48,11 @@ pub fn board(head: &str) -> Result<Box<dyn Board>, String> {
     let (options, acceptors) = (Options::of(&header)?, acceptors(&header)?);
     let quorums = header.quorums;
     if ["fast", "log-fast"].contains(&entry.name) && !quorums.is_fast(quorums.members()) {
-        return Err("Fast Paxos needs larger quorums: write `quorums fast` into the head of the script".to_owned());
+        return Err("Fast Paxos requires larger quorums\nhelp: add `quorums fast` to the script's header".to_owned());
     }
     let mutant = header.mutant.as_deref().map(str::parse::<Mutant>).transpose()?;
     if let Some(mutant) = mutant.filter(|mutant| mutant.protocol() != header.protocol) {
-        return Err(format!("{mutant} is a mutant of the protocol {}", mutant.protocol()));
+        return Err(format!("{mutant} is a mutant of protocol {}, not {}", mutant.protocol(), header.protocol));
     }
     let begin = Begin { kind: kind(entry, is_store, mutant), mutant, header, acceptors };
     Ok(match mutant {

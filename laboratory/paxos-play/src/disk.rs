@@ -25,7 +25,7 @@ impl OneDisk {
         let mutant = lines.iter().find_map(|line| line.strip_prefix("mutant "));
         let mutant = mutant.map(|name| name.trim().parse::<Mutant>()).transpose()?;
         if let Some(mutant) = mutant.filter(|mutant| mutant.protocol() != "store") {
-            return Err(format!("{mutant} is a mutant of the protocol {}", mutant.protocol()));
+            return Err(format!("{mutant} is a mutant of protocol {}, not store", mutant.protocol()));
         }
         Ok(Self { mutant, store: WrongStore::new(mutant), steps: 0, effects: Vec::new(), sent: 0, broken_by: None })
     }
@@ -81,7 +81,7 @@ impl Board for OneDisk {
         let facts = self.broken_by.map(|at| {
             [
                 fact(self.sent, "n1 has sent a promise or a vote."),
-                fact(at, "After its restart, n1 does not know it any more."),
+                fact(at, "After restarting, n1 no longer remembers it."),
             ]
         });
         View {
@@ -90,7 +90,7 @@ impl Board for OneDisk {
             broken_rule: self.mutant.map(|mutant| mutant.rule().to_owned()),
             invariants: vec![Light {
                 name: Invariant::DurableBeforeVote.name().to_owned(),
-                says: "After each restart, a node knows every promise and every vote that it has sent.".to_owned(),
+                says: "After each restart, a node remembers every promise and vote that it has sent.".to_owned(),
                 broken_by: self.broken_by,
                 facts: facts.into_iter().flatten().collect(),
             }],
@@ -114,7 +114,7 @@ impl Board for OneDisk {
         let next = upcoming.map(|command| Step { command: command.to_owned(), text: "Next step".to_owned(), at: None });
         let hint = match &next {
             _ if self.steps == 0 => {
-                "The node must remember what it has promised, although its disk can fail. You decide what happens."
+                "The node must remember what it has promised, even though its disk can fail. You decide what happens."
                     .to_owned()
             }
             Some(Step { command, .. }) => format!("The next step is “{command}”. You can also do something else."),
@@ -145,4 +145,4 @@ const COMMANDS: [&str; 10] = [
     "damage 0",
     "restart",
 ];
-const NOT_NOW: &str = "this step is not possible here";
+const NOT_NOW: &str = "the current state of the node and its disk doesn't allow this step";

@@ -7,10 +7,10 @@ use paxos_quick::{Laboratory, Lens};
 
 fn main() -> ExitCode {
     paxos_quick::run(&Laboratory {
-        title: "The mutants and the page",
+        title: "Mutants and the browser page",
         lens: |lens| match lens {
             Lens::Mutants(flags) => paxos_play::mutants::run(&flags),
-            _ => anyhow::bail!("this program does not contain this command: use `cargo paxos`"),
+            _ => anyhow::bail!("this command is not part of paxos-play\nhelp: run it with `cargo paxos`"),
         },
         play: paxos_play::run,
         replay: paxos_play::scripts::replay,

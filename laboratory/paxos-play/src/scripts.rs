@@ -51,9 +51,9 @@ fn clients(run: &Run, script: &Script, mutant: Mutant) -> anyhow::Result<ExitCod
     // If the script cannot be replayed, `run.replay` reports this below, together with the run before the error.
     drop(script.replay(world.clone(), &mut watch));
     let code = run.replay(script, world, &Invariant::ALL)?;
-    match judge(&history.calls()).context("cannot check the client history of the script")? {
+    match judge(&history.calls()).context("cannot check the script's client history")? {
         Verdict::NotLinearizable(why) => {
-            on_stderr(format_args!("not linearizable: {}", why.misfit));
+            on_stderr(format_args!("the client history is not linearizable: {}", why.misfit));
             Ok(ExitCode::from(1))
         }
         Verdict::Linearizable { .. } | Verdict::Undecided { .. } => Ok(code),
@@ -78,7 +78,7 @@ fn disk(run: &Run, text: &str) -> anyhow::Result<ExitCode> {
         say(&played.text);
     }
     match played.stuck {
-        Some(line) => bail!("{name}: line {line}: this step is not possible here"),
+        Some(line) => bail!("{name}: line {line}: the current state of the node and its disk doesn't allow this step"),
         None => Ok(ExitCode::from(u8::from(played.forgot))),
     }
 }

@@ -1,4 +1,4 @@
-//! "Find a run that breaks it": the model checker searches a small cluster.
+//! "Find a run that violates one…": the model checker searches a small cluster.
 
 use std::sync::atomic::Ordering::Relaxed;
 
@@ -62,7 +62,7 @@ pub fn search(
     }
     let (scenario, invariants) = match mutant.map(Mutant::home) {
         Some(Home::World(scenario, breaks)) => (scenario, vec![breaks]),
-        None => (small(protocol).ok_or_else(|| format!("there is no protocol {protocol:?}"))?, Invariant::ALL.to_vec()),
+        None => (small(protocol).ok_or_else(|| format!("unknown protocol {protocol:?}"))?, Invariant::ALL.to_vec()),
         Some(home) => {
             let broken = mutant.and_then(Mutant::breaks).map(Invariant::name);
             return Ok(Searched {
@@ -72,7 +72,7 @@ pub fn search(
                 depth: 0,
                 end: Some(End::Written),
                 script: mutant.map(|mutant| mutant.script().to_owned()),
-                blind: mutant.and_then(|mutant| Layer::Checker.blind_to(mutant)),
+                blind: mutant.and_then(|mutant| Layer::Checker.why_blind(mutant)),
             });
         }
     };

@@ -31,7 +31,7 @@ pub fn enter<W: InWorld>(header: &Header, correct: bool, what: W) -> Result<W::O
     };
     let (protocol, setting) = (header.protocol.as_str(), header.setting());
     if mutant.protocol() != protocol {
-        return Err(format!("{mutant} is a mutant of protocol {}", mutant.protocol()));
+        return Err(format!("{mutant} is a mutant of protocol {}, not {protocol}", mutant.protocol()));
     }
     let options = Options::of(header)?;
     let wrong = Some(mutant).filter(|_| !correct);
@@ -55,7 +55,7 @@ pub fn enter<W: InWorld>(header: &Header, correct: bool, what: W) -> Result<W::O
         return Ok(paxos_mutants::enter_wrong(protocol, wrong, Inside::new(header, what, setting.quorums, kind)));
     }
     if protocol != "kv" {
-        return Err(format!("{mutant} cannot run in a simulated cluster: see `{} mutants {mutant}`", called()));
+        return Err(format!("cannot run {mutant} in a simulated cluster\nhelp: see `{} mutants {mutant}`", called()));
     }
     let options = "Options { pipeline: 2, batch_commands: 1, compact_after: 60, ..Options::default() }";
     let make = format!("WrongService::new({rule}, id, quorums, {options})");

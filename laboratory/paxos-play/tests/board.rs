@@ -154,7 +154,7 @@ fn the_members_change_with_the_requests_of_the_page() {
         let button = |view: View, node: usize, name: &str| {
             view.nodes[node].requests.iter().find(|request| request.name == name).expect("a button").clone()
         };
-        assert!(button(board.view(), 3, "Add").why_not.is_some_and(|why| why.starts_with("no node leads")));
+        assert!(button(board.view(), 3, "Add").why_not.is_some_and(|why| why.starts_with("there is no leader")));
         for (node, name, roles) in [
             (0, "Lead", ["voter", "voter", "voter", "spare"]),
             (3, "Add", ["voter", "voter", "voter", "learner"]),
@@ -169,7 +169,7 @@ fn the_members_change_with_the_requests_of_the_page() {
             let shown: Vec<_> = board.view().nodes.iter().filter_map(|node| node.role).collect();
             assert_eq!(shown, roles, "{protocol}: {name}");
         }
-        assert!(board.view().about.ends_with("Voters: n2, n3, n4. Any 2 of 3 voters are a quorum"));
+        assert!(board.view().about.ends_with("Voters: n2, n3 and n4. Any 2 of 3 voters form a quorum"));
     }
 }
 
@@ -178,7 +178,7 @@ fn the_members_change_with_the_requests_of_the_page() {
 fn only_the_voters_of_a_slot_choose_its_value() {
     let view = shown(&mutant("G6")).view;
     let question = view.question.expect("the votes show it");
-    assert_eq!(question.why, "Only n2, n3 voted for a in b1.3. Only votes of n3, n4 count in s1.");
+    assert_eq!(question.why, "Only n2 and n3 voted for a in b1.3. Only votes from n3 and n4 count in s1.");
     assert!(view.drawing.contains("s0: members 1") && !view.drawing.contains("s1: a is chosen"));
     let view = shown(&mutant("G3")).view;
     let chosen = view.chosen.expect("the votes show it");
@@ -259,7 +259,7 @@ fn a_search_finds_a_run_or_says_why_not() {
     let found = search("store", Some("D1"), 6, &|| true).expect("a search");
     assert_eq!((found.end, found.breaks), (Some(End::Found), Some("DurableBeforeVote")));
     let blind = search("kv", Some("S1"), 6, &|| true).expect("a search");
-    assert!(blind.blind.is_some_and(|why| why.contains("answers to clients")) && blind.script.is_some());
+    assert!(blind.blind.is_some_and(|why| why.contains("responses to clients")) && blind.script.is_some());
 }
 
 /// Every protocol that the page offers can be searched, and every store.
@@ -304,19 +304,22 @@ fn a_hint_gives_the_reason_for_a_value() {
     assert!(promised.contains("none of them reports a vote") && promised.contains("vote for blue"), "{promised}");
     let fast = "request n1 propose blue\nrequest n2 propose red\nstabilize";
     for ended in [hint("basic\nnodes 3", &format!("{asked}stabilize")), hint("fast\nnodes 4\nquorums fast", fast)] {
-        assert!(ended.contains("has learned blue, and nothing more happens"), "{ended}");
+        assert!(ended.contains("has learned blue, and nothing more will happen"), "{ended}");
     }
     let later = "request n1 propose blue\nstabilize\ncrash n2\nrestart n2\nrequest n2 propose red\n";
     let promised = hint("basic\nnodes 3", &format!("{later}deliver n2 n3 Prepare\ndeliver n3 n2 Promise"));
-    assert!(promised.starts_with("n2, n3 have already voted for blue, in b1.1. So n2 must propose blue"), "{promised}");
+    assert!(
+        promised.starts_with("n2 and n3 have already voted for blue in b1.1, so n2 must propose blue"),
+        "{promised}"
+    );
     let ended = hint("basic\nnodes 3", &format!("{later}stabilize"));
-    assert!(ended.contains("So n2 had to propose blue. blue was already chosen"), "{ended}");
+    assert!(ended.contains("so n2 had to propose blue. That value was already chosen"), "{ended}");
     let crashed = "request n1 propose blue\ndeliver n1 n2 Prepare\ndeliver n2 n1 Promise\ncrash n1\ndrop n1 n2 Accept\n\
                    drop n1 n3 Accept\nrestart n1\nrequest n1 propose red\nstabilize";
     let ended = hint("basic\nnodes 3", crashed);
-    assert!(ended.ends_with("blue was not chosen yet, but n1 could not know this."), "{ended}");
+    assert!(ended.ends_with("propose blue. That value had not been chosen yet, but n1 couldn't know that."), "{ended}");
     let busy = hint("basic\nnodes 3", asked);
-    assert!(busy.starts_with("n1 still tries to get blue chosen, so it ignores the request for red"), "{busy}");
+    assert!(busy.starts_with("n1 is still trying to get blue chosen, so it ignores the request for red"), "{busy}");
 }
 
 /// A student can break these rules with the requests that the page offers. C1 needs any change at its end.
@@ -489,10 +492,10 @@ impl Facts {
         let before = |words: &str| hint.split_once(words)?.0.rsplit(' ').next();
         let mut reasons = Vec::new();
         if let Some((start, rest)) = hint.split_once(" already voted for ") {
-            let (value, rest) = rest.split_once(", in ").expect("a ballot");
-            let ballot: String = rest.split(['.', ' ']).take(2).collect::<Vec<_>>().join(".");
+            let (value, rest) = rest.split_once(" in ").expect("a ballot");
+            let ballot: String = rest.split(['.', ',']).take(2).collect::<Vec<_>>().join(".");
             let voters = &self.votes[&(ballot, value.to_owned())];
-            let words = start.rsplit(". But ").next().expect("a start").split([' ', ',']);
+            let words = start.rsplit(", but ").next().expect("a start").split([' ', ',']);
             let named: Vec<&str> = words.filter(|it| it.starts_with('n')).collect();
             reasons.push(("already voted", !named.is_empty() && named.iter().all(|node| voters.contains(*node))));
         }
@@ -500,10 +503,10 @@ impl Facts {
             let (value, was_chosen) = &self.proposed[node];
             let claims = [
                 ("never changes", *was_chosen),
-                ("was not chosen yet", !was_chosen),
-                ("These votes have chosen it", *was_chosen),
-                ("too few nodes can have voted", !was_chosen),
-                ("It may already be chosen", !value.is_empty()),
+                ("had not been chosen yet", !was_chosen),
+                ("Those votes form a quorum", *was_chosen),
+                ("can't have enough votes", !was_chosen),
+                ("may already have been chosen", !value.is_empty()),
             ];
             reasons.extend(claims.into_iter().filter(|(words, _)| hint.contains(words)));
         }

@@ -95,7 +95,7 @@ testPage("a value is chosen with the mouse", FIRST, async (page) => {
     await page.until(isAt(step));
   }
   await page.click("Yes");
-  assert.match(await page.value(verdict), /^Right: yes. n1, n2.* voted for blue in b1.1. This is a quorum/);
+  assert.match(await page.value(verdict), /^Right: yes. n1(,| and) n2.* voted for blue in b1.1. That is a quorum/);
 });
 
 testPage("a value is chosen with the keyboard, also after a step back", FIRST, async (page) => {
@@ -128,17 +128,17 @@ testPage("the next step of a run is its own, the browser returns to a replaced r
 
 testPage("a broken rule names two facts", hash(`${HEAD}disk at-once\nmutant M7\nrequest n1 propose blue\ndeliver n1 n2 Prepare\ndeliver n2 n1 Promise\n`, 3), async (page) => {
   await page.until(`document.querySelector(".broken") !== null`);
-  assert.match(await page.value(`document.querySelector(".broken").innerText`), /OnlyChosenIsLearned is broken[^]*has learned blue/);
+  assert.match(await page.value(`document.querySelector(".broken").innerText`), /OnlyChosenIsLearned is violated[^]*has learned blue/);
 });
 
 testPage("a rule can be broken by hand", hash(`${HEAD}disk at-once\nmutant M7\n`), async (page) => {
-  for (const [index, name] of ["Ask n1 to propose blue", "Deliver Prepare b1.1 from n1 to n2: n1 asks for the promise to ignore lower ballots",
-    "Deliver Promise b1.1 from n2 to n1: n2 promises"].entries()) {
+  for (const [index, name] of ["Ask n1 to propose blue", "Deliver Prepare b1.1 from n1 to n2: n1 asks for a promise to refuse lower ballots",
+    "Deliver Promise b1.1 from n2 to n1: n2 promises to refuse lower ballots"].entries()) {
     assert.equal(await page.value(`document.querySelector(".broken")`), null);
     await page.click(name);
     await page.until(isAt(index + 1));
   }
-  assert.match(await page.value(hint), /^A node only learns a value that is chosen. But here: n1 has learned blue/);
+  assert.match(await page.value(hint), /^OnlyChosenIsLearned is violated. The invariant says: “A node learns a value only if that value is chosen.” But in this run: n1 has learned blue/);
 });
 
 const mutant = (/** @type {string} */ name) => readFileSync(new URL(`../../paxos-mutants/scripts/${name}.script`, import.meta.url), "utf8");
@@ -163,7 +163,7 @@ testPage("the drawing stays whole after a step back from a broken rule", hash(mu
 for (const [name, rule] of [["D1", "DurableBeforeVote"], ["S1", "Linearizable"]]) {
   testPage(`the counterexample of ${name} opens`, hash(mutant(name), 1000), async (page) => {
     await page.until(`document.querySelector(".broken") !== null`);
-    assert.match(await page.value(`document.querySelector(".broken").innerText`), new RegExp(`${rule} is broken`));
+    assert.match(await page.value(`document.querySelector(".broken").innerText`), new RegExp(`${rule} is violated`));
     await page.click("Back");
     await page.click("Back");
     await page.until(`/^(\\d+) of (\\d+)$/.exec(document.getElementById("where").textContent).slice(1).reduce((at, all) => all - at) === 2`);
@@ -195,19 +195,19 @@ testPage("the student answers whether a value is chosen before the page does", h
 
 testPage("the suggested experiment shows why a chosen value stays", hash(`${HEAD}request n1 propose blue\nstabilize\nrequest n2 propose red\n`, 3), async (page) => {
   await page.until(isAt(3));
-  assert.match(await page.value(hint), /^n2 has already learned blue, so it proposes nothing. Crash n2/);
-  for (const [button, next] of [["Crash: n2", "Restart n2"], ["Restart: n2", "n2 does not know the result"], ["Ask n2 to propose this value", "n2 has written"]]) {
+  assert.match(await page.value(hint), /^n2 has already learned blue, so it doesn't propose anything. Crash n2/);
+  for (const [button, next] of [["Crash: n2", "Restart n2"], ["Restart: n2", "n2 doesn't know the result"], ["Ask n2 to propose this value", "n2 hasn't synced"]]) {
     await clickAtNode(page, button);
     await page.until(`${hint}.includes(${JSON.stringify(next)})`);
   }
   await page.click("Finish");
-  await page.until(`/^You asked n2 to propose red. But n[123], n[123] had already voted for blue.*blue was already chosen/.test(${hint})`);
+  await page.until(`/^You asked n2 to propose red, but n[123] and n[123] had already voted for blue.*That value was already chosen/.test(${hint})`);
 });
 
 const FAST = "protocol fast\nnodes 4\nquorums fast\ndisk at-once\nloopback at-once\nrequest n1 propose blue\nstabilize\ncrash n2\nrestart n2\nrequest n2 propose red\nstabilize\n";
 testPage("a proposer without answers needs its timer", hash(FAST, 6), async (page) => {
   await page.until(isAt(6));
-  assert.match(await page.value(hint), /^n2 gets no more answers. Let its Retry timer fire/);
+  assert.match(await page.value(hint), /^n2 won't get any more replies. Fire its Retry timer/);
 });
 
 const book = (/** @type {string} */ name) => readFileSync(new URL(`../../../docs/scripts/${name}.script`, import.meta.url), "utf8");
@@ -216,7 +216,7 @@ testPage("a script with the beginning of a message highlights and explains it", 
   assert.match(await page.value(`document.querySelector("#ring .next").ariaLabel`), /Promise b1.3 voted blue in b1.1/);
   await page.click("Next step");
   await page.until(isAt(7));
-  assert.match(await page.value(hint), /^n2 has already voted for blue, in b1.1. So n3 must propose blue/);
+  assert.match(await page.value(hint), /^n2 has already voted for blue in b1.1, so n3 must propose blue/);
 });
 
 testPage("a command for all disks is explained", hash(book("promise-after-sync"), 3), async (page) => {
@@ -234,9 +234,9 @@ testPage("a student adds a node and removes the leader", FIRST, async (page) => 
   await page.click("New run…");
   await select("protocol", "Multi-Paxos");
   await select("members", "can change");
-  await page.click("Begin");
+  await page.click("Start");
   await shows("n4, spare");
-  for (const [button, result] of [["Ask n1 to lead", "n1, voter, leads"], ["Ask the leader to add n4 as a learner", "n4, learner"],
+  for (const [button, result] of [["Ask n1 to lead", "n1, voter, leader"], ["Ask the leader to add n4 as a learner", "n4, learner"],
     ["Ask the leader to remove n1", "n1, old voter"], ["Heartbeat timer fires: n1", "n1, removed"]]) {
     const before = await page.value("location.hash");
     await clickAtNode(page, button);
@@ -255,13 +255,13 @@ testPage("a stored run can be chosen as a broken rule, and a rule brings its clu
   await page.click("New run…");
   await page.value(`document.querySelector("[name=quorums]").value = "flexible"`);
   await choose("M10b");
-  await page.click("Begin");
+  await page.click("Start");
   await page.until(`document.querySelectorAll(".node").length === 4`);
   await page.until(`location.hash.includes("M10b")`);
   assert.ok(await page.value(`!location.hash.includes("flexible")`), "with flexible quorums, this rule is not wrong");
   await page.click("New run…");
   await choose("D1");
-  await page.click("Begin");
+  await page.click("Start");
   await page.until(`document.getElementById("where").textContent === "0 of 4"`);
 });
 
@@ -373,7 +373,7 @@ testPage("keys do nothing behind an open dialog", FIRST, async (page) => {
 });
 
 testPage("the checker finds a run that breaks a wrong rule", hash(`${HEAD}mutant M7\n`), async (page) => {
-  await page.click("Find a run that breaks one…");
+  await page.click("Find a run that violates one…");
   await page.until(`[...document.querySelectorAll("dialog button")].some((it) => it.textContent === "Play this run")`);
   await page.value(`document.getElementById("speed").value = "300"`);
   await page.click("Play this run");
@@ -407,8 +407,8 @@ test("each pick of each lesson is played to its outcome", async () => {
 /** What the page marks after the first wrong answer to the last question of a lesson. */
 const HARM = new Map([
   ["The highest ballot", /^✗ the decision\s+(red ≠ blue|blue ≠ red)$/], ["A promise covers unused slots", /^✗ s2\s+x ≠ y/], ["Fill the log", /^✗ s3\s+x ≠ no-op/],
-  ["My vote is not the result", /^✗ s0\s+y ≠ x,✗ “xz”$/], ["Sent twice", /✗ “xx”.*is wrong: the log gives “x”$/s],
-  ["Two sides, two leaders", /^✗ s1\s+B1:g ≠ A2:y,✗ “xy”,✗ “xy”$/], ["The leader that does not know", /^✗ read 2 to n1: answer “x” is stale: it lacks “y”$/], ["Who votes in this slot?", /^✗ s2\s+z ≠ y/],
+  ["My vote is not the result", /^✗ s0\s+y ≠ x,✗ “xz”$/], ["Sent twice", /✗ “xx”.*is wrong: executing the log gives “x”$/s],
+  ["Two sides, two leaders", /^✗ s1\s+B1:g ≠ A2:y,✗ “xy”,✗ “xy”$/], ["The leader that does not know", /^✗ read 2 to n1: response “x” is stale: “y” is missing$/], ["Who votes in this slot?", /^✗ s2\s+z ≠ y/],
 ]);
 
 /** Answers the last question wrongly, and then correctly. @param {Page} page @param {import("../page/lessons.js").Quiz} quiz */
@@ -437,7 +437,7 @@ async function predict(page, { title, questions, unseen: rows = [] }) {
   const beginnings = await page.value(`[...document.querySelectorAll("#reasons li")].map((it) => it.textContent.split(" in s")[0])`);
   assert.deepEqual([...new Set(beginnings)], beginnings, `${title}: nearly equal sentences would hide the mistake`);
   assert.match(await page.value(`[...document.querySelectorAll("#slots th.clash, .harm")].map((it) => it.innerText).join()`), HARM.get(title) ?? /^$/, title);
-  if (title === "The highest ballot") assert.match(await page.value(`document.querySelector(".broken").innerText`), /Agreement is broken[^]*blue is chosen/);
+  if (title === "The highest ballot") assert.match(await page.value(`document.querySelector(".broken").innerText`), /Agreement is violated[^]*blue is chosen/);
   for (const secret of secrets) assert.ok(await shown(secret), title);
   await page.click("Answer again");
   await page.until(`"unseen" in document.body.dataset`);
@@ -450,7 +450,7 @@ testPage("a link opens a lesson at its question, and no node or suggestion gives
   await page.until(isIn("My vote is not the result"));
   assert.equal(await page.value("document.activeElement.role"), "group", "the focus is on no answer");
   await selectNode(page, "n2");
-  assert.doesNotMatch(await page.value(`document.getElementById("selected").innerText`), /yz|On the disk/);
+  assert.doesNotMatch(await page.value(`document.getElementById("selected").innerText`), /yz|On disk/);
   assert.equal(await page.value(`document.querySelectorAll("main .next").length`), 0);
   await page.value(`location.hash = "#lesson-5"`);
   await page.until(isIn("A crash before the sync"));
@@ -468,7 +468,7 @@ testPage("after a lesson, another run plays by itself", FIRST, async (page) => {
   await page.click("What if n1 does not wait?");
   await page.until(`${goal}.includes("In s2, n1 and n2 chose y, but n4 and n5 chose z")`);
   await page.click("What if α is 1?");
-  await page.until(`${goal}.startsWith("This is safe. n1 refuses y while only s0 is in flight.")`);
+  await page.until(`${goal}.startsWith("This is safe. n1 rejects y while only s0 is in flight.")`);
 });
 
 /** Solves these lessons, the first of which is open. @param {Page} page @param {number} from @param {number} to */
@@ -479,7 +479,7 @@ async function solve(page, from, to) {
     const steps = solution.split("\n").filter((line) => line !== "" && !line.startsWith("#")).length;
     if ("questions" in lesson) await predict(page, lesson);
     else {
-      await page.click("Show one way");
+      await page.click("Show a solution");
       await page.until(`document.getElementById("where").textContent === "0 of ${steps}"`);
     }
     for (let step = 1; step <= steps; step += 1) {
@@ -599,9 +599,9 @@ for (const [width, height] of [[390, 844], [1280, 720]]) {
 
 testPage("envelopes are lost and delivered in the picture, and the table shows the hole", hash(`${log("small")}request n1 propose a\nrequest n1 propose b\n`, 4), async (page) => {
   assert.deepEqual(await page.value(names("#selected button")), []);
-  assert.deepEqual(await page.value(names(".leader")), ["Node n1, leads in b1.1"]);
+  assert.deepEqual(await page.value(names(".leader")), ["Node n1, leader in b1.1"]);
   await page.click("Envelope from n1 to n2: Accept b1.1 s0 a, and 1 more");
-  await page.click("Lose Accept b1.1 s0 a from n1 to n2");
+  await page.click("Drop Accept b1.1 s0 a from n1 to n2");
   await page.until(isAt(5));
   await page.click("Envelope from n1 to n2: Accept b1.1 s1 b");
   await page.until(isAt(6));
@@ -623,8 +623,8 @@ testPage("the client sends a command twice, reads, and the table follows a long 
     await page.click(button);
     await page.until(isAt(19 + index));
   }
-  assert.deepEqual(await page.value(names("#calls li")), ["A1:x", "A1:x", "read 1"].map((what) => `${what} to n1: answer “aaaaaaaax”`));
-  assert.deepEqual(await page.value(names("#reasons li:last-child")), ["n1 answers read 1 with “aaaaaaaax”."]);
+  assert.deepEqual(await page.value(names("#calls li")), ["A1:x", "A1:x", "read 1"].map((what) => `${what} to n1: response “aaaaaaaax”`));
+  assert.deepEqual(await page.value(names("#reasons li:last-child")), ["n1 responds to read 1 with “aaaaaaaax”."]);
   assert.deepEqual(await page.value(unseen("#client button, .cell[title^='learned A1:x']")), []);
   await page.value(`document.getElementById("quiet").click()`);
   await clickAtNode(page, "Heartbeat timer fires: n1");
@@ -752,13 +752,13 @@ for (const [width, height] of [[1440, 900], [390, 844]]) {
     const before = await page.value(timers);
     await page.value("pass(100)");
     assert.deepEqual((await page.value(timers)).map((left, index) => left < before[index]), [true, true], "both timers run down");
-    await passUntil(page, `/n[23] begins an election/.test(${moments})`);
+    await passUntil(page, `/n[23] starts an election/.test(${moments})`);
     await page.value("pass(100).then(() => pass(100)).then(() => pass(100))");
     assert.deepEqual(await page.value(`[${names(".node.leader")}, ${names(".outage")}]`), [[], ["down"]]);
     assert.match((await page.value(names(".flying"))).join(), /Prepare/);
     await look("2-election");
     await passUntil(page, `${learned("A5:b")}`);
-    assert.match(await page.value(`${names(".node.leader")} + ${names(".outage")}`), /^Node n[23], leads in b\d.[23]\d{3} ms$/);
+    assert.match(await page.value(`${names(".node.leader")} + ${names(".outage")}`), /^Node n[23], leader in b\d.[23]\d{3} ms$/);
     await look("3-after");
   }, { width, height, hasFrames: true }));
 }
@@ -770,7 +770,7 @@ for (const { name, script } of CLUSTERS.slice(1)) {
     await hurry(page);
     await page.until(name.startsWith("Basic") ? `${moments}.includes("tries again")` : learned("A2:y"));
     await page.click(name.startsWith("Basic") ? "Restart n3" : "Crash the leader");
-    await page.until(`/gets an answer again|has learned/.test(${moments})`);
+    await page.until(`/gets a response again|learns (blue|red)/.test(${moments})`);
     assert.match(await page.value(`document.getElementById("counts").textContent`), /All invariants hold/);
   });
 }
@@ -780,7 +780,7 @@ testPage("a student pauses, acts by hand, goes back, and shares the run", "", as
   await page.until(learned("A2:y"));
   await selectNode(page, "n1");
   await page.click("Crash: n1");
-  await page.until(`${moments}.includes("gets an answer again")`);
+  await page.until(`${moments}.includes("gets a response again")`);
   await page.click("Pause");
   await page.until(`!(${isRunning})`);
   const position = () => page.value(`Number(document.getElementById("position").value)`);
@@ -790,8 +790,8 @@ testPage("a student pauses, acts by hand, goes back, and shares the run", "", as
   await clickAtNode(page, "Restart: n1");
   await page.until(isAt(paused + 2));
   const story = await page.value(moments);
-  await page.value(`[...document.querySelectorAll("#moments li")].find((it) => it.textContent.match(/n[23] leads in/)).querySelector("button").click()`);
-  await page.until(`document.querySelector("#moments li").textContent.match(/n[23] leads in/)`);
+  await page.value(`[...document.querySelectorAll("#moments li")].find((it) => it.textContent.match(/n[23] becomes the leader in/)).querySelector("button").click()`);
+  await page.until(`document.querySelector("#moments li").textContent.match(/n[23] becomes the leader in/)`);
   await page.until(`location.hash.startsWith("#${await position()}:")`);
   // The receiver of the link sees the rest of the run as it was, with the restart.
   await inPage(await page.value("location.href"), async (other) => {
@@ -802,7 +802,7 @@ testPage("a student pauses, acts by hand, goes back, and shares the run", "", as
 });
 
 const FIVE = hash(CLUSTERS[1].script, 3);
-const sides = `[...document.querySelectorAll(".side")].map((it) => it.ariaLabel.replace("The side of ", "") + ": " + it.querySelector("b").textContent).join(" | ")`;
+const sides = `[...document.querySelectorAll(".side")].map((it) => it.ariaLabel.replace("Side with ", "") + ": " + it.querySelector("b").textContent).join(" | ")`;
 const status = `document.getElementById("status").textContent`;
 const visible = (/** @type {string} */ parts) => `[...document.querySelectorAll("${parts}")].filter((it) => it.checkVisibility())`;
 /** The middle of the first of these parts. @param {Page} page @param {string} part */
@@ -851,7 +851,7 @@ for (const [width, height, pixels] of [[1024, 768, 15], [1440, 900, 15], [390, 8
     await page.value("pass(0).then(() => document.getAnimations().forEach((it) => it.finish()))");
     assert.match(await page.value(status), /^The service is down until n3, n4 or n5 wins an election/);
     await passUntil(page, `document.querySelector(".quorum .caller.answered") !== null`, isLegible);
-    assert.deepEqual(await page.value(names(".caller")), ["Client A ✗ waits with A2:y", "Client B ✓ B1:g is answered"]);
+    assert.deepEqual(await page.value(names(".caller")), ["Client A ✗ waiting on A2:y", "Client B ✓ completed B1:g"]);
     await screenshot(page, `${width}-split`);
     await page.click("Pause");
     await page.until(`"calm" in document.body.dataset`);
@@ -864,7 +864,7 @@ for (const [width, height, pixels] of [[1024, 768, 15], [1440, 900, 15], [390, 8
     await screenshot(page, `${width}-later`);
     assert.deepEqual(await page.value(`[${names(".pinned b")}, ${unseen(".pinned")}]`), [["A2:y", "A2:y", "B1:g", "B1:g", "B1:g"], []], "the lost votes stay in view");
     await page.click("Heal the network");
-    await passUntil(page, `${moments}.includes("n1, n2 had voted for A2:y in s1, but these votes were too few")`);
+    await passUntil(page, `${moments}.includes("n1 and n2 had voted for A2:y in s1, but there were too few votes")`);
     assert.equal((await page.value(names(".pinned b")))[0], "B1:g");
   }, { width, height, hasFrames: true, dark: width === 1024 }));
 }
@@ -902,10 +902,10 @@ testPage("a pause opens other panels on request and remembers them, and a single
 testPage("after a second crash, the page says that a majority is missing", "", async (page) => {
   await hurry(page);
   await page.click("Crash the leader");
-  await page.until(`${moments}.includes("gets an answer again")`);
+  await page.until(`${moments}.includes("gets a response again")`);
   await page.click("Crash the leader");
-  await page.until(`/but it cannot reach a majority. .\\d+ more like it/.test(${moments})`);
-  assert.match(await page.value(status), /too few nodes run: 1 of 3 nodes is no majority. To end this, restart n1.$/);
+  await page.until(`/which can't reach a majority. .\\d+ more like this/.test(${moments})`);
+  assert.match(await page.value(status), /too few nodes are running: 1 of 3 nodes is not a majority. To recover, restart n1.$/);
   await page.click("Restart n1");
   await page.until(`${status}.startsWith("The service is up")`);
 });
@@ -914,7 +914,7 @@ testPage("the clock goes on from a run that was played by hand", hash(`${log("mu
   assert.match(await page.value(hint), /You can run the clock/);
   await hurry(page);
   await page.click("Run the clock");
-  await page.until(`${moments}.includes("gets an answer again")`);
+  await page.until(`${moments}.includes("gets a response again")`);
 });
 
 testPage("the clock runs again after a reload, and a lesson does not ask with the settings of the last run", "", async (page) => {
@@ -967,13 +967,13 @@ testPage("the lessons about failure detection measure what the student has predi
   await predict(["less than 150 ms", "noticing the crash"], /^✗ .*“less than 150 ms” was wrong, and “noticing the crash” was right. The service was down for [23]\d\d ms/, "Predict again");
   await drag(page, "timeout", 400);
   await predict(["400 to 905 ms", "noticing the crash"], /^✓ Goal reached.* down for [4-9]\d\d ms/, `Next lesson: ${LESSONS[16].title}`);
-  await predict(["one", "no"], /^Your prediction.* 1 election began.*Now make the timeout shorter than the round trip of 30 ms/, "Try other settings");
+  await predict(["one", "no"], /^Your prediction.* 1 election started.*Now make the timeout shorter than the round trip of 30 ms/, "Try other settings");
   await drag(page, "timeout", 30);
   await drag(page, "delay", 100);
-  await predict(["none", "no"], /No election began.* down for 2,000 of 2,000 ms, but all invariants held/, "Try other settings");
+  await predict(["none", "no"], /No election started.* down for 2,000 of 2,000 ms, but all invariants held/, "Try other settings");
   await drag(page, "timeout", 100);
   await drag(page, "delay", 60);
-  await predict(["several", "no"], /^✓ Goal reached.* elections began, \d+ of them needlessly.* all invariants held/, "");
+  await predict(["several", "no"], /^✓ Goal reached.* elections started, \d+ of them needlessly.* all invariants held/, "");
   const sentences = await page.value(`[...document.querySelectorAll("#goal span")].map((it) => it.textContent.split(". ").length)`);
   assert.deepEqual(sentences, [1, 2, 1], "the verdict has three short lines");
   await screenshot(page, "lesson-17");
@@ -1036,7 +1036,7 @@ test("the README's animation shows this page", () => inPage(url, async (page) =>
   const digest = createHash("sha256").update(readFileSync("page/style.css"));
   /** @type {Buffer[]} */
   const frames = [];
-  const HEIGHT = 460;
+  const HEIGHT = 500;
   const film = async () => {
     const lowest = await page.value(`Math.max(...["picture", "clock"].map((id) => document.getElementById(id).getBoundingClientRect().bottom)) - document.querySelector("main").offsetTop`);
     assert.ok(lowest <= HEIGHT, `the edge of the frame cuts off ${lowest - HEIGHT} pixels`);
@@ -1049,7 +1049,7 @@ test("the README's animation shows this page", () => inPage(url, async (page) =>
   const style = "#moments li:nth-child(n + 4), #settings, #words, #by-line { display: none } #ring { height: 20rem !important }";
   await page.value(`document.head.append(Object.assign(document.createElement("style"), { textContent: "${style}" }))`);
   // The client has its answer at the crash. A command that it sent again would take two slots, which needs an explanation.
-  await passUntil(page, `document.querySelector(".caller").textContent.includes("A2:y is answered")`, film);
+  await passUntil(page, `document.querySelector(".caller").textContent.includes("completed A2:y")`, film);
   await page.click("Crash the leader");
   await passUntil(page, learned("A4:a"), film);
   assert.match(await page.value(`document.getElementById("counts").textContent`), /^Elections: 1/, "a first reader sees the simple case");

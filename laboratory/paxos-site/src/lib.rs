@@ -14,7 +14,7 @@ use std::{
     time::Duration,
 };
 
-use anyhow::Context as _;
+use anyhow::anyhow;
 use paxos_node::http::{Request, Response, Server};
 use paxos_quick::{
     flags::play::Page,
@@ -31,9 +31,9 @@ use serde_json::json;
 pub fn serve(page: &Page, stop: &AtomicBool, ask: impl Ask) -> anyhow::Result<()> {
     let bind = |port| TcpListener::bind((Ipv4Addr::LOCALHOST, port));
     let listener = page.port.map_or_else(|| bind(PORT).or_else(|_| bind(0)), bind);
-    let listener = listener.with_context(|| match page.port {
-        Some(port) => format!("cannot serve the page on port {port}: choose another --port"),
-        None => "cannot serve the page".to_owned(),
+    let listener = listener.map_err(|error| match page.port {
+        Some(port) => anyhow!("cannot serve the page on port {port}: {error}\nhelp: choose another port with --port"),
+        None => anyhow!("cannot serve the page: {error}"),
     })?;
     let address = listener.local_addr()?;
     let _server = Server::start(listener, MOST_BYTES, move |request| answer(&ask, request))?;
@@ -43,9 +43,9 @@ pub fn serve(page: &Page, stop: &AtomicBool, ask: impl Ask) -> anyhow::Result<()
     } else if !io::stdout().is_terminal() {
         say(&url);
     } else {
-        say(format!("The page is at {url}\nCtrl-C stops it."));
+        say(format!("Serving the page at {url}\nPress Ctrl-C to stop."));
         if !page.no_browser && open::that_detached(&url).is_err() {
-            on_stderr("No browser was found: open the address yourself.");
+            on_stderr("warning: cannot start a browser\nhelp: open the address above yourself");
         }
     }
     while !stop.load(Ordering::Relaxed) {
@@ -60,7 +60,11 @@ impl<F: Fn(&str, &dyn Fn() -> bool) -> Result<String, String> + Send + Sync + 's
 
 fn answer(ask: &impl Ask, request: &Request<'_>) -> Response {
     if !is_from_the_page(request) {
-        return response("403 Forbidden", "text/plain", "only the page itself may ask this server");
+        return response(
+            "403 Forbidden",
+            "text/plain",
+            "this server only accepts requests from its own page, opened at 127.0.0.1 or localhost",
+        );
     }
     match (request.method.as_str(), request.path.as_str()) {
         ("POST", "/ask") => {
@@ -75,9 +79,9 @@ fn answer(ask: &impl Ask, request: &Request<'_>) -> Response {
         }
         ("GET", path) => match FILES.iter().find(|(name, ..)| *name == path) {
             Some((_, kind, content)) => response("200 OK", kind, content),
-            None => response("404 Not Found", "text/plain", "there is no such page"),
+            None => response("404 Not Found", "text/plain", "page not found"),
         },
-        _ => response("405 Method Not Allowed", "text/plain", "use GET"),
+        _ => response("405 Method Not Allowed", "text/plain", "method not allowed: use GET"),
     }
 }
 

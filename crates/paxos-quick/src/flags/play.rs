@@ -11,8 +11,9 @@ Examples:
   cargo paxos play --json                                        print the address without opening a browser
 
 The protocol can be PROTOCOLS. The page can open `cargo paxos run` scripts with up to 7 nodes and 20,000 commands. It \
-also includes lessons and a model checker that finds runs that break a rule. Each click corresponds to a script \
-command, and you can copy the resulting script for `cargo paxos run`. The page is accessible only from this machine.
+also includes lessons and a model checker that finds runs that violate an invariant. Each click corresponds to a \
+script command, and you can copy the resulting script for `cargo paxos run`. The page is accessible only from this \
+machine.
 
 Exit code: 0 stopped with Ctrl-C; 2 invalid arguments; 4 the command failed.";
 

@@ -62,10 +62,10 @@ impl Application {
     pub(crate) fn caller(&self, sender: &Sender, leader: Option<bool>) -> Caller {
         let last = sender.last.as_ref().filter(|last| sender.side.contains(last.node));
         let (state, says) = match (sender.waiting(), leader, last) {
-            (Some(open), Some(true), _) => ("asks", format!("sends {}", open.command)),
-            (Some(open), ..) => ("waits", format!("waits with {}", open.command)),
+            (Some(open), Some(true), _) => ("asks", format!("sending {}", open.command)),
+            (Some(open), ..) => ("waits", format!("waiting on {}", open.command)),
             (None, None, _) => ("waits", "has no leader".to_owned()),
-            (None, _, Some(last)) => ("answered", format!("{} is answered", last.command)),
+            (None, _, Some(last)) => ("answered", format!("completed {}", last.command)),
             (None, _, None) => ("asks", "has sent nothing".to_owned()),
         };
         let (next, letter) = self.next(sender.name);

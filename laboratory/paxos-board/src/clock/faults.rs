@@ -22,16 +22,16 @@ pub(super) fn fault(seen: &Observation<'_>, before: &Situation) -> Option<(&'sta
             ("crash", format!("{}{node} crashes.", if before.leads(node) { "The leader " } else { "" }))
         }
         ["restart", node] if seen.now.reach.lost_disks.iter().any(|lost| lost.to_string() == node) => {
-            ("repair", format!("{node} restarts without its disk. It may not vote until it has recovered."))
+            ("repair", format!("{node} restarts with an empty disk. It can't vote until it has recovered."))
         }
-        ["restart", node] => ("repair", format!("{node} restarts with what is on its disk.")),
+        ["restart", node] => ("repair", format!("{node} restarts from the state on its disk.")),
         ["lose", node] => ("crash", format!("{node} loses its disk.")),
         // The clock also drops messages, but only because of a fault that has its moment already.
         ["drop", ..] => {
             let lost = seen.moved.first().filter(|moved| could_arrive(moved, &seen.now.reach))?;
             ("crash", format!("The message {} is lost.", message(lost)))
         }
-        ["duplicate", ..] => ("note", format!("A copy of the message {} arrives.", message(seen.moved.first()?))),
+        ["duplicate", ..] => ("note", format!("A duplicate of the message {} arrives.", message(seen.moved.first()?))),
         _ => return None,
     })
 }
@@ -45,13 +45,13 @@ fn could_arrive(message: &Moved, reach: &Reach) -> bool {
 fn links(now: &Situation, before: &Reach) -> (&'static str, String) {
     let (cut, sides) = (&now.reach.cut, now.reach.sides());
     if cut.is_empty() {
-        return ("repair", "The network heals: no link is cut any more.".to_owned());
+        return ("repair", "The network heals, and all links work again.".to_owned());
     }
     if 1 < sides.len() && sides != before.sides() {
         return ("cut", split(now, &sides));
     }
     let broken = changed(&(cut - &before.cut), "cut");
-    let repaired = changed(&(&before.cut - cut), "repaired");
+    let repaired = changed(&(&before.cut - cut), "healed");
     let kind = if broken.is_some() { "cut" } else { "repair" };
     (kind, [broken, repaired].into_iter().flatten().collect::<Vec<_>>().join(" "))
 }
@@ -59,13 +59,13 @@ fn links(now: &Situation, before: &Reach) -> (&'static str, String) {
 fn split(now: &Situation, sides: &[NodeSet]) -> String {
     let Situation { reach, leaders, .. } = now;
     let named: Vec<String> = sides.iter().map(|side| names(*side).join(" ")).collect();
-    let mut text = format!("The network splits into {}.", named.join(" | "));
+    let mut text = format!("The network is partitioned: {}.", named.join(" | "));
     if reach.quorums.is_none() {
         return text;
     }
     let quorum = reach.quorum();
     if let Some(leader) = leaders.last() {
-        let does = if reach.can_choose(leader.node) { "still reaches" } else { "is cut off from" };
+        let does = if reach.can_choose(leader.node) { "can still reach" } else { "is cut off from" };
         text += &format!(" The leader {} {does} a {quorum}.", leader.node);
     }
     text

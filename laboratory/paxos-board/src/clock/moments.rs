@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 
 use super::Observation;
-use crate::Moment;
+use crate::{Moment, words::IGNORES};
 
 #[derive(Clone, Default)]
 pub(super) struct Moments {
@@ -35,7 +35,7 @@ impl Moments {
         let first = self.last.len().saturating_sub(self.recent);
         let recent = || self.last.iter().enumerate().skip(first);
         let words = |text: &str| text.replace(char::is_numeric, "");
-        let may_differ = ["timeout", "needless"].contains(&kind) || text.contains(" ignores ");
+        let may_differ = ["timeout", "needless"].contains(&kind) || text.contains(IGNORES);
         let similar = || recent().filter(|(_, moment)| may_differ && words(&moment.text) == words(text)).nth(1);
         let (place, _) = recent().find(|(_, moment)| moment.text == text).or_else(similar)?;
         self.last.get_mut(place)

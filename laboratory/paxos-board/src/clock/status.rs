@@ -6,7 +6,7 @@ use super::{HEARTBEAT, Observation};
 use crate::{
     Timing,
     reach::Reach,
-    words::{joined, names},
+    words::{joined, list, names},
 };
 
 /// The state of the service, in a few sentences.
@@ -42,7 +42,7 @@ impl Status {
         }
         if let Some(why) = without_quorum(reach) {
             let result = if seen.has_client { "The service is down" } else { "No new ballot can succeed" };
-            return Self { cause: Some(Cause::NoQuorum), text: format!("{result}, because {why}. {}", remedy(reach)) };
+            return Self { cause: Some(Cause::NoQuorum), text: format!("{result} because {why}. {}", remedy(reach)) };
         }
         let Some(down) = down else { return Self::default() };
         match too_short(seen.timing, down) {
@@ -56,18 +56,18 @@ fn led(leader: NodeId, seen: &Observation<'_>, is_down: bool) -> String {
     let reach = &seen.now.reach;
     let behind = seen.behind.intersection(reach.answering(leader)).intersection(reach.voters());
     if reach.quorums.is_none() {
-        format!("{leader} leads.{}", unknown_quorums(reach))
+        format!("{leader} is the leader.{}", unknown_quorums(reach))
     } else if is_down {
-        format!("{leader} leads. The outage ends when it gets the next command chosen.")
+        format!("{leader} is the leader. The outage will end when its next command is chosen.")
     } else if 1 < reach.sides().len() {
         format!(
-            "The service is up only on the side of {leader}. No other side can elect a leader, so its client waits."
+            "The service is up only on {leader}'s side. No other side can elect a leader, so clients there must wait."
         )
     } else if !behind.is_empty() {
-        let who = joined(&names(behind), "and");
-        format!("The service is up. {who} must still catch up, which can take {leader} some heartbeats.")
+        let who = list(behind);
+        format!("The service is up. {who} must still catch up, which may take several heartbeats from {leader}.")
     } else {
-        format!("The service is up: {leader} leads, and reaches a {}.", reach.quorum())
+        format!("The service is up: {leader} is the leader and can reach a {}.", reach.quorum())
     }
 }
 
@@ -76,7 +76,8 @@ fn unknown_quorums(reach: &Reach) -> &'static str {
     if !reach.has_faults() {
         return "";
     }
-    " The voters are changing, so both old and new ones may be needed. If no answer comes, repair the faults."
+    " During a membership change, both the old and the new voters may be needed. If clients get no response, restart \
+     any crashed nodes and heal any cut links."
 }
 
 /// Why no node can win a ballot. `None` if one can.
@@ -86,12 +87,12 @@ fn without_quorum(reach: &Reach) -> Option<String> {
         None
     } else if !reach.is_quorum(reach.running) {
         let disks =
-            if reach.lost_disks.is_subset(reach.nodes.difference(reach.running)) { "" } else { " with their disks" };
-        Some(format!("too few nodes run{disks}: {} is no {quorum}", reach.count(reach.running)))
+            if reach.lost_disks.is_subset(reach.nodes.difference(reach.running)) { "" } else { " with intact disks" };
+        Some(format!("too few nodes are running{disks}: {} is not a {quorum}", reach.count(reach.running)))
     } else if reach.sides().iter().all(|side| !reach.is_quorum(side.intersection(reach.running))) {
-        Some(format!("no side has a {quorum}"))
+        Some(format!("no side of the partition has a {quorum}"))
     } else {
-        Some(format!("no node reaches a {quorum} over links that work in both directions"))
+        Some(format!("no node can reach a {quorum} over links that work in both directions"))
     }
 }
 
@@ -103,18 +104,18 @@ fn remedy(reach: &Reach) -> String {
         };
         reach.nodes.difference(reach.running).subsets().filter(helps).min_by_key(|nodes| (nodes.len(), *nodes))
     };
-    let restart = |nodes| format!("restart {}", joined(&names(nodes), "and"));
+    let restart = |nodes| format!("restart {}", list(nodes));
     let healed = Reach { cut: [].into(), ..reach.clone() };
     let Some(after_healing) = fewest(&healed) else {
-        return "No restart can end this, because too many disks are lost.".to_owned();
+        return "Restarting nodes won't help, because too many disks have been lost.".to_owned();
     };
     let repair = match (fewest(reach), after_healing.is_empty()) {
         (None, true) => "heal the network".to_owned(),
-        (Some(nodes), true) => format!("heal the network, or {}", restart(nodes)),
+        (Some(nodes), true) => format!("heal the network or {}", restart(nodes)),
         (Some(nodes), false) => restart(nodes),
         (None, false) => format!("heal the network and {}", restart(after_healing)),
     };
-    format!("To end this, {repair}.")
+    format!("To recover, {repair}.")
 }
 
 /// An election takes two round trips, but a timer is often longer than the timeout. So between one and two round trips,
@@ -123,15 +124,16 @@ fn too_short(Timing { timeout, delay }: Timing, down: Down) -> Option<String> {
     let than = if timeout < 2 * delay {
         format!("a round trip of {} ms", 2 * delay)
     } else if timeout < HEARTBEAT {
-        format!("the {HEARTBEAT} ms between two heartbeats")
+        format!("the {HEARTBEAT} ms between heartbeats")
     } else if timeout < 4 * delay && down.has_needless {
-        format!("the two round trips of an election, {} ms", 4 * delay)
+        format!("the two round trips of an election ({} ms)", 4 * delay)
     } else {
         return None;
     };
+    // The page's `timeline.js` looks for "raise the timeout", and then keeps the slider in view.
     Some(format!(
-        "The service is down, and elections can fail, because the timeout of {timeout} ms is shorter than {than}. \
-         To end this, raise the timeout."
+        "The service is down. Elections can fail because the timeout of {timeout} ms is shorter than {than}. \
+         To recover, raise the timeout."
     ))
 }
 
@@ -141,15 +143,15 @@ fn election(reach: &Reach, down: Down) -> String {
     }
     let (candidates, quorum) = (reach.candidates(), reach.quorum());
     let mut text = if down.is_noticed {
-        format!("The service is down while an election goes on. It ends when a {quorum} supports one candidate.")
+        format!("The service is down during the election, which ends when a {quorum} supports one candidate.")
     } else {
         let who = joined(&names(candidates), "or");
-        format!("The service is down until {who} wins an election, which begins when a timer runs out.")
+        format!("The service is down until {who} wins an election. The failover starts when a timer expires.")
     };
     let side = reach.sides().into_iter().find(|side| !side.intersection(candidates).is_empty()).unwrap_or_default();
     let running = side.intersection(reach.running);
     if running.iter().any(|node| reach.answering(node) != running) {
-        text += " Cut links can prevent this. If it takes long, heal the network.";
+        text += " Cut links can prevent an election. If it takes too long, heal the network.";
     }
     text
 }

@@ -14,7 +14,7 @@ use super::{
 };
 use crate::{
     Outage, Timing,
-    words::{joined, names},
+    words::{AGAIN, APPENDS_NO_OP, IGNORES, PROPOSES_NO_OP, REJECTED_READ, SKIPS, TOO_FEW, joined, names},
 };
 
 #[derive(Clone, Default)]
@@ -91,20 +91,20 @@ impl Timeline {
         let Some(id) = reach.nodes.iter().find(|it| it.to_string() == node) else { return };
         let text = match timer {
             _ if seen.effects.is_empty() => return,
-            "Retry" => format!("The timer of {node} runs out, so it tries again."),
+            "Retry" => format!("{node}'s retry timer expires, so it tries again."),
             "Election" if seen.now.leads(node) || !seen.has_leaders => return,
             "Election" if self.cluster.leads(node) => {
-                format!("No {} has answered the leader {node} in time, so it steps down.", reach.quorum())
+                format!("The leader {node} hasn't heard from a {} in time, so it steps down.", reach.quorum())
             }
             "Election" if !reach.voters().contains(id) => {
-                format!("The election timer of {node} runs out, but it is no voter.")
+                format!("{node}'s election timer expires, but it isn't a voter.")
             }
             // All nodes of a minority share one line.
             "Election" if !reach.can_win(id) => {
                 let group =
                     reach.answering(id).intersection(reach.voters()).iter().filter(|it| !reach.can_win(*it)).collect();
                 format!(
-                    "The election timer of {} runs out, but it cannot reach a {}.",
+                    "The election timer expires on {}, which can't reach a {}.",
                     joined(&names(group), "or"),
                     reach.quorum()
                 )
@@ -112,8 +112,8 @@ impl Timeline {
             "Election" => {
                 self.outage().into_iter().for_each(|outage| _ = outage.noticed.get_or_insert(seen.at));
                 let asks = seen.effects.iter().any(|it| it.contains("  Probe ") || it.contains("  PreVote "));
-                let asks = if asks { " It asks whether the others miss a leader too." } else { "" };
-                format!("The election timer of {node} runs out.{asks}")
+                let pre_vote = " It asks whether the others have also lost contact with the leader (pre-vote).";
+                format!("{node}'s election timer expires.{}", if asks { pre_vote } else { "" })
             }
             _ => return,
         };
@@ -127,17 +127,17 @@ impl Timeline {
         self.elections += 1;
         self.needless += usize::from(running.is_some());
         let reach = &seen.now.reach;
-        let needless = |why| ("needless", format!("{node} begins a needless election in {ballot}: {why}."));
+        let needless = |why| ("needless", format!("{node} starts a needless election in {ballot}: {why}."));
         let (kind, text) = match running {
-            Some(last) if self.has_candidate_led => needless(format!("the leader {last} has not failed")),
-            Some(last) if last == *node => needless("it has given up its last one".to_owned()),
+            Some(last) if self.has_candidate_led => needless(format!("the leader {last} hasn't failed")),
+            Some(last) if last == *node => needless("it has abandoned its previous attempt".to_owned()),
             Some(last) => needless(format!("{last} is already a candidate")),
             // Without its ballot, this text repeats, and takes one line.
             None if !reach.is_quorum(reach.answering(*node)) => {
-                ("election", format!("{node} begins a new ballot, but no {} can answer.", reach.quorum()))
+                ("election", format!("{node} starts a new ballot but can't get replies from a {}.", reach.quorum()))
             }
-            None if seen.has_leaders => ("election", format!("{node} begins an election in {ballot}.")),
-            None => ("election", format!("{node} begins the ballot {ballot}.")),
+            None if seen.has_leaders => ("election", format!("{node} starts an election in {ballot}.")),
+            None => ("election", format!("{node} starts ballot {ballot}.")),
         };
         self.has_candidate_led = false;
         self.is_electing |= reach.can_win(*node);
@@ -152,7 +152,7 @@ impl Timeline {
             self.is_electing = false;
             self.newest = self.newest.max(Some(leader.ballot));
             self.outage().into_iter().for_each(|outage| outage.elected = Some(seen.at));
-            self.moments.add(seen, "leader", format!("{} leads in {}.", leader.node, leader.shown));
+            self.moments.add(seen, "leader", format!("{} becomes the leader in {}.", leader.node, leader.shown));
         }
         if leaders.iter().any(|leader| !before.contains(leader))
             && let Some(text) = rivals(seen)
@@ -162,7 +162,11 @@ impl Timeline {
         let has_left = |node: NodeId| leaders.iter().all(|leader| leader.node != node);
         for old in before.iter().filter(|old| has_left(old.node) && Some(old.ballot) < self.newest) {
             if seen.command.starts_with("deliver ") {
-                self.moments.add(seen, "note", format!("{} finds out that it is replaced, and steps down.", old.node));
+                self.moments.add(
+                    seen,
+                    "note",
+                    format!("{} steps down after finding out that it has been replaced.", old.node),
+                );
             }
         }
     }
@@ -185,17 +189,17 @@ impl Timeline {
         let is_of_leader = |reason: &str| reason.split(' ').next().is_some_and(|node| seen.now.leads(node));
         for reason in seen.reasons {
             let is_of_fail_over =
-                [" ignores ", " again.", "s a no-op", " too few", " read "].iter().any(|it| reason.contains(it));
-            if is_of_fail_over || (reason.contains(" skips ") && is_of_leader(reason)) {
+                [IGNORES, AGAIN, PROPOSES_NO_OP, APPENDS_NO_OP, TOO_FEW, " read "].iter().any(|it| reason.contains(it));
+            if is_of_fail_over || (reason.contains(SKIPS) && is_of_leader(reason)) {
                 self.moments.add(seen, "note", reason.clone());
             }
         }
         for output in seen.effects.iter().filter_map(|effect| effect.strip_prefix("output")) {
-            if output.contains(" may not answer read ") {
-                self.moments.add(seen, "note", format!("{}.", output.trim()));
+            if let Some((node, read)) = output.split_once(REJECTED_READ) {
+                self.moments.add(seen, "note", format!("{} rejects {}.", node.trim(), read.trim()));
             }
             if let Some((node, value)) = output.trim().split_once(" learned ").filter(|_| !seen.has_leaders) {
-                self.moments.add(seen, "answer", format!("{node} has learned {value}."));
+                self.moments.add(seen, "answer", format!("{node} learns {value}."));
             }
         }
     }
@@ -207,7 +211,7 @@ impl Timeline {
                 Some(News::Sends(call)) if !seen.now.reach.can_choose(call.node) => {
                     let (command, node, quorum) = (&call.command, call.node, seen.now.reach.quorum());
                     let text =
-                        format!("Client {name} sends {command} to {node}, which gets no answers from a {quorum}.");
+                        format!("Client {name} sends {command} to {node}, which can't get replies from a {quorum}.");
                     self.moments.add(seen, "note", text);
                 }
                 Some(News::Repeats { call, is_timeout }) => {
@@ -215,7 +219,7 @@ impl Timeline {
                         self.begin_outage(self.clients.waits_since(name).unwrap_or(seen.at));
                     }
                     let (command, node) = (&call.command, call.node);
-                    let text = format!("Client {name} has no answer to {command}, so it sends it again, to {node}.");
+                    let text = format!("Client {name} has had no response to {command}, so it retries with {node}.");
                     self.moments.add(seen, "note", text);
                 }
                 // An answer that was on its way at the fault does not end the outage.
@@ -224,14 +228,14 @@ impl Timeline {
                         outage.ended = Some(seen.at);
                         let length = seen.at - outage.since;
                         let again = if is_alone {
-                            "an answer again".to_owned()
+                            "a response again".to_owned()
                         } else {
-                            format!("an answer from {}", call.node)
+                            format!("a response from {}", call.node)
                         };
-                        let text = format!("Client {name} gets {again}, after an outage of {length} ms.");
+                        let text = format!("Client {name} gets {again} after an outage of {length} ms.");
                         self.moments.add_turn(seen, "answer", text);
                     } else if let Some(waited) = waited {
-                        let text = format!("Client {name} gets its answer to {}, after {waited} ms.", call.command);
+                        let text = format!("Client {name} gets the response to {} after {waited} ms.", call.command);
                         self.moments.add(seen, "answer", text);
                     }
                 }
@@ -276,14 +280,14 @@ impl Timeline {
 fn rivals(seen: &Observation<'_>) -> Option<String> {
     let (newest, older) = seen.now.leaders.split_last().filter(|(_, older)| !older.is_empty())?;
     let all: Vec<String> = older.iter().chain([newest]).map(|leader| leader.node.to_string()).collect();
-    let both =
-        format!("{} {} believe that they lead.", joined(&all, "and"), if all.len() == 2 { "both" } else { "all" });
+    let each = if all.len() == 2 { "both" } else { "all" };
+    let both = format!("{} {each} believe that they are the leader.", joined(&all, "and"));
     if !seen.is_correct {
         return Some(both);
     }
     let (node, ballot, quorum) = (newest.node, &newest.shown, seen.now.reach.quorum());
     let has = if ballot.starts_with('t') { "reached its term" } else { "promised its ballot" };
     Some(format!(
-        "{both} Only {node} can get a new command chosen: a {quorum} has {has} {ballot}, and refuses lower ones."
+        "{both} Only {node} can get a new command chosen, because a {quorum} has {has} {ballot} and refuses lower ones."
     ))
 }

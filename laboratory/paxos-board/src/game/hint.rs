@@ -5,7 +5,10 @@ use paxos_process::NodeId;
 use paxos_sim::Choice;
 
 use super::{Decree, Game};
-use crate::attempts::{Asked, Proposed};
+use crate::{
+    attempts::{Asked, Proposed},
+    words::joined,
+};
 
 impl<V: Decree> Game<V> {
     /// A hint about the command `next`. `None` if nothing more happens on its own. The messages in `held` do not
@@ -18,32 +21,32 @@ impl<V: Decree> Game<V> {
             && *at == self.ends.len()
             && self.effects.is_empty()
         {
-            return format!("{node} still tries to get {first} chosen, so it ignores the request for {value}.");
+            return format!("{node} is still trying to get {first} chosen, so it ignores the request for {value}.");
         }
         let Some(next) = next else { return self.ending(held) };
         let crashed = self.seen.crashed.filter(|(_, at)| *at == self.ends.len());
-        let crashed =
-            crashed.map(|(node, _)| format!("{node} has crashed. Messages that it has already sent still arrive. "));
+        let crashed = crashed
+            .map(|(node, _)| format!("{node} has crashed. Messages that it has already sent can still arrive. "));
         self.discovery().unwrap_or_else(|| crashed.unwrap_or_default() + &self.about(next))
     }
 
     fn about(&self, next: &str) -> String {
         if let Some(message) = self.envelopes().into_iter().find(|it| next == format!("deliver {}", it.name)) {
-            return format!("{}. Deliver this message to {}, or choose another one first.", message.says, message.to);
+            return format!("{}. Deliver this message to {}, or pick another one first.", message.says, message.to);
         }
         let members = self.world.setting().quorums.members();
         if let Some(node) = members.iter().find(|node| next == format!("sync {node}")) {
             let waiting = self.world.waiting(node).into_iter().next();
-            let sends = waiting.map(|sent| format!("It sends “{}” after the disk has synced. ", sent.message));
+            let sends = waiting.map(|sent| format!("It will send “{}” once its disk has synced. ", sent.message));
             return format!(
-                "{node} has written to its disk. {}If it crashes before that, it forgets what it has written.",
+                "{node} hasn't synced its latest records yet. {}If it crashes before the sync, they are lost.",
                 sends.unwrap_or_default()
             );
         }
         let leads = |node: &NodeId| self.world.leads(*node).is_some() && next == format!("fire {node} Election");
         if let Some(leader) = members.iter().find(leads) {
             return format!(
-                "Next, a timer of the leader {leader} fires. It steps down if too few nodes have answered."
+                "Next, the leader {leader}'s Election timer fires. It steps down if too few nodes have replied to it."
             );
         }
         announced(next)
@@ -75,7 +78,7 @@ impl<V: Decree> Game<V> {
     /// What to try when nothing more happens on its own.
     fn ending(&self, held: &[String]) -> String {
         if self.envelopes().iter().any(|message| held.contains(&message.words())) {
-            return "Only the messages that you hold are left.".to_owned();
+            return "Only held messages are left to deliver. Press Hold again to release one.".to_owned();
         }
         let members = self.world.setting().quorums.members();
         let is_correct = self.kind.broken_rule.is_none() && self.broken.is_empty();
@@ -88,8 +91,8 @@ impl<V: Decree> Game<V> {
             return self.decided(node, value);
         }
         if self.seen.voters.configuration().is_some_and(|now| now.old.is_some()) && is_correct {
-            return "The change of members is not settled yet. Let the Heartbeat timer of the leader fire, so that it finds out \
-                    which nodes have the old slots. If no node leads, ask a voter to lead."
+            return "The membership change hasn't settled yet. Fire the leader's Heartbeat timer so that it finds out \
+                    which nodes have the old slots. If there is no leader, ask a voter to lead."
                 .to_owned();
         }
         let up = |node: &NodeId| self.world.is_up(*node);
@@ -97,14 +100,14 @@ impl<V: Decree> Game<V> {
         let cut = self.world.network().iter().map(|(sent, _)| (sent.from, sent.to)).find(is_cut);
         let has_timers = members.iter().any(|node| !self.world.timers(node).is_empty());
         let possible = [
-            has_timers.then(|| "run the clock, so that the timers fire".to_owned()),
-            members.iter().find(up).map(|node| format!("ask {node} to do something")),
+            has_timers.then(|| "run the clock to let the timers fire".to_owned()),
+            members.iter().find(up).map(|node| format!("give {node} a request")),
             members.iter().find(|node| !up(node)).map(|node| format!("restart {node}")),
-            cut.map(|(from, to)| format!("repair the link {from} → {to}")),
+            cut.map(|(from, to)| format!("heal the link {from} → {to}")),
         ];
         let possible: Vec<String> = possible.into_iter().flatten().collect();
         let lacks = members.iter().filter_map(|node| Some(format!("{node} needs {}. ", self.lacks(node)?)));
-        format!("No message can arrive. {}You can {}.", lacks.collect::<String>(), possible.join(", or "))
+        format!("No message can be delivered. {}You can {}.", lacks.collect::<String>(), joined(&possible, "or"))
     }
 
     /// What to try after `knower` has learned the only decision.
@@ -112,16 +115,16 @@ impl<V: Decree> Game<V> {
         if let Some(Asked { node, value: wanted, is_late, at, .. }) = &self.seen.attempts.asked {
             if *is_late && *at == self.ends.len() {
                 return format!(
-                    "{node} has already learned {value}, so it proposes nothing. {}",
+                    "{node} has already learned {value}, so it doesn't propose anything. {}",
                     self.experiment(value)
                 );
             }
             let timer =
                 self.world.timers(*node).into_iter().next().filter(|_| self.seen.nodes[node].learned.is_empty());
             if let Some(timer) = timer {
-                let lacks = self.lacks(*node).map_or_else(String::new, |lacks| format!("needs {lacks}, but "));
+                let lacks = self.lacks(*node).map_or_else(String::new, |lacks| format!("needs {lacks} but "));
                 return format!(
-                    "{node} {lacks}gets no more answers. Let its {timer} timer fire. Then it begins a higher ballot."
+                    "{node} {lacks}won't get any more replies. Fire its {timer} timer to start a higher ballot."
                 );
             }
             let made = self.proposed().filter(|made| made.node == *node && *at <= made.at && made.value != *wanted);
@@ -131,7 +134,8 @@ impl<V: Decree> Game<V> {
         }
         let experiment = self.experiment(value);
         format!(
-            "{knower} has learned {value}, and nothing more happens on its own. Try to change the value. {experiment}"
+            "{knower} has learned {value}, and nothing more will happen on its own. Try to get a different value \
+             chosen. {experiment}"
         )
     }
 
@@ -142,11 +146,11 @@ impl<V: Decree> Game<V> {
         let Some(node) = others.min_by_key(knows) else { return String::new() };
         let propose = format!("ask it to propose {}", self.kind.value(node));
         if !self.world.is_up(node) {
-            format!("Restart {node}, and {propose}.")
+            format!("Restart {node} and {propose}.")
         } else if knows(&node) {
-            format!("Crash {node} and restart it, so that it no longer knows the result. Then {propose}.")
+            format!("Crash {node} and restart it so that it forgets the result, then {propose}.")
         } else {
-            format!("{node} does not know the result: {propose}.")
+            format!("{node} doesn't know the result, so {propose}.")
         }
     }
 }
@@ -155,9 +159,9 @@ impl<V: Decree> Game<V> {
 fn announced(next: &str) -> String {
     match *next.splitn(4, ' ').collect::<Vec<_>>() {
         ["sync"] => "Next, all disks sync.".to_owned(),
-        ["deliver"] => "Next, all messages arrive that are on their way now.".to_owned(),
+        ["deliver"] => "Next, all messages that are now in flight arrive.".to_owned(),
         ["stabilize"] => "Next, all disks sync and all messages arrive.".to_owned(),
-        ["fire", node, timer] => format!("Next, the {timer} timer of {node} fires."),
+        ["fire", node, timer] => format!("Next, {node}'s {timer} timer fires."),
         ["request", node, "propose", value] => format!("Next, a client asks {node} to propose {value}."),
         ["drop", from, to, _] => format!("Next, a message from {from} to {to} is lost."),
         _ => format!("The next step is “{next}”. You can also do something else."),

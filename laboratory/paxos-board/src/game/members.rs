@@ -17,7 +17,7 @@ impl<V: Decree> Game<V> {
         let Some(now) = self.configuration() else { return sizes(&self.world.setting().quorums) };
         let voters = list(now.members.voters());
         match now.old.zip(now.switch()) {
-            Some((old, first)) => format!("The voters change in {first}, from {} to {voters}", list(old.members())),
+            Some((old, first)) => format!("In {first}, the voters change from {} to {voters}", list(old.members())),
             None => format!("Voters: {voters}. {}", sizes(&now.members.quorums).replace("nodes", "voters")),
         }
     }
@@ -44,7 +44,8 @@ impl<V: Decree> Game<V> {
         let leader = running.filter_map(|node| Some((self.world.leads(node)?, node))).max();
         let request = |name, asks, goal: Goal| {
             let command = goal.next(now).map_err(|objection| objection.to_string()).and_then(|next| {
-                let (mut next, (_, leader)) = next.zip(leader).ok_or("no node leads: ask a voter to lead")?;
+                let (mut next, (_, leader)) =
+                    next.zip(leader).ok_or("there is no leader, so ask a voter to lead first")?;
                 next.addresses.clear(); // simulated nodes need none
                 Ok(format!("request {leader} propose {next}"))
             });

@@ -6,7 +6,7 @@ use paxos_messages::Slot;
 use paxos_process::{NodeId, NodeSet};
 
 use super::{Decree, Seen};
-use crate::words::list;
+use crate::words::{TOO_FEW, list};
 
 #[derive(Clone, Default)]
 pub(crate) struct Minority {
@@ -26,7 +26,8 @@ impl<V: Decree> Seen<V> {
         let Some(story) = self.story.as_mut().filter(|_| self.minority.explained.insert(slot)) else { return };
         let (done, what) = if self.kind.name == "raft" { ("stored", "copies") } else { ("voted for", "votes") };
         story.reasons.push(format!(
-            "{voters} had {done} {voted} in {slot}, but these {what} were too few. {node} now learns that {value} is chosen there."
+            "{voters} had {done} {voted} in {slot}, but there were {TOO_FEW} {what} to choose it. {node} now learns \
+             that {value} is chosen in that slot."
         ));
         self.minority.last = self.newest.as_ref().map(|(newest, _)| (slot, *newest));
     }

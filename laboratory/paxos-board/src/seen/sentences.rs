@@ -18,7 +18,7 @@ impl<V: Decree> Seen<V> {
     pub(crate) fn is_chosen(&self, ((slot, ballot, value), voters, at): Decision<'_, V>) -> Evidence {
         let ballot = self.kind.ballot(*ballot);
         let text =
-            format!("{} have voted for {value} in {ballot}, so {value} is chosen{}.", list(voters), self.within(*slot));
+            format!("{} voted for {value} in {ballot}, so {value} is chosen{}.", list(voters), self.within(*slot));
         Evidence { at, ..self.evidence(voters, text) }
     }
 
@@ -35,10 +35,13 @@ impl<V: Decree> Seen<V> {
     /// A sentence that names the voters of `slot`, after a space. Empty if all nodes are voters.
     pub(crate) fn voters_of(&self, slot: Slot) -> String {
         if self.has_owners {
-            return format!(" In b0.0, the last vote must be that of the owner, {}.", CommandId::of(slot).owner);
+            return format!(
+                " In b0.0, the last vote must come from the command's owner, {}.",
+                CommandId::of(slot).owner
+            );
         }
         let voters = self.voters.of_slot(slot).members();
         let are_all = voters.len() == self.nodes.len();
-        if are_all { String::new() } else { format!(" Only votes of {} count in {slot}.", list(voters)) }
+        if are_all { String::new() } else { format!(" Only votes from {} count in {slot}.", list(voters)) }
     }
 }

@@ -6,7 +6,7 @@
 use paxos_messages::{Ballot, Slot, Vote};
 use paxos_process::NodeId;
 
-use crate::words::NO_OP;
+use crate::words::{NO_OP, joined};
 
 /// A message of Multi-Paxos or Raft.
 #[derive(Clone, Copy)]
@@ -78,23 +78,29 @@ impl<'a> Message<'a> {
     pub(super) fn meaning(self) -> Option<String> {
         let ballot = self.word(1);
         Some(match self.kind() {
-            "Prepare" => format!("asks for one promise for all slots, and for the votes from {} on", self.word(3)),
-            "Promise" => format!("promises {ballot}, and reports {}", self.reported()),
+            "Prepare" => {
+                format!("asks for a promise covering all slots, and for any votes from {} onwards", self.word(3))
+            }
+            "Promise" => format!("promises {ballot} and reports {}", self.reported()),
             "Accept" => match (slot(self.word(2))?, self.body().splitn(4, ' ').nth(3)?) {
                 (slot, NO_OP) => format!("asks for a vote for a no-op, which fills {slot} and changes nothing"),
                 (slot, value) => format!("asks for a vote for {value} in {slot}"),
             },
             "Accepted" => format!("has voted in {}", slot(self.word(2))?),
             "Learn" => format!("reports that {} is chosen in {}", self.0.splitn(3, ' ').nth(2)?, self.word(1)),
-            "Fetch" if self.word(3).is_empty() => format!("asks for the chosen values from {} on", self.word(2)),
+            "Fetch" if self.word(3).is_empty() => format!("asks for the chosen values from {} onwards", self.word(2)),
             _ if self.is_heartbeat() => {
                 let mark = self.mark().filter(|mark| Slot(0) < *mark)?;
-                format!("reports that it leads, and that all slots below {mark} are chosen")
+                format!("reports that it is still the leader and that all slots below {mark} are chosen")
             }
             "AppendEntries" => match self.body().split_once(": ")?.1.rsplit_once(" of ")?.0 {
-                NO_OP => format!("asks to store a no-op, which fills {} and changes nothing", self.word(4)),
-                entries if entries.contains(" of t") => format!("asks to store entries from {} on", self.word(4)),
-                value => format!("asks to store {value} in {}", self.word(4)),
+                NO_OP => {
+                    format!("asks the follower to store a no-op, which fills {} and changes nothing", self.word(4))
+                }
+                entries if entries.contains(" of t") => {
+                    format!("asks the follower to store entries from {} onwards", self.word(4))
+                }
+                value => format!("asks the follower to store {value} in {}", self.word(4)),
             },
             _ => return None,
         })
@@ -104,10 +110,10 @@ impl<'a> Message<'a> {
         let vote = |(slot, vote): &(Slot, Vote<String>)| format!("its vote for {} in {slot}", vote.value);
         let votes: Vec<String> = self.reports().iter().map(vote).collect();
         match self.word(2).split_once("..") {
-            _ if !votes.is_empty() => votes.join(" and "),
-            Some((first, "")) => format!("no vote from {first} on"),
-            Some(_) => "no vote in this part of its answer".to_owned(),
-            None => "no vote".to_owned(),
+            _ if !votes.is_empty() => joined(&votes, "and"),
+            Some((first, "")) => format!("no votes from {first} onwards"),
+            Some(_) => "no votes in this part of its reply".to_owned(),
+            None => "no votes".to_owned(),
         }
     }
 

@@ -6,7 +6,7 @@ use paxos_process::{NodeId, NodeSet};
 use paxos_sim::SlotVoters;
 
 use super::{Cause, Report, Story, message::Message};
-use crate::words::{NO_OP, list};
+use crate::words::{AGAIN, APPENDS_NO_OP, IGNORES, NO_OP, PROPOSES_NO_OP, joined, list};
 
 impl Story {
     /// `quorum` are the nodes whose promises have elected `node`.
@@ -32,10 +32,11 @@ impl Story {
             } else {
                 String::new()
             };
-            let found =
-                format!("The highest vote for {slot} in the promises{among} is {reported} in {voted}, from {voter}");
+            let found = format!(
+                "The highest-ballot vote for {slot} in the promises{among} is {reported} in {voted} (from {voter})"
+            );
             return Some(if reported == value {
-                format!("{found}, {so} {node} proposes {value} again.")
+                format!("{found}, {so} {node} proposes {value} {AGAIN}")
             } else {
                 format!("{found}, but {node} proposes {value}.")
             });
@@ -44,26 +45,26 @@ impl Story {
         let switch = voters.configuration().and_then(|now| now.switch()).filter(|switch| slot < *switch);
         Some(match (&self.cause, later, switch) {
             (Cause::Command(asked), ..) if asked == value && value.parse::<Change>().is_ok() => {
-                format!("{node} proposes a change of members in {slot}, as a command of the log.")
+                format!("{node} proposes a membership change in {slot}, like any other command.")
             }
             (Cause::Command(asked), ..) if asked == value => {
-                let why = format!(" It needs no new Prepare, because the promises for {ballot} cover all slots.");
+                let why = format!(" No new Prepare is needed, because the promises for {ballot} cover all slots.");
                 format!("{node} proposes {value} in {slot}.{}", self.if_correct(&why))
             }
             _ if value != NO_OP => return None,
             (Cause::Read(read), ..) => format!(
-                "{node} proposes a no-op in {slot} for read {read}. The votes will show whether it still leads."
+                "{node} {PROPOSES_NO_OP} in {slot} for read {read}. The votes will show whether it is still the leader."
             ),
             (_, Some(later), _) => {
                 let among = if here().next().is_some() { format!(" that {node} has counted") } else { String::new() };
-                let why = format!(" An empty {slot} would hold up {later}.");
+                let why = format!(" A hole in {slot} would keep {later} from being executed.");
                 format!(
-                    "No promise{among} reports a vote in {slot}, {so} {node} proposes a no-op.{}",
+                    "No promise{among} reports a vote in {slot}, {so} {node} {PROPOSES_NO_OP}.{}",
                     self.if_correct(&why)
                 )
             }
             (_, None, Some(switch)) => {
-                format!("The new voters begin in {switch}, {so} {node} fills {slot} with a no-op.")
+                format!("The new voters take over in {switch}, {so} {node} fills {slot} with a no-op.")
             }
             _ => return None,
         })
@@ -73,12 +74,12 @@ impl Story {
         let (term, value) = (self.kind.ballot(vote.ballot), &vote.value);
         match &self.cause {
             Cause::Command(asked) if asked == value => {
-                Some(format!("{node} leads in {term}, and appends {value} in {slot}."))
+                Some(format!("{node} is the leader in {term} and appends {value} in {slot}."))
             }
             Cause::Message { text, .. } if Message(text).kind() == "Vote" && value == NO_OP => Some(format!(
-                "{node} is elected by {} in {term}, and appends a no-op in {slot}.{}",
+                "{node} is elected by {} in {term} and {APPENDS_NO_OP} in {slot}.{}",
                 list(quorum),
-                self.if_correct(" It can commit older entries only with an entry of its own term.")
+                self.if_correct(" It can commit older entries only by committing one from its own term.")
             )),
             _ => None,
         }
@@ -88,7 +89,7 @@ impl Story {
         let so = self.so();
         match &self.cause {
             Cause::Read(read) if self.is_for_read(message) => Some(format!(
-                "{node} asks the other nodes whether it still leads, for read {read}.{}",
+                "{node} asks the other nodes to confirm that it is still the leader before it serves read {read}.{}",
                 self.if_correct(" A newer leader could have changed the text.")
             )),
             Cause::Message { from, text, .. } if *from == to => {
@@ -100,11 +101,11 @@ impl Story {
                 let [low, high] = [low, high].map(|ballot| self.kind.ballot(ballot));
                 let (has, kind) = (if self.kind.name == "raft" { "reached" } else { "promised" }, asked.kind());
                 let why = if kind == "Accept" {
-                    self.if_correct(" A promise covers all slots, also unused ones.")
+                    self.if_correct(" A promise covers all slots, even unused ones.")
                 } else {
                     ""
                 };
-                Some(format!("{node} has {has} {high}, {so} it refuses the {kind} of {to} in {low}.{why}"))
+                Some(format!("{node} has {has} {high}, {so} it refuses {to}'s {kind} in {low}.{why}"))
             }
             _ => None,
         }
@@ -116,14 +117,18 @@ impl Story {
         if Message(text).kind() == "Accepted" {
             let (_, nodes) = self.quorum(node, slot, voters).filter(|(proposed, _)| *proposed == value)?;
             return Some(format!(
-                "{node} has the votes of {nodes} for {value} in {slot}, {so} it has learned this value."
+                "{node} has votes from a quorum ({nodes}) for {value} in {slot}, {so} it learns that the value is \
+                 chosen."
             ));
         }
         let (reported, ballot) = self.mark_above(node, slot)?;
         let voted = self.votes.get(&(node, slot)).filter(|vote| vote.value == value)?.ballot;
         // A correct node can also have the value from a `Learn`.
         (!self.is_correct && voted < ballot).then(|| {
-            format!("{reported}. {node} learns {value} in {slot}, for which it voted in {voted}, before {ballot}.")
+            format!(
+                "{reported}. {node} learns {value} in {slot}, although its vote is from {voted}, an earlier ballot \
+                 than {ballot}."
+            )
         })
     }
 
@@ -138,13 +143,13 @@ impl Story {
     pub(super) fn why_it_learns_marked(&self, node: NodeId) -> Option<String> {
         let learned = &self.marked;
         let (reported, ballot) = self.mark_above(node, learned.first()?.0)?;
-        let slots = learned.iter().map(|(slot, _)| slot.to_string()).collect::<Vec<_>>().join(", ");
-        let values = learned.iter().map(|(_, value)| value.as_str()).collect::<Vec<_>>().join(", ");
+        let slots = joined(&learned.iter().map(|(slot, _)| slot.to_string()).collect::<Vec<_>>(), "and");
+        let values = joined(&learned.iter().map(|(_, value)| value.clone()).collect::<Vec<_>>(), "and");
         let so = self.so();
         Some(if self.kind.name == "raft" {
             format!("{reported}, {so} {node} learns what it has stored in {slots}: {values}.")
         } else {
-            format!("{reported}. {node} has voted in {slots} in the same ballot {ballot}, {so} it learns {values}.")
+            format!("{reported}. {node} voted in {slots} in the same ballot ({ballot}), {so} it learns {values}.")
         })
     }
 
@@ -163,17 +168,18 @@ impl Story {
         let command = match &self.cause {
             Cause::Command(command) => command,
             Cause::Read(read) if is_of_labs => {
-                return Some(format!("{node} has not finished taking over the log, so it refuses read {read}."));
+                return Some(format!("{node} is still taking over the log, so it rejects read {read}."));
             }
             _ => return None,
         };
         let (open, next) = (Slot(life.delivered), life.proposals.last_key_value()?.0.next());
         let why = if open.0.checked_add(voters.configuration()?.members.window) == Some(next.0) {
-            format!("has not learned {open}. A change there would name the voters of {next}")
+            format!("can't know the voters of {next} until it has learned {open}, which may hold a membership change")
         } else {
-            is_of_labs.then(|| format!("lacks promises from a majority of {}", list(voters.of_slot(next).members())))?
+            is_of_labs
+                .then(|| format!("doesn't have promises from a majority of {}", list(voters.of_slot(next).members())))?
         };
-        Some(format!("{node} {why}, so it refuses {command} for now."))
+        Some(format!("{node} {why}, so it rejects {command} for now."))
     }
 
     /// A promise that has just arrived reports another value than the one that its receiver has proposed.
@@ -184,7 +190,7 @@ impl Story {
             let (own, _) = self.nodes[node].proposals.get(&slot)?;
             (Some(own.ballot) == message.ballot() && own.value != value).then(|| {
                 format!(
-                    "The promise of {from} reports {value} in {slot}, but {node} has already proposed {} there.",
+                    "{from}'s promise reports {value} in {slot}, but {node} has already proposed {} there.",
                     own.value
                 )
             })
@@ -197,15 +203,17 @@ impl Story {
         let (message, missing) = (Message(text), Slot(self.nodes.get(node)?.delivered));
         if let Some(slot) = message.voted().find(|slot| missing < *slot) {
             let (value, nodes) = self.quorum(*node, slot, voters)?;
-            let why = self.if_correct(" A node executes the slots in order.");
+            let why = self.if_correct(" Slots must be executed in order.");
             return Some(format!(
-                "{node} has the votes of {nodes} for {value} in {slot}, but it has not executed {missing}.{why}"
+                "{node} has votes from a quorum ({nodes}) for {value} in {slot}, but it hasn't executed {missing} \
+                 yet.{why}"
             ));
         }
         let (ballot, _) = message.ballot().zip(message.mark()).filter(|(_, mark)| missing < *mark)?;
         let vote = self.votes.get(&(*node, missing)).filter(|vote| vote.ballot < ballot)?;
         Some(format!(
-            "{from} reports in {ballot} that {missing} is chosen. The vote of {node} for {} in {} is older, {} {node} does not learn from it.",
+            "{from} reports in {ballot} that {missing} is chosen. {node}'s vote for {} in {} is from an earlier \
+             ballot, {} {node} doesn't treat that value as chosen.",
             vote.value,
             vote.ballot,
             self.so()
@@ -219,18 +227,18 @@ impl Story {
         let kind = Some(Message(text).kind()).filter(|kind| ["Probe", "PreVote"].contains(kind) && self.is_correct)?;
         let life = self.nodes.get(node);
         let why = match life.filter(|life| life.is_patient).and_then(|life| life.follows.as_ref()) {
-            _ if leaders.contains(*node) => "it leads".to_owned(),
+            _ if leaders.contains(*node) => "it is the leader itself".to_owned(),
             Some(leader) => {
-                format!("its last message from the leader {leader} is more recent than the shortest timeout")
+                format!("it has heard from the leader {leader} within the minimum election timeout")
             }
             None if self.has_leases && life.is_none_or(|life| life.is_patient) => {
-                "a leader may still have a lease that counts on it".to_owned()
+                "a leader may still hold a lease that depends on it".to_owned()
             }
-            None if kind == "PreVote" => format!("the log of {from} is behind its own"),
+            None if kind == "PreVote" => format!("{from}'s log is behind its own"),
             None if self.lost.contains(*node) => "it has lost its disk".to_owned(),
             None => return None,
         };
-        Some(format!("{node} ignores the {kind} of {from}, because {why}."))
+        Some(format!("{node} {IGNORES} {from}'s {kind} because {why}."))
     }
 
     /// The value that `node` has proposed in `slot` and its voters, if the votes of a quorum have arrived.

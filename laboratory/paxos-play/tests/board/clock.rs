@@ -117,11 +117,15 @@ fn a_leader_that_is_cut_off_is_replaced_and_a_node_with_one_broken_link_is_ignor
     let mut run = Run::led("multi", 3);
     run.act("cut n1 n2");
     run.wait(800);
-    assert!(run.story().contains("n3 ignores the Probe of n2, because its last message from the leader n1"));
+    assert!(run.story().contains("n3 ignores n2's Probe because it has heard from the leader n1"));
     assert_eq!(run.time().elections, 0);
     run.act("cut n1");
     run.wait(1_200);
-    assert!(run.story().contains("the leader n1 in time, so it steps down"), "{}", run.story());
+    assert!(
+        run.story().contains("The leader n1 hasn't heard from a majority in time, so it steps down"),
+        "{}",
+        run.story()
+    );
     assert!(matches!(run.time().outages[..], [Outage { ended: Some(_), .. }]) && run.time().needless == 0);
 }
 
@@ -145,8 +149,9 @@ fn the_successor_of_a_removed_leader_is_needed() {
     let mut run = Run::led("multi\noption members 3\noption window 2", 3);
     run.act("request n1 propose members 1: n2 n3, window 2");
     run.wait(1_000);
-    assert!(run.story().contains("n2 leads in") && run.time().needless == 0, "{}", run.story());
-    assert!(run.story().matches("timer of n1").count() <= 1, "a timer without an effect is no moment");
+    assert!(run.story().contains("n2 becomes the leader in") && run.time().needless == 0, "{}", run.story());
+    let timers = ["n1's election timer", "timer expires on n1"].map(|timer| run.story().matches(timer).count());
+    assert!(timers.iter().sum::<usize>() <= 1, "a timer without an effect is no moment");
 }
 
 #[test]
@@ -154,14 +159,14 @@ fn proposers_of_basic_paxos_try_again() {
     let mut run = Run::new(&format!("protocol basic\nnodes 3\n{AT_ONCE}\ncrash n2\ncrash n3\nrequest n1 propose a"));
     run.wait(700);
     assert!(
-        run.time().moments.iter().any(|it| it.text.starts_with("n1 begins a new ballot, but") && 2 <= it.times),
+        run.time().moments.iter().any(|it| it.text.starts_with("n1 starts a new ballot but") && 2 <= it.times),
         "{}",
         run.story()
     );
-    assert!(run.time().status.starts_with("No new ballot can succeed, because too few nodes run"));
+    assert!(run.time().status.starts_with("No new ballot can succeed because too few nodes are running"));
     run.act("restart n2");
     run.wait(500);
-    assert!(run.story().contains("n2 has learned a."), "{}", run.story());
+    assert!(run.story().contains("n2 learns a."), "{}", run.story());
 }
 
 #[test]

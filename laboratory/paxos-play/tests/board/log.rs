@@ -74,7 +74,7 @@ fn a_repeated_command_is_executed_once_and_a_new_number_again() {
              stabilize; request n2 read 1; stabilize"
         );
         let view = after(&format!("{protocol}; nodes 3"), &commands);
-        assert_eq!(results(&view), ["no answer: n1 has crashed", text, text], "{protocol}");
+        assert_eq!(results(&view), ["no response: n1 crashed", text, text], "{protocol}");
         assert!(view.client.is_some_and(|client| client.node == "n2" && client.again.as_deref() == Some(again)));
     }
 }
@@ -96,10 +96,10 @@ fn an_elected_node_says_that_it_still_takes_over() {
             "request n1 propose a; crash n1; stabilize; request n2 campaign; deliver; deliver; request n2 read 1";
         let view = after(head, commands);
         assert!(view.nodes[1].is_taking_over && !view.summary.concat().contains("no leader"), "{head}");
-        assert_eq!(results(&view)[1], "refused: n2 is still taking over");
+        assert_eq!(results(&view)[1], "rejected: n2 is still taking over");
         let view = after(head, &format!("{commands}; stabilize; request n2 read 2"));
         let question = view.messages.iter().find(|message| message.to == "n3").expect("a heartbeat");
-        assert_eq!(question.says, "n2 asks whether it still leads, before it answers a read");
+        assert_eq!(question.says, "n2 checks that it is still the leader before serving a read");
         assert!(!view.nodes[1].is_taking_over && !question.is_routine);
     }
 }
@@ -120,12 +120,12 @@ fn the_chosen_values_decide_which_text_is_wrong() {
 #[test]
 fn a_node_says_why_it_ignores_a_probe_after_its_start() {
     for (head, fault, why) in [
-        ("option leases 1", "", "a leader may still have a lease that counts on it."),
+        ("option leases 1", "", "a leader may still hold a lease that depends on it."),
         ("option leases 0", "lose n2; ", "it has lost its disk."),
     ] {
         let commands = format!("crash n2; {fault}restart n2; fire n3 Election; deliver n3 n2 Probe");
         let view = after(&format!("multi; nodes 3; disk at-once; {head}"), &commands);
-        assert_eq!(view.reasons, [format!("n2 ignores the Probe of n3, because {why}")]);
+        assert_eq!(view.reasons, [format!("n2 ignores n3's Probe because {why}")]);
     }
 }
 

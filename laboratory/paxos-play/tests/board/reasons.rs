@@ -113,11 +113,16 @@ fn gaps<'a>(form: &str, text: &'a str) -> Option<Vec<&'a str>> {
     parts.map(gap).collect()
 }
 
+/// The items of a list such as `n1, n2 and n3`.
+fn items(list: &str) -> impl Iterator<Item = &str> {
+    list.split(", ").flat_map(|part| part.split(" and "))
+}
+
 /// Each slot of a list with its value. Only a change of members contains a comma.
 fn pairs<'a>(slots: &'a str, values: &'a str) -> impl Iterator<Item = (&'a str, &'a str)> {
-    let values: Vec<&str> = values.split(", ").filter(|value| !value.starts_with("window ")).collect();
-    assert_eq!(slots.split(", ").count(), values.len());
-    slots.split(", ").zip(values)
+    let values: Vec<&str> = items(values).filter(|value| !value.starts_with("window ")).collect();
+    assert_eq!(items(slots).count(), values.len());
+    items(slots).zip(values)
 }
 
 /// The numbers in a slot, a ballot or a term, to compare them.
@@ -189,16 +194,16 @@ impl Facts {
 
     /// The gaps are: leader, voters, value and slot.
     fn has_votes(&self, it: &[&str]) -> bool {
-        let (node, voters, slot) = (it[0], || it[1].split(", "), it[3]);
+        let (node, voters, slot) = (it[0], || items(it[1]), it[3]);
         let has_all = |ballot| voters().all(|voter| self.ever(&format!("{node} ← {voter} Accepted {ballot} {slot}")));
         let proposals = self.all(&format!("{node} → _ Accept _ {slot} {}", it[2]));
         let all = self.all("option members _").first().map_or(self.nodes, |(_, it)| it[0].parse().expect("a number"));
         all < 2 * voters().count() && proposals.iter().any(|(_, gaps)| has_all(gaps[1]))
     }
 
-    /// The gaps are: receiver, kind of the message, and sender.
+    /// The gaps are: receiver, sender, and kind of the message.
     fn is_ignored(&self, it: &[&str]) -> bool {
-        self.now(&format!("{} ← {} {}", it[0], it[2], it[1])) && !self.now(&format!("{} → {} Willing", it[0], it[2]))
+        self.now(&format!("{} ← {} {}", it[0], it[1], it[2])) && !self.now(&format!("{} → {} Willing", it[0], it[1]))
     }
 
     fn has_voted(&self, node: &str, ballot: &str, slot: &str, value: &str) -> bool {
@@ -247,50 +252,50 @@ type IsTrue = fn(&Facts, &[&str]) -> bool;
 
 /// The form of each reason, and when it is true. `, so` also stands for `, and`.
 const REASONS: [(&str, IsTrue); 28] = [
-    ("The highest vote for _ in the promises_ is _ in _, from _, so _ proposes _ again.", |run, it| {
+    ("The highest-ballot vote for _ in the promises_ is _ in _ (from _), so _ proposes _ again.", |run, it| {
         it[2] == it[6] && run.is_highest(it, it[6])
     }),
-    ("The highest vote for _ in the promises_ is _ in _, from _, but _ proposes _.", |run, it| {
+    ("The highest-ballot vote for _ in the promises_ is _ in _ (from _), but _ proposes _.", |run, it| {
         it[2] != it[6] && run.is_highest(it, it[6])
     }),
     ("No promise_ reports a vote in _, so _ proposes a no-op.", |run, it| {
         run.reports(it[2], it[1], "no-op").is_some_and(|all| all.is_empty() == it[0].is_empty())
     }),
-    ("The promise of _ reports _ in _, but _ has already proposed _ there.", |run, it| {
+    ("_'s promise reports _ in _, but _ has already proposed _ there.", |run, it| {
         let proposals = run.all(&format!("{} → _ Accept _ {} {}", it[3], it[2], it[4]));
         proposals
             .iter()
             .any(|(_, gaps)| run.now(&format!("{} ← {} Promise {}_{}_ {} in", it[3], it[0], gaps[1], it[2], it[1])))
     }),
-    ("The new voters begin in _, so _ fills _ with a no-op.", |run, it| {
+    ("The new voters take over in _, so _ fills _ with a no-op.", |run, it| {
         let changes = run.all("_ s_ is members _, window _");
         let begin = |gaps: &[&str]| rank(&format!("s{}.{}", gaps[1], gaps[3])).iter().sum::<u64>();
         run.reports(it[1], it[2], "no-op").is_some() && changes.iter().any(|(_, gaps)| rank(it[0]) == [begin(gaps)])
     }),
-    ("_ proposes a change of members in _,", |run, it| run.reports(it[0], it[1], "members").is_some()),
+    ("_ proposes a membership change in _,", |run, it| run.reports(it[0], it[1], "members").is_some()),
     ("_ proposes a no-op in _ for read _.", |run, it| {
         run.now(&format!("request {} read {}", it[0], it[2])) && run.reports(it[0], it[1], "no-op").is_some()
     }),
     ("_ proposes _ in _.", |run, it| run.reports(it[0], it[2], it[1]).is_some() && !run.now("_ Prepare ")),
-    ("_ leads in _, so appends _ in _.", |run, it| {
+    ("_ is the leader in _ and appends _ in _.", |run, it| {
         run.now(&format!("{} writes Appended {} {} of {}", it[0], it[3], it[2], it[1]))
     }),
-    ("_ is elected by _ in _, so appends a no-op in _.", |run, it| {
-        it[1].split(", ").all(|voter| run.ever(&format!("{} ← {voter} Vote {}", it[0], it[2])))
+    ("_ is elected by _ in _ and appends a no-op in _.", |run, it| {
+        items(it[1]).all(|voter| run.ever(&format!("{} ← {voter} Vote {}", it[0], it[2])))
             && run.now(&format!("{} writes Appended {} no-op of {}", it[0], it[3], it[2]))
     }),
-    ("_ asks the other nodes whether it still leads, for read _.", |run, it| {
+    ("_ asks the other nodes to confirm that it is still the leader before it serves read _.", |run, it| {
         run.now(&format!("request {} read {}", it[0], it[1])) && run.now(&format!("{} → ", it[0]))
     }),
-    ("_ has _ _, so it refuses the _ of _ in _.", |run, it| {
+    ("_ has _ _, so it refuses _'s _ in _.", |run, it| {
         rank(it[5]) < rank(it[2])
-            && run.now(&format!("{} ← {} {} {}", it[0], it[4], it[3], it[5]))
-            && run.now(&format!("{} → {} Refused_ for {}", it[0], it[4], it[2]))
+            && run.now(&format!("{} ← {} {} {}", it[0], it[3], it[4], it[5]))
+            && run.now(&format!("{} → {} Refused_ for {}", it[0], it[3], it[2]))
     }),
-    ("_ has the votes of _ for _ in _, so it has learned", |run, it| {
+    ("_ has votes from a quorum (_) for _ in _, so it learns", |run, it| {
         run.has_votes(it) && run.now(&format!("{} {} is {}", it[0], it[3], it[2]))
     }),
-    ("_ has the votes of _ for _ in _, but it has not executed _.", |run, it| {
+    ("_ has votes from a quorum (_) for _ in _, but it hasn't executed _ yet.", |run, it| {
         run.has_votes(it)
             && rank(it[4]) < rank(it[3])
             && run.delivered(it[0], usize::MAX).iter().all(|(slot, _)| slot != it[4])
@@ -298,78 +303,82 @@ const REASONS: [(&str, IsTrue); 28] = [
     ("_ reports that all slots below _ are chosen, so _ learns what it has stored in _: _.", |run, it| {
         pairs(it[3], it[4]).all(|(slot, value)| run.learns_by_mark(it, "t", slot, value))
     }),
-    (
-        "_ reports that all slots below _ are chosen. _ has voted in _ in the same ballot _, so it learns _.",
-        |run, it| {
-            pairs(it[3], it[5]).all(|(slot, value)| {
-                run.learns_by_mark(it, it[4], slot, value) && run.has_voted(it[2], it[4], slot, value)
-            })
-        },
-    ),
-    ("_ had _ in _, but these _ were too few. _ now learns that _ is chosen there.", |run, it| {
+    ("_ reports that all slots below _ are chosen. _ voted in _ in the same ballot (_), so it learns _.", |run, it| {
+        pairs(it[3], it[5])
+            .all(|(slot, value)| run.learns_by_mark(it, it[4], slot, value) && run.has_voted(it[2], it[4], slot, value))
+    }),
+    ("_ had _ in _, but there were too few _ to choose it. _ now learns that _ is chosen in that slot.", |run, it| {
         let it = [it[0], it[1].trim_start_matches("voted for ").trim_start_matches("stored "), it[2], it[4], it[5]];
         let has_stored = |node| {
             run.ever(&format!("{node} writes A_ {} {}", it[2], it[1]))
                 || run.ever(&format!("{node} writes Appended _ {} of t", it[1]))
         };
-        it[0].split(", ").all(has_stored)
-            && it[0].split(", ").any(|node| node == it[3])
+        items(it[0]).all(has_stored)
+            && items(it[0]).any(|node| node == it[3])
             && it[1] != it[4]
             && run.now(&format!("{} {} is {}", it[3], it[2], it[4]))
     }),
-    ("_ reports that all slots below _ are chosen. _ learns _ in _, for which it voted in _, before _.", |run, it| {
-        run.learns_by_mark(it, it[6], it[4], it[3])
-            && run.has_voted(it[2], it[5], it[4], it[3])
-            && rank(it[5]) < rank(it[6])
-    }),
-    ("_ reports in _ that _ is chosen. The vote of _ for _ in _ is older, so", |run, it| {
+    (
+        "_ reports that all slots below _ are chosen. _ learns _ in _, although its vote is from _, an earlier \
+         ballot than _.",
+        |run, it| {
+            run.learns_by_mark(it, it[6], it[4], it[3])
+                && run.has_voted(it[2], it[5], it[4], it[3])
+                && rank(it[5]) < rank(it[6])
+        },
+    ),
+    ("_ reports in _ that _ is chosen. _'s vote for _ in _ is from an earlier ballot, so", |run, it| {
         run.now(&format!("{} ← {} _ {}_chosen below", it[3], it[0], it[1]))
             && run.has_voted(it[3], it[5], it[2], it[4])
             && rank(it[5]) < rank(it[1])
             && run.delivered(it[3], usize::MAX).iter().all(|(slot, _)| slot != it[2])
     }),
-    ("_ has already executed command _ of client _, so it skips _:_ in _.", |run, it| {
+    ("_ has already executed command _ of client _, so it skips _:_ in _ as a duplicate.", |run, it| {
         let (earlier, log) = (format!("{}{}", it[2], it[1]), run.delivered(it[0], usize::MAX));
         rank(it[3]) <= rank(&earlier)
             && log.iter().take_while(|(slot, _)| slot != it[5]).any(|(_, value)| value.starts_with(&earlier))
     }),
-    ("_ is elected, but has not finished taking over the log. It refuses _.", |run, it| {
+    ("_ has been elected but is still taking over the log. It rejects _.", |run, it| {
         let last = |form: &str| run.all(&format!("{} {form}", it[0])).last().map(|(at, _)| *at);
         last("leads in") < last("→ _ Prepare").max(last("→ _ RequestVote"))
             && run.now(&format!("{} _ {}: ", it[0], it[1]))
     }),
-    ("_ has not learned _. A change there would name the voters of _, so it refuses _ for now.", |run, it| {
-        let (open, window) = (rank(it[1])[0], rank(it[2])[0] - rank(it[1])[0]);
-        run.delivered(it[0], usize::MAX).len() as u64 == open
-            && run.ever(&format!("option window {window}"))
-            && run.now(&format!("{} refuses {}", it[0], it[3]))
-    }),
-    ("_ has not finished taking over the log, so it refuses _.", |run, it| {
+    (
+        "_ can't know the voters of _ until it has learned _, which may hold a membership change, so it rejects _ \
+         for now.",
+        |run, it| {
+            let (open, window) = (rank(it[2])[0], rank(it[1])[0] - rank(it[2])[0]);
+            run.delivered(it[0], usize::MAX).len() as u64 == open
+                && run.ever(&format!("option window {window}"))
+                && run.now(&format!("{} refuses {}", it[0], it[3]))
+        },
+    ),
+    ("_ is still taking over the log, so it rejects _.", |run, it| {
         run.now(&format!("{} may not answer {}: busy", it[0], it[1]))
             && run.ever(&format!("{} → _ Accept _ s{} ", it[0], run.delivered(it[0], usize::MAX).len()))
     }),
-    ("_ lacks promises from a majority of _, so it refuses _ for now.", |run, it| {
+    ("_ doesn't have promises from a majority of _, so it rejects _ for now.", |run, it| {
         let ballot = run.all(&format!("{} leads in _", it[0])).last().expect("an election").1[0];
-        let promised = it[1].split(", ").filter(|voter| run.ever(&format!("{} ← {voter} Promise {ballot}", it[0])));
-        2 * promised.count() <= it[1].split(", ").count() && run.now(&format!("{} refuses {}", it[0], it[2]))
+        let promised = items(it[1]).filter(|voter| run.ever(&format!("{} ← {voter} Promise {ballot}", it[0])));
+        2 * promised.count() <= items(it[1]).count() && run.now(&format!("{} refuses {}", it[0], it[2]))
     }),
-    ("_ ignores the _ of _, because it leads.", |run, it| {
+    ("_ ignores _'s _ because it is the leader itself.", |run, it| {
         run.is_ignored(it) && run.leaders.iter().any(|leader| leader == it[0])
     }),
-    ("_ ignores the _ of _, because its last message from the leader _ is more recent", |run, it| {
+    ("_ ignores _'s _ because it has heard from the leader _ within", |run, it| {
         let last = |form: String| run.all(&form).last().map(|(at, _)| *at);
         run.is_ignored(it) && last(format!("fire {} Suspicion", it[0])) < last(format!("{} ← {}", it[0], it[3]))
     }),
-    ("_ ignores the _ of _, because the log of _ is behind its own.", |run, it| {
+    ("_ ignores _'s _ because _'s log is behind its own.", |run, it| {
         let end = |node: &str| {
             let (_, last) = run.all(&format!("{node} writes Appended s_ _")).pop()?;
             let terms: Vec<u64> =
                 last[1].split(" of t").skip(1).flat_map(|it| it.split([' ', ',']).next()?.parse().ok()).collect();
             Some((terms.last().copied(), last[0].parse::<usize>().ok()? + terms.len()))
         };
-        run.is_ignored(it) && end(it[2]) < end(it[0])
+        run.is_ignored(it) && it[1] == it[3] && end(it[1]) < end(it[0])
     }),
-    ("_ answers _ with “_”.", |run, it| run.is_answer(it[0], it[1], it[2])),
+    ("_ responds to _ with “_”.", |run, it| run.is_answer(it[0], it[1], it[2])),
 ];
 
 /// The number of random runs after each script.

@@ -86,7 +86,7 @@ fn at_each_moment_of_a_cut_the_story_follows_the_nodes() {
             let story = run.story();
             assert_eq!(run.callers().len(), 1, "the second client has left\n{story}");
             assert_eq!(run.time().outages.len(), 1, "the healing is no outage\n{story}");
-            assert!(run.is_safe() && story.contains("Client A gets its answer to A"), "{story}");
+            assert!(run.is_safe() && story.contains("Client A gets the response to A"), "{story}");
             // The last command of client A is chosen twice only if it had crossed before the cut.
             let fates = ["were too few", "so it skips A"].map(|fate| story.matches(fate).count());
             assert!(fates == [1, 0] || fates == [0, 1], "{story}");
@@ -130,10 +130,10 @@ fn a_leader_that_keeps_its_majority_goes_on_and_the_other_client_waits() {
         let sides: Vec<_> = run.view.sides.iter().map(|it| (it.count.as_str(), it.verdict.as_deref())).collect();
         assert_eq!(sides, [("3 of 5 nodes", Some("a majority")), ("2 of 5 nodes", Some("no majority"))]);
         assert_eq!(run.callers(), ["A false at n1 n2 n3", "B true at n4 n5"]);
-        assert!(run.time().status.starts_with("The service is up only on the side of n1."));
+        assert!(run.time().status.starts_with("The service is up only on n1's side."));
         run.act("heal");
         run.wait(200);
-        assert!(run.story().contains("Client B gets its answer to B1:g"), "{}", run.story());
+        assert!(run.story().contains("Client B gets the response to B1:g"), "{}", run.story());
         assert!(run.time().outages.is_empty() && run.view.sides.is_empty() && run.callers().len() == 1);
     }
 }
@@ -144,21 +144,25 @@ fn the_story_says_why_the_service_is_down_and_what_ends_it() {
     let cases: [(&[&str], &str, &[&str]); 5] = [
         (
             &["crash n1", "crash n3"],
-            "too few nodes run: 1 of 3 nodes is no majority. To end this, restart n1.",
+            "too few nodes are running: 1 of 3 nodes is not a majority. To recover, restart n1.",
             &["restart n1"],
         ),
-        (&["cut n1", "cut n2"], "no side has a majority. To end this, heal the network.", &["heal"]),
+        (&["cut n1", "cut n2"], "no side of the partition has a majority. To recover, heal the network.", &["heal"]),
         (
             &["cut n1", "crash n3"],
-            "no side has a majority. To end this, heal the network, or restart n3.",
+            "no side of the partition has a majority. To recover, heal the network or restart n3.",
             &["restart n3"],
         ),
         (
             &["cut n1", "cut n2", "crash n2", "crash n3"],
-            "1 of 3 nodes is no majority. To end this, heal the network and restart n2.",
+            "1 of 3 nodes is not a majority. To recover, heal the network and restart n2.",
             &["heal", "restart n2"],
         ),
-        (&["crash n3", "cut n2 n1"], "no node reaches a majority over links that work in both directions.", &["heal"]),
+        (
+            &["crash n3", "cut n2 n1"],
+            "no node can reach a majority over links that work in both directions.",
+            &["heal"],
+        ),
     ];
     for protocol in ["multi", "raft", "small"] {
         for (faults, why, repairs) in cases {
@@ -183,11 +187,13 @@ fn an_election_and_a_short_timeout_are_causes_too() {
         while run.time().outages[0].noticed.is_none() && run.now < 400 {
             run.wait(5);
         }
-        assert!(run.time().status.contains("while an election goes on"), "{}", run.time().status);
+        assert!(run.time().status.contains("down during the election"), "{}", run.time().status);
         for timeout in [40, 30, 20] {
             run.timing = Timing { timeout, delay: 100 };
             run.wait(300);
-            run.is_down(&format!("timeout of {timeout} ms is shorter than a round trip of 200 ms. To end this, raise"));
+            run.is_down(&format!(
+                "timeout of {timeout} ms is shorter than a round trip of 200 ms. To recover, raise the timeout."
+            ));
         }
         assert_eq!(run.story().matches("shorter than").count(), 1, "a slider leaves one line");
         run.timing.timeout = 450;
@@ -204,13 +210,13 @@ fn each_fault_has_its_moment() {
         ("duplicate n1 n3", "from n1 to n3 arrives."),
         ("cut n1 n2", "The link n1 → n2 is cut."),
         ("cut n2 n3\ncut n3 n2", "The link n2 ↔ n3 is cut."),
-        ("heal n1 n2", "The link n1 → n2 is repaired."),
-        ("cut n3", "The network splits into n1 n2 | n3. The leader n1 still reaches a majority."),
-        ("heal", "The network heals: no link is cut any more."),
+        ("heal n1 n2", "The link n1 → n2 is healed."),
+        ("cut n3", "The network is partitioned: n1 n2 | n3. The leader n1 can still reach a majority."),
+        ("heal", "The network heals, and all links work again."),
         ("crash n3", "n3 crashes."),
         ("lose n3", "n3 loses its disk."),
-        ("restart n3", "n3 restarts without its disk. It may not vote until it has recovered."),
-        ("request n2 read 1", "n2 may not answer read 1: n1 leads."),
+        ("restart n3", "n3 restarts with an empty disk. It can't vote until it has recovered."),
+        ("request n2 read 1", "n2 rejects read 1: n1 leads."),
     ] {
         run.now += 1;
         command.lines().for_each(|command| run.act(command));
@@ -223,16 +229,16 @@ fn each_fault_has_its_moment() {
 fn a_node_without_its_disk_is_no_part_of_a_majority() {
     let mut run = Run::led("multi", 3);
     ["crash n1", "lose n1", "crash n2"].iter().for_each(|fault| run.act(fault));
-    run.is_down("To end this, restart n2.");
+    run.is_down("To recover, restart n2.");
     run.act("restart n1");
     run.wait(1_000);
-    run.is_down("too few nodes run with their disks: 1 of 3 nodes is no majority. To end this, restart n2.");
+    run.is_down("too few nodes are running with intact disks: 1 of 3 nodes is not a majority. To recover, restart n2.");
     run.act("restart n2");
     run.comes_up();
     run.act("crash n2");
     run.comes_up();
     ["lose n2", "crash n3", "lose n3"].iter().for_each(|fault| run.act(fault));
-    run.is_down("No restart can end this");
+    run.is_down("Restarting nodes won't help");
 }
 
 /// The old voters can be needed after the change is chosen, and with Raft the new ones before that.
@@ -246,7 +252,7 @@ fn while_the_voters_change_no_side_is_said_to_have_a_majority() {
             run.split("n1 n2 n3");
             run.wait(1_000);
             assert!(run.view.sides.iter().all(|side| side.verdict.is_none()), "{}", run.story());
-            assert!(run.time().status.ends_with("repair the faults."), "{}", run.time().status);
+            assert!(run.time().status.ends_with("heal any cut links."), "{}", run.time().status);
             run.act("heal");
             run.comes_up();
         }
@@ -265,7 +271,7 @@ fn similar_lines_are_joined_and_a_late_follower_is_named() {
     let mut run = Run::led("raft", 5);
     run.split("n1 n2");
     run.wait(1_200);
-    assert_eq!(run.story().matches("cannot reach a majority").count(), 1, "{}", run.story());
+    assert_eq!(run.story().matches("can't reach a majority").count(), 1, "{}", run.story());
     run.act("heal");
     assert!(run.time().status.contains("n1 and n2 must still catch up"), "{}", run.time().status);
 }
