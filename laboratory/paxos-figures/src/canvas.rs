@@ -216,7 +216,7 @@ impl Canvas {
     pub(crate) fn finish(mut self, title: &str, caption: &str) -> Result<String, String> {
         let height = self.bottom + MARGIN;
         let step = self.marked.iter().copied().reduce(Area::around);
-        let step = step.ok_or("the figure marks 0 steps: mark one that it shows")?;
+        let step = step.ok_or("the figure marks no step: use `mark` to highlight one of the events that it shows")?;
         self.pointer(step.grown(3));
         self.check(height, step)?;
         let file = html! {
@@ -234,19 +234,19 @@ impl Canvas {
 
     fn check(&self, height: i32, step: Area) -> Result<(), String> {
         if HIGHEST < height {
-            return Err(format!("the figure is {height} pixels high: shorten it to {HIGHEST}"));
+            return Err(format!("the figure is {height} pixels high, but the limit is {HIGHEST}"));
         }
         let paper = Area { x: 0, y: 0, width: WIDTH, height };
         let points: Vec<Point> = self.lines.iter().flat_map(|(from, to)| points(*from, *to)).collect();
         if !points.iter().all(|point| paper.contains(*point)) {
-            return Err("the figure is too wide: show less".to_owned());
+            return Err("the figure is too wide: show fewer events".to_owned());
         }
         if self.boxes.iter().any(|(area, _)| area.overlaps(step.grown(4)) && !area.overlaps(step)) {
-            return Err("the frame of the mark touches another box".to_owned());
+            return Err("the frame around the marked step touches another box".to_owned());
         }
         for (nth, (area, words)) in self.labels.iter().enumerate() {
             let problem = if !paper.contains((area.x, area.y)) || !paper.contains((area.x + area.width, area.y)) {
-                "is cut"
+                "is cut off"
             } else if self.labels[..nth].iter().any(|(other, _)| other.overlaps(*area)) {
                 "overlaps another one"
             } else if points.iter().any(|point| area.contains(*point)) {

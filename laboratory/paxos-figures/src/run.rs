@@ -62,7 +62,7 @@ impl Run {
             let events = period().filter(is_shown).collect();
             if let Some(name) = names.find(|name| !period().any(|event| event.is(name))) {
                 let events: Vec<String> = period().map(Event::name).collect();
-                return Err(format!("no event is {name:?}: expected one of {events:?}"));
+                return Err(format!("no event matches {name:?}: expected one of `{}`", events.join("`, `")));
             }
             scenes.push(Scene { panel, view: &self.steps[last].1, events });
             first = last + 1;
@@ -78,7 +78,9 @@ impl Run {
                 || begins(&self.steps[*step].0, moment)
                 || self.events.iter().any(|event| event.step == *step && event.is(moment))
         };
-        (first..self.steps.len()).find(is_it).ok_or_else(|| format!("the rest of the run has no moment {moment:?}"))
+        (first..self.steps.len())
+            .find(is_it)
+            .ok_or_else(|| format!("cannot find the moment {moment:?} in the rest of the run"))
     }
 
     pub(crate) fn nodes(&self) -> Vec<&str> {

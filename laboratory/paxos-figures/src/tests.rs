@@ -75,10 +75,10 @@ fn a_plan_cannot_show_what_does_not_happen_or_does_not_fit() {
     for (lines, problem) in [
         ("rows end\nshow refuses\nmark refuses", "needs a title and a caption"),
         ("caption C\nshow refuses", "invalid line"),
-        ("caption C\nrows crash n1", "no moment \"crash n1\""),
-        ("caption C\nrows end\nshow votes", "no event is \"votes\""),
-        ("caption C\nrows end\nshow refuses", "marks 0 steps"),
-        ("caption C\nrows end\nshow refuses\nmark promises", "marks 0 steps"),
+        ("caption C\nrows crash n1", "cannot find the moment \"crash n1\""),
+        ("caption C\nrows end\nshow votes", "no event matches \"votes\""),
+        ("caption C\nrows end\nshow refuses", "marks no step"),
+        ("caption C\nrows end\nshow refuses\nmark promises", "marks no step"),
         (
             "caption C\nmessages end\nshow Prepare, promises, Promise, Accept, refuses, Refused\nmark refuses",
             "pixels high",

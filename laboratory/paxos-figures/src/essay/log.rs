@@ -233,7 +233,11 @@ impl Play for Log {
         }
         self.made.push(chosen);
         let broken = self.view.invariants.iter().find(|light| light.broken_by.is_some());
-        assert!(broken.is_none() && !self.view.invariants.is_empty(), "the board finds harm after {:?}", self.made);
+        assert!(
+            broken.is_none() && !self.view.invariants.is_empty(),
+            "an invariant is violated, or none is checked, after {:?}",
+            self.made
+        );
         Step { button: say!(words, button), story, band: drawing::band(self, chosen, words), target: String::new() }
     }
 

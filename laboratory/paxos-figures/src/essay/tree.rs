@@ -88,7 +88,7 @@ impl Run {
         given.iter().for_each(|chosen| _ = play.make(*chosen, words));
         for chosen in shown {
             let position = play.moves().iter().position(|it| it == chosen);
-            run.path.push(position.unwrap_or_else(|| panic!("{chosen:?} of {shown:?} is no move")));
+            run.path.push(position.unwrap_or_else(|| panic!("{chosen:?} of {shown:?} is not a possible move")));
             play.make(*chosen, words);
         }
         while let Some(best) = run.end().best() {
@@ -133,7 +133,7 @@ fn follow<P: Play>(play: &P, moves: &[P::Move], words: &Words, last: &dyn Fn(&P)
 }
 
 fn explore<P: Play>(play: &P, known: &mut HashMap<P::Key, Rc<State>>, depth: usize, words: &Words) -> Rc<State> {
-    assert!(depth <= MOST_MOVES, "a task does not end");
+    assert!(depth <= MOST_MOVES, "a task exceeds the maximum number of moves");
     if let Some(state) = known.get(&play.key()) {
         return Rc::clone(state);
     }

@@ -23,12 +23,14 @@ impl Words {
 
     /// The pattern with this key, with `gaps` filled in. [`say`] is the short way to call this.
     pub(super) fn fill(&self, key: &str, gaps: &[(&str, &dyn Spoken)]) -> String {
-        let mut text = (*self.patterns.get(key).unwrap_or_else(|| panic!("the table has no line {key:?}"))).to_owned();
+        let mut text =
+            (*self.patterns.get(key).unwrap_or_else(|| panic!("the table of words has no entry for {key:?}")))
+                .to_owned();
         self.used.borrow_mut().insert(key.to_owned());
         for (name, value) in gaps {
             text = text.replace(&format!("{{{name}}}"), &value.spoken(self));
         }
-        assert!(!text.contains('{'), "the line {key:?} has an unknown gap: {text}");
+        assert!(!text.contains('{'), "the entry for {key:?} has an unfilled placeholder: {text}");
         text
     }
 
