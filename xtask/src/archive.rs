@@ -38,14 +38,17 @@ pub(crate) fn run(root: &Path, tag: Option<&str>) -> Result<()> {
     let outside = tempfile::tempdir()?;
     // GNU tar would take the drive in a path of Windows for a host, so it gets the archive on stdin.
     execute(Command::new("tar").args(["-xzf", "-"]).stdin(fs::File::open(&archive)?).current_dir(&outside))?;
-    try_program(&outside.path().join(&name), tag.is_some()).context("the program of the archive does not work")?;
-    println!("The archive is {}.", archive.display());
+    try_program(&outside.path().join(&name), tag.is_some()).context("the packaged program failed its test")?;
+    println!("Created and tested {}.", archive.display());
     Ok(())
 }
 
 fn check_tag(tag: &str, version: &str) -> Result<()> {
-    ensure!(!version.ends_with("-dev"), "the program has the version {version}: see \"Release\" in CONTRIBUTING.md");
-    ensure!(tag == format!("v{version}"), "the program has the version {version}, so the tag must be v{version}");
+    ensure!(
+        !version.ends_with("-dev"),
+        "cannot release the development version {version}\nhelp: follow the steps under \"Release\" in CONTRIBUTING.md"
+    );
+    ensure!(tag == format!("v{version}"), "the tag {tag} doesn't match the program's version: expected v{version}");
     Ok(())
 }
 
@@ -55,7 +58,8 @@ fn pack(root: &Path, name: &str) -> Result<PathBuf> {
     let folder = content.path().join(name);
     fs::create_dir(&folder)?;
     let program = format!("paxos{EXE_SUFFIX}");
-    fs::copy(root.join("target/release").join(&program), folder.join(&program)).context("cannot copy the program")?;
+    fs::copy(root.join("target/release").join(&program), folder.join(&program))
+        .context("cannot copy the `paxos` binary")?;
     for file in files::read(root)?.iter().filter(|file| TEXTS.iter().any(|start| file.path.starts_with(start))) {
         let copy = folder.join(&file.path);
         fs::create_dir_all(copy.parent().unwrap_or(&folder))?;
@@ -88,15 +92,22 @@ fn try_program(folder: &Path, is_release: bool) -> Result<()> {
     };
     let version = output(&mut paxos("--version"))?;
     print!("{version}");
-    ensure!(!is_release || version.contains('(') && !version.contains("-dirty"), "a release needs a clean checkout");
-    ensure!(succeeds(paxos("demo").spawn()?)?, "the demo has failed");
+    ensure!(
+        !is_release || version.contains('(') && !version.contains("-dirty"),
+        "`paxos --version` reports uncommitted changes or no commit at all\n\
+         help: build a release from a clean git checkout"
+    );
+    ensure!(succeeds(paxos("demo").spawn()?)?, "`paxos demo` failed or timed out");
 
     let mut cluster = paxos(&format!("etcd --nodes 1 --port {} --stop-with-stdin", free_port()?));
     let mut cluster = cluster.stdin(Stdio::piped()).spawn()?;
     // A backup needs the files of the cluster, and a leader.
     let is_saved = soon(|| Ok(cluster.try_wait()?.is_some() || succeeds(paxos("etcd backup saved").spawn()?)?));
     drop(cluster.stdin.take());
-    ensure!(succeeds(cluster)? && is_saved? && folder.join("saved").exists(), "`paxos etcd` has failed");
+    ensure!(
+        succeeds(cluster)? && is_saved? && folder.join("saved").exists(),
+        "`paxos etcd` or `paxos etcd backup` failed or timed out"
+    );
     Ok(())
 }
 
@@ -122,7 +133,9 @@ fn soon(mut condition: impl FnMut() -> Result<bool>) -> Result<bool> {
 
 /// A free port that `--port` accepts. Some systems give out higher ones.
 fn free_port() -> Result<u16> {
-    (24_000..25_000).find(|port| TcpListener::bind(("127.0.0.1", *port)).is_ok()).context("no port is free")
+    (24_000..25_000)
+        .find(|port| TcpListener::bind(("127.0.0.1", *port)).is_ok())
+        .context("cannot find a free port between 24000 and 24999")
 }
 
 /// The beginnings of the paths that the archive has beside the program. `docs` has the manual and the essay.

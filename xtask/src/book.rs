@@ -12,11 +12,11 @@ use std::process::Command;
 
 use anyhow::{Context as _, Result, ensure};
 
-use crate::{execute, files, markdown, one_file, wasm};
+use crate::{execute, files, markdown, one_file, wasm, with_help};
 
 pub(crate) fn run(root: &Path) -> Result<()> {
     build(root)?;
-    println!("The book is in docs/book/index.html.");
+    println!("Built the book. Open docs/book/index.html to read it.");
     Ok(())
 }
 
@@ -24,7 +24,7 @@ pub(crate) fn run(root: &Path) -> Result<()> {
 pub(crate) fn build(root: &Path) -> Result<Option<PathBuf>> {
     let mdbook = find(root).map_or_else(|| install(root), Ok)?;
     execute(Command::new(mdbook).args(["build", "docs"]).current_dir(root))
-        .context("the book does not build: mdbook says why, above")?;
+        .context("cannot build the book (see mdbook's output above)")?;
     add_essay(root)?;
     add_sources(root)?;
     add_page(root)
@@ -57,7 +57,8 @@ fn add_sources(root: &Path) -> Result<()> {
     pages.retain(|page| page.path.ends_with(".html"));
     for target in targets {
         let path = markdown::resolve("docs/src/", target);
-        let file = files::find(&files, &path).with_context(|| format!("the book links to {path}, which is missing"))?;
+        let file = files::find(&files, &path)
+            .with_context(|| format!("the book links to {path}, which doesn't exist or is not a text file"))?;
         let copy = if path == format!("docs/{ESSAY}") {
             ESSAY.to_owned()
         } else {
@@ -82,16 +83,20 @@ fn add_page(root: &Path) -> Result<Option<PathBuf>> {
     let engine = match wasm::compiler(root) {
         Ok(rustc) => wasm::build(root, &rustc)?,
         Err(error) if std::env::var_os("PAXOS_TOOLS").is_some_and(|tools| tools == "required") => {
-            return Err(error.context(NO_TARGET));
+            return Err(error.context("cannot build the book's `paxos play` page"));
         }
         Err(error) => {
-            println!("{NO_TARGET}\n{error}");
-            fs::write(file, format!("<!doctype html><p>{NO_TARGET} Run <code>cargo paxos play</code>."))?;
+            println!("warning: building the book without its `paxos play` page: {error:#}");
+            fs::write(file, PLACEHOLDER)?;
             return Ok(None);
         }
     };
     let page = one_file::join(&root.join("laboratory/paxos-play/page"), &engine)?;
-    ensure!(page.len() <= MOST_BYTES, "the page has {} bytes as one file, of at most {MOST_BYTES}", page.len());
+    ensure!(
+        page.len() <= MOST_BYTES,
+        "the book's `paxos play` page is too large: {} bytes, but the limit is {MOST_BYTES}",
+        page.len()
+    );
     fs::write(&file, page)?;
     Ok(Some(file))
 }
@@ -115,7 +120,7 @@ fn install(root: &Path) -> Result<PathBuf> {
     if let Some(mdbook) = fetch.arg(format!("mdbook={VERSION}")).output().ok().and_then(|_| find(root)) {
         return Ok(mdbook);
     }
-    println!("mdbook {VERSION} is not here yet: installing it into {TOOLS}, which takes a few minutes, once.");
+    println!("Installing mdbook {VERSION} into {TOOLS}. This takes a few minutes and is needed only once.");
     let mut install = crate::ci::cargo();
     install
         .args(["install", "mdbook", "--version", VERSION, "--locked", "--root", TOOLS])
@@ -128,17 +133,18 @@ fn install(root: &Path) -> Result<PathBuf> {
         .args(["--target-dir", "target"])
         .env("CARGO_PROFILE_DEV_DEBUG", "false")
         .current_dir(root);
-    let advice =
-        format!("mdbook {VERSION} could not be installed from crates.io; put it on the PATH and run this again");
-    execute(&mut install).context(advice)?;
-    find(root).with_context(|| format!("the program in {TOOLS} is not mdbook {VERSION}"))
+    execute(&mut install)
+        .with_context(|| format!("cannot install mdbook {VERSION} from crates.io"))
+        .map_err(|error| with_help(&error, "put that version on the PATH yourself, then run this command again"))?;
+    find(root).with_context(|| format!("cannot find mdbook {VERSION} in {TOOLS} after installing it"))
 }
 
 /// The maximum size of the page as one file: about 2 MB, so that it loads quickly on a phone.
 const MOST_BYTES: usize = 2_200_000;
 
-/// Why there is no such file.
-const NO_TARGET: &str = "The page was not built as one file, because this machine has no Rust target for WebAssembly.";
+/// Takes the page's place in the book if this machine can't compile to WebAssembly.
+const PLACEHOLDER: &str = "<!doctype html><p>This copy of the book doesn't include the interactive page, because it \
+    was built without Rust's WebAssembly target. Run <code>cargo paxos play</code> instead.";
 
 /// The essay, in `docs` and in the built book.
 const ESSAY: &str = "invent.html";

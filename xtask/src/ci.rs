@@ -36,7 +36,7 @@ pub(crate) fn run(root: &Path, length: Length) -> Result<()> {
     let start = Instant::now();
     let ended = run_stages(root, length, STAGES);
     print!("{}", summary(&ended, start.elapsed()));
-    ensure!(ended.iter().all(|it| it.failures.is_empty()), "the run has failed: see the list above");
+    ensure!(ended.iter().all(|it| it.failures.is_empty()), "some checks failed; see the summary above");
     Ok(())
 }
 
@@ -79,7 +79,7 @@ fn run_stages(root: &Path, length: Length, stages: &[Stage]) -> Vec<Ended> {
         thread::scope(|scope| {
             let others = scope.spawn(|| run_all(stage.others, stage.lane));
             all.extend(run_all(stage.front, Lane::Front));
-            all.extend(others.join().expect("a step does not panic"));
+            all.extend(others.join().expect("running a step should not panic"));
         });
     }
     all
@@ -93,22 +93,22 @@ fn ends_the_run(ended: &Ended) -> bool {
 fn summary(ended: &[Ended], time: Duration) -> String {
     let row = |time: Duration, processor: Option<Duration>, what: &str| {
         let processor = processor.map_or("?".to_owned(), |time| time.as_secs().to_string());
-        format!("{:>8}  {processor:>9}  {what}\n", time.as_secs())
+        format!("{:>8}  {processor:>11}  {what}\n", time.as_secs())
     };
-    let mut text = String::from("\n seconds  processor  step\n");
+    let mut text = String::from("\n seconds  CPU seconds  step\n");
     for Ended { step, time, processor, failures } in ended {
         text += &row(*time, *processor, &format!("{}{step}", if failures.is_empty() { "" } else { "FAILED: " }));
     }
-    text += &row(time, ended.iter().map(|it| it.processor).sum(), "in all");
+    text += &row(time, ended.iter().map(|it| it.processor).sum(), "total");
 
     let failed = ended.iter().filter(|it| !it.failures.is_empty()).count();
     if failed == 0 {
         return text + &format!("\n=== all {} steps passed\n", ended.len());
     }
-    text += &format!("\n=== {failed} of {} steps have failed. These commands repeat the failures:\n", ended.len());
+    text += &format!("\n=== {failed} of {} steps failed. To rerun only what failed, use:\n", ended.len());
     text.extend(ended.iter().flat_map(|it| &it.failures).map(|command| format!("{command}\n")));
     if ended.iter().any(ends_the_run) {
-        text += "The build is broken, so the later steps have not run.\n";
+        text += "The build failed, so the remaining steps were skipped.\n";
     }
     text
 }

@@ -7,7 +7,7 @@ use std::{
 
 use anyhow::{Context as _, Result};
 
-use crate::{execute, output};
+use crate::{execute, output, with_help};
 
 /// A compiler with the standard libraries of `targets`. They come from rustup, or else from conda-forge into `folder`.
 pub(crate) fn with_targets(targets: &[&str], folder: &Path) -> Result<PathBuf> {
@@ -19,14 +19,14 @@ pub(crate) fn with_targets(targets: &[&str], folder: &Path) -> Result<PathBuf> {
         return Ok(rustc);
     }
     println!(
-        "rustup cannot add the targets: installing Rust {CONDA_VERSION} from conda-forge into {}.",
+        "Could not add the targets with rustup. Installing Rust {CONDA_VERSION} from conda-forge into {} instead.",
         folder.display()
     );
-    let advice = || {
-        format!("a standard library is missing: run `rustup target add {}`, or install micromamba", targets.join(" "))
-    };
-    from_conda_forge(targets, folder).with_context(advice)?;
-    find().with_context(advice)
+    let help = format!("run `rustup target add {}`, or install micromamba if it is missing", targets.join(" "));
+    from_conda_forge(targets, folder)
+        .and_then(|()| find().context("it is still missing after micromamba has finished"))
+        .with_context(|| format!("cannot install Rust's standard library for {}", targets.join(" and ")))
+        .map_err(|error| with_help(&error, &help))
 }
 
 fn has_target(rustc: &Path, target: &str) -> bool {

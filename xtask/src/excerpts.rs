@@ -25,13 +25,13 @@ pub(crate) fn run(root: &Path) -> Result<()> {
         match refresh(&page.text, &files) {
             Ok(text) if text == page.text => {}
             Ok(text) => {
-                fs::write(root.join(&page.path), text).with_context(|| format!("{} cannot be written", page.path))?;
+                fs::write(root.join(&page.path), text).with_context(|| format!("cannot write {}", page.path))?;
                 println!("Refreshed {}.", page.path);
             }
             Err(error) => errors.push(format!("{}: {error:#}", page.path)),
         }
     }
-    ensure!(errors.is_empty(), "these pages were not refreshed:\n{}", errors.join("\n"));
+    ensure!(errors.is_empty(), "cannot refresh the excerpts in these pages:\n{}", errors.join("\n"));
     Ok(())
 }
 
@@ -39,16 +39,21 @@ pub(crate) fn run(root: &Path) -> Result<()> {
 pub(crate) fn refresh(page: &str, files: &[TextFile]) -> Result<String> {
     ensure!(
         !["{{#include", "{{#rustdoc_include", "{{#playground"].iter().any(|include| page.contains(include)),
-        "a git host does not show the includes of mdbook: write the lines `{BEGIN}PATH:ANCHOR -->` and `{END}` instead"
+        "mdbook includes are not allowed, because git hosts don't render them. Use the lines \
+         `{BEGIN}PATH:ANCHOR -->` and `{END}` instead"
     );
     // Without this check, a misspelt first line would turn an excerpt into a copy that is never compared.
-    ensure!(page.matches(END).count() <= page.matches(BEGIN).count(), "an excerpt does not begin with `{BEGIN}`");
+    ensure!(
+        page.matches(END).count() <= page.matches(BEGIN).count(),
+        "a line `{END}` has no matching `{BEGIN}PATH:ANCHOR -->` line"
+    );
     let mut parts = page.split(BEGIN);
     let mut text = parts.next().unwrap_or_default().to_owned();
     for part in parts {
         let source = part.lines().next().and_then(|line| line.strip_suffix(" -->"));
         let source = source.context("the first line of an excerpt must end with ` -->`")?;
-        let (_, rest) = part.split_once(END).with_context(|| format!("add `{END}` after the excerpt of {source}"))?;
+        let (_, rest) =
+            part.split_once(END).with_context(|| format!("`{END}` is missing after the excerpt of {source}"))?;
         text += &format!("{BEGIN}{source} -->\n\n{}\n\n{END}{rest}", excerpt(source, files)?);
     }
     Ok(text)
@@ -62,7 +67,8 @@ pub(crate) fn without_excerpts(page: &str) -> String {
 /// The Markdown for `PATH` or `PATH:ANCHOR`.
 fn excerpt(source: &str, files: &[TextFile]) -> Result<String> {
     let (path, anchor) = source.split_once(':').map_or((source, None), |(path, anchor)| (path, Some(anchor)));
-    let file = find(files, path).with_context(|| format!("there is no {path} below the root of the workspace"))?;
+    let file = find(files, path)
+        .with_context(|| format!("cannot find {path}. An excerpt's path is relative to the workspace root"))?;
     let passage = passage(file, anchor)?;
     let link = format!("<sub>From [{path}](../../{path})</sub>");
     let language = match path.rsplit('.').next() {
@@ -80,7 +86,7 @@ fn passage(file: &TextFile, anchor: Option<&str>) -> Result<String> {
     if let Some(anchor) = anchor {
         match MARKS.map(|mark| lines.iter().position(|line| anchor_after(mark, line) == Some(anchor))) {
             [Some(first), Some(last)] if first < last => lines = lines[first..last].to_vec(),
-            _ => bail!("{} needs the comment `ANCHOR: {anchor}`, and then `ANCHOR_END: {anchor}`", file.path),
+            _ => bail!("cannot find `ANCHOR: {anchor}` followed by `ANCHOR_END: {anchor}` in {}", file.path),
         }
     }
     lines.retain(|line| !MARKS.iter().any(|mark| line.contains(mark)));

@@ -46,7 +46,7 @@ pub(crate) fn read(root: &Path) -> Result<Vec<TextFile>> {
 /// Reads the text files in `folder` and below. It skips hidden folders and generated files: the book, and every folder
 /// that cargo marks with `CACHEDIR.TAG`.
 fn read_folder(root: &Path, folder: &Path, files: &mut Vec<TextFile>) -> Result<()> {
-    let cannot_read = || format!("{} cannot be read", folder.display());
+    let cannot_read = || format!("cannot read {}", folder.display());
     let mut entries = fs::read_dir(folder).with_context(cannot_read)?.collect::<Result<Vec<_>, _>>()?;
     entries.sort_by_key(fs::DirEntry::file_name);
     for entry in entries {
@@ -69,7 +69,7 @@ fn read_folder(root: &Path, folder: &Path, files: &mut Vec<TextFile>) -> Result<
             // Other files are skipped if they are not text. The lock file of an editor is skipped too: it can
             // disappear, or it can be a link to a file that does not exist.
             Err(error) if matches!(error.kind(), ErrorKind::InvalidData | ErrorKind::NotFound) => {}
-            Err(error) => return Err(error).with_context(|| format!("{} cannot be read", path.display())),
+            Err(error) => return Err(error).with_context(|| format!("cannot read {}", path.display())),
         }
     }
     Ok(())

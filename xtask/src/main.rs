@@ -1,4 +1,4 @@
-//! The project's maintenance commands, run as `cargo xtask <chore>`. They are written in Rust so that they work on
+//! The project's maintenance commands, run as `cargo xtask <command>`. They are written in Rust so that they work on
 //! every platform where the project builds.
 //!
 //! - `tidy` enforces the rules in `ARCHITECTURE.md` that the compiler can't check. These cover dependencies between
@@ -36,7 +36,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, ExitCode, Stdio};
 use std::sync::LazyLock;
 
-use anyhow::{Context as _, Result, ensure};
+use anyhow::{Context as _, Result, anyhow, ensure};
 
 fn main() -> ExitCode {
     let arguments: Vec<String> = std::env::args().skip(1).collect();
@@ -60,6 +60,9 @@ fn main() -> ExitCode {
             Ok(())
         }
         _ => {
+            if !arguments.is_empty() {
+                eprintln!("error: invalid arguments `{}`\n", arguments.join(" "));
+            }
             eprint!("{USAGE}");
             return ExitCode::from(2);
         }
@@ -75,29 +78,40 @@ fn main() -> ExitCode {
 
 /// Runs a program to its end. It is an error if the program fails.
 fn execute(command: &mut Command) -> Result<()> {
-    let status = command.status().with_context(|| format!("{} did not start", command.get_program().display()))?;
-    ensure!(status.success(), "{command:?} failed");
+    let status = command.status().with_context(|| format!("cannot start {}", command.get_program().display()))?;
+    ensure!(status.success(), "command failed ({status}): {command:?}");
     Ok(())
 }
 
 /// The result of several checks that have all run: an error that names each failure.
 fn all_of(results: impl IntoIterator<Item = Result<()>>) -> Result<()> {
     let errors: Vec<_> = results.into_iter().filter_map(Result::err).map(|error| format!("{error:#}")).collect();
-    ensure!(errors.is_empty(), "{}", errors.join("\n"));
+    ensure!(errors.is_empty(), "{}", errors.join("\nerror: "));
     Ok(())
+}
+
+/// Adds a `help:` line to an error. Advice given with `context` would be printed before the error's causes.
+fn with_help(error: &anyhow::Error, help: &str) -> anyhow::Error {
+    anyhow!("{error:#}\nhelp: {help}")
+}
+
+/// A number with the matching form of its noun, such as "1 library" or "2 libraries".
+fn counted(count: usize, singular: &str, plural: &str) -> String {
+    format!("{count} {}", if count == 1 { singular } else { plural })
 }
 
 /// Runs a command that must succeed, and returns its stdout.
 fn output(command: &mut Command) -> Result<String> {
     let program = command.get_program().display().to_string();
-    let ended = command.stderr(Stdio::inherit()).output().with_context(|| format!("{program} did not start"))?;
-    ensure!(ended.status.success(), "{program} has failed: see its messages above");
+    let ended = command.stderr(Stdio::inherit()).output().with_context(|| format!("cannot start {program}"))?;
+    ensure!(ended.status.success(), "{program} failed ({}); see its output above", ended.status);
     Ok(String::from_utf8(ended.stdout)?)
 }
 
 /// The root of the workspace. Every command works on the whole workspace, whatever the current directory is.
 fn root() -> &'static Path {
-    static ROOT: LazyLock<PathBuf> = LazyLock::new(|| workspace::root().expect("xtask/ is a folder of the workspace"));
+    static ROOT: LazyLock<PathBuf> =
+        LazyLock::new(|| workspace::root().expect("xtask should be run inside the workspace"));
     &ROOT
 }
 

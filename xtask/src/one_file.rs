@@ -18,7 +18,8 @@ pub(crate) fn join(page: &Path, wasm: &Path) -> Result<String> {
     visit("main.js", &read, &mut modules)?;
     let scripts: Vec<String> = modules.iter().map(|(name, text)| as_function(name, text)).collect();
     let engine = fs::read(wasm).with_context(|| format!("cannot read {}", wasm.display()))?;
-    let engine = as_text(&packed(&sorted(&engine).with_context(|| format!("{} has no code", wasm.display()))?)?);
+    let engine = sorted(&engine).with_context(|| format!("cannot parse the code section of {}", wasm.display()))?;
+    let engine = as_text(&packed(&engine)?);
     // The text of a script must not contain the end of its element.
     let scripts = scripts.concat().replace("</", "<\\/");
     let head = format!(

@@ -14,7 +14,7 @@ use crate::{all_of, book, ci::cargo, execute};
 pub(crate) fn run(root: &Path) -> Result<()> {
     for (program, package) in [("node", "nodejs"), ("npm", "npm"), ("chromium", "chromium")] {
         let found = Command::new(program).arg("--version").output().is_ok_and(|output| output.status.success());
-        ensure!(found, "{program} was not found: install it, for example with `apt-get install {package}`");
+        ensure!(found, "cannot run {program}\nhelp: install it, for example with `apt-get install {package}`");
     }
     let tools = root.join("target/tools/page");
     std::fs::create_dir_all(&tools).context("cannot create target/tools/page")?;
@@ -45,9 +45,9 @@ fn test_in_browser(root: &Path, page: &Path, file: Option<&Path>) -> Result<()> 
         .current_dir(page);
     match file {
         Some(file) => _ = tests.env("PAGE", file).arg("tests/site.mjs"),
-        None => println!("The page was not built as one file. So the tests leave it out, and also the book."),
+        None => println!("Skipping the tests of the book and its `paxos play` page, because that page was not built."),
     }
-    execute(&mut tests).context("the page does not work: see the messages above")
+    execute(&mut tests).context("the browser tests failed (see their output above)")
 }
 
 const TYPESCRIPT: &str = "typescript@5.9.3";

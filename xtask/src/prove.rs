@@ -10,8 +10,11 @@ pub(crate) fn run(root: &Path, arguments: &[&str]) -> ExitCode {
     command.args(["run", "--quiet", "--package", "paxos-proof", "--"]).args(arguments).current_dir(root);
     match command.status().map(|status| status.code()) {
         Ok(Some(code @ 0..=2)) => return ExitCode::from(code as u8),
-        Ok(_) => eprintln!("error: nothing is proved. The proved crates must compile: see the messages above"),
-        Err(error) => eprintln!("error: cargo did not start: {error}"),
+        Ok(_) => eprintln!(
+            "error: the prover failed to build or crashed (see the output above)\n\
+             note: the proof is incomplete. The prover can only run if the crates that it proves compile"
+        ),
+        Err(error) => eprintln!("error: cannot start cargo: {error}"),
     }
     ExitCode::from(2)
 }

@@ -12,7 +12,7 @@ use std::process::Command;
 use anyhow::{Context as _, Result, ensure};
 
 use self::version::Version;
-use crate::{ci::cargo, execute};
+use crate::{ci::cargo, counted, execute, with_help};
 
 /// The commit of the last release.
 pub(crate) const RELEASE: &str = "364ee5d9";
@@ -21,11 +21,15 @@ pub(crate) const RELEASE: &str = "364ee5d9";
 pub(crate) fn run(root: &Path, revision: &str, only: Option<&str>) -> Result<()> {
     let mut libraries = libraries(root, revision)?;
     libraries.retain(|library| only.is_none_or(|only| only == library));
-    ensure!(!libraries.is_empty(), "{revision} has no such library");
+    ensure!(
+        !libraries.is_empty(),
+        "cannot find {} among the libraries released at {revision}",
+        only.unwrap_or("anything to compare")
+    );
     for library in &libraries {
         ensure!(
             root.join("crates").join(library).is_dir(),
-            "{revision} has the library {library}, which is now missing"
+            "the library {library} was released at {revision}, but crates/{library} no longer exists"
         );
     }
     let tool = find_tool(root).map_or_else(|| install_tool(root), Ok)?;
@@ -36,25 +40,26 @@ pub(crate) fn run(root: &Path, revision: &str, only: Option<&str>) -> Result<()>
     current.describe(&libraries)?;
     // The descriptions have no features, so the tool cannot compare them.
     let lost = &released.features(&libraries)? - &current.features(&libraries)?;
-    let mut breaks: Vec<_> = lost.iter().map(|sentence| format!("no longer true: {sentence}")).collect();
+    let mut breaks: Vec<_> = lost.into_iter().collect();
     for library in &libraries {
-        println!("{library}");
+        println!("Checking {library}");
         let mut check = Command::new(&tool);
         // Without a release type, the tool would allow every break as soon as the version is 0.2.
         check.args(["semver-checks", "--release-type", "minor"]);
         check.arg("--baseline-rustdoc").arg(released.description(library));
         check.arg("--current-rustdoc").arg(current.description(library));
-        if !check.status().context("cargo-semver-checks did not start")?.success() {
-            breaks.push(format!("{library}: see the messages above"));
+        if !check.status().context("cannot start cargo-semver-checks")?.success() {
+            breaks.push(format!("{library}: cargo-semver-checks failed (see its output above)"));
         }
     }
     ensure!(
         breaks.is_empty(),
-        "the libraries have not passed the comparison with {revision}:\n  {}\n\"Released libraries\" in CONTRIBUTING.md \
-         explains how to extend a type without a break",
+        "the compatibility check against {revision} failed:\n  {}\n\
+         help: \"Released libraries\" in CONTRIBUTING.md explains how to extend a type without a breaking change",
         breaks.join("\n  ")
     );
-    println!("cargo-semver-checks has found no break in the {} libraries of {revision}.", libraries.len());
+    let checked = counted(libraries.len(), "library", "libraries");
+    println!("cargo-semver-checks found no breaking changes in {checked} since {revision}.");
     Ok(())
 }
 
@@ -67,23 +72,26 @@ fn find_tool(root: &Path) -> Option<PathBuf> {
 }
 
 fn install_tool(root: &Path) -> Result<PathBuf> {
-    println!("{TOOL} {VERSION} is not here yet: installing it into target/tools, which takes a few minutes, once.");
+    println!("Installing {TOOL} {VERSION} into target/tools. This takes a few minutes and is needed only once.");
     let mut install = cargo();
     install.args(["install", TOOL, "--version", VERSION, "--locked", "--root", "target/tools"]);
     // Optimisation would take longer than it saves.
     install.arg("--debug").env("CARGO_PROFILE_DEV_DEBUG", "false");
-    execute(install.current_dir(root)).with_context(|| format!("put {TOOL} {VERSION} on the PATH, and try again"))?;
-    find_tool(root).with_context(|| format!("the program in target/tools is not {TOOL} {VERSION}"))
+    execute(install.current_dir(root))
+        .with_context(|| format!("cannot install {TOOL} {VERSION}"))
+        .map_err(|error| with_help(&error, "put that version on the PATH yourself, then run this command again"))?;
+    find_tool(root).with_context(|| format!("cannot find {TOOL} {VERSION} in target/tools after installing it"))
 }
 
 /// The libraries that `revision` has. A newer library has nothing to be compared with.
 fn libraries(root: &Path, revision: &str) -> Result<Vec<String>> {
     let mut git = Command::new("git");
     git.args(["ls-tree", "-d", "--name-only", "--end-of-options", &format!("{revision}:crates")]);
-    let folders = git.current_dir(root).output().context("git did not start")?;
+    let folders = git.current_dir(root).output().context("cannot start git")?;
     ensure!(
         folders.status.success(),
-        "this repository has no commit {revision} with a folder `crates`. In a shallow clone, run `git fetch --unshallow`"
+        "cannot find revision {revision}, or it has no `crates` directory\n\
+         help: if this is a shallow clone, run `git fetch --unshallow`"
     );
     let folders = String::from_utf8_lossy(&folders.stdout);
     let is_library = |name: &&str| !PROGRAMS.contains(name) && ![INTERNAL, "paxos-tag"].contains(name);
@@ -108,6 +116,6 @@ mod tests {
     #[test]
     fn an_unknown_commit_is_an_error() {
         let error = run(crate::root(), "no-such-commit", None).unwrap_err();
-        assert!(error.to_string().contains("has no commit no-such-commit"), "{error}");
+        assert!(error.to_string().contains("cannot find revision no-such-commit"), "{error}");
     }
 }

@@ -21,8 +21,8 @@ pub(crate) fn run(root: &Path) -> Result<()> {
         check.env("RUSTC", &rustc).env("RUSTFLAGS", "-D warnings").current_dir(root);
         results.push(execute(&mut check));
     }
-    all_of(results).context("Windows or macOS has an error or a warning: see the messages above")?;
-    println!("The workspace compiles without a warning for {}.", TARGETS.join(" and "));
+    all_of(results).context("the check for Windows and macOS failed (see the errors above)")?;
+    println!("The workspace compiles without warnings for {}.", TARGETS.join(" and "));
     Ok(())
 }
 

@@ -33,6 +33,7 @@ use std::path::Path;
 use anyhow::{Result, ensure};
 
 use self::workspace::Workspace;
+use crate::counted;
 
 pub(crate) fn run(root: &Path) -> Result<()> {
     let workspace = Workspace::read(root)?;
@@ -44,10 +45,10 @@ pub(crate) fn run(root: &Path) -> Result<()> {
 
     let failures = check(&workspace);
     for failure in &failures {
-        println!("{failure}");
+        println!("\n{failure}");
     }
-    ensure!(failures.is_empty(), "not tidy: {} to repair, listed above", failures.len());
-    println!("Tidy: {} crates, {} files.", workspace.crates.len(), workspace.files.len());
+    ensure!(failures.is_empty(), "tidy found {}, listed above", counted(failures.len(), "problem", "problems"));
+    println!("No problems found in {} crates and {} files.", workspace.crates.len(), workspace.files.len());
     Ok(())
 }
 
@@ -82,21 +83,22 @@ fn check(Workspace { crates, files, earlier_tags }: &Workspace) -> Vec<Failure> 
     .concat()
 }
 
-/// One thing to repair: the file, and what to do about it.
+/// A broken rule: where it is broken, what is wrong and how to fix it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Failure {
     file: String,
+    problem: String,
     repair: String,
 }
 
 impl Failure {
-    fn new(file: impl Into<String>, repair: impl Into<String>) -> Self {
-        Self { file: file.into(), repair: repair.into() }
+    fn new(file: impl Into<String>, problem: impl Into<String>, repair: impl Into<String>) -> Self {
+        Self { file: file.into(), problem: problem.into(), repair: repair.into() }
     }
 }
 
 impl fmt::Display for Failure {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}: {}", self.file, self.repair)
+        write!(f, "{}: {}\nhelp: {}", self.file, self.problem, self.repair)
     }
 }

@@ -19,7 +19,7 @@ pub(crate) fn build(root: &Path, rustc: &Path) -> Result<PathBuf> {
     build.args(["--target-dir", "target/wasm"]).env("RUSTFLAGS", "--cfg getrandom_backend=\"unsupported\"");
     // Otherwise the linker leaves five bytes for the number of each called function.
     build.args(["--", "-C", "link-arg=--compress-relocations"]);
-    let failed = "the engine of the page does not compile to WebAssembly: see the messages above";
+    let failed = "cannot compile paxos-page to WebAssembly (see the errors above)";
     execute(build.current_dir(root)).context(failed)?;
     Ok(root.join("target/wasm").join(TARGET).join("page/paxos_page.wasm"))
 }

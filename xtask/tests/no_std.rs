@@ -28,7 +28,7 @@ fn a_crate_with_std_does_not_build() {
     for features in if is_full() { &["with-std", "with-std-below"][..] } else { &["with-std"] } {
         let output = check(features);
         let errors = String::from_utf8_lossy(&output.stderr);
-        assert!(!output.status.success(), "{features} was built");
+        assert!(!output.status.success(), "the build with the `{features}` feature should fail, because it links std");
         assert!(errors.contains("error[E0152]") && errors.contains("panic_impl"), "with {features}:\n{errors}");
     }
 }

@@ -65,7 +65,13 @@ fn each_example_to_copy_lists_the_crates_that_it_uses() {
         let listed = dependency_names(example.dependencies.strip_prefix("[dependencies]").unwrap());
         let is_used = |krate: &&str| example.files.iter().any(|(_, source)| uses_crate(source, krate));
         let missing: Vec<_> = known.difference(&listed).copied().filter(is_used).collect();
-        assert!(missing.is_empty(), "add {} to the opening comment of {}", missing.join(", "), example.name);
+        assert!(
+            missing.is_empty(),
+            "the `{}` example uses crates that it doesn't list\n\
+             help: add {} to the `[dependencies]` block in its opening comment",
+            example.name,
+            missing.join(", ")
+        );
     }
 }
 
@@ -251,7 +257,7 @@ fn start_store(cluster: &Path) -> Guard {
     command.args(["--new-cluster", "--id", "1", "--config"]).arg(description).arg("--data").arg(cluster.join("n1"));
     let mut node = Guard::spawn(&mut command);
     poll(|| {
-        assert_eq!(node.status(), None, "the node has ended");
+        assert_eq!(node.status(), None, "the node exited before it accepted a connection");
         TcpStream::connect(address)
     });
     node

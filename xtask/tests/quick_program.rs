@@ -38,12 +38,18 @@ fn the_quick_program_is_built_from_these_crates() {
     let new: Vec<&str> = used.lines().filter(|name| !allowed.lines().any(|known| known == *name)).collect();
     assert!(
         new.is_empty(),
-        "the quick program grows by {new:?}: leave them out, or measure its build and write the list again"
+        "paxos-quick has new dependencies, which slow down every new user's first build: {}\n\
+         help: remove them, or measure the build time and then run `{UPDATE}`",
+        new.join(", ")
     );
-    assert_eq!(used, allowed, "the quick program needs fewer crates: write the list again");
+    assert_eq!(used, allowed, "the list of paxos-quick's dependencies is out of date\nhelp: run `{UPDATE}`");
     let labs = crates_of("paxos-course");
     let new: Vec<&str> = labs.lines().filter(|name| !used.lines().any(|known| known == *name)).collect();
-    assert_eq!(new, ["is-docker", "is-wsl", "open", "paxos-course", "paxos-site"], "the labs need other crates");
+    assert_eq!(
+        new,
+        ["is-docker", "is-wsl", "open", "paxos-course", "paxos-site"],
+        "the crates that paxos-course builds in addition to those of paxos-quick have changed"
+    );
 }
 
 /// Without the feature `simulation`, a node does not contain the simulator, not even through another crate.
@@ -59,7 +65,11 @@ fn later_programs_reuse_the_build_of_the_quick_program() {
     assert_eq!(built_again(&quick, &tree("paxos-etcd", "{p} {f}")), ["paxos-kv"]);
     assert_eq!(built_again(&quick, &tree("paxos-compare", "{p} {f}")), ["hdrhistogram"]);
     let problems = tree("paxos-problems", "{p} {f}");
-    assert_eq!(problems.difference(&quick).count(), 1, "`paxos-problems` must be the only new build: {problems:?}");
+    assert_eq!(
+        problems.difference(&quick).count(),
+        1,
+        "paxos-problems must reuse all of its dependencies from the build of paxos-quick: {problems:?}"
+    );
 }
 
 #[test]
@@ -95,12 +105,15 @@ fn only_the_whole_program_compares_on_threads() {
 /// The tree of the packages that `cargo test` compiles. `plain` is a default member without a test.
 fn tree_of_cargo_test(line: &str) -> BTreeSet<String> {
     let manifest = include_str!("../../benches/plain/Cargo.toml");
-    assert!(!manifest.contains("test = true") && !fs::exists("../benches/plain/src").unwrap(), "`plain` has a test");
+    assert!(
+        !manifest.contains("test = true") && !fs::exists("../benches/plain/src").unwrap(),
+        "`plain` must not have tests"
+    );
     let members = tree_with(&["--depth", "0"], "{p}");
     let names = members.iter().filter_map(|line| Some(line.split_once(' ')?.0)).filter(|name| *name != "plain");
     let tested = tree_with(&Vec::from_iter(names.flat_map(|name| ["--package", name])), line);
     let changed = built_again(&tested, &tree_with(&[], line)).join(", ");
-    assert_eq!(changed, "", "`plain` adds features to these packages, so it lengthens `cargo test`");
+    assert_eq!(changed, "", "`plain` adds features to these packages, which slows down `cargo test`");
     tested
 }
 
@@ -108,7 +121,10 @@ fn tree_of_cargo_test(line: &str) -> BTreeSet<String> {
 #[test]
 fn the_default_members_do_not_build_a_node() {
     let nodes = Vec::from_iter(tree_with(&[], "{p}").into_iter().filter(|line| line.starts_with("paxos-node ")));
-    assert!(nodes.is_empty(), "`cargo tree --invert paxos-node` shows which default member needs it");
+    assert!(
+        nodes.is_empty(),
+        "the default members must not depend on paxos-node\nhelp: `cargo tree --invert paxos-node` shows which one does"
+    );
 }
 
 /// `plain` forwards `cargo run` to the quick program, which isn't a default member. Building that program would take
@@ -134,9 +150,12 @@ fn cargo_run_starts_the_quick_program() {
 #[test]
 fn cargo_test_needs_no_c_compiler() {
     let compiles_c = |tree: BTreeSet<String>| tree.iter().any(|line| line.starts_with("cc "));
-    assert!(!compiles_c(tree_of_cargo_test("{p}")), "`cargo tree --invert cc` shows which crate needs it");
+    assert!(
+        !compiles_c(tree_of_cargo_test("{p}")),
+        "`cargo test` must not need a C compiler\nhelp: `cargo tree --invert cc` shows which crate needs one"
+    );
     let with_tls = tree_with(&["--package", "paxos-cluster-tests"], "{p}");
-    assert!(compiles_c(with_tls), "TLS needs C, so this test must find it there");
+    assert!(compiles_c(with_tls), "this test should detect that TLS needs a C compiler");
 }
 
 /// The roles, the Multi-Paxos replica and the simulator keep their build. The listed crates are built again because the
@@ -145,7 +164,9 @@ fn cargo_test_needs_no_c_compiler() {
 #[test]
 fn all_tests_reuse_the_build_of_cargo_test() {
     let (first, all) = (tree_of_cargo_test("{p} {f}"), tree_with(&["--workspace"], "{p} {f}"));
-    let advice = "half 2.7 adds a feature to zerocopy: for that one, run `cargo update half --precise 2.6.0`";
+    let advice = "the packages that `cargo test --workspace` rebuilds with different features have changed\n\
+                  help: if zerocopy is new, run `cargo update half --precise 2.6.0`, because half 2.7 \
+                  enables an extra feature in zerocopy";
     let again = ["paxos-basic", "paxos-cas", "paxos-fast", "paxos-kv", "paxos-small", "proc-macro2", "rustix"];
     assert_eq!(built_again(&first, &all), again, "{advice}");
     let for_macros = first.iter().find(|line| line.starts_with("proc-macro2 "));
@@ -160,4 +181,5 @@ fn built_again<'a>(first: &'a BTreeSet<String>, second: &'a BTreeSet<String>) ->
     second.difference(first).filter(is_again).filter_map(|line| line.split(' ').next()).collect()
 }
 
+const UPDATE: &str = "UPDATE_GOLDEN=1 cargo test -p xtask --test quick_program";
 const LIST: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/quick_program.txt");

@@ -21,8 +21,10 @@ fn the_workspace_is_tidy() {
 fn the_usage_is_printed_for_help_and_for_an_unknown_command() {
     let usage = include_str!("../src/usage.txt");
     assert_eq!(xtask(&["--help"]), (Some(0), usage.into(), String::new()));
-    for arguments in [&[][..], &["sweep"], &["tidy", "now"]] {
-        assert_eq!(xtask(arguments), (Some(2), String::new(), usage.into()), "{arguments:?}");
+    assert_eq!(xtask(&[]), (Some(2), String::new(), usage.into()));
+    for arguments in [&["sweep"][..], &["tidy", "now"]] {
+        let error = format!("error: invalid arguments `{}`\n\n{usage}", arguments.join(" "));
+        assert_eq!(xtask(arguments), (Some(2), String::new(), error));
     }
 }
 

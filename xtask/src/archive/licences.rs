@@ -20,7 +20,7 @@ pub(super) fn of_dependencies(root: &Path) -> Result<String> {
     let metadata: Value = serde_json::from_str(&metadata)?;
 
     let mut text = HEAD.to_owned() + &mit(root, "The Rust Project Contributors")?;
-    for package in metadata["packages"].as_array().context("cargo lists no packages")? {
+    for package in metadata["packages"].as_array().context("`cargo metadata` didn't list any packages")? {
         let field = |name: &str| package[name].as_str().unwrap_or_default();
         let name = format!("{} v{}", field("name"), field("version"));
         let is_ours = package["source"].is_null();
@@ -28,10 +28,14 @@ pub(super) fn of_dependencies(root: &Path) -> Result<String> {
             continue;
         }
         write!(text, "\n\n{RULE}\n{name}: {}\n{}\n{RULE}\n", field("license"), field("repository"))?;
-        let folder = Path::new(field("manifest_path")).parent().context("a manifest is in a folder")?;
+        let folder =
+            Path::new(field("manifest_path")).parent().context("a package's manifest path has no parent directory")?;
         let files = licence_files(folder)?;
         if files.is_empty() {
-            ensure!(field("license").contains("MIT"), "{name} has no file with its licence, and is not under MIT");
+            ensure!(
+                field("license").contains("MIT"),
+                "cannot include the licence of {name}: it has no licence file and is not MIT-licensed"
+            );
             let authors = package["authors"].as_array().into_iter().flatten().filter_map(Value::as_str);
             let authors: Vec<&str> = authors.chain(["the other authors of this package"]).collect();
             text += &mit(root, &authors.join(", "))?;
@@ -46,7 +50,8 @@ pub(super) fn of_dependencies(root: &Path) -> Result<String> {
 /// The MIT licence of this project, for other authors.
 fn mit(root: &Path, authors: &str) -> Result<String> {
     let own = fs::read_to_string(root.join("LICENSE-MIT"))?;
-    let terms = own.find("Permission is hereby").context("LICENSE-MIT has other terms")?;
+    let terms =
+        own.find("Permission is hereby").context("cannot find the words \"Permission is hereby\" in LICENSE-MIT")?;
     Ok(format!("\nCopyright (c) {authors}\n\n{}", &own[terms..]))
 }
 
@@ -67,7 +72,7 @@ fn licence_files(folder: &Path) -> Result<Vec<PathBuf>> {
 }
 
 const HEAD: &str =
-    "The program `paxos` contains the packages below, and the standard library of Rust, with this licence:\n";
+    "The `paxos` program contains the packages listed below and the Rust standard library, whose licence follows:\n";
 const RULE: &str = "================================================================================";
 
 #[cfg(test)]

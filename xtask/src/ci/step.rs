@@ -86,7 +86,7 @@ impl Step {
         });
         let time = start.elapsed();
         if !has_passed && lane != Lane::Front {
-            println!("\n=== the output of {self}\n{output}");
+            println!("\n=== output of {self}\n{output}");
         }
         println!("=== {} after {time:.1?}: {self}", if has_passed { "passed" } else { "FAILED" });
         let failures = if has_passed { Vec::new() } else { self.repetitions(&output) };
@@ -98,7 +98,7 @@ impl Step {
         // A pipe would stay open for as long as a process lives that a failed test has left behind.
         let (log, times) = (NamedTempFile::new()?, NamedTempFile::new()?);
         let mut words = self.words();
-        let program = words.next().expect("a step has a program");
+        let program = words.next().expect("a step should name a program");
         let mut command = if program == "cargo" { cargo() } else { Command::new(program) };
         if cfg!(unix) {
             command = measured(&command, times.path(), lane);
@@ -106,7 +106,7 @@ impl Step {
         command.args(words).envs(shared_variables()).envs(self.variable).current_dir(root);
         command.stdin(Stdio::null()).stdout(log.as_file().try_clone()?).stderr(log.as_file().try_clone()?);
 
-        let mut child = command.spawn().with_context(|| format!("{program} did not start"))?;
+        let mut child = command.spawn().with_context(|| format!("cannot start {program}"))?;
         let mut unprinted = log.reopen()?;
         let status = loop {
             let status = child.try_wait()?;

@@ -50,7 +50,7 @@ fn one_run_names_each_failure_with_a_command_that_reuses_the_build() {
     let ended = run_in(&root);
     assert_eq!(ended.iter().map(|it| it.failures.len()).collect::<Vec<_>>(), [1, 0, 4, 1, 0]);
     let report = summary(&ended, Duration::ZERO);
-    assert!(report.contains("3 of 5 steps have failed") && report.contains("cargo no-such-command\n"), "{report}");
+    assert!(report.contains("3 of 5 steps failed") && report.contains("cargo no-such-command\n"), "{report}");
     assert!(report.contains("--doc -- crates/two/src/lib.rs crates/two/src/other.rs\n"), "{report}");
     let results = ["0 passed; 1 failed", "SIGABRT", "2 failed", "1 failed", "SIGABRT"];
     for (command, result) in ended[2..].iter().flat_map(|it| &it.failures).zip(results) {
@@ -65,5 +65,5 @@ fn one_run_names_each_failure_with_a_command_that_reuses_the_build() {
 fn a_broken_build_ends_the_run() {
     let ended = run_in(&workspace(&[("one", "src/lib.rs", "no Rust")]));
     assert_eq!(ended.len(), 2);
-    assert!(summary(&ended, Duration::ZERO).contains("The build is broken"));
+    assert!(summary(&ended, Duration::ZERO).contains("The build failed, so the remaining steps were skipped"));
 }

@@ -27,8 +27,8 @@ pub(super) fn copy_items(internal: &Value, library: &mut Value) {
 }
 
 fn entries(table: &Value) -> impl Iterator<Item = (u64, &Value)> {
-    let table = table.as_object().expect("rustdoc writes this table");
-    table.iter().map(|(id, entry)| (id.parse().expect("an ID is a number"), entry))
+    let table = table.as_object().expect("rustdoc's JSON should contain this table");
+    table.iter().map(|(id, entry)| (id.parse().expect("a rustdoc ID should be a number"), entry))
 }
 
 /// Replaces all IDs in `value`, which is the content of `field`.
@@ -36,7 +36,9 @@ fn renumber(value: &mut Value, field: &str, new_id: &dyn Fn(u64) -> u64) {
     match value {
         Value::Object(fields) => fields.iter_mut().for_each(|(field, value)| renumber(value, field, new_id)),
         Value::Array(values) => values.iter_mut().for_each(|value| renumber(value, field, new_id)),
-        Value::Number(id) if ID_FIELDS.contains(&field) => *id = new_id(id.as_u64().expect("an ID")).into(),
+        Value::Number(id) if ID_FIELDS.contains(&field) => {
+            *id = new_id(id.as_u64().expect("a rustdoc ID should fit in a u64")).into()
+        }
         _ => {}
     }
 }

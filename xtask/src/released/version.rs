@@ -60,20 +60,22 @@ impl Version {
         self.target.join(format!("{library}.json"))
     }
 
-    /// A sentence for each feature of the libraries, and for each feature of the same library that it turns on.
+    /// One entry for each feature of the libraries, and for each feature of the same library that it enables. An entry
+    /// is the message to print if a later version lacks it.
     pub(super) fn features(&self, libraries: &[String]) -> Result<BTreeSet<String>> {
         let metadata =
             output(cargo().args(["metadata", "--no-deps", "--format-version=1"]).current_dir(&self.sources))?;
         let metadata: Value = serde_json::from_str(&metadata)?;
         let mut sentences = BTreeSet::new();
-        for package in metadata["packages"].as_array().context("cargo lists no packages")? {
+        for package in metadata["packages"].as_array().context("`cargo metadata` didn't list any packages")? {
             let Some(library) = libraries.iter().find(|library| package["name"] == **library) else { continue };
-            let features = package["features"].as_object().context("cargo lists no features")?;
+            let features = package["features"].as_object().context("`cargo metadata` didn't list the features")?;
             for (feature, others) in features {
-                sentences.insert(format!("{library} has the feature {feature}"));
+                sentences.insert(format!("{library}: the `{feature}` feature was removed"));
                 let others = others.as_array().into_iter().flatten().filter_map(Value::as_str);
                 let own = others.filter(|other| features.contains_key(*other));
-                sentences.extend(own.map(|other| format!("the feature {feature} of {library} turns on {other}")));
+                sentences
+                    .extend(own.map(|other| format!("{library}: the `{feature}` feature no longer enables `{other}`")));
             }
         }
         Ok(sentences)

@@ -15,7 +15,8 @@ pub(crate) fn check(crates: &[Crate], files: &[TextFile]) -> Vec<Failure> {
         .iter()
         .filter(|krate| !krate.folder.starts_with("laboratory/") && !names(map, &krate.name))
         .map(|krate| {
-            Failure::new(MAP, format!("name the crate {} ({}) and say what it is for", krate.name, krate.folder))
+            let problem = format!("every crate outside laboratory/ must be mentioned, but {} is not", krate.name);
+            Failure::new(MAP, problem, format!("add {} ({}) and say what it is for", krate.name, krate.folder))
         })
         .collect()
 }
@@ -28,9 +29,15 @@ pub(crate) fn readme(folder: &str, files: &[TextFile]) -> Vec<Failure> {
     let listed: BTreeSet<&str> = rows.filter_map(|row| row.split('`').nth(1)).collect();
     let manifests = files.iter().filter_map(|file| file.path.strip_suffix("/Cargo.toml")?.split_once('/'));
     let present: BTreeSet<&str> = manifests.filter(|(parent, _)| *parent == folder).map(|(_, name)| name).collect();
-    let missing = present.difference(&listed).map(|name| format!("add a row for {name}"));
-    let stale = listed.difference(&present).map(|name| format!("there is no {folder}/{name}"));
-    missing.chain(stale).map(|repair| Failure::new(&readme, repair)).collect()
+    let missing = present.difference(&listed).map(|name| {
+        let problem = format!("the tables must list every crate in {folder}/, but {name} is missing");
+        Failure::new(&readme, problem, format!("add a row for {name}, with its name in backticks in the first column"))
+    });
+    let stale = listed.difference(&present).map(|name| {
+        let problem = format!("a table lists {name}, but there is no crate in {folder}/{name}");
+        Failure::new(&readme, problem, "remove the row or correct the name")
+    });
+    missing.chain(stale).collect()
 }
 
 const MAP: &str = "ARCHITECTURE.md";

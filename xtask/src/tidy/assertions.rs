@@ -16,16 +16,14 @@ pub(crate) fn check(crates: &[Crate], files: &[TextFile]) -> Vec<Failure> {
         let mut sources = files.iter().filter(|file| file.is_rust() && file.path.starts_with(&folder));
         krate.name != "xtask" && sources.any(|file| file.text.contains("debug_assert"))
     };
-    let repair = |krate: &Crate| {
-        format!(
-            "no test runs the `debug_assert!` of {0}: write `{0} = {{ debug-assertions = true }}` below [profile.dev.package]",
-            krate.name
-        )
+    let failure = |krate: &Crate| {
+        let name = &krate.name;
+        let problem = format!("{name} uses `debug_assert!`, but the test profile doesn't enable its debug assertions");
+        let repair = format!(
+            "write `{name} = {{ debug-assertions = true }}` under [profile.dev.package], and move any other settings \
+             for this crate into the same braces"
+        );
+        Failure::new("Cargo.toml", problem, repair)
     };
-    crates
-        .iter()
-        .filter(asserts)
-        .filter(|krate| !is_named(krate))
-        .map(|krate| Failure::new("Cargo.toml", repair(krate)))
-        .collect()
+    crates.iter().filter(asserts).filter(|krate| !is_named(krate)).map(failure).collect()
 }

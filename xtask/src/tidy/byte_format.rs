@@ -15,6 +15,8 @@ pub(crate) fn check(files: &[TextFile]) -> Vec<Failure> {
         .iter()
         .filter(|file| (file.is_rust() || file.name() == "Cargo.toml") && !exempt(&file.path))
         .filter(|file| file.text.contains("bincode"))
-        .map(|file| Failure::new(&file.path, "bincode is named in paxos-codec only: call paxos-codec instead"))
+        .map(|file| Failure::new(&file.path, PROBLEM, "use paxos-codec instead, and don't name bincode in comments"))
         .collect()
 }
+
+const PROBLEM: &str = "only paxos-codec may mention bincode, so that changing the byte format affects just one crate";

@@ -27,9 +27,10 @@ fn circles(krate: &Crate, files: &[TextFile]) -> Option<Failure> {
             break;
         }
     }
-    let all = imports.into_values().collect::<Vec<_>>().join(", ");
-    let repair = format!("{all}: open this circle, for example with a module for what both need");
-    (!all.is_empty()).then(|| Failure::new(&krate.folder, repair))
+    let all = imports.into_values().collect::<Vec<_>>().join("\n    ");
+    let problem = format!("modules must not import each other in a cycle, but these do:\n    {all}");
+    let repair = "break the cycle, for example by moving the shared items into a module of their own";
+    (!all.is_empty()).then(|| Failure::new(&krate.folder, problem, repair))
 }
 
 /// An import: the module that imports, and the module that it imports. The two are siblings.

@@ -13,8 +13,10 @@ pub(crate) fn arrows(crates: &[Crate]) -> Vec<Failure> {
         let is_outside = |name: &str| crates.iter().any(|other| other.name == name && !is_for_users(other));
         let arrows = krate.dependencies.iter().filter(|arrow| !(arrow.for_tests && arrow.name == "paxos-testbed"));
         for arrow in arrows.filter(|arrow| arrow.in_workspace && is_outside(&arrow.name)) {
-            let repair = format!("{} is a crate for users and may not depend on {}", krate.name, arrow.name);
-            failures.push(Failure::new(krate.manifest(), repair));
+            let problem = format!("{} is a user-facing crate, so it must not depend on {}", krate.name, arrow.name);
+            let repair = "remove the dependency, or move the code that needs it to laboratory/. This rule also covers \
+                          dev-dependencies, except for paxos-testbed";
+            failures.push(Failure::new(krate.manifest(), problem, repair));
         }
     }
     failures
@@ -26,8 +28,14 @@ pub(crate) fn defaults(crates: &[Crate]) -> Vec<Failure> {
     let wrong = crates.iter().filter(|krate| is_listed(krate) != krate.is_default);
     wrong
         .map(|krate| {
-            let what = if krate.is_default { "take it out of" } else { "add it to" };
-            Failure::new("Cargo.toml", format!("{}: {what} default-members, which new users wait for", krate.folder))
+            let (rule, action) = if krate.is_default {
+                ("must not be a default member, because new users have to wait for those to build", "remove it from")
+            } else {
+                ("must be a default member, so that plain cargo commands include it", "add it to")
+            };
+            let repair =
+                format!("{action} `default-members`, or update `DEFAULT` in xtask/src/tidy/default_members.rs");
+            Failure::new("Cargo.toml", format!("{} {rule}", krate.folder), repair)
         })
         .collect()
 }

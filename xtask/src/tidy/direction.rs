@@ -153,15 +153,22 @@ enum Layer {
 pub(crate) fn check(crates: &[Crate]) -> Vec<Failure> {
     let mut failures = Vec::new();
     for krate in crates {
-        let mut refuse =
-            |what| failures.push(Failure::new(krate.manifest(), format!("{} {what}; {DECIDE}", krate.name)));
+        let mut refuse = |what: String, repair: String| {
+            failures.push(Failure::new(krate.manifest(), format!("{} {what}", krate.name), repair));
+        };
         let Some((_, _, allowed)) = ALLOWED.iter().find(|(_, name, _)| *name == krate.name) else {
-            refuse("is not in the table of arrows".to_owned());
+            refuse(
+                "is missing from the table of allowed dependencies".to_owned(),
+                format!("add a row to `ALLOWED` in {TABLE}, and describe the crate's place in ARCHITECTURE.md"),
+            );
             continue;
         };
         let arrows = krate.dependencies.iter().filter(|dependency| dependency.in_workspace && !dependency.for_tests);
         for arrow in arrows.filter(|arrow| *allowed != ANYTHING && !names(allowed, short(&arrow.name))) {
-            refuse(format!("may not depend on {}", arrow.name));
+            refuse(
+                format!("is not allowed to depend on {}", arrow.name),
+                format!("remove the dependency or, if it is deliberate, add it to {TABLE} and to ARCHITECTURE.md"),
+            );
         }
     }
     failures
@@ -173,7 +180,10 @@ pub(crate) fn stale_rows(crates: &[Crate]) -> Vec<Failure> {
     ALLOWED
         .iter()
         .filter(|(_, name, _)| !crates.iter().any(|krate| krate.name == *name))
-        .map(|(_, name, _)| Failure::new(TABLE, format!("{name} is no crate of the workspace: remove its row")))
+        .map(|(_, name, _)| {
+            let problem = format!("{name} is in the table of allowed dependencies, but not in the workspace");
+            Failure::new(TABLE, problem, "remove its row from `ALLOWED`")
+        })
         .collect()
 }
 
@@ -189,8 +199,6 @@ fn pure_crates() -> impl Iterator<Item = &'static str> {
     ALLOWED.iter().filter(|(layer, ..)| *layer == Pure).map(|(_, name, _)| *name)
 }
 
-const DECIDE: &str =
-    "a new arrow is a decision: add it to the table in xtask/src/tidy/direction.rs and to ARCHITECTURE.md";
 const TABLE: &str = "xtask/src/tidy/direction.rs";
 
 #[cfg(test)]
@@ -200,18 +208,19 @@ mod tests {
 
     #[test]
     fn only_the_arrows_of_the_table_pass() {
-        for (user, used, repair) in [
+        for (user, used, problem) in [
             ("paxos-sim", "paxos-messages", None),
             ("paxos-lenses", "paxos-mutants", None),
-            ("paxos-basic", "paxos-sim", Some("paxos-basic may not depend on paxos-sim; a new arrow is a decision")),
-            ("paxos-node", "paxos-basic", Some("paxos-node may not depend on paxos-basic; a new arrow is a decision")),
-            ("paxos-new", "paxos-sim", Some("paxos-new is not in the table of arrows; a new arrow is a decision")),
+            ("paxos-basic", "paxos-sim", Some("paxos-basic is not allowed to depend on paxos-sim")),
+            ("paxos-node", "paxos-basic", Some("paxos-node is not allowed to depend on paxos-basic")),
+            ("paxos-new", "paxos-sim", Some("paxos-new is missing from the table of allowed dependencies")),
         ] {
             let failures = check(&[a_crate(user, &[used])]);
-            assert_eq!(failures.len(), usize::from(repair.is_some()), "{failures:?}");
-            for (failure, repair) in failures.iter().zip(repair) {
+            assert_eq!(failures.len(), usize::from(problem.is_some()), "{failures:?}");
+            for (failure, problem) in failures.iter().zip(problem) {
                 assert_eq!(failure.file, format!("crates/{user}/Cargo.toml"));
-                assert!(failure.repair.starts_with(repair), "{failure}");
+                assert_eq!(failure.problem, problem);
+                assert!(failure.repair.contains(TABLE), "{failure}");
             }
         }
     }
@@ -221,7 +230,7 @@ mod tests {
         let crates: Vec<Crate> = ALLOWED.iter().skip(1).map(|(_, name, _)| a_crate(name, &[])).collect();
         let failures = stale_rows(&crates);
         assert_eq!(failures.len(), 1);
-        assert!(failures[0].repair.starts_with("paxos-process is no crate"));
+        assert!(failures[0].problem.starts_with("paxos-process is in the table"));
     }
 
     /// The table must keep the shape of an hourglass: no pure crate may depend on a driver, and no driver on a

@@ -21,11 +21,18 @@ pub(crate) fn check(files: &[TextFile]) -> Vec<Failure> {
         let given: BTreeSet<String> = given.flat_map(str::split_whitespace).map(String::from).collect();
         let found = without_source(page, files);
         for figure in found.difference(&given) {
-            let repair = format!("{figure} has no source: show the command that prints it, or see {GIVEN}");
-            failures.push(Failure::new(&page.path, repair));
+            let problem = format!("the number {figure} has no source, so nobody would notice if it became wrong");
+            let repair = format!(
+                "show it in a `console` block, an excerpt or a plot on this page, or link from its paragraph to a \
+                 page of results that contains it. If it is not a result, list it in {GIVEN}"
+            );
+            failures.push(Failure::new(&page.path, problem, repair));
         }
-        failures
-            .extend(given.difference(&found).map(|it| Failure::new(GIVEN, format!("remove {it} of {}", page.name()))));
+        for figure in given.difference(&found) {
+            let name = page.name();
+            let problem = format!("the number {figure} is listed for {name}, but that page doesn't need the exemption");
+            failures.push(Failure::new(GIVEN, problem, format!("remove {figure} from the line for {name}")));
+        }
     }
     failures
 }

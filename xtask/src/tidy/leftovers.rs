@@ -14,8 +14,9 @@ pub(crate) fn check(files: &[TextFile]) -> Vec<Failure> {
             let macros = MACROS.iter().filter(|word| names(line, word));
             let notes = NOTES.iter().filter(|word| names(comment, word));
             for word in macros.chain(notes) {
-                let repair = format!("`{word}` is left over: finish it, or take it out");
-                failures.push(Failure::new(format!("{}:{}", file.path, index + 1), repair));
+                let problem = format!("`{word}` marks unfinished or debugging code, which must not be committed");
+                let repair = format!("finish the code if necessary, and remove `{word}`");
+                failures.push(Failure::new(format!("{}:{}", file.path, index + 1), problem, repair));
             }
         }
     }
@@ -26,7 +27,8 @@ pub(crate) fn check(files: &[TextFile]) -> Vec<Failure> {
 /// it.
 pub(crate) fn short_spelling(files: &[TextFile]) -> Vec<Failure> {
     let short = files.iter().filter(|file| file.path.ends_with(".script") && file.text.contains(", chosen s"));
-    short.map(|file| Failure::new(&file.path, "write `chosen below s0` for `chosen s0`")).collect()
+    let problem = "scripts must not use the short spelling `chosen sN`, which wrongly suggests that slot sN is chosen";
+    short.map(|file| Failure::new(&file.path, problem, "write `chosen below sN` instead")).collect()
 }
 
 const MACROS: &[&str] = &["todo!", "dbg!", "unimplemented!"];

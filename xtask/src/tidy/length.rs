@@ -8,8 +8,8 @@ pub(crate) fn check(files: &[TextFile]) -> Vec<Failure> {
     let mut failures = Vec::new();
     for (lines, path) in longest(files, usize::MAX) {
         if LIMIT < lines {
-            let repair = format!("{lines} lines without tests and comments, of at most {LIMIT}: split it by topic");
-            failures.push(Failure::new(path, repair));
+            let problem = format!("the file has {lines} lines, not counting tests and comments. The limit is {LIMIT}");
+            failures.push(Failure::new(path, problem, "split it into modules by topic"));
         }
     }
     failures

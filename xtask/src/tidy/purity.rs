@@ -19,10 +19,11 @@ pub(crate) fn dependencies(crates: &[Crate]) -> Vec<Failure> {
         for dependency in krate.dependencies.iter().filter(|used| !used.in_workspace && !used.for_tests) {
             let repair = match (dependency.name.as_str(), dependency.optional) {
                 ("serde", true) => continue,
-                ("serde", false) => "serde must be optional in a pure crate: add `optional = true`".to_owned(),
-                (name, _) => format!("a pure crate has no dependency but optional serde: remove {name}"),
+                ("serde", false) => "add `optional = true` to the serde dependency".to_owned(),
+                (name, _) => format!("remove {name}, or make it a dev-dependency if only tests use it"),
             };
-            failures.push(Failure::new(krate.manifest(), repair));
+            let problem = "a pure crate's only external dependency may be serde, which must be optional";
+            failures.push(Failure::new(krate.manifest(), problem, repair));
         }
     }
     failures
@@ -32,9 +33,10 @@ pub(crate) fn dependencies(crates: &[Crate]) -> Vec<Failure> {
 pub(crate) fn built_without_std(files: &[TextFile]) -> Vec<Failure> {
     const PROOF: &str = "crates/paxos-protocols/src/lib.rs";
     let text = find(files, PROOF).map_or("", |file| file.text.as_str());
+    let problem = "paxos-protocols must re-export every other pure crate, so that the no_std test covers them all";
     exports()
         .filter(|line| !text.lines().any(|found| found == line))
-        .map(|line| Failure::new(PROOF, format!("every pure crate is built without std: add `{line}`")))
+        .map(|line| Failure::new(PROOF, problem, format!("add `{line}`")))
         .collect()
 }
 
@@ -53,14 +55,14 @@ pub(crate) fn lints(crates: &[Crate], files: &[TextFile]) -> Vec<Failure> {
     };
     let mut failures = Vec::new();
     if !says("Cargo.toml", "[workspace.lints.rust]", "unsafe_code = \"forbid\"") {
-        let repair = "the workspace forbids unsafe code: add `unsafe_code = \"forbid\"` to [workspace.lints.rust]";
-        failures.push(Failure::new("Cargo.toml", repair));
+        let repair = "set `unsafe_code = \"forbid\"` in [workspace.lints.rust]";
+        failures.push(Failure::new("Cargo.toml", "the workspace must forbid unsafe code", repair));
     }
     // The attribute that exports a function to the page counts as unsafe, so `paxos-page` has its own lints.
     for krate in crates.iter().filter(|krate| krate.name != "paxos-page") {
         if !says(&krate.manifest(), "[lints]", "workspace = true") {
-            let repair = "every crate takes the workspace's lints: add `[lints]` with `workspace = true`";
-            failures.push(Failure::new(krate.manifest(), repair));
+            let repair = "add a `[lints]` table with `workspace = true`";
+            failures.push(Failure::new(krate.manifest(), "every crate must inherit the workspace's lints", repair));
         }
     }
     failures

@@ -25,8 +25,10 @@ pub(crate) fn early_returns(files: &[TextFile]) -> Vec<Failure> {
                     code.starts_with("if ") || code.starts_with("match ") || is_let_else || goes_on && is_condition;
             }
             if test.is_some() && is_condition && names(code, "return") {
-                let repair = "this test can say \"ok\" without running: give it `#[needs]` or `#[ignore = \"long\"]`";
-                failures.push(Failure::new(format!("{}:{}", file.path, index + 1), repair));
+                let problem = "a test must not return early, because it would count as passed without having run";
+                let repair = "remove the `return`. Mark the test with `#[needs(\"PROGRAM\")]` if it needs an external \
+                              program, or with `#[ignore = \"long\"]` if it is too slow for the short run";
+                failures.push(Failure::new(format!("{}:{}", file.path, index + 1), problem, repair));
             }
         }
     }
@@ -43,8 +45,12 @@ pub(crate) fn long_tests(files: &[TextFile]) -> Vec<Failure> {
     };
     let is_long = |file: &TextFile| file.text.lines().any(|line| line.trim() == "#[ignore = \"long\"]");
     let forgotten = files.iter().filter(|file| file.is_rust() && is_long(file) && !is_run(file));
-    let repair = format!("no step runs its long tests: they belong below tests/, and {STEPS} must name their program");
-    forgotten.map(|file| Failure::new(&file.path, &repair)).collect()
+    let problem = "this file contains long tests that `cargo xtask ci --long` never runs";
+    let repair = format!(
+        "put them in a test program under tests/, and add `--test PROGRAM` to a step in {STEPS} that passes \
+         `-- --ignored`"
+    );
+    forgotten.map(|file| Failure::new(&file.path, problem, &repair)).collect()
 }
 
 const STEPS: &str = "xtask/src/ci.rs";

@@ -12,10 +12,17 @@ fn expect(failures: Vec<Failure>, texts: &[&str]) {
 }
 
 #[test]
+fn a_failure_shows_the_location_the_rule_and_the_fix() {
+    let failures = width::check(&[file("a.md", &"word ".repeat(30))]);
+    let rule = "a.md: comments and Markdown must be wrapped at 120 columns";
+    assert_eq!(failures[0].to_string(), format!("{rule}\nhelp: wrap the line \"{}…\"", "word ".repeat(8)));
+}
+
+#[test]
 fn a_crate_that_is_missing_in_architecture_md_fails() {
     let check = |text| architecture::check(&[a_crate("paxos", &[])], &[file("ARCHITECTURE.md", text)]);
     expect(check("paxos-sim and `paxos`"), &[]);
-    expect(check("paxos-sim, multipaxos, paxos_basic"), &["name the crate paxos "]);
+    expect(check("paxos-sim, multipaxos, paxos_basic"), &["add paxos (crates/paxos)"]);
 }
 
 #[test]
@@ -26,7 +33,7 @@ fn the_map_of_a_folder_has_a_row_for_each_of_its_crates() {
         architecture::readme("laboratory", &files)
     };
     expect(check("| crate | what it is |\n| `labs` | the labs |"), &[]);
-    expect(check("| `kv` | uses `labs` |"), &["add a row for labs", "there is no laboratory/kv"]);
+    expect(check("| `kv` | uses `labs` |"), &["add a row for labs", "there is no crate in laboratory/kv"]);
 }
 
 #[test]
@@ -41,13 +48,16 @@ fn unreleased_changes_do_not_carry_the_version_of_a_release() {
         expect(check([version; 2], changes), &[]);
     }
     for version in ["0.4.0-dev", "0.9.0-dev", "0.10.0-dev", "0.10.0", "0.11.0"] {
-        expect(check([version; 2], "- A change"), &["unreleased changes need a higher one"]);
+        expect(check([version; 2], "- A change"), &["unreleased changes need a version that is higher"]);
     }
     for (heading, tag) in [("\n## 0.10.0 (date)", "v0.10.0"), ("\n## 0.10.0 (commit, date)", "")] {
         let (crates, files) = ([program("paxos-cli", "0.10.0")], [file("CHANGELOG.md", heading)]);
-        expect(version::check(&crates, &files, &[tag.to_owned()]), &["unreleased changes need a higher one"]);
+        expect(
+            version::check(&crates, &files, &[tag.to_owned()]),
+            &["unreleased changes need a version that is higher"],
+        );
     }
-    expect(check(["0.11.0-dev", "0.10.0"], ""), &["paxos-etcd/Cargo.toml: give it the version of the program"]);
+    expect(check(["0.11.0-dev", "0.10.0"], ""), &["paxos-etcd/Cargo.toml: paxos-etcd must have the same version"]);
 }
 
 #[test]
@@ -73,8 +83,8 @@ fn only_the_path_leads_to_its_next_page() {
         book_links::next(&[summary(), file("docs/src/a.md", a), file("docs/src/b.md", ""), file("docs/src/c.md", c)])
     };
     expect(check("**Next:** [](b.md)", ""), &[]);
-    expect(check("", ""), &["must lead to b.md"]);
-    expect(check("**Next:** [](c.md)", "**Next:** [](a.md)"), &["must lead to b.md", "c.md: remove"]);
+    expect(check("", ""), &["so that it links to b.md"]);
+    expect(check("**Next:** [](c.md)", "**Next:** [](a.md)"), &["so that it links to b.md", "c.md: only pages in"]);
 }
 
 #[test]
@@ -84,7 +94,7 @@ fn a_figure_without_a_source_fails() {
     expect(check("3 nodes, b1.1, `--seed 99`, section 2.3 of 2001, [1,234 states](claims.md)", ""), &[]);
     expect(check("[](claims.md)\n\n1,234 states, 2.5, 5% and 7 ms.", ""), &["1,234 has", "2.5 has", "5 has", "7 has"]);
     expect(check("7 ms\n```console\n$ a\n7 ms\n```\n```text\n8 ms\n```", ""), &["8 has no source"]);
-    expect(check("300 ms", "a.md 300 400 # 2 timeouts"), &["remove 400 of a.md"]);
+    expect(check("300 ms", "a.md 300 400 # 2 timeouts"), &["remove 400 from the line for a.md"]);
 }
 
 #[test]
@@ -109,14 +119,14 @@ fn an_excerpt_fails_if_it_is_outdated_or_cannot_be_refreshed() {
         ["Before\n", &excerpt("a.rs:vote", &shown("b\nc")), &excerpt("a.rs", &shown("a\nb\nc\nd")), "After"].concat();
     expect(check(&page), &[]);
     for (right, wrong, failure) in [
-        ("b\nc", "b", "run `cargo xtask excerpts`"),
-        ("a.rs", "gone.rs", "there is no gone.rs"),
+        ("b\nc", "b", "no longer matches its source file\nhelp: run `cargo xtask excerpts`"),
+        ("a.rs", "gone.rs", "cannot find gone.rs"),
         (":vote", ":open", "`ANCHOR_END: open`"),
         (":vote", ":vot", "`ANCHOR: vot`"),
-        ("excerpt:", "except:", "does not begin"),
+        ("excerpt:", "except:", "has no matching"),
         (" -->", "", "must end with"),
         ("end of", "", "after the excerpt of a.rs:vote"),
-        ("After", "{{#include ../../a.rs}}", "a git host does not show"),
+        ("After", "{{#include ../../a.rs}}", "git hosts don't render them"),
     ] {
         expect(check(&page.replacen(right, wrong, 1)), &[failure]);
     }
@@ -167,11 +177,14 @@ fn few_crates_are_built_by_default_and_users_do_not_need_the_laboratory() {
     for for_tests in [false, true] {
         let mut crates = [a_crate("paxos-kv", &["mutants"]), a_crate("paxos-cli", &["mutants"]), mutants(false)];
         crates[0].dependencies[0].for_tests = for_tests;
-        expect(default_members::arrows(&crates), &["paxos-kv is a crate for users and may not depend on mutants"]);
+        expect(
+            default_members::arrows(&crates),
+            &["paxos-kv is a user-facing crate, so it must not depend on mutants"],
+        );
     }
     let log = |is_default| Crate { is_default, ..a_crate("paxos-multi", &[]) };
     expect(default_members::defaults(&[log(true), mutants(false)]), &[]);
-    expect(default_members::defaults(&[log(false), mutants(true)]), &["add it to", "take it out of"]);
+    expect(default_members::defaults(&[log(false), mutants(true)]), &["add it to", "remove it from"]);
 }
 
 #[test]
@@ -248,7 +261,7 @@ fn a_pure_crate_is_built_without_std_and_has_no_dependency_but_optional_serde() 
         purity::dependencies(&[krate])
     };
     expect(with("paxos-messages", "serde", true), &[]);
-    expect(with("paxos-messages", "serde", false), &["must be optional"]);
+    expect(with("paxos-messages", "serde", false), &["add `optional = true`"]);
     expect(with("paxos-messages", "rand", true), &["remove rand"]);
     expect(with("paxos-node", "tokio", false), &[]);
     let others = purity::exports().skip(1).collect::<Vec<_>>().join("\n");
@@ -262,7 +275,7 @@ fn a_crate_without_the_lints_of_the_workspace_fails() {
         purity::lints(&[a_crate("sim", &[])], &[root, file("crates/sim/Cargo.toml", manifest)])
     };
     expect(check("forbid", "[lints]\nworkspace = true\n"), &[]);
-    expect(check("forbid", "[package]\nname = \"sim\"\n"), &["takes the workspace's lints"]);
-    expect(check("forbid", "[lints]\n[dependencies]\nworkspace = true\n"), &["takes the workspace's lints"]);
-    expect(check("warn", "[lints]\nworkspace = true\n"), &["forbids unsafe code"]);
+    expect(check("forbid", "[package]\nname = \"sim\"\n"), &["must inherit the workspace's lints"]);
+    expect(check("forbid", "[lints]\n[dependencies]\nworkspace = true\n"), &["must inherit the workspace's lints"]);
+    expect(check("warn", "[lints]\nworkspace = true\n"), &["must forbid unsafe code"]);
 }

@@ -22,12 +22,14 @@ pub(crate) fn check(crates: &[Crate], files: &[TextFile], earlier_tags: &[String
     let is_released = has_commit || earlier_tags.contains(&format!("v{version}"));
     let is_last = !is_dev && last == numbers(version) && !has_changes && !is_released;
     if !is_next && !is_last {
-        let repair =
-            format!("{version} is no version for this state: unreleased changes need a higher one, with `-dev`");
-        failures.push(Failure::new(CHANGELOG, repair));
+        let problem = format!("paxos-cli's version, {version}, doesn't agree with the changelog and the git tags");
+        let repair = "unreleased changes need a version that is higher than the last release and ends in `-dev`. To \
+                      make a release, follow the steps under \"Release\" in CONTRIBUTING.md";
+        failures.push(Failure::new(CHANGELOG, problem, repair));
     }
     for krate in crates.iter().filter(|krate| PROGRAMS.contains(&&*krate.name) && krate.version != *version) {
-        failures.push(Failure::new(krate.manifest(), format!("give it the version of the program, {version}")));
+        let problem = format!("{} must have the same version as paxos-cli, but has {}", krate.name, krate.version);
+        failures.push(Failure::new(krate.manifest(), problem, format!("set `version = \"{version}\"`")));
     }
     failures
 }

@@ -11,7 +11,8 @@ pub(crate) fn check(files: &[TextFile]) -> Vec<Failure> {
     for file in files {
         for line in long_lines(file) {
             let start: String = line.trim_start().chars().take(40).collect();
-            failures.push(Failure::new(&file.path, format!("wrap the line \"{start}…\" at {LIMIT} columns")));
+            let problem = format!("comments and Markdown must be wrapped at {LIMIT} columns");
+            failures.push(Failure::new(&file.path, problem, format!("wrap the line \"{start}…\"")));
         }
     }
     failures

@@ -58,10 +58,15 @@ fn read_crates(root: &Path) -> Result<Vec<Crate>> {
         .args(["metadata", "--no-deps", "--format-version", "1"])
         .current_dir(root)
         .output()
-        .context("cargo did not start")?;
+        .context("cannot start cargo")?;
     let said = String::from_utf8_lossy(&output.stderr);
-    ensure!(output.status.success(), "cargo metadata failed: is every Cargo.toml well-formed? {said}");
-    let metadata: Value = serde_json::from_slice(&output.stdout).context("cargo metadata is JSON")?;
+    ensure!(
+        output.status.success(),
+        "cannot list the workspace's crates: `cargo metadata` failed\n{}",
+        said.trim_end()
+    );
+    let metadata: Value =
+        serde_json::from_slice(&output.stdout).context("cannot parse the output of `cargo metadata`")?;
     let packages = list(&metadata["packages"]);
     let names: BTreeSet<&str> = packages.iter().map(|package| text(&package["name"])).collect();
     let default = list(&metadata["workspace_default_members"]);
@@ -69,7 +74,7 @@ fn read_crates(root: &Path) -> Result<Vec<Crate>> {
 }
 
 fn read_crate(root: &Path, package: &Value, workspace: &BTreeSet<&str>, is_default: bool) -> Crate {
-    let folder = Path::new(text(&package["manifest_path"])).parent().expect("a Cargo.toml is in a folder");
+    let folder = Path::new(text(&package["manifest_path"])).parent().expect("a manifest should be in a directory");
     let dependencies = list(&package["dependencies"]).iter().map(|dependency| Dependency {
         name: text(&dependency["name"]).to_owned(),
         in_workspace: !dependency["path"].is_null() && workspace.contains(text(&dependency["name"])),
