@@ -2,7 +2,7 @@
 
 /// A new ballot is higher than the last one, belongs to its node, and is not the fast ballot.
 #[claim]
-#[shown("A new ballot is not higher than the last one, or does not belong to its node.")]
+#[shown("A new ballot is not higher than the given one, or does not belong to the node that created it.")]
 fn BallotsGrow() -> bool {
     all(|seen: Ballot, node: NodeId| {
         let is_unsigned = 0 <= seen.round && 0 <= seen.node && 0 <= node;

@@ -21,7 +21,7 @@ fn learned(v: V) -> bool {
 }
 
 #[history]
-#[shown("a node has reported: nothing is chosen below {b}")]
+#[shown("a node has reported that nothing is chosen below {b}")]
 fn found_nothing(b: Ballot) -> bool {
     ever(|fact| fact == Fact::Reported(Output::NothingChosen { below: b }))
 }

@@ -1,7 +1,7 @@
 //! What is proved about the learner of a log, in the node of `learner_node.rs`.
 
 #[history]
-#[shown("a node has delivered or sent {v} as chosen in {SLOT}")]
+#[shown("a node has delivered {v} in {SLOT}, or has told another node that it is chosen")]
 fn delivered(v: Entry<V>) -> bool {
     ever(|fact| match fact {
         Fact::Reported(Output::Chosen { slot, value }) => slot == SLOT && value == v,
@@ -33,7 +33,7 @@ fn LogIsConfirmed(node: Node) -> bool {
 /// From its start or from `tell` on, it delivers the slots 0, 1, 2 and so on.
 #[claim]
 #[uses(LogHasNoGap, NothingOpenIsLearned, TalliesHaveValues, TalliesAreApart)]
-#[shown("The node delivers {SLOT} twice, or a later slot before it.")]
+#[shown("The node delivers {SLOT} twice, or delivers a later slot first.")]
 fn DeliveredInOrder(node: Node) -> bool {
     node.is_in_order && node.has_delivered == (SLOT < node.memory.learner.learned())
 }

@@ -23,7 +23,7 @@ fn proposed(b: Ballot, v: Entry<V>) -> bool {
 }
 
 #[history]
-#[shown("{a} has voted in {b} in {SLOT}")]
+#[shown("{a} has voted in {b} for {SLOT}")]
 fn voted(a: NodeId, b: Ballot) -> bool {
     ever(|fact| match fact {
         Fact::Sent(by, Message::Accepted { ballot, slot }) => by == a && ballot == b && slot == SLOT,
@@ -36,7 +36,7 @@ fn voted(a: NodeId, b: Ballot) -> bool {
 
 /// A mark says that all slots below it are chosen.
 #[history]
-#[shown("{b} has marked {SLOT} as chosen")]
+#[shown("the leader of {b} has marked {SLOT} as chosen")]
 fn marked(b: Ballot) -> bool {
     ever(|fact| match fact {
         Fact::Sent(_, Message::Accept { ballot, chosen, .. }) => ballot == b && SLOT < chosen,

@@ -1,7 +1,7 @@
 //! What is proved about the acceptor and the proposer of a log, in the node of `roles_node.rs`.
 
 #[history]
-#[shown("a node has misled its proposer")]
+#[shown("a node has wrongly told its proposer that a value is chosen, or has sent a mark without telling it")]
 fn misled() -> bool {
     ever(|fact| matches!(fact, Fact::Misled))
 }
@@ -21,7 +21,7 @@ fn MarkedIsChosen() -> bool {
 }
 
 #[history]
-#[shown("a record has a vote for {v} in {b} in {SLOT}")]
+#[shown("a record contains a vote for {v} in {SLOT}, cast in {b}")]
 fn has_vote_record(b: Ballot, v: Entry<V>) -> bool {
     ever(|fact| match fact {
         Fact::Written(Record::Accepted(slot, vote)) => slot == SLOT && vote.ballot == b && vote.value == v,

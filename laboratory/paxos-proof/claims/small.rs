@@ -25,7 +25,7 @@ fn Agreement() -> bool {
 /// After each start, a node delivers the slots 0, 1, 2 and so on.
 #[claim]
 #[uses(Bookkeeping)]
-#[shown("The node delivers {SLOT} twice, or a later slot before it.")]
+#[shown("The node delivers {SLOT} twice, or delivers a later slot first.")]
 fn DeliveredInOrder(node: Node) -> bool {
     node.is_in_order
 }

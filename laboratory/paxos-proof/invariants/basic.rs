@@ -35,7 +35,7 @@ fn reported(a: NodeId, b: Ballot, c: Ballot, v: V) -> bool {
 
 /// An acceptor has left a ballot when it has sent a promise of a higher one.
 #[history]
-#[shown("{a} has left {c}")]
+#[shown("{a} has promised a ballot higher than {c}")]
 fn has_left(a: NodeId, c: Ballot) -> bool {
     ever(|fact| matches!(fact, Fact::Sent(from, Message::Promise { ballot, .. }) if from == a && c < ballot))
 }
@@ -96,7 +96,7 @@ fn VotesWereProposed() -> bool {
 /// A promise reports a real proposal of a lower ballot, and hides no later vote.
 #[invariant]
 #[uses(PromisesAreKept, VotesAreRemembered, AVoteIsAPromise, MemoryIsOnDisk)]
-#[shown("The promise of {b} by {a} does not report its last vote below this ballot.")]
+#[shown("{a}'s promise for {b} does not correctly report its highest vote below that ballot.")]
 fn PromisesTellTheTruth() -> bool {
     all(|a: NodeId, b: Ballot| implies(reported_nothing(a, b), opened(b) && has_no_vote_between(a, None, b)))
         && all(|a: NodeId, b: Ballot, c: Ballot, v: V| {
@@ -132,7 +132,7 @@ fn ProposalsHaveAnOrigin() -> bool {
 /// The disk has each promise that was sent, or a higher one.
 #[invariant]
 #[uses(MemoryIsOnDisk, AVoteIsAPromise)]
-#[shown("The node has left {c}, but its disk has no higher promise.")]
+#[shown("The node has promised a ballot higher than {c}, but no such promise is on its disk.")]
 fn PromisesAreKept(node: Node) -> bool {
     all(|c: Ballot| implies(has_left(node.id, c), Some(c) < node.disk.acceptor.promised))
 }
@@ -140,7 +140,7 @@ fn PromisesAreKept(node: Node) -> bool {
 /// The disk has each vote that was sent, or a higher one.
 #[invariant]
 #[uses(MemoryIsOnDisk, AVoteIsAPromise)]
-#[shown("The node has voted in {b}, but its disk has neither this vote nor a higher one.")]
+#[shown("The node has voted in {b}, but neither this vote nor a higher one is on its disk.")]
 fn VotesAreRemembered(node: Node) -> bool {
     let stored = node.disk.acceptor.accepted;
     all(|b: Ballot, v: V| implies(voted(node.id, b, v), stored.is_some_and(|vote| b <= vote.ballot)))

@@ -6,7 +6,7 @@
 // ---- The history ----
 
 #[history]
-#[shown("a record says that {b} has marked {SLOT}")]
+#[shown("a record says that the leader of {b} has marked {SLOT} as chosen")]
 fn has_mark_record(b: Ballot) -> bool {
     ever(|fact| matches!(fact, Fact::Written(Record::Chosen(ballot, upto)) if ballot == b && SLOT < upto))
 }

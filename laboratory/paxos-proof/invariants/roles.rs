@@ -13,14 +13,14 @@ fn answered(b: Ballot) -> bool {
 }
 
 #[history]
-#[shown("{a} has left {c}")]
+#[shown("{a} has promised a ballot higher than {c}")]
 fn has_left(a: NodeId, c: Ballot) -> bool {
     ever(|fact| matches!(fact, Fact::Sent(by, Message::Promise { ballot, .. }) if by == a && c < ballot))
 }
 
 /// A page of a promise says that its sender has no vote in `c`.
 #[history]
-#[shown("a page of {a} denies a vote in {c} in {SLOT}")]
+#[shown("a promise from {a} implies that it didn't vote in {c} for {SLOT}")]
 fn denied(a: NodeId, c: Ballot) -> bool {
     ever(|fact| match fact {
         Fact::Sent(by, Message::Promise { ballot, from, until, chosen, accepted }) => {
@@ -32,7 +32,7 @@ fn denied(a: NodeId, c: Ballot) -> bool {
 }
 
 #[history]
-#[shown("a page reports {v} in {c} in {SLOT}")]
+#[shown("a promise reports a vote for {v} in {SLOT}, cast in {c}")]
 fn reported(c: Ballot, v: Entry<V>) -> bool {
     ever(|fact| match fact {
         Fact::Sent(_, Message::Promise { from, accepted, .. }) => from == SLOT && accepted == Some(Vote { ballot: c, value: v }),
@@ -104,7 +104,7 @@ fn ValuesSoFar(mut values: Slots<Entry<V>>, highest: Slots<Vote<Entry<V>>>, done
 /// A page denies only votes that will never be cast.
 #[invariant]
 #[uses(PromisesAreKept, MemoryIsOnDisk, VotesAreRemembered)]
-#[shown("A page of {a} denies its vote in {c}.")]
+#[shown("A promise from {a} implies that it didn't vote in {c}, but it did.")]
 fn PagesTellTheTruth() -> bool {
     all(|a: NodeId, c: Ballot| implies(denied(a, c), has_left(a, c) && !voted(a, c)))
 }

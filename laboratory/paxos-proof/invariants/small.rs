@@ -13,7 +13,7 @@ fn opened(b: Ballot) -> bool {
 
 /// The proposer has not asked for the votes in the slot.
 #[history]
-#[shown("Prepare {b} begins above {SLOT}")]
+#[shown("Prepare {b} covers only slots after {SLOT}")]
 fn skipped(b: Ballot) -> bool {
     ever(|fact| matches!(fact, Fact::Sent(_, Message::Prepare { ballot, first }) if ballot == b && SLOT < first))
 }
@@ -45,7 +45,7 @@ fn reported(a: NodeId, b: Ballot, c: Ballot, v: Entry<V>) -> bool {
 }
 
 #[history]
-#[shown("{a} has left {c}")]
+#[shown("{a} has promised a ballot higher than {c}")]
 fn has_left(a: NodeId, c: Ballot) -> bool {
     ever(|fact| matches!(fact, Fact::Sent(from, Message::Promise { ballot, .. }) if from == a && c < ballot))
 }
@@ -145,7 +145,7 @@ fn ProposersWereElected() -> bool {
 /// If the proposer has asked for the slot, a promise hides no vote in it.
 #[invariant]
 #[uses(PromisesAreKept, MemoryIsOnDisk, VotesAreRemembered, AVoteIsAPromise)]
-#[shown("The promise of {b} by {a} does not report its last vote in {SLOT}.")]
+#[shown("{a}'s promise for {b} does not correctly report its highest vote in {SLOT}.")]
 fn PromisesTellTheTruth() -> bool {
     all(|a: NodeId, b: Ballot| implies(reported_nothing(a, b), skipped(b) || has_no_vote_between(a, None, b)))
         && all(|a: NodeId, b: Ballot, c: Ballot, v: Entry<V>| {
@@ -174,14 +174,14 @@ fn PromisesHaveAnOrigin() -> bool {
 
 #[invariant]
 #[uses(MemoryIsOnDisk)]
-#[shown("The node has left {c}, but its disk has no higher promise.")]
+#[shown("The node has promised a ballot higher than {c}, but no such promise is on its disk.")]
 fn PromisesAreKept(node: Node) -> bool {
     all(|c: Ballot| implies(has_left(node.id, c), Some(c) < node.disk.promised))
 }
 
 #[invariant]
 #[uses(MemoryIsOnDisk, AVoteIsAPromise)]
-#[shown("The node has voted in {b}, but its disk has neither this vote nor a higher one.")]
+#[shown("The node has voted in {b}, but neither this vote nor a higher one is on its disk.")]
 fn VotesAreRemembered(node: Node) -> bool {
     let stored = node.disk.votes.get(&SLOT);
     all(|b: Ballot| {
@@ -263,7 +263,7 @@ fn HighestVotesAreKnown(node: Node) -> bool {
 #[invariant]
 #[not_during(on_promise)]
 #[uses(Bookkeeping)]
-#[shown("The leader takes {SLOT} to be free, but {a} has reported a vote in it.")]
+#[shown("The leader considers {SLOT} free, but {a} has reported a vote in it.")]
 fn FreeSlotsAreEmpty(node: Node) -> bool {
     all(|a: NodeId| {
         node.memory.lead.is_none_or(|lead| {

@@ -39,7 +39,7 @@ impl Critic for Explainer<'_> {
             notation
         } else if let Some(notation) = search::smallest(&mut self.z3, self.program, goal, false)? {
             let [first, second] = [Sort::Quorum1, Sort::Quorum2].map(|sort| notation.quorums(sort));
-            _ = writeln!(text, "The quorums are {first} in phase 1, and {second} in phase 2.");
+            _ = writeln!(text, "Suppose that the phase 1 quorums are {first} and the phase 2 quorums are {second}.");
             notation
         } else {
             return Ok(None);
@@ -64,11 +64,12 @@ impl Critic for Explainer<'_> {
     }
 
     fn give_up(&mut self, goal: &Goal<'_>) -> Failure {
-        let mut text = "z3 has found no proof within its limits, and no counterexample with three nodes.\n".to_owned();
+        let mut text = "z3 found no proof within its limits, and no counterexample with three nodes.\n".to_owned();
         if let Some(case) = goal.case {
-            text += &format!("The case has these lines:\n{}", self.lines(&case.story.lines));
+            text += &format!("The unproved case runs these lines:\n{}", self.lines(&case.story.lines));
         }
-        text += "If the code is safe, add the missing invariant to `#[uses]`, or state a `#[lemma]`.\n";
+        text += "help: if the code is safe, add the invariants that this case needs to `#[uses]`, or prove one step of \
+                 the argument as a `#[lemma]`\n";
         Failure { name: name(goal), text }
     }
 }
@@ -85,7 +86,7 @@ impl Explainer<'_> {
                 let sentence = notation.sentence(function, &values);
                 // An acceptor that has left several ballots needs only one line.
                 match sentence.rsplit_once(' ') {
-                    Some((start, ballot)) if start.ends_with("has left") && facts.contains(start) => {
+                    Some((start, ballot)) if &*function.name == "has_left" && facts.contains(start) => {
                         facts.insert_str(facts.len() - 1, &format!(", {ballot}"));
                     }
                     _ => _ = writeln!(facts, "    {sentence}"),
@@ -93,7 +94,7 @@ impl Explainer<'_> {
             }
         }
         Ok(if facts.is_empty() {
-            "Suppose that the invariants hold, and that nothing was sent.\n".into()
+            "Suppose that the invariants hold and that nothing has been sent.\n".into()
         } else {
             format!("Suppose that the invariants hold, and that:\n{facts}")
         })
@@ -103,21 +104,23 @@ impl Explainer<'_> {
         let me = notation.term(&Term::symbol("me.id", Sort::Node, &[]));
         let story = &case.story;
         let mut text = match (case.before.as_ref().and_then(|it| it.during.as_ref()), &story.event, story.action) {
-            (Some(function), ..) => format!("Then {me} continues at the loop in `{function}`:\n"),
+            (Some(function), ..) => format!("Then {me} continues from the loop in `{function}`:\n"),
             (None, Some(record), Action::Replay) => format!("Then {me} replays {}:\n", notation.value(record)?),
             (None, Some(event), _) => format!("Then {me} {}:\n", self.step(notation, story, event)?),
             (None, None, Action::Call(_)) => format!("Then {me} runs these lines:\n"),
             (None, None, Action::Restart | Action::Forget) => format!("Then {me} crashes and restarts.\n"),
-            (None, None, Action::Checkpoint) => format!("Then {me} replaces its records by a checkpoint:\n"),
-            (None, None, Action::Begin | Action::Step | Action::Replay) => "All nodes are new:\n".into(),
+            (None, None, Action::Checkpoint) => format!("Then {me} replaces its records with a checkpoint:\n"),
+            (None, None, Action::Begin | Action::Step | Action::Replay) => {
+                "In the initial state, all nodes are new:\n".into()
+            }
         };
         text += &self.lines(&story.lines);
         for effect in &story.effects {
             let verb = match effect.kind {
                 EffectKind::Send => "sends",
                 EffectKind::Persist => "writes",
-                EffectKind::SendAfterSync => "sends, after the sync,",
-                EffectKind::Emit => "reports",
+                EffectKind::SendAfterSync => "waits for the sync and then sends",
+                EffectKind::Emit => "outputs",
                 EffectKind::Note => continue,
             };
             _ = writeln!(text, "{me} {verb} {}.", notation.value(&effect.value)?);
@@ -126,7 +129,7 @@ impl Explainer<'_> {
             && story.effects.iter().any(|effect| effect.kind == EffectKind::Persist)
             && notation.holds(&after.world.field("me")?.field("lost")?.term(Sort::Bool)?)
         {
-            _ = writeln!(text, "{me} will crash before its disk has all of this.");
+            _ = writeln!(text, "{me} will crash before all of these records are durable.");
         }
         Ok(text)
     }
@@ -187,10 +190,13 @@ impl Explainer<'_> {
                 let values = values.collect::<Vec<_>>().join(", ");
                 let values = if values.is_empty() { values } else { format!(" for {values}") };
                 let file = statement.code.body.line.file;
-                format!("Now {} is false{values}. Its definition is in {file}.\n", statement.name)
+                format!("{} is now false{values}. It is defined in {file}.\n", statement.name)
             }
             (None, Some(Aim::Condition { line, .. })) => {
-                format!("Now the node panics, or misuses a collection, at {line}: {}\n", self.source(line))
+                format!(
+                    "The node now panics or violates a collection's precondition at {line}: {}\n",
+                    self.source(line)
+                )
             }
             (None, _) => String::new(),
         }
@@ -206,7 +212,8 @@ fn state(notation: &Notation, node: &Value, case: &Case) -> Outcome<String> {
     let id = notation.value(&node.field("id")?)?;
     let Value::Struct(_, fields) = node.field("memory")? else { return Ok(String::new()) };
     let is_lost = notation.holds(&node.field("lost")?.term(Sort::Bool)?);
-    let mut text = format!("{id} has this state{}:\n", if is_lost { ", but its disk is behind" } else { "" });
+    let warning = if is_lost { ", and its next crash will lose some of its records" } else { "" };
+    let mut text = format!("{id} is in this state{warning}:\n");
     for (name, value) in fields.iter().filter(|(name, _)| !notation::HIDDEN.contains(&&**name)) {
         let acts = case.story.lines.is_empty() || case.story.lines.iter().any(|line| line.file.contains(&**name));
         if matches!(value, Value::Struct(..)) && !acts {
@@ -222,7 +229,7 @@ fn state(notation: &Notation, node: &Value, case: &Case) -> Outcome<String> {
     Ok(text)
 }
 
-const UNREACHABLE: &str =
-    "\nThe supposed state may be unreachable. To search for a whole run, use `cargo paxos check`.\n";
+const UNREACHABLE: &str = "\nnote: this counterexample assumes a state that may not occur in any real run\n\
+    help: to search for a complete run, use `cargo paxos check`\n";
 
 const LONG: usize = 10;

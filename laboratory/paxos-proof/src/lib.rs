@@ -106,7 +106,7 @@ pub fn prove(task: &Task) -> Report {
 fn try_to_prove(task: &Task) -> Result<Report, String> {
     let Some(protocol) = [&BASIC, &SMALL, &ROLES, &LEARNER].into_iter().find(|protocol| protocol.name == task.protocol)
     else {
-        return Err(format!("there is no proof of {:?}: expected one of {}", task.protocol, PROOFS.join(", ")));
+        return Err(format!("unknown proof `{}`: expected one of {}", task.protocol, PROOFS.join(", ")));
     };
     let texts = read(protocol, &task.edits)?;
     let ballots = Program::read(&BALLOTS, &texts).map_err(advice)?;
@@ -129,7 +129,7 @@ fn try_to_prove(task: &Task) -> Result<Report, String> {
         }
     }
     Ok(Report::Proved(format!(
-        "proved: {}, with this many questions to z3 for each claim and invariant\n{table}{}",
+        "proved: {}\nnumber of goals that z3 proved for each claim and invariant:\n{table}{}",
         protocol.name,
         limits(&program)
     )))
@@ -137,22 +137,23 @@ fn try_to_prove(task: &Task) -> Result<Report, String> {
 
 /// What the proof does not cover.
 fn limits(program: &Program) -> String {
-    let mut text = "not covered:\n".to_owned();
+    let mut text = "not covered by this proof:\n".to_owned();
     for limit in program.protocol.not_covered {
         _ = writeln!(text, "    {limit}");
     }
     for function in program.protocol.may_panic {
-        _ = writeln!(text, "    that the assertion in {function} holds");
+        _ = writeln!(text, "    whether the assertion in {function} holds");
     }
     let never_called = program.never_called();
     if !never_called.is_empty() {
-        _ = writeln!(text, "    calls of {}", never_called.join(", "));
+        _ = writeln!(text, "    calls to {}", never_called.join(", "));
     }
     text
 }
 
 fn read(protocol: &Protocol, edits: &[Edit]) -> Result<Texts, String> {
-    let root = workspace::root().ok_or("cannot find the workspace: run `cargo xtask prove` in a clone")?;
+    let root = workspace::root()
+        .ok_or("cannot find the workspace\nhelp: run `cargo xtask prove` in a clone of the repository")?;
     let mut texts = Texts::new();
     for file in protocol.files.iter().chain(BALLOTS.files) {
         let text =
@@ -162,7 +163,8 @@ fn read(protocol: &Protocol, edits: &[Edit]) -> Result<Texts, String> {
     for Edit { file, old, new } in edits {
         let Some(text) = texts.get_mut(file).filter(|text| text.matches(old).count() == 1) else {
             return Err(format!(
-                "the edit does not fit: {file} must have `{old}` exactly once. Undo your own changes first"
+                "cannot apply the edit: {file} must contain `{old}` exactly once\n\
+                 help: if you have modified that code, undo your changes first"
             ));
         };
         *text = text.replace(old, new);
@@ -177,7 +179,7 @@ fn select<'a>(program: &'a Program, task: &Task) -> Result<Vec<&'a Statement>, S
     let names: Vec<&str> = invariants.map(|statement| &*statement.name).collect();
     if let Some(name) = task.without.iter().find(|name| !names.contains(&name.as_str())) {
         return Err(format!(
-            "{name:?} is not among the invariants that can be left out: expected one of {}",
+            "`{name}` is not among the invariants that can be left out: expected one of {}",
             names.join(", ")
         ));
     }
@@ -189,32 +191,35 @@ fn select<'a>(program: &'a Program, task: &Task) -> Result<Vec<&'a Statement>, S
 fn advice(stop: Stop) -> String {
     match stop {
         Stop::Unknown { what, line } => format!(
-            "{}the prover does not know {what}.\nNothing is proved. Write it with the Rust that these files already use, or add a \
-             rule to laboratory/paxos-proof/src/trusted.",
+            "{}the prover does not support {what}\n{INCONCLUSIVE}\n\
+             help: rewrite the code using only constructs that the proved files already use, or add a rule to \
+             laboratory/paxos-proof/src/trusted",
             line.map(|line| format!("{line}: ")).unwrap_or_default()
         ),
         Stop::Missing { what, line } => format!(
-            "{}the proof names {what}, which does not exist.\nNothing is proved, and nothing is refuted. If you have renamed it, \
-             also rename it in laboratory/paxos-proof.\nIf you have moved a loop into another function, name that \
-             function in the attribute of the loop's invariant.",
+            "{}the proof refers to {what}, which does not exist\n{INCONCLUSIVE}\n\
+             help: if you have renamed it, rename it in laboratory/paxos-proof too\n\
+             help: if you have moved a loop to another function, put that function's name in the attribute of the \
+             loop's invariant",
             line.map(|line| format!("{line}: ")).unwrap_or_default()
         ),
         Stop::LoopWithoutInvariant(line) => format!(
-            "{line}: a loop that changes a local variable needs an invariant that lists the variable with `mut`.\n\
-             Nothing is proved, and nothing is refuted. If you have moved the loop here, change the attribute of its \
-             invariant in laboratory/paxos-proof/invariants to `#[in_loop({function})]` or \
-             `#[in_quiet_loop({function})]`. Otherwise, add an invariant there.",
+            "{line}: a loop that changes a local variable needs an invariant with that variable as a `mut` parameter\n\
+             {INCONCLUSIVE}\n\
+             help: if you have moved the loop here, change the attribute of its invariant in \
+             laboratory/paxos-proof/invariants to `#[in_loop({function})]` or `#[in_quiet_loop({function})]`. \
+             Otherwise, add an invariant there",
             function = line.function
         ),
         Stop::Solver(what) => {
-            format!(
-                "{what}\nNothing is proved. The proof needs z3 4.8.12 or later on the PATH: `apt install z3` or `brew install z3`."
-            )
+            format!("{what}\nnote: the prover requires z3 4.8.12 or later on the PATH\n{INCONCLUSIVE}")
         }
         Stop::Return | Stop::Break | Stop::Continue | Stop::Impure | Stop::End => {
             format!(
-                "the prover has stopped with {stop:?}, which is a mistake in it. Nothing is proved. Please report this."
+                "internal error: unhandled `Stop::{stop:?}`\n{INCONCLUSIVE}\nhelp: please report this bug in the prover"
             )
         }
     }
 }
+
+const INCONCLUSIVE: &str = "note: the proof didn't finish, so the code has been neither proved safe nor shown unsafe";

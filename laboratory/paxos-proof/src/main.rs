@@ -19,7 +19,8 @@ fn main() -> ExitCode {
     };
     for task in &tasks {
         for Edit { file, old, new } in &task.edits {
-            println!("changed in {file}:\n    - {}\n    + {}", one_line(old), one_line(new));
+            println!("applying this edit to an in-memory copy of {file}:");
+            println!("    - {}\n    + {}", one_line(old), one_line(new));
         }
         let report = prove(task);
         match &report {
@@ -42,7 +43,7 @@ fn tasks(arguments: &[String]) -> Result<Vec<Task>, String> {
         return Ok(PROOFS.map(|name| Task { protocol: name.into(), ..Task::default() }).into());
     };
     if !PROOFS.contains(&protocol.as_str()) {
-        return Err(format!("invalid protocol {protocol:?}: expected one of {} first", PROOFS.join(", ")));
+        return Err(format!("unknown proof `{protocol}`: expected one of {} as the first argument", PROOFS.join(", ")));
     }
     let rules = || WRONG_RULES.iter().filter(|rule| rule.protocol == protocol);
     let mut task = Task { protocol: protocol.clone(), ..Task::default() };
@@ -52,12 +53,17 @@ fn tasks(arguments: &[String]) -> Result<Vec<Task>, String> {
             [flag, name] if flag == "--wrong" => {
                 let Some(rule) = rules().find(|rule| rule.name == name) else {
                     let names: Vec<&str> = rules().map(|rule| rule.name).collect();
-                    return Err(format!("{protocol} has no wrong rule {name:?}: expected one of {}", names.join(", ")));
+                    return Err(format!(
+                        "unknown rule `{name}` for the `{protocol}` proof: expected one of {}",
+                        names.join(", ")
+                    ));
                 };
                 task.edits.push(rule.edit);
                 task.first = Some(rule.breaks);
             }
-            [flag] if flag == "--without" || flag == "--wrong" => return Err(format!("{flag} needs a name after it")),
+            [flag] if flag == "--without" || flag == "--wrong" => {
+                return Err(format!("`{flag}` must be followed by a name"));
+            }
             _ => return Err(format!("invalid option `{}`", option.join(" "))),
         }
     }

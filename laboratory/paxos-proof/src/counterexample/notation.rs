@@ -61,8 +61,8 @@ impl Notation {
             ("Receive", [(_, from), (_, message)]) => {
                 format!("receives {} from {}", self.value(message)?, self.value(from)?)
             }
-            ("Request", [(_, request)]) => format!("gets the request {}", self.value(request)?),
-            ("Timeout", [(_, timer)]) => format!("gets the timeout {}", self.value(timer)?),
+            ("Request", [(_, request)]) => format!("receives the request {}", self.value(request)?),
+            ("Timeout", [(_, timer)]) => format!("handles the timeout {}", self.value(timer)?),
             _ => "starts".into(),
         })
     }
@@ -120,7 +120,7 @@ impl Notation {
     /// An atom that does not matter has the first value of its sort.
     fn number(&self, term: &Term) -> u64 {
         let known = |atom: &_, sort| Some(self.model.get(atom).copied().unwrap_or(self.finite.domain(sort)[0]));
-        self.finite.expand(term, &known).as_literal().expect("each atom has a value")
+        self.finite.expand(term, &known).as_literal().expect("every atom should have a value")
     }
 
     pub(super) fn variant<'a>(&self, value: &'a Value) -> Outcome<&'a Variant> {
@@ -128,7 +128,7 @@ impl Notation {
             Value::Enum(_, variants) if let Some(variant) = variants.iter().find(|it| self.holds(&it.when)) => {
                 Ok(variant)
             }
-            _ => unknown(format!("the variant of `{}`", value.type_name())),
+            _ => unknown(format!("displaying this variant of `{}`", value.type_name())),
         }
     }
 

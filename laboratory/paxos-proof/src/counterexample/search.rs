@@ -91,7 +91,7 @@ fn solve(z3: &mut Z3, wish: &Term, atoms: &[Term]) -> Outcome<Option<Vec<u64>>> 
     let number = |word: &str| match word {
         "false" => Ok(0),
         "true" => Ok(1),
-        _ => word.parse().map_err(|_| Stop::Solver(format!("z3 gives the unexpected value `{word}`"))),
+        _ => word.parse().map_err(|_| Stop::Solver(format!("z3 returned the unexpected value `{word}`"))),
     };
     let values: Vec<u64> = values.lines().map(number).collect::<Outcome<_>>()?;
     Ok((answer == "sat" && values.len() == atoms.len()).then_some(values))

@@ -114,7 +114,7 @@ impl<'a> Cluster<'a> {
                 return Ok(self.cases.take());
             }
         }
-        unknown("loops that change so much")
+        unknown("loops that modify this many parts of the state")
     }
 
     /// A world about which nothing is known. Worlds with different prefixes share no symbol.
@@ -168,7 +168,7 @@ impl<'a> Cluster<'a> {
     fn step(&self, machine: &mut Machine<'_>) -> Outcome<()> {
         let event = one_variant(machine, &self.program.any("Event", "event")?, 2)?;
         self.story.borrow_mut().event = Some(event.clone());
-        let Value::Enum(_, variants) = &event else { return unknown("this `Event`") };
+        let Value::Enum(_, variants) = &event else { return unknown("this definition of `Event`") };
         match (&*variants[0].name, &*variants[0].fields) {
             ("Receive", [(_, from), (_, message)]) => {
                 history::recall(machine, &history::fact("Sent", &[from, message]))?;
@@ -252,7 +252,9 @@ fn flag(machine: &Machine<'_>, name: &str) -> Outcome<Term> {
 }
 
 fn new_replica(machine: &mut Machine<'_>, node: &str) -> Outcome<Value> {
-    let Some(new) = machine.program.function("Replica::new") else { return unknown("a replica without `new`") };
+    let Some(new) = machine.program.function("Replica::new") else {
+        return unknown("a `Replica` without a `new` function");
+    };
     machine.call_code(&*new.code.clone()?, Scope::new(), vec![machine.get(&part(node, "id"))?, quorums()])
 }
 
@@ -277,7 +279,7 @@ fn restart(machine: &mut Machine<'_>, node: &str, replica: Value) -> Outcome<()>
 fn checkpoint(machine: &mut Machine<'_>) -> Outcome<()> {
     machine.assume(&flag(machine, "lost")?.not())?;
     let Value::List(records) = machine.call_method(&part("me", "memory"), "checkpoint", Vec::new())? else {
-        return unknown("this checkpoint");
+        return unknown("a `checkpoint` that returns anything but a list of records");
     };
     let replica = new_replica(machine, "me")?;
     machine.set(&part("me", "disk"), replica)?;

@@ -63,7 +63,7 @@ pub(crate) fn prove<C: Critic>(
 ) -> Outcome<Verdict<C::Report>> {
     let claims = |list: &mut dyn Iterator<Item = &Statement>| list.filter(|it| it.is_claim).count();
     if claims(&mut statements.iter().copied()) != claims(&mut program.statements.iter()).max(1) {
-        return unknown("a proof without all of its claims");
+        return unknown("a proof that has no claims or leaves one out");
     }
     let library = library();
     let cluster = Cluster::new(program, &library);

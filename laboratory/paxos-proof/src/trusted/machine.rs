@@ -154,7 +154,11 @@ impl<'a> Machine<'a> {
         let mut machine = Machine::new(self.program, self.library, self.driver, &mut path, world);
         let formula = machine.pure(|machine| compute(machine))?.term(Sort::Bool)?;
         // Such a symbol would have another meaning on the path of a case.
-        if path.is_blank() { Ok(formula) } else { unknown("the first or last item of a collection in an invariant") }
+        if path.is_blank() {
+            Ok(formula)
+        } else {
+            unknown("taking the first or last item of a collection in an invariant")
+        }
     }
 
     // ---- Branches ----
@@ -185,7 +189,9 @@ impl<'a> Machine<'a> {
 
     /// Runs code that must have no effect, and must need no branch.
     pub(crate) fn pure<T>(&mut self, compute: impl FnOnce(&mut Self) -> Outcome<T>) -> Outcome<T> {
-        self.try_pure(compute)?.map_or_else(|| unknown("an effect in this place"), Ok)
+        let what = "side effects or control flow in an expression that must be pure, such as an assertion, an \
+                    invariant or an iterator's closure";
+        self.try_pure(compute)?.map_or_else(|| unknown(what), Ok)
     }
 
     fn try_pure<T>(&mut self, compute: impl FnOnce(&mut Self) -> Outcome<T>) -> Outcome<Option<T>> {
@@ -288,7 +294,7 @@ impl<'a> Machine<'a> {
 
     pub(crate) fn call_code(&mut self, code: &Code, mut scope: Scope, arguments: Vec<Value>) -> Outcome<Value> {
         if code.parameters.len() != arguments.len() {
-            return unknown("this number of arguments");
+            return unknown("a call with this number of arguments");
         }
         if MAX_DEPTH <= self.depth {
             return unknown("recursion");
@@ -312,7 +318,7 @@ impl<'a> Machine<'a> {
         match function {
             Value::Function(item) => self.call_item(item, arguments, line),
             Value::Closure(closure) => self.call_code(&closure.code, closure.scope.clone(), arguments),
-            _ => unknown(format!("a call of `{}`", function.type_name())),
+            _ => unknown(format!("calling a value of type `{}`", function.type_name())),
         }
     }
 

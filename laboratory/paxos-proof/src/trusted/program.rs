@@ -161,7 +161,7 @@ impl Program {
         let check_all = |fields: &Fields| fields.iter().try_for_each(|(_, field)| self.check_equality(field));
         match value {
             Value::Struct(name, _) | Value::Enum(name, _) if self.without_equality.contains(name) => {
-                unknown(format!("a comparison of `{name}` without `derive(PartialEq)`"))
+                unknown(format!("comparing values of type `{name}` without `derive(PartialEq)`"))
             }
             Value::Struct(_, fields) => check_all(fields),
             Value::Enum(_, variants) => variants.iter().try_for_each(|variant| check_all(&variant.fields)),
@@ -175,7 +175,7 @@ impl Program {
         let mut variables = Vec::new();
         for parameter in &code.parameters {
             let (Pattern::Variable { name, .. }, Some(declared)) = (&parameter.pattern, &parameter.declared) else {
-                return unknown("a variable without a name or a type");
+                return unknown("a parameter that lacks a simple name or a type annotation");
             };
             variables.push(self.any_value(declared, name, &[])?.variables_like(name)?);
         }
@@ -197,7 +197,9 @@ impl Program {
                 return Ok(Value::Struct("".into(), self.any_fields(&parts, name, keys)?));
             }
             Type::Unknown => return Ok(Term::symbol(name, Sort::Other, keys).into()),
-            Type::Shared(_) | Type::Mutable(_) | Type::Impl => return unknown(format!("the reference in `{name}`")),
+            Type::Shared(_) | Type::Mutable(_) | Type::Impl => {
+                return unknown(format!("a reference or an `impl` type in `{name}`"));
+            }
         };
         match (&**type_name, arguments) {
             ("Option", [content]) => {
@@ -226,7 +228,7 @@ impl Program {
         // The fields speak of `V`, so each argument must be a value too.
         let is_empty = matches!(self.types.get(type_name), Some(Definition::Struct(fields)) if fields.is_empty());
         if !is_empty && !arguments.iter().all(|it| self.is_value(it)) {
-            return unknown(format!("the arguments of the type `{type_name}`"));
+            return unknown(format!("these type arguments for `{type_name}`"));
         }
         if let Some(sort) = self.protocol.sort(type_name) {
             return Ok(Term::symbol(name, sort, keys).into());

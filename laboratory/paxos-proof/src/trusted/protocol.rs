@@ -92,7 +92,7 @@ pub(crate) const BASIC: Protocol = Protocol {
     actions: &[Action::Begin, Action::Step, Action::Restart, Action::Checkpoint],
     effects: None,
     may_panic: &[],
-    not_covered: &["progress, the drivers, and lost disks"],
+    not_covered: &["liveness, the drivers that perform the I/O, and lost disks"],
 };
 
 pub(crate) const SMALL: Protocol = Protocol {
@@ -133,8 +133,8 @@ pub(crate) const SMALL: Protocol = Protocol {
     effects: None,
     may_panic: &[],
     not_covered: &[
-        "the checkpoint and the layers of paxos-small, and its reads",
-        "progress, the drivers, and lost disks",
+        "checkpoints, reads and the layers on top of the log (Once, Reads and Changing)",
+        "liveness, the drivers that perform the I/O, and lost disks",
     ],
 };
 
@@ -173,7 +173,7 @@ pub(crate) const ROLES: Protocol = Protocol {
         Message::Refused Record::Round Record::Promised Record::Accepted Record::AcceptedAll Output::Refused",
     ),
     may_panic: &[],
-    not_covered: &[NOT_THE_STORE, NOT_SNAPSHOTS, NOT_PROGRESS, "the results of Acceptor::accept and accept_all"],
+    not_covered: &[NOT_THE_STORE, NOT_SNAPSHOTS, NOT_PROGRESS, "the return values of Acceptor::accept and accept_all"],
 };
 
 /// The learner of a log.
@@ -253,9 +253,10 @@ const LOG_SORTS: &[(&str, Sort)] = &[
     ("SnapshotPart", Sort::Other),
 ];
 
-const NOT_THE_STORE: &str = "paxos-multi, which the store runs, and that any other node does its duties";
-const NOT_SNAPSHOTS: &str = "checkpoints, snapshots, changes of members, and the recovery from a lost disk";
-const NOT_PROGRESS: &str = "reads, leases and progress";
+const NOT_THE_STORE: &str =
+    "paxos-multi, which the store runs, and whether any other node follows the roles' contracts";
+const NOT_SNAPSHOTS: &str = "checkpoints, snapshots, membership changes and recovery from a lost disk";
+const NOT_PROGRESS: &str = "reads, leases and liveness";
 
 /// Each proposer relies on `Ballot::above`. This proof looks into a ballot, and needs no cluster.
 pub(crate) const BALLOTS: Protocol = Protocol {

@@ -45,7 +45,9 @@ impl Solver {
         let [me, other] = ["me.id", "other.id"].map(|name| Term::symbol(name, Sort::Node, &[]));
         match solver.answer(&[me.equals(&other).not()], Attempt::Fresh { steps: 1_000_000, seed: 0 })?.as_str() {
             "sat" => Ok(solver),
-            answer => Err(Stop::Solver(format!("z3 finds no model of the axioms: its answer is `{answer}`"))),
+            answer => Err(Stop::Solver(format!(
+                "z3 found no model of the axioms, so they may be contradictory (its result was `{answer}`)"
+            ))),
         }
     }
 
@@ -103,9 +105,10 @@ pub(crate) struct Z3 {
 impl Z3 {
     pub(crate) fn start() -> Outcome<Self> {
         let started = Command::new("z3").arg("-in").stdin(Stdio::piped()).stdout(Stdio::piped()).spawn();
-        let mut child = started.map_err(|error| Stop::Solver(format!("z3 did not start: {error}")))?;
-        let input = child.stdin.take().expect("the input is a pipe");
-        let output = BufReader::new(child.stdout.take().expect("the output is a pipe"));
+        let help = "help: install it, for example with `apt install z3` or `brew install z3`";
+        let mut child = started.map_err(|error| Stop::Solver(format!("cannot start z3: {error}\n{help}")))?;
+        let input = child.stdin.take().expect("z3's stdin should be piped");
+        let output = BufReader::new(child.stdout.take().expect("z3's stdout should be piped"));
         Ok(Self { child, input, output })
     }
 
@@ -127,8 +130,8 @@ impl Z3 {
         });
         match (written, answer) {
             (Ok(Ok(())), Some(answer)) if !answer.contains("(error") => Ok(answer.trim().to_owned()),
-            (_, Some(answer)) => Err(Stop::Solver(format!("z3 reports an error: {}", answer.trim()))),
-            (_, None) => Err(Stop::Solver("z3 has ended without an answer".into())),
+            (_, Some(answer)) => Err(Stop::Solver(format!("z3 reported an error: {}", answer.trim()))),
+            (_, None) => Err(Stop::Solver("z3 exited without replying".into())),
         }
     }
 }

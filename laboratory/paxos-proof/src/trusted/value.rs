@@ -122,7 +122,7 @@ impl Value {
     pub(crate) fn term(&self, sort: Sort) -> Outcome<Term> {
         match self {
             Self::Term(term) if term.sort() == sort => Ok(term.clone()),
-            _ => unknown(format!("`{}` in the place of `{sort:?}`", self.type_name())),
+            _ => unknown(format!("`{}` where `{sort:?}` is expected", self.type_name())),
         }
     }
 
@@ -136,7 +136,7 @@ impl Value {
             Self::Enum(name, variants) if &**name == "Option" => {
                 Ok(find(variants, "Some").map(|some| (some.when.clone(), some.fields[0].1.clone())))
             }
-            _ => unknown(format!("`{}` in the place of an option", self.type_name())),
+            _ => unknown(format!("`{}` where an `Option` is expected", self.type_name())),
         }
     }
 
@@ -188,7 +188,7 @@ impl Value {
                     has_right.and(&has_left.implies(&left.less(&right)?))
                 }
             }),
-            _ => unknown(format!("the order of `{}`", self.type_name())),
+            _ => unknown(format!("ordering values of type `{}`", self.type_name())),
         }
     }
 
@@ -227,7 +227,7 @@ impl Value {
             {
                 Ok(Self::Table(*kind, Table::if_else(condition, left, right)?))
             }
-            _ => unknown(format!("a choice between `{}` and `{}`", then.type_name(), otherwise.type_name())),
+            _ => unknown(format!("merging values of the types `{}` and `{}`", then.type_name(), otherwise.type_name())),
         }
     }
 
@@ -299,7 +299,7 @@ fn pairs<'a>(
     right: &'a Fields,
 ) -> Outcome<impl DoubleEndedIterator<Item = (&'a Name, &'a Value, &'a Value)>> {
     if !left.iter().map(|(name, _)| name).eq(right.iter().map(|(name, _)| name)) {
-        return unknown("two values with different fields");
+        return unknown("comparing or merging two values with different fields");
     }
     Ok(left.iter().zip(right.iter()).map(|((name, left), (_, right))| (name, left, right)))
 }

@@ -42,7 +42,7 @@ fn wrong_arguments_say_what_is_expected() {
     for (arguments, advice) in [
         ("multi", "expected one of basic, small, roles, learner"),
         ("basic --wrong L7", "expected one of A1, A2"),
-        ("basic --without", "needs a name"),
+        ("basic --without", "must be followed by a name"),
         ("basic --wrongly A2", "invalid option"),
         ("small --without DeliveredInOrder", "not among the invariants that can be left out"),
         ("basic --without Agreement", "expected one of ProposalsAreSafe"),
@@ -56,7 +56,7 @@ fn wrong_arguments_say_what_is_expected() {
 #[cfg_attr(not(unix), ignore = "needs Unix: Windows also searches other folders than the PATH")]
 fn without_z3_nothing_is_proved() {
     let (code, text) = run(program("basic").env("PATH", env!("CARGO_MANIFEST_DIR")));
-    assert!(code == 2 && text.contains("z3 did not start") && text.contains("apt install z3"), "{text}");
+    assert!(code == 2 && text.contains("cannot start z3") && text.contains("apt install z3"), "{text}");
 }
 
 #[test]
@@ -64,14 +64,15 @@ fn without_z3_nothing_is_proved() {
 fn only_a_sound_answer_of_z3_counts() {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/stand-in");
     for (first, later, code, words) in [
-        ("sat", "unknown", 1, "z3 has found no proof"),
-        ("sat", "", 1, "z3 has found no proof"),
+        ("sat", "unknown", 1, "z3 found no proof within its limits, and no counterexample"),
+        ("sat", "", 1, "z3 found no proof"),
         ("sat", "(error \"out of memory\") unsat", 2, "out of memory"),
-        ("sat", "exit", 2, "without an answer"),
+        ("sat", "exit", 2, "exited without replying"),
         ("unsat", "unsat", 2, "no model of the axioms"),
     ] {
         let ended = run(program("basic").env("PATH", &folder).env("FIRST", first).env("LATER", later));
         assert!(ended.0 == code && ended.1.contains(words), "{first}, then {later}: {ended:?}");
+        assert!(!ended.1.contains("apt install z3"), "z3 is already installed: {ended:?}");
     }
 }
 

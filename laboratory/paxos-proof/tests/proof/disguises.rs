@@ -33,10 +33,13 @@ fn unknown_statements_are_refused_with_their_line() {
         ("self.promised.replace(ballot);", "`Option.replace(_)`"),
         ("out.records.clear();", "`Records.clear()`"),
         ("out.clone().persist(Record::Promised(ballot));", "`Effects` as data"),
-        ("if let Some(promised) = &mut self.promised { promised.node = from; }", "a change of this place"),
+        (
+            "if let Some(promised) = &mut self.promised { promised.node = from; }",
+            "modifying a value through this expression",
+        ),
         ("if let Some(ref mut promised) = self.promised { *promised = ballot; }", "`ref mut promised`"),
         ("for promised in &mut self.promised { *promised = ballot; }", "a loop over `&mut`"),
-        ("assert!({ self.promised = Some(ballot); true });", "an effect in this place"),
+        ("assert!({ self.promised = Some(ballot); true });", "an expression that must be pure"),
         ("let mut copy = ballot; self.promised.map(move |it| copy = it);", "`move |it| copy = it`"),
         ("self.promised = self.promised.max({ self.promised = None; None });", "changes the receiver"),
         ("return; fn refuse() {}", "an item inside a function"),
@@ -100,7 +103,7 @@ fn loops_and_iterators_hide_nothing() {
             "votes.range(slot..).next().is_some()",
             "{ let mut rest = votes.range(slot..); rest.next(); rest.next().is_some() }",
             2,
-            "an effect in this place",
+            "an expression that must be pure",
         ),
         (
             "for (&slot, value) in self.chosen.range(missing..) {",
@@ -210,7 +213,7 @@ fn a_command_is_not_its_content() {
 fn a_local_variable_cannot_change_where_its_type_matters() {
     all_are_refused(
         "basic",
-        "a change of a local variable",
+        "modifying a local variable",
         &[
             // The closure owns the first `kept`, so it does not change the second.
             &[in_prepare(
@@ -319,7 +322,7 @@ fn collect_must_keep_the_keys() {
     let edit = |old, new| Edit { file: "crates/paxos-small/src/replica.rs", old, new };
     all_are_refused(
         "small",
-        "this `collect`",
+        "this use of `collect`",
         &[
             &[edit("(*slot, vote.clone())).collect()", "(first, vote.clone())).collect()")],
             &[edit("keys().copied().collect()", "keys().map(|_| from).collect()")],
@@ -343,7 +346,7 @@ fn collect_must_keep_the_keys() {
 #[test]
 fn only_a_round_can_be_added_to() {
     let in_above = Edit { file: BALLOT, old: "seen.round.checked_add(1)", new: "Self::FAST.round.checked_add(1)" };
-    all_are_refused("basic", "this addition", &[&[in_above]]);
+    all_are_refused("basic", "`checked_add` on anything but", &[&[in_above]]);
 }
 
 /// The comparison cannot show a wrong `max`, because `Ballot::above` may return any higher ballot.

@@ -38,7 +38,13 @@ fn the_rules_for_a_log_hide_no_code() {
     let in_closure = "let values = || first.and_later()";
     for (protocol, file, old, new, words) in [
         // The real closure runs once for each list, and perhaps never.
-        ("learner", LOG, in_closure, "self.end = end; let values = || first.and_later()", "a change in the closure"),
+        (
+            "learner",
+            LOG,
+            in_closure,
+            "self.end = end; let values = || first.and_later()",
+            "modifying state in the closure",
+        ),
         (
             "learner",
             LOG,
@@ -83,22 +89,22 @@ fn the_rules_for_a_log_hide_no_code() {
             LEARNER,
             "assert!(*learned == value,",
             "assert!({ self.goal = slot; true },",
-            "an effect in this place",
+            "an expression that must be pure",
         ),
         (
             "roles",
             ACCEPTOR,
             "debug_assert!(self.voted <= self.promised,",
             "debug_assert!({ return; true },",
-            "an effect in this place",
+            "an expression that must be pure",
         ),
-        ("roles", JOINED, "*slot < first)", "first < *slot)", "this test of the first items"),
+        ("roles", JOINED, "*slot < first)", "first < *slot)", "other than `key < bound`"),
         (
             "roles",
             "crates/paxos-proposer/src/multi/lead.rs",
             ".map(Entry::Command)",
             ".map(|it| { self.chosen = Slot(0); Entry::Command(it) })",
-            "an effect in this place",
+            "an expression that must be pure",
         ),
         ("roles", ELECTION, "=> self.gap = None,", "=> { self.gap = None; self.chosen = None }", "a quiet loop"),
     ] {

@@ -115,7 +115,7 @@ fn a_loop_that_has_moved_points_to_its_attribute() {
     ] {
         let report = with(protocol, edits);
         let text = report.text();
-        assert!(report.code() == 2 && text.contains(words) && text.contains("If you have moved"), "{text}");
+        assert!(report.code() == 2 && text.contains(words) && text.contains("help: if you have moved"), "{text}");
         assert!(!text.contains("src/trusted"), "{text}");
     }
 }

@@ -47,7 +47,7 @@ fn the_output_names_each_public_function_that_the_node_never_calls() {
     let old = "/// Restores the fact that this acceptor voted in `ballot`.";
     let new = "pub fn blank(&self) -> Self { Self::new() }";
     let report = with("roles", &[(ACCEPTOR, old, new), (ACCEPTOR, "fn has_voted(", "pub fn has_voted(")]);
-    assert!(report.text().contains("calls of Acceptor::blank, Acceptor::has_voted,"), "{}", report.text());
+    assert!(report.text().contains("calls to Acceptor::blank, Acceptor::has_voted,"), "{}", report.text());
 }
 
 #[needs("z3")]

@@ -52,7 +52,7 @@ fn an_assertion_that_can_fail_is_not_proved() {
 #[test]
 fn the_invariants_must_hold_at_the_beginning() {
     let report = basic_with("laboratory/paxos-proof/invariants/basic.rs", "!opened(Ballot::FAST) &&", "false &&");
-    assert!(report.code() == 1 && report.text().contains("All nodes are new"), "{}", report.text());
+    assert!(report.code() == 1 && report.text().contains("all nodes are new"), "{}", report.text());
 }
 
 fn basic_with(file: &'static str, old: &'static str, new: &'static str) -> Report {

@@ -29,7 +29,7 @@ fn apply(machine: &mut Machine<'_>, effect: &Effect) -> Outcome<()> {
         EffectKind::Persist => {
             let has_disk = machine.program.protocol.actions.contains(&Action::Restart);
             if has_disk && row.item != effect.value {
-                return unknown("an iterator of records");
+                return unknown("writing records from an iterator");
             }
             if has_disk {
                 write(machine, &row.item)?;

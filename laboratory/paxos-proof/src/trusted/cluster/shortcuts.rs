@@ -46,7 +46,7 @@ impl Cluster<'_> {
             return unknown("a contract for a method without `&mut self`");
         };
         if receiver.cell != WORLD.cell || !receiver.steps.iter().all(|step| matches!(step, Step::Field(_))) {
-            return unknown("a contract for a receiver that is no field of the node");
+            return unknown("a contract for a method whose receiver is not a field of the node");
         }
         let method = Method { name: name.clone(), receiver: receiver.clone() };
         if !self.methods.borrow().contains(&method) {
@@ -59,7 +59,7 @@ impl Cluster<'_> {
                     machine.copy(argument)?.check_type(&self.program.any_value(declared, "any", &[])?)?;
                 }
                 None if is_effects(machine, argument) => {}
-                None => return unknown("this argument in the place of the `Effects`"),
+                None => return unknown("this argument where `Effects` is expected"),
             }
         }
         self.check(machine, None)?;
@@ -84,7 +84,7 @@ impl Cluster<'_> {
         machine.assume(&holds)?;
         let world = machine.get(&WORLD)?;
         if machine.call_function(function, arguments)? != Value::unit() {
-            return unknown(format!("a contract for `{name}`, which has a result"));
+            return unknown(format!("a contract for `{name}`, which returns a value"));
         }
         self.check(machine, None)?;
         self.note_changes(machine, &contract.code.body.line, &world)

@@ -274,7 +274,7 @@ impl Machine<'_> {
                     let matches = self.bind(pattern, value, &mut scope)?;
                     if !self.branch(&matches)? {
                         self.run(otherwise, &outer)?;
-                        return unknown("an `else` that does not leave");
+                        return unknown("a `let ... else` whose `else` block does not diverge");
                     }
                 }
             }

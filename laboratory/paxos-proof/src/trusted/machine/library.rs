@@ -103,7 +103,7 @@ impl Call<'_> {
 fn parts<'a>(value: &'a Value, wanted: &str) -> Outcome<&'a [Value]> {
     match value {
         Value::Handle(name, parts) if *name == wanted => Ok(parts),
-        other => unknown(format!("`{}` in the place of `{wanted}`", other.type_name())),
+        other => unknown(format!("`{}` where `{wanted}` is expected", other.type_name())),
     }
 }
 

@@ -167,7 +167,7 @@ impl<'a> Machine<'a> {
                 (&parameter.pattern, &parameter.declared)
             {
                 if place.cell == WORLD.cell && !is_quiet {
-                    return unknown("`mut` for a part of the node, in a loop with effects");
+                    return unknown("a `mut` parameter for part of the node's state in an `#[in_loop]` invariant");
                 }
                 changes.push(Change { place: place.clone(), any: self.new_value(declared)? });
             }
@@ -205,7 +205,9 @@ impl<'a> Machine<'a> {
         }
         let is_allowed = |place: &Place| cells <= place.cell || changes.iter().any(|it| place.is_within(&it.place));
         if effects != self.effects.len() || !self.writes[writes..].iter().all(is_allowed) {
-            return unknown("a quiet loop that has an effect, or changes more than its invariant names");
+            return unknown(
+                "a quiet loop that has an effect or modifies anything but its invariant's `mut` parameters",
+            );
         }
         Err(Stop::End)
     }

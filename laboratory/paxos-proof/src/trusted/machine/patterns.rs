@@ -28,7 +28,7 @@ impl Machine<'_> {
                 let mut bound = Scope::new();
                 let condition = self.bind_cases(cases, &value, &mut bound)?;
                 if !bound.is_empty() && pattern.is_ambiguous() {
-                    return unknown("a variable in patterns with `|` that can overlap");
+                    return unknown("binding a variable in patterns with `|` that can overlap");
                 }
                 scope.extend(bound);
                 Ok(condition)
@@ -116,7 +116,7 @@ impl Machine<'_> {
         for arm in arms {
             // rustc lets a guard change those parts of the value that no pattern tests.
             if writes != self.writes.len() && arm.pattern.has_variables() {
-                return unknown("a variable in a pattern after a guard that changes something");
+                return unknown("binding a variable in a match arm after a guard that changes something");
             }
             let mut scope = scope.clone();
             let mut condition = self.bind(&arm.pattern, value.clone(), &mut scope)?;

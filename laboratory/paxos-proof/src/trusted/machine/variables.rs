@@ -42,7 +42,7 @@ impl Machine<'_> {
     pub(super) fn overwrite(&mut self, place: &Place, value: Value) -> Outcome<()> {
         self.set(place, value)?;
         if self.captured.contains(&place.cell) {
-            return unknown("a change of a local variable that a closure uses");
+            return unknown("modifying a local variable that a closure captures");
         }
         Ok(())
     }
@@ -51,13 +51,13 @@ impl Machine<'_> {
     pub(super) fn change(&mut self, place: &Place, value: Value) -> Outcome<()> {
         self.check_impure()?;
         if self.lent.contains(&place.cell) {
-            return unknown("a change of a local variable after `&mut` for it");
+            return unknown("modifying a local variable after it has been borrowed with `&mut`");
         }
         // A reference keeps its target. So references cannot form a circle.
         let is_reference = matches!(self.get(place)?, Value::Reference(_));
         let cell = &mut self.cells[place.cell];
         if is_reference || !cell.is_mutable {
-            return unknown("a change of this place");
+            return unknown("modifying a value through this expression");
         }
         cell.value = cell.value.replaced(&place.steps, value)?;
         self.writes.push(place.clone());
@@ -117,7 +117,7 @@ impl Machine<'_> {
                     |old: &Variant| Ok(Variant { fields: map_fields(&old.fields, |it| self.copy(it))?, ..old.clone() });
                 Ok(Value::Enum(name.clone(), variants.iter().map(copy).collect::<Outcome<_>>()?))
             }
-            _ => unknown(format!("`{}` as data", value.type_name())),
+            _ => unknown(format!("treating `{}` as data that can be copied", value.type_name())),
         }
     }
 }

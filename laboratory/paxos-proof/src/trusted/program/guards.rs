@@ -31,7 +31,7 @@ pub(super) fn check_name(name: &syn::Ident, may_be_process: bool) -> Outcome<()>
     let name = name.to_string();
     let is_of_process = may_be_process && has(OF_PROCESS, &name);
     if name.starts_with(char::is_uppercase) || is_taken(&name) || is_of_process {
-        return unknown(format!("a function with the name `{name}`"));
+        return unknown(format!("a function with the name `{name}`, which could be confused with another item"));
     }
     Ok(())
 }

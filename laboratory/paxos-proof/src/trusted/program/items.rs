@@ -32,7 +32,7 @@ impl Program {
             defined.extend(defined_type(item));
         }
         match file.types.iter().find(|name| defined.iter().filter(|it| it == name).count() != 1) {
-            Some(name) => missing(format!("one type `{name}` in this file")).map_err(|it| it.at(&line(1))),
+            Some(name) => missing(format!("a unique type `{name}` in this file")).map_err(|it| it.at(&line(1))),
             None => Ok(()),
         }
     }
@@ -213,7 +213,7 @@ impl Program {
 
     pub(super) fn define(&mut self, name: String, function: Function) -> Outcome<()> {
         match self.functions.insert(name.clone(), function) {
-            Some(_) => unknown(format!("a second function `{name}`")),
+            Some(_) => unknown(format!("a second function named `{name}`")),
             None => Ok(()),
         }
     }

@@ -12,7 +12,7 @@ impl Program {
         let name: Name = function.sig.ident.to_string().into();
         // The invariants are not trusted, so they must not replace a function of the library.
         if is_taken(&name) || self.protocol.has_type(&name) {
-            return unknown(format!("a function with the name `{name}`"));
+            return unknown(format!("a function with the name `{name}`, which could be confused with another item"));
         }
         let code = Rc::new(reader.function(&function.sig, &function.block)?);
         let mut role = None;

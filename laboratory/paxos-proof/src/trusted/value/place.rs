@@ -45,7 +45,7 @@ impl Value {
             (Self::Table(kind, table), Step::Key(key)) if kind.is_map() => table.at(key)?.map(|row| row.item),
             _ => None,
         };
-        part.map_or_else(|| unknown(format!("the part {step:?} of `{}`", self.type_name())), Ok)
+        part.map_or_else(|| unknown(format!("accessing {} of `{}`", describe(step), self.type_name())), Ok)
     }
 
     pub(crate) fn at(&self, steps: &[Step]) -> Outcome<Self> {
@@ -70,7 +70,7 @@ impl Value {
                 Ok(Self::Enum(name.clone(), variants.iter().map(change).collect()))
             }
             (Self::Table(kind, table), Step::Key(key)) => Ok(Self::Table(*kind, table.insert(key, &part)?)),
-            _ => unknown(format!("a change of `{}`", self.type_name())),
+            _ => unknown(format!("modifying a value of type `{}`", self.type_name())),
         }
     }
 
@@ -100,5 +100,14 @@ impl Value {
             found.extend(inner.into_iter().map(|rest| [vec![step.clone()], rest].concat()));
         }
         Ok(found)
+    }
+}
+
+/// Names a step in an error message.
+fn describe(step: &Step) -> String {
+    match step {
+        Step::Field(name) => format!("the field `{name}`"),
+        Step::Payload { variant, field } => format!("the field `{field}` in the variant `{variant}`"),
+        Step::Key(_) => "an entry".to_owned(),
     }
 }

@@ -73,7 +73,7 @@ fn entry(machine: &mut Machine<'_>, call: &Call<'_>) -> Outcome<Value> {
 fn or_default(machine: &mut Machine<'_>, call: &Call<'_>) -> Outcome<Value> {
     or_insert(machine, call, &|old| match old {
         Some(Row { item: Value::Table(Set, _), .. }) => Ok(Value::Table(Set, Table::EMPTY)),
-        _ => unknown("the default of this map"),
+        _ => unknown("`or_default` on this map"),
     })
 }
 
@@ -87,8 +87,10 @@ fn or_insert(
     call: &Call<'_>,
     new: &dyn Fn(Option<&Row>) -> Outcome<Value>,
 ) -> Outcome<Value> {
-    let [Value::Reference(place), key] = parts(&call.arguments[0], "MapEntry")? else { return unknown("this entry") };
-    let Value::Table(Map, map) = machine.get(place)? else { return unknown("this entry") };
+    let [Value::Reference(place), key] = parts(&call.arguments[0], "MapEntry")? else {
+        return unknown("this map entry");
+    };
+    let Value::Table(Map, map) = machine.get(place)? else { return unknown("this map entry") };
     let old = map.at(key)?;
     let mut item = new(old.as_ref())?;
     if let Some(old) = old {

@@ -32,7 +32,7 @@ fn new(machine: &mut Machine<'_>, _: &Call<'_>) -> Outcome<Value> {
     if machine.driver.allows_new_effects() {
         return Ok(Value::Handle("Effects", [].into()));
     }
-    unknown("`Effects::new()` outside of the `replay` of a learner")
+    unknown("`Effects::new()` outside a learner's `replay`")
 }
 
 fn add(machine: &mut Machine<'_>, call: &Call<'_>, kind: EffectKind, value: Value) -> Outcome<Value> {

@@ -82,7 +82,7 @@ fn unbeaten(machine: &mut Machine<'_>, table: &Table, is_beaten: fn(&Row, &Row) 
     let Some(row) = table.at(&key)? else { return Ok(Value::none()) };
     let has_better = table.filter(|other| Ok(row.has.implies(&is_beaten(&row, other)?)))?.has_rows()?;
     if !has_better.free_variables().is_empty() {
-        return unknown("the first or last item of a collection that depends on the item of another one");
+        return unknown("taking the first or last item of a collection that depends on another collection's item");
     }
     machine.path.assume(&has_better.not());
     Ok(Value::some_if(row.has, row.item))
@@ -124,7 +124,7 @@ fn bound(machine: &mut Machine<'_>, call: &Call<'_>) -> Outcome<Value> {
         (Operator::Less, [key, bound]) if row.key == key.clone().into() && !bound.has_variables() => {
             Ok(bound.clone().into())
         }
-        _ => unknown("this test of the first items"),
+        _ => unknown("`take_while` or `skip_while` with any condition other than `key < bound`"),
     }
 }
 
@@ -175,6 +175,6 @@ fn collect(machine: &mut Machine<'_>, call: &Call<'_>) -> Outcome<Value> {
         Value::Struct(name, pair) if name.is_empty() && pair.len() == 2 && pair[0].1 == row.key && !has_number => {
             Ok(Value::Table(Map, Table::of(Row { item: pair[1].1.clone(), ..row })))
         }
-        _ => unknown("this `collect`"),
+        _ => unknown("this use of `collect`"),
     }
 }

@@ -22,7 +22,9 @@ pub(super) const RULES: &[(&str, Rule)] = &[
     // These two serve the stand-in for `Proposals`: a list of votes with its first slot, and a value in each slot.
     ("votes_from(_, _)", |_, call| Ok(Value::Handle("Votes", call.arguments.clone().into()))),
     ("value_in(_, _)", |machine, call| {
-        call.map()?.at(&call.data(machine, 1)?)?.map_or_else(|| unknown("a value in a new map"), |row| Ok(row.item))
+        call.map()?
+            .at(&call.data(machine, 1)?)?
+            .map_or_else(|| unknown("`value_in` on a newly created map"), |row| Ok(row.item))
     }),
 ];
 

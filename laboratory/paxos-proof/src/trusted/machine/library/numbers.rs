@@ -72,7 +72,7 @@ fn checked_add(machine: &mut Machine<'_>, call: &Call<'_>) -> Outcome<Value> {
     if !matches!(number.operator(), Operator::Variable { .. })
         || machine.program.protocol.sort("u64") != Some(Sort::Number)
     {
-        return unknown("this addition");
+        return unknown("`checked_add` on anything but the round in `Ballot::above`");
     }
     let sum = number.plus(&call.term(machine, 1, Sort::Number)?);
     Ok(Value::some_if(Term::literal(Sort::Number, u64::MAX).less(&sum).not(), sum.into()))

@@ -80,7 +80,9 @@ fn unwrap_or(_: &mut Machine<'_>, call: &Call<'_>) -> Outcome<Value> {
 }
 
 fn replace(machine: &mut Machine<'_>, call: &Call<'_>) -> Outcome<Value> {
-    let Value::Reference(place) = &call.arguments[0] else { return unknown("a change of this place") };
+    let Value::Reference(place) = &call.arguments[0] else {
+        return unknown("modifying a value through this expression");
+    };
     let old = machine.get(place)?;
     machine.set(place, call.arguments[1].clone()).map(|()| old)
 }

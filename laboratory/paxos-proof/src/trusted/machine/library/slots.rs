@@ -117,8 +117,8 @@ fn end(machine: &mut Machine<'_>, call: &Call<'_>) -> Outcome<Value> {
 
 /// The list is the result of `Proposals::votes`. It knows its slots, so the code must put it there.
 fn insert_list(machine: &mut Machine<'_>, call: &Call<'_>, part: Option<&Value>) -> Outcome<Value> {
-    let [.., first, list] = call.arguments.as_slice() else { return unknown("this list") };
-    let [own_first, votes] = parts(list, "Votes")? else { return unknown("this list") };
+    let [.., first, list] = call.arguments.as_slice() else { return unknown("this list of votes") };
+    let [own_first, votes] = parts(list, "Votes")? else { return unknown("this list of votes") };
     machine.require(call.line, first.equals(own_first)?)?;
     let mut votes = loop_items(votes)?;
     if let Some(range) = part {
@@ -132,9 +132,11 @@ fn insert_list(machine: &mut Machine<'_>, call: &Call<'_>, part: Option<&Value>)
 fn move_below(machine: &mut Machine<'_>, call: &Call<'_>) -> Outcome<Value> {
     let end = call.data(machine, 1)?;
     let moved = call.map()?.below(&end)?;
-    let Value::Reference(target) = &call.arguments[2] else { return unknown("this target") };
+    let Value::Reference(target) = &call.arguments[2] else { return unknown("this destination for `move_below`") };
     let target = machine.follow(target.clone())?;
-    let Value::Table(SharedSlots, old) = machine.get(&target)? else { return unknown("this target") };
+    let Value::Table(SharedSlots, old) = machine.get(&target)? else {
+        return unknown("this destination for `move_below`");
+    };
     let too_early = moved.filter(|row| old.starting_at(&row.key)?.has_rows())?;
     machine.require(call.line, too_early.has_rows()?.not())?;
 
@@ -144,11 +146,11 @@ fn move_below(machine: &mut Machine<'_>, call: &Call<'_>) -> Outcome<Value> {
         machine.apply(&call.arguments[3], list, call.line)?;
     }
     if writes != machine.writes.len() {
-        return unknown("a change in the closure of `move_below`");
+        return unknown("modifying state in the closure passed to `move_below`");
     }
     for index in effects..machine.effects.len() {
         let Ok(values) = items(&machine.effects[index].value) else {
-            return unknown("this effect in the closure of `move_below`");
+            return unknown("this effect in the closure passed to `move_below`");
         };
         machine.effects[index].value = iterator(values.map(|row| machine.copy(&row.item))?);
     }
