@@ -19,7 +19,8 @@ use proc_macro::TokenStream;
 #[proc_macro_attribute]
 pub fn needs(tools: TokenStream, test: TokenStream) -> TokenStream {
     let is_required = env::var_os("PAXOS_TOOLS").is_some_and(|value| value == "required");
-    let mut code: TokenStream = before_test(&tools.to_string(), is_required).parse().expect("this is Rust");
+    let mut code: TokenStream =
+        before_test(&tools.to_string(), is_required).parse().expect("the generated code should be valid Rust");
     code.extend(test);
     code
 }
@@ -33,14 +34,17 @@ fn before_test(tools: &str, is_required: bool) -> String {
     }
     let missing = missing.join(", ");
     if is_required {
-        return format!("compile_error!(\"this test needs {missing}: `.ci/run` names the packages\");");
+        return format!(
+            "compile_error!(\"this test needs {missing}, and cannot be skipped because PAXOS_TOOLS=required is set\\n\
+             help: see `.ci/run` for the packages to install\");"
+        );
     }
     // Because of `option_env!`, cargo compiles the test again when the variable gets any new value. The test can
     // already have an `ignore`.
     format!(
         "const _: Option<&str> = option_env!(\"PAXOS_TOOLS\");
         #[allow(unused_attributes)]
-        #[ignore = \"needs {missing}. After the installation, set PAXOS_TOOLS=new\"]"
+        #[ignore = \"needs {missing}. Once that is available, rerun with PAXOS_TOOLS=new to detect it\"]"
     )
 }
 
@@ -74,7 +78,7 @@ mod tests {
     fn a_missing_tool_ignores_the_test_or_is_an_error() {
         let tools = r#""cargo", "no-such-tool""#;
         assert!(before_test(tools, false).contains(r#"#[ignore = "needs no-such-tool. "#));
-        assert!(before_test(tools, true).starts_with(r#"compile_error!("this test needs no-such-tool: "#));
+        assert!(before_test(tools, true).starts_with(r#"compile_error!("this test needs no-such-tool, "#));
         assert_eq!(before_test(r#""cargo""#, false), "");
     }
 }

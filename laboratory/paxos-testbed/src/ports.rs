@@ -19,7 +19,7 @@ pub fn reserve_address() -> SocketAddr {
 /// Reserves free addresses on 127.0.0.1 with consecutive ports, until this process ends.
 #[must_use]
 pub fn reserve_addresses(count: u16) -> Vec<SocketAddr> {
-    assert!(count <= BLOCK, "the ports must fit into one block");
+    assert!(count <= BLOCK, "cannot reserve {count} consecutive ports: the limit is {BLOCK}");
     let mut stock = STOCK.lock().unwrap();
     loop {
         if stock.unused.len() < count.into() {
@@ -55,7 +55,10 @@ impl Stock {
         let offset = process::id() as usize % blocks.len();
         blocks.rotate_left(offset);
         let claim = |first| Some((first, UdpSocket::bind(loopback(first)).ok()?));
-        let (first, claim) = blocks.into_iter().find_map(claim).expect("the tests have used all their ports");
+        let (first, claim) = blocks
+            .into_iter()
+            .find_map(claim)
+            .expect("cannot reserve ports: every block in the tests' port range is in use");
         self.unused = first..first + BLOCK;
         self.claims.push(claim);
     }

@@ -21,7 +21,7 @@ pub fn run(command: &mut Command) -> (i32, String, String) {
 /// Sends a signal, such as `TERM`.
 pub fn signal(process_id: u64, name: &str) {
     let (code, _, stderr) = run(Command::new("kill").args([format!("-{name}"), process_id.to_string()]));
-    assert_eq!(code, 0, "{stderr}");
+    assert_eq!(code, 0, "cannot send SIG{name} to process {process_id}: {stderr}");
 }
 
 /// A process that is killed when it is dropped.
@@ -57,7 +57,7 @@ impl Guard {
         match self.lines.recv_timeout(limit) {
             Ok(line) => Some(line),
             Err(RecvTimeoutError::Disconnected) => None,
-            Err(RecvTimeoutError::Timeout) => panic!("the process prints nothing"),
+            Err(RecvTimeoutError::Timeout) => panic!("the process didn't print a line within {limit:?}"),
         }
     }
 
@@ -79,7 +79,7 @@ impl Guard {
     /// Waits until the process ends.
     #[track_caller]
     pub fn wait(&mut self) -> ExitStatus {
-        poll(|| self.status().ok_or("the process ends"))
+        poll(|| self.status().ok_or("the process hasn't exited"))
     }
 
     /// Waits until the process ends, and returns its exit code. It is `None` after a signal.
