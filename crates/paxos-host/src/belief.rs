@@ -79,8 +79,8 @@ impl Belief {
     /// Why there is no [first](Self::first) belief, although nodes have answered.
     fn tie(answers: &[Claim]) -> String {
         let seeds: BTreeSet<_> = answers.iter().filter_map(|node| node.marks()?.seed()).collect();
-        let origins: String = seeds.iter().map(|seed| format!("; one comes from the backup {seed}")).collect();
-        format!("the addresses belong to different clusters: name only one{origins}")
+        let origins: String = seeds.iter().map(|seed| format!("; one was restored from the backup {seed}")).collect();
+        format!("the addresses belong to different clusters{origins}. Specify the addresses of only one cluster")
     }
 
     /// The cluster that has replaced this one, according to the `answers` at this number of `addresses`.
@@ -124,9 +124,9 @@ impl Belief {
         if (own.may_match(its) && (has_most || is_operator)) || (its.is_empty() && is_operator) {
             Ok(())
         } else if own.may_join(its) {
-            Err("it has not met the other nodes yet, and may belong to another cluster".into())
+            Err("it hasn't connected to the other nodes yet, so it may belong to another cluster".into())
         } else {
-            let origins = its.origins("the node", own, "the cluster of this client").map(|text| format!(": {text}"));
+            let origins = its.origins("the node", own, "this client's cluster").map(|text| format!(": {text}"));
             Err(format!("it belongs to another cluster with the same name{}", origins.unwrap_or_default()))
         }
     }

@@ -107,10 +107,10 @@ impl ClusterId {
         Some(match (self.seed(), other.seed()) {
             (Some(own), Some(its)) if own == its => format!("both were restored from the backup {own}, but separately"),
             (Some(own), Some(its)) => {
-                format!("{name} comes from the backup {own}, and {other_name} from the backup {its}")
+                format!("{name} was restored from the backup {own}, and {other_name} from the backup {its}")
             }
-            (Some(own), None) => format!("{name} comes from the backup {own}, but {other_name} does not"),
-            (None, Some(its)) => format!("{other_name} comes from the backup {its}, but {name} does not"),
+            (Some(own), None) => format!("{name} was restored from the backup {own}, but {other_name} wasn't"),
+            (None, Some(its)) => format!("{other_name} was restored from the backup {its}, but {name} wasn't"),
             (None, None) => return None,
         })
     }

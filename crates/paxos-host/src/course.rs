@@ -114,9 +114,9 @@ impl Course {
     pub fn on_failure(&self, failure: Failure) -> Step {
         Step::End(Err(match failure {
             Failure::NotDone(why) if self.has_acted => Failure::Unknown(why),
-            Failure::Refusal(objection) if self.open.is_some() => {
-                Failure::Unknown(format!("the change got no answer, and its repetition is refused: {objection}"))
-            }
+            Failure::Refusal(objection) if self.open.is_some() => Failure::Unknown(format!(
+                "the membership change got no response, and the retry was rejected: {objection}"
+            )),
             Failure::Refusal(_) | Failure::NotDone(_) | Failure::Unknown(_) => failure,
         }))
     }
@@ -195,7 +195,7 @@ impl Course {
     }
 
     fn timeout(&self, objection: &Objection) -> Step {
-        Step::End(Err(Failure::Unknown(format!("the time of {:?} is over: {objection}", self.limit))))
+        Step::End(Err(Failure::Unknown(format!("timed out after {:?}: {objection}", self.limit))))
     }
 }
 

@@ -141,7 +141,9 @@ impl Check {
                 };
                 match failed.get(&to) {
                     Some(Failure { why, is_taken }) if *is_taken || runs() => return Some(unreachable(from, to, why)),
-                    None if is_unlinked && runs() => return Some(unreachable(from, to, "it has no connection")),
+                    None if is_unlinked && runs() => {
+                        return Some(unreachable(from, to, "there is no connection between them"));
+                    }
                     _ => {}
                 }
             }
@@ -195,9 +197,10 @@ impl Answer {
     /// `None` if this is `node`. `run` tells the member from a node with the same ID in another cluster, or in a copy.
     fn failure(self, node: NodeId, run: Option<u64>) -> Option<Failure> {
         let why = match self {
-            Self::Node(other, _) if other != node => format!("{other} answers there"),
+            Self::Node(other, _) if other != node => format!("{other} is running at that address"),
             Self::Node(_, other) if other != run => format!(
-                "the {node} there has not called the leader: it belongs to another cluster, or its --peers are wrong"
+                "the {node} at that address hasn't connected to the leader, so it belongs to another cluster or has \
+                 the wrong --peers"
             ),
             Self::Node(..) => return None,
             Self::Refusal(why) => why,

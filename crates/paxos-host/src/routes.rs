@@ -221,7 +221,8 @@ impl<A: Address> Roster<A> {
             Err(removal(peer))
         } else if self.has_changed && !understands {
             Err(format!(
-                "the members of the cluster have changed, but the version of {peer} cannot read this: update {peer}"
+                "the cluster's membership has changed, but {peer} runs a version that doesn't support membership \
+                 changes. Upgrade {peer}"
             ))
         } else {
             Ok(())

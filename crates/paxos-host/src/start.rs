@@ -36,7 +36,10 @@ use crate::{
 
 /// The next step of a node that starts.
 pub fn start(options: &Options, disk: &Disk, answers: &Answers) -> Step {
-    assert!(disk.members.is_none_or(|stored| stored.first == options.first), "a file of members overrides --peers");
+    assert!(
+        disk.members.is_none_or(|stored| stored.first == options.first),
+        "the initial members in a members file take precedence over --peers"
+    );
     if let Some(refusal) = ban(options, disk) {
         return Step::Refuse(refusal);
     }
@@ -121,7 +124,10 @@ fn open_and_run(options: &Options, answers: &Answers, plan: Plan, has_changed: b
         let report = plan.report.filter(|_| plan.beginning != Beginning::Lost);
         return Step::Open(Plan { report, ..plan });
     };
-    assert!(origin != Origin::NewCluster || plan.beginning == Beginning::NewCluster, "only the plan makes a node new");
+    assert!(
+        origin != Origin::NewCluster || plan.beginning == Beginning::NewCluster,
+        "a node can be new only if its plan says so"
+    );
     let is_learner = plan.report.is_some_and(|report| report.configuration.members.learners.contains(options.node));
     let may_found = matches!(options.intent, Intent::NewCluster | Intent::FromBackup);
     let is_sole_founder = may_found && !has_changed && plan.first.members().len() == 1;

@@ -238,7 +238,7 @@ impl Writer {
         self.is_copying |= log.is_long;
         self.pause = None;
         self.current = mem::take(&mut self.next);
-        assert!(self.current.since.is_some() || self.is_copying, "a round has work");
+        assert!(self.current.since.is_some() || self.is_copying, "a round starts only if there is something to write");
         self.stage = Stage::Before(if self.current.since.is_some() { Job::Sync } else { Job::Copy });
     }
 
@@ -277,7 +277,7 @@ impl Writer {
                 self.is_copying = false;
                 Stage::Resting
             }
-            (stage, done) => panic!("{done:?} is no result of {stage:?}"),
+            (stage, done) => panic!("unexpected result {done:?} in the stage {stage:?}"),
         };
     }
 

@@ -33,4 +33,4 @@ impl Fate {
 }
 
 /// Why a request has no result after the end of its era.
-pub const REPLACED: &str = "another cluster has replaced the one that got the request";
+pub const REPLACED: &str = "the cluster that received the request has been replaced by another one";

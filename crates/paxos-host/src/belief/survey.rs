@@ -89,7 +89,7 @@ impl<K: Clone + Ord> Survey<K> {
 
     /// Notes the only result at `address`. `None` if the handshake has failed.
     pub fn note(&mut self, address: K, claim: Option<Claim>, now: Duration) {
-        assert!(self.silent.remove(&address), "each given address has one vote");
+        assert!(self.silent.remove(&address), "each given address is reported only once");
         if let Some(claim) = claim {
             self.answers.insert(address, claim);
             self.first_answer.get_or_insert(now);

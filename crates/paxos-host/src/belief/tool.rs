@@ -47,9 +47,10 @@ impl<A: Clone + Display> Roll<A> {
     pub fn admit(&mut self, node: NodeId, address: &A, claim: &Claim, run: Option<u64>) -> Result<(), Rejection> {
         self.belief.clone().and_then(|belief| belief.check_for_operator(claim)).map_err(Rejection::Stranger)?;
         match self.nodes.insert(node, (address.clone(), run)) {
-            Some((other, its_run)) if its_run != run => {
-                Err(Rejection::Copy(format!("{node} runs at {other}, and a copy at {address}: name only one cluster")))
-            }
+            Some((other, its_run)) if its_run != run => Err(Rejection::Copy(format!(
+                "{node} is running at {other}, and a copy of it is running at {address}. Specify the addresses of \
+                 only one cluster"
+            ))),
             _ => Ok(()),
         }
     }

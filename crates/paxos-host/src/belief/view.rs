@@ -113,7 +113,7 @@ impl<A: Clone + PartialEq + FromStr> View<A> {
     ///
     /// The same as for [`Survey::belief`].
     pub fn choose(&mut self, survey: &Survey<NodeId>) -> Result<(), String> {
-        assert!(self.needs_survey(), "another cluster needs another era");
+        assert!(self.needs_survey(), "a client chooses its first cluster only once");
         self.choice = Choice::Cluster(survey.belief()?);
         Ok(())
     }
@@ -210,5 +210,5 @@ impl<A> Route<A> {
     const NEW: Self = Self { reported: None, prefers_reported: false };
 }
 
-const NO_CLUSTER: &str = "the client has not chosen its cluster yet";
-const NEW_ERA: &str = "the client has just changed to another cluster";
+const NO_CLUSTER: &str = "the client hasn't identified its cluster yet";
+const NEW_ERA: &str = "the client has just switched to another cluster";

@@ -126,19 +126,19 @@ impl DataIds {
             Some(Knowledge::Known(data)) if data != self.own && !self.is_changed_for(id) => {
                 return Err(if self.is_new() {
                     Rejection::Lost(format!(
-                        "{own} was started as a member of a new cluster, but {id} knows earlier data of it. So {own} \
-                         has lost its data"
+                        "{own} was started as a member of a new cluster, but {id} remembers that it used to have \
+                         data, so {own} has lost its data"
                     ))
                 } else if self.origin == Origin::Lost {
                     // The peer can have begun its call before it has stored the new ID.
                     Rejection::Wrong(format!(
-                        "{id} knows other data of {own}, which has once lost its data. If this goes on for a minute, \
-                         one of the two nodes uses a data directory of another cluster, or an old copy"
+                        "{id} remembers a different data ID for {own}, which once lost its data. If this continues \
+                         for a minute, one of the two nodes is using another cluster's data directory or an old copy"
                     ))
                 } else {
                     Rejection::Wrong(format!(
-                        "{id} knows other data of {own}: one of the two nodes uses a data directory of another \
-                         cluster, or an old copy. Start it with its own data directory"
+                        "{id} remembers a different data ID for {own}, so one of the two nodes is using another \
+                         cluster's data directory or an old copy. Start that node with its own data directory"
                     ))
                 });
             }
@@ -146,9 +146,9 @@ impl DataIds {
             // data. So it is still unknown whether this node is new or has lost its data.
             Some(Knowledge::Unknown) if self.is_new() => {
                 return Err(Rejection::Wrong(format!(
-                    "{own} was started as a member of a new cluster, but {id} does not know whether this is true. So \
-                     {own} waits for a node that knows. If there is none, and {own} has never been started before, \
-                     stop {own}, remove `known-nodes` from its data directory, and start it again"
+                    "{own} was started as a member of a new cluster, but {id} can't confirm that it is new, so {own} \
+                     is waiting for a node that can. If there is none and {own} has never been started before, stop \
+                     {own}, remove `known-nodes` from its data directory and start it again"
                 )));
             }
             // The peer may be a new member that waits until another node confirms that it is new. If this node stored
@@ -179,28 +179,31 @@ impl DataIds {
 }
 
 /// Why a known node is refused that takes itself for a new one. From this refusal, it learns that it has lost its data.
+/// The handshake does not know what each protocol can do, so the text must be true for all of them.
 fn started_as_new(node: NodeId) -> String {
     format!(
-        "{node} {OTHER_DATA}: it was started as a new member. If it has lost its disk, it now recovers without your help. \
-         If this goes on for a minute, {node} belongs to another cluster: check its data directory and the addresses"
+        "{node} {OTHER_DATA}: it was started as a new member. If it has lost its disk, it will notice and either \
+         recover (Multi-Paxos only) or exit. If this continues for a minute, {node} belongs to another cluster, so \
+         check its data directory and the addresses"
     )
 }
 
 /// Why a node with other data than before is refused, if it has never reported a loss.
 fn other_data(node: NodeId) -> String {
     format!(
-        "{node} {OTHER_DATA}: it uses a data directory of another cluster, or an old copy. Start it with \
-         its own data directory. Only if {node} has never used another one, and just its `known-nodes` was removed: \
-         remove the line of {node} from `known-nodes` on each other node, one node after the other, and restart that node"
+        "{node} {OTHER_DATA}: it is using another cluster's data directory or an old copy. Start it with its own \
+         data directory. Only if {node} has never used a different directory and just its `known-nodes` file was \
+         deleted, remove the line for {node} from `known-nodes` on each other node and restart that node, one node \
+         at a time"
     )
 }
 
 /// Why a node is refused that has reported the loss of its data, and then has other data again.
 fn never_again(node: NodeId) -> String {
     format!(
-        "{node} {OTHER_DATA}. It had lost its data and started with a new directory, and may have voted \
-         since then. So data from before the loss must never be used again. Start {node} with the directory that it used \
-         last. If that is lost too, start {node} with an empty directory, and without --new-cluster"
+        "{node} {OTHER_DATA}. It once lost its data and may have voted from a new directory since then, so data from \
+         before the loss must never be used again. Start {node} with the directory that it used last. If that is \
+         lost too, replace the node or, with Multi-Paxos, start it with an empty directory and without --new-cluster"
     )
 }
 

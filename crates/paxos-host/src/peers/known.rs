@@ -198,7 +198,10 @@ impl<D: Directory> Known<D> {
             contact.introduction.as_ref().is_some_and(|it| matches!(it.receiver, Knowledge::Known(_)));
         let may_be_second = knows_other_data && !contact.can_be_called && self.ids.is_new();
         if may_be_second && self.founds_alone {
-            self.note_loss(format!("{} has created a new cluster, but {peer} knows earlier data of it", self.node));
+            self.note_loss(format!(
+                "{} has created a new cluster, but {peer} remembers that it used to have data",
+                self.node
+            ));
             return None;
         }
         is_first.then_some(if may_be_second { Notice::MayBeSecondCluster(peer) } else { Notice::CallerWaits(peer) })
@@ -296,12 +299,14 @@ fn open_cluster_id<D: Directory>(directory: &mut D, node: NodeId, ids: &DataIds)
 fn other_cluster((node, own): (NodeId, &ClusterId), (peer, its): (NodeId, &ClusterId)) -> String {
     let cause = match own.origins(&node.to_string(), its, &peer.to_string()) {
         Some(origins) => format!(
-            "{origins}. If the addresses are right, keep the nodes that have ever had a leader: they may have acknowledged \
-             writes. Stop the others, move their directories away, and create them again, so that all have the same origin"
+            "{origins}. If the addresses are correct, keep the nodes that have ever had a leader, because they may \
+             have acknowledged writes. Stop the others, move their directories away and recreate them, so that all \
+             nodes have the same origin"
         ),
         None => format!(
-            "their files `{FILE}` have no common mark. Check the addresses and the data directories of both. If one of them \
-             has lost its data, start it with an empty directory, and without --new-cluster"
+            "the IDs in their `{FILE}` files don't match. Check the addresses and data directories of both nodes. If \
+             one of them has lost its data and the protocol is Multi-Paxos, start it with an empty directory and \
+             without --new-cluster"
         ),
     };
     format!("{node} and {peer} belong to different clusters with the same name: {cause}")

@@ -171,11 +171,11 @@ impl Pasts {
         let other = if has_met {
             format!("{node} may have voted with this copy, so no other directory is complete either")
         } else {
-            format!("If {node} has never voted with this copy, start it with the whole directory that it used last")
+            format!("If {node} has never voted with this copy, start it with the complete directory that it used last")
         };
         self.old_copy.get_or_insert(format!(
-            "{node} {OLD_COPY}: {witness} knows that {node} has stored {missing}, but this is missing. With this \
-             copy, an acknowledged write could be lost. {other}"
+            "{node} {OLD_COPY}: {witness} knows that {node} has stored {missing}, but the copy doesn't contain it. \
+             Running with this copy could lose acknowledged writes. {other}"
         ))
     }
 

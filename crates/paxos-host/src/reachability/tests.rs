@@ -24,7 +24,7 @@ fn a_member_can_move_to_where_it_answers_or_while_it_is_down() {
         (member(3), no_answer(), None),
         (no_answer(), no_answer(), None),
         (no_answer(), member(3), Some(("silence", Some("c")))),
-        (member(2), no_answer(), Some(("n2 answers there", None))),
+        (member(2), no_answer(), Some(("n2 is running at that address", None))),
         (Answer::Node(N3, Some(99)), no_answer(), Some(("another cluster", None))),
         (Answer::Refusal("wrong key".into()), no_answer(), Some(("wrong key", None))),
     ] {

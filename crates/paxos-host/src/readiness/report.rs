@@ -1,6 +1,11 @@
 //! What a node says about its vote and about the age of its state.
 
-use alloc::{collections::BTreeMap, format, string::String, vec::Vec};
+use alloc::{
+    collections::BTreeMap,
+    format,
+    string::{String, ToString},
+    vec::Vec,
+};
 use core::{fmt, time::Duration};
 
 use paxos_members::{Configuration, Report};
@@ -132,39 +137,47 @@ impl Readiness {
 impl fmt::Display for Readiness {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { node, applied: Slot(slots), unconfirmed, .. } = self;
-        let Some(obstacle) = self.obstacle else { return write!(f, "{node} can vote, and has applied {slots} slots.") };
-        write!(f, "{node} {obstacle}. It has applied {slots} slots. ")?;
+        let slots = if *slots == 1 { "1 slot".into() } else { format!("{slots} slots") };
+        let Some(obstacle) = self.obstacle else { return write!(f, "{node} can vote and has applied {slots}.") };
+        write!(f, "{node} {obstacle}. It has applied {slots}. ")?;
         match (self.age, self.running) {
             (Some(age), _) => write!(f, "Its state may be {} old, or older if its link is slow.", roughly(age))?,
-            (None, None) => f.write_str("Its state may be of any age.")?,
+            (None, None) => f.write_str("Its state could be arbitrarily old.")?,
             (None, Some(running)) => {
                 write!(
                     f,
-                    "Its state may be of any age: it was not confirmed since the start {} ago.",
+                    "Its state could be arbitrarily old, because it hasn't been confirmed since the node started {} \
+                     ago.",
                     roughly(running)
                 )?;
                 if let Some(time) = self.last_write {
-                    write!(f, " Before this start, its log was last written {} ago.", roughly(time))?;
+                    write!(f, " Before that start, its log was last written {} ago.", roughly(time))?;
                 }
             }
         }
-        if 0 < *unconfirmed {
-            write!(f, " It stores {unconfirmed} more, but does not know whether they are chosen.")?;
+        match unconfirmed {
+            0 => Ok(()),
+            1 => f.write_str(" It stores 1 more slot but doesn't know whether it is chosen."),
+            more => write!(f, " It stores {more} more slots but doesn't know whether they are chosen."),
         }
-        Ok(())
     }
 }
 
 impl fmt::Display for Obstacle {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Silent => f.write_str("does not answer"),
-            Self::Stuck => f.write_str("does not answer: its disk hangs, or it has too many requests"),
-            Self::Recovers => f.write_str("has lost its data, and all other nodes must answer before it votes"),
-            Self::NoLeader => f.write_str("knows no leader"),
-            Self::NoQuorum(nodes) => write!(f, "has no quorum: only {nodes} are connected"),
+            Self::Silent => f.write_str("is not responding"),
+            Self::Stuck => f.write_str("is not responding because its disk is hanging or it is overloaded"),
+            Self::Recovers => f.write_str("has lost its data and won't vote until all other nodes have replied"),
+            Self::NoLeader => f.write_str("doesn't know of a leader"),
+            Self::NoQuorum(nodes) => match nodes.iter().map(|node| node.to_string()).collect::<Vec<_>>().as_slice() {
+                [] | [_] => f.write_str("has no quorum because it isn't connected to any other member"),
+                [others @ .., last] => {
+                    write!(f, "has no quorum because only {} and {last} are connected", others.join(", "))
+                }
+            },
             Self::Unconnected(node) => write!(f, "has no connection to {node}"),
-            Self::Unmeasured => f.write_str("has not shown yet that it has caught up"),
+            Self::Unmeasured => f.write_str("hasn't yet shown that it has caught up"),
             Self::Behind => f.write_str("is catching up"),
         }
     }

@@ -55,7 +55,7 @@ pub(super) fn join(options: &Options, answers: &Answers, guide: Option<Guide>) -
         [Members(_), Chosen, Founding(first, protocol), Members(report)] => {
             obstacle(options, protocol, report).unwrap_or_else(|| admit(options, answers, *first, report, guide))
         }
-        other => panic!("each answer of the leader belongs to its question: {other:?}"),
+        other => panic!("the leader's replies don't match the questions: {other:?}"),
     }
 }
 

@@ -32,7 +32,7 @@ fn nodes_that_have_met_refuse_other_data() {
         let Err(Rejection::Wrong(why)) = first.recognize(ME, PEER, Some(&introduction)) else {
             panic!("it is accepted")
         };
-        assert!(why.contains("n2 knows other data of n1") && !why.contains("remove"), "{why}");
+        assert!(why.contains("n2 remembers a different data ID for n1") && !why.contains("remove"), "{why}");
         assert!(!meet(&mut first, &mut other_second) && !meet(&mut other_first, &mut second));
         assert!(meet(&mut first, &mut second), "a refused node changes nothing");
     }
@@ -48,7 +48,7 @@ fn a_node_that_has_lost_its_data_is_recognized_by_its_new_id() {
     assert!(!second.introduction(ME).lost, "the loss is reported only until the peer has stored the new ID");
     assert!(!meet(&mut first, &mut before), "the lost data must not come back");
     let Err(Rejection::Wrong(why)) = first.recognize(ME, PEER, Some(&before.introduction(ME))) else { panic!() };
-    assert!(why.contains("must never be used again") && !why.contains("remove the line"), "{why}");
+    assert!(why.contains("must never be used again") && !why.contains("remove the line") && why.len() < 400, "{why}");
 }
 
 #[test]
@@ -93,7 +93,7 @@ fn a_new_member_waits_for_a_node_that_knows_whether_it_is_new() {
             let Err(Rejection::Wrong(why)) = new.recognize(PEER, ME, Some(&unsure.introduction(PEER))) else {
                 panic!("{origin:?}: n2 believes n1")
             };
-            assert!(why.contains("n2 waits for a node that knows") && why.len() < 400, "{why}");
+            assert!(why.contains("n2 is waiting for a node that can") && why.len() < 400, "{why}");
             assert!(!meet(&mut unsure, &mut new), "the first contact proves nothing at the next one");
         }
         let third = known(3, Origin::NewCluster).introduction(PEER);
@@ -112,7 +112,7 @@ fn a_peer_without_an_id_can_get_one() {
     assert_eq!(first.recognize(ME, PEER, None), Ok(()), "the program was replaced by an old version");
     let other = known(3, Origin::Earlier).introduction(ME);
     let Err(Rejection::Wrong(why)) = first.recognize(ME, PEER, Some(&other)) else { panic!("the old ID is forgotten") };
-    assert!(why.contains("remove the line of n2 from `known-nodes` on each other node") && why.len() < 400, "{why}");
+    assert!(why.contains("remove the line for n2 from `known-nodes` on each other node") && why.len() < 400, "{why}");
     assert!(meet(&mut first, &mut second));
 }
 

@@ -94,6 +94,18 @@ fn the_words_of_released_versions_are_recognised() {
     assert!(emptied.known.lost().is_some());
 }
 
+/// Both nodes log a refusal, whatever their protocol. With Raft, the refused node then exits for good.
+#[test]
+fn a_refusal_offers_recovery_only_with_multi_paxos() {
+    let [mut before, mut peer] = cluster(10);
+    let as_new = Node::new(1, Origin::NewCluster, 30).refusal_by(&mut peer);
+    Node::new(1, Origin::Lost, 40).call(&mut peer).unwrap();
+    let refusals = [as_new, before.refusal_by(&mut peer)];
+    let sentences = refusals.iter().flat_map(|why| why.split(". "));
+    let offers: Vec<_> = sentences.filter(|it| it.contains("recover") || it.contains("an empty directory")).collect();
+    assert!(offers.len() == 2 && offers.iter().all(|it| it.contains("Multi-Paxos")), "{refusals:#?}");
+}
+
 #[derive(Debug)]
 struct Node {
     identity: Identity<'static>,
