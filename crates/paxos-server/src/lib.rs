@@ -201,9 +201,9 @@ impl Node {
     fn run_as(self, machine: Option<&str>, run: fn(Host) -> Result<(), NodeError>) -> anyhow::Result<ExitCode> {
         match self.other {
             // The options before `basic` belong to the store. This node would ignore them, and accept every caller.
-            Some(Other::Basic(_)) if self.flags.has_credentials() => {
-                Ok(args::usage("write the key, the certificates and all other options after `basic`"))
-            }
+            Some(Other::Basic(_)) if self.flags.has_credentials() => Ok(args::usage(
+                "the key and certificate options must come after `basic`\nhelp: put all options after `basic`",
+            )),
             Some(Other::Basic(basic)) => basic.run(),
             None => self.flags.run(machine, |_, _| Ok(None), |host, _| run(host)),
         }

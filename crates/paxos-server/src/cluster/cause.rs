@@ -37,6 +37,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+    use crate::{NodeId, Protocol, cluster::LocalCluster};
 
     #[test]
     fn the_message_counts_only_in_a_line_without_a_cause() {
@@ -62,6 +63,19 @@ mod tests {
         ] {
             assert_eq!(Cause::in_line(&json!({ "cause": cause })), expected);
             assert_eq!(Cause::in_line(&json!({ "message": message })), expected);
+        }
+    }
+
+    #[test]
+    fn the_last_words_include_the_lines_of_advice() {
+        let directory = tempfile::tempdir().unwrap();
+        let cluster =
+            LocalCluster::create(directory.path(), Protocol::Raft, Protocol::Raft.quorums(), 1, None).unwrap();
+        let error = "n1 found no data\nnote: it must stay down permanently\nhelp: replace it";
+        for last in [error.to_owned(), json!({ "message": error }).to_string()] {
+            std::fs::write(cluster.log(NodeId(1)), format!("an earlier error\nhelp: earlier advice\n{last}\n"))
+                .unwrap();
+            assert_eq!(cluster.last_words(NodeId(1)), error);
         }
     }
 }

@@ -10,7 +10,7 @@ use std::{
     path::Path,
 };
 
-use anyhow::{Context, bail};
+use anyhow::{Context, anyhow, bail};
 use paxos_node::{Key, Store, create_directory, free_addresses, private_file, sync_directory};
 use paxos_process::{NodeId, NodeSet};
 use paxos_quorums::Rule;
@@ -38,7 +38,9 @@ impl LocalCluster {
         match lock.try_lock() {
             Ok(()) if Self::exists(directory) => finish(directory).map(|()| lock),
             Ok(()) => Ok(lock),
-            Err(TryLockError::WouldBlock) => bail!("another program runs the cluster in {}", directory.display()),
+            Err(TryLockError::WouldBlock) => {
+                bail!("another program is already running the cluster in {}", directory.display())
+            }
             Err(TryLockError::Error(error)) => Err(error).context("cannot lock the directory"),
         }
     }
@@ -97,14 +99,17 @@ impl LocalCluster {
     ) -> anyhow::Result<Self> {
         check(directory)?;
         if restore.is_none() && fs::read_to_string(directory.join(UNFINISHED)).is_ok_and(|text| text == RESTORING) {
-            bail!("a restore into {} was interrupted: repeat it, or remove the directory", directory.display());
+            bail!(
+                "an earlier restore into {} was interrupted\nhelp: run the restore again, or remove the directory",
+                directory.display()
+            );
         }
         let members = addresses(nodes, port)?;
         create_directory(directory).with_context(|| format!("cannot create {}", directory.display()))?;
         remove_unfinished(directory).with_context(|| format!("cannot clear {}", directory.display()))?;
         begin(directory, if restore.is_some() { RESTORING } else { MARK })
             .with_context(|| format!("cannot write to {}", directory.display()))?;
-        let key = Key::generate().context("cannot get random numbers for the key")?;
+        let key = Key::generate().context("cannot generate a random cluster key")?;
         write_private(&directory.join(KEY), &(key.to_hex() + "\n")).context("cannot write the key")?;
         let name = format!("local-{}", &Key::generate()?.to_hex()[..8]);
         let cluster = Self {
@@ -154,7 +159,10 @@ impl LocalCluster {
     ///
     /// If no port is free, if `cluster.toml` cannot be written, or if the members have changed.
     pub fn move_to_free_ports(&mut self) -> anyhow::Result<()> {
-        anyhow::ensure!(self.members_file.is_none(), "the members have changed: write the new ports into cluster.toml");
+        anyhow::ensure!(
+            self.members_file.is_none(),
+            "cannot choose new ports, because the membership has changed\nhelp: edit the ports in cluster.toml"
+        );
         let nodes = u8::try_from(self.members.len()).expect("a cluster has few members");
         self.members = addresses(nodes, None)?;
         self.describe()
@@ -183,7 +191,11 @@ fn check(directory: &Path) -> anyhow::Result<()> {
         let is_lock = name == LOCK && entry.metadata().is_ok_and(|found| found.is_file() && found.len() == 0);
         let is_mark = name == UNFINISHED && fs::read_to_string(entry.path()).is_ok_and(|text| MARK.starts_with(&text));
         if !is_lock && !is_mark {
-            bail!("{} contains {name:?} but no cluster: use a new or empty directory", directory.display());
+            bail!(
+                "{} doesn't contain a cluster, but isn't empty either: it contains {name:?}\n\
+                 help: use a new or empty directory",
+                directory.display()
+            );
         }
     }
     Ok(())
@@ -248,9 +260,10 @@ fn addresses(nodes: u8, port: Option<u16>) -> anyhow::Result<BTreeMap<NodeId, So
     let nodes = NodeSet::first(nodes);
     let Some(first) = port else { return Ok(free_addresses(nodes)?) };
     let address = |id: NodeId| {
-        let port = first.checked_add(u16::from(id.0 - 1)).context("--port is too large for this many nodes")?;
-        let free = TcpListener::bind((Ipv4Addr::LOCALHOST, port))
-            .with_context(|| format!("cannot use port {port}: use another --port, or leave it out"))?;
+        let port = first.checked_add(u16::from(id.0 - 1)).context("--port is too high for this many nodes")?;
+        let free = TcpListener::bind((Ipv4Addr::LOCALHOST, port)).map_err(|error| {
+            anyhow!("cannot use port {port}: {error}\nhelp: choose another --port, or omit it to use free ports")
+        })?;
         Ok((id, free.local_addr()?))
     };
     nodes.iter().map(address).collect()

@@ -233,7 +233,8 @@ impl LocalCluster {
     ///
     /// If the file cannot be written.
     pub fn store_options(&self) -> anyhow::Result<()> {
-        let mut text = String::from("# The options of the last `paxos cluster`. Each start replaces this file.\n");
+        let mut text =
+            String::from("# The options that `paxos cluster` was last started with. Each start replaces this file.\n");
         for option in &self.options {
             let (name, value) = option.split_once('=').map_or((&**option, "true".into()), |(name, value)| {
                 (name, format!("{value:?}")) // addresses and numbers need no other escapes in TOML
@@ -256,11 +257,15 @@ impl LocalCluster {
         for &id in self.members.keys() {
             let expected = self.identity(id, &quorums);
             let Some(found) = Identity::of_log(self.data(id)).filter(|found| *found != expected) else { continue };
+            let members = if self.protocol.has_leader() {
+                format!("\nhelp: to add or remove nodes, start the cluster and use `{} members`", called())
+            } else {
+                String::new()
+            };
             bail!(
-                "{file} was changed: it describes {expected}, but the data in {data} belongs to {found}. The name, \
-                 protocol, first members and quorums of a cluster never change. Write the old ones into {file} again. \
-                 Then start the cluster, and use `{} members` to add or remove nodes of a log with a leader",
-                called(),
+                "{file} was changed: it describes {expected}, but the data in {data} belongs to {found}\n\
+                 help: restore the old values in {file}. A cluster's name, protocol, initial members and quorums \
+                 never change{members}",
                 file = file.display(),
                 data = self.data(id).display(),
             );
@@ -268,25 +273,32 @@ impl LocalCluster {
         Ok(())
     }
 
-    /// The message of the last line in the log file of a node. A process that has ended before can have written it.
+    /// The last message in the log file of a node, with its `help:` and `note:` lines. A process that has ended before
+    /// can have written it.
     pub fn last_words(&self, id: NodeId) -> String {
-        let last = self.last_line(id).unwrap_or_else(|error| format!("cannot read its log: {error}"));
+        let last = self.last_entry(id).unwrap_or_else(|error| format!("cannot read its log: {error}"));
         let line: Value = serde_json::from_str(&last).unwrap_or_default();
         line["message"].as_str().unwrap_or(&last).to_owned()
     }
 
     /// The cause in the same line as the [last words](Self::last_words).
     pub fn cause(&self, id: NodeId) -> Cause {
-        let line = self.last_line(id).ok().and_then(|last| serde_json::from_str(&last).ok());
+        let line = self.last_entry(id).ok().and_then(|last| serde_json::from_str(&last).ok());
         Cause::in_line(&line.unwrap_or_default())
     }
 
-    fn last_line(&self, id: NodeId) -> io::Result<String> {
+    fn last_entry(&self, id: NodeId) -> io::Result<String> {
         let bytes = match fs::read(self.log(id)) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => Vec::new(),
             read => read?,
         };
-        Ok(String::from_utf8_lossy(&bytes).lines().next_back().unwrap_or("its log is empty").to_owned())
+        // An error that `main` returns is not JSON, so its advice has lines of its own.
+        let text = String::from_utf8_lossy(&bytes);
+        let is_advice = |line: &&str| line.starts_with("help: ") || line.starts_with("note: ");
+        let advice = text.lines().rev().take_while(is_advice).count();
+        let mut lines: Vec<_> = text.lines().rev().take(1 + advice).collect();
+        lines.reverse();
+        Ok(if lines.is_empty() { "its log is empty".into() } else { lines.join("\n") })
     }
 
     /// The identity of a node, as it is stored with its data.
@@ -357,7 +369,8 @@ fn read(directory: &Path) -> anyhow::Result<(PathBuf, Description)> {
         Ok(text) => text,
         Err(error) if error.kind() == io::ErrorKind::NotFound => {
             bail!(
-                "there is no cluster in {0}: {DESCRIPTION} is missing. `{1} cluster --cluster {0}` creates one",
+                "there is no cluster in {0}, because {DESCRIPTION} is missing\n\
+                 help: to create one, run `{1} cluster --cluster {0}`",
                 directory.display(),
                 called()
             )
@@ -366,7 +379,7 @@ fn read(directory: &Path) -> anyhow::Result<(PathBuf, Description)> {
     };
     paxos_kv::client::file::check_peers(&text).map_err(|why| anyhow::anyhow!("{}: {why}", file.display()))?;
     let description =
-        toml::from_str(&text).with_context(|| format!("{} does not describe a cluster", file.display()))?;
+        toml::from_str(&text).with_context(|| format!("{} is not a valid cluster configuration", file.display()))?;
     Ok((file, description))
 }
 

@@ -76,11 +76,11 @@ pub fn run<M: StateMachine>(directory: &Path) -> anyhow::Result<()> {
             }
             NodeEvent::Failed { node, why, status, .. } => {
                 let why = if why.is_empty() { status.to_string() } else { why };
-                on_stderr(format_args!("{node} has failed, and is started again: {why}"));
+                on_stderr(format_args!("{node} has failed and will be restarted: {why}"));
             }
             NodeEvent::MustStayDown { node, why } => on_stderr(format_args!("{node} must stay down: {why}")),
             NodeEvent::Stopped(node) if nodes.supervisor.cluster.removed().contains(node) => {
-                on_stderr(format_args!("{node} was removed, and has stopped"));
+                on_stderr(format_args!("{node} was removed and has stopped"));
             }
             NodeEvent::Stopped(_) => {}
         }

@@ -150,7 +150,7 @@ impl Restarter {
         let why = match status.code() {
             _ if self.supervisor.cluster.removed().contains(node) => return Ok(NodeEvent::Stopped(node)),
             Some(0) => return Ok(NodeEvent::Stopped(node)),
-            Some(2) => bail!("{node} does not start: {}", why()),
+            Some(2) => bail!("cannot start {node}: {}", why()),
             Some(_) => why(),
             None => String::new(),
         };

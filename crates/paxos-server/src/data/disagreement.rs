@@ -22,7 +22,8 @@ pub(crate) struct Evidence {
 }
 
 impl Evidence {
-    pub(crate) fn new(node: NodeId, data: &Path, protocol: Protocol, machine: Option<&str>) -> Self {
+    /// A node of a single decision has no `protocol`.
+    pub(crate) fn new(node: NodeId, data: &Path, protocol: Option<Protocol>, machine: Option<&str>) -> Self {
         Self { data: data.to_owned(), advice: advice(node, data, protocol, machine) }
     }
 
@@ -35,7 +36,12 @@ impl Evidence {
         match marks::write(&self.data, DISAGREEMENT, message) {
             Ok(()) => self.explained(message),
             Err(error) => {
-                format!("{message}. {}. Do not start this node: its directory cannot be marked ({error})", self.advice)
+                format!(
+                    "{message}\n\
+                     {}\n\
+                     help: do not start this node again. It couldn't mark its directory to prevent that: {error}",
+                    self.advice
+                )
             }
         }
     }
@@ -50,7 +56,7 @@ impl Evidence {
     pub(crate) fn explained(&self, message: &str) -> String {
         let message = message.trim_end();
         let mark = self.data.join(DISAGREEMENT);
-        format!("{message}. {}. This node does not start while {} exists", self.advice, mark.display())
+        format!("{message}\n{}\nnote: this node won't start while {} exists", self.advice, mark.display())
     }
 }
 
@@ -66,25 +72,35 @@ pub(crate) fn is_disagreement(message: &str) -> bool {
 }
 
 /// How to save the writes in the directory `data` of `node`. No step changes this directory.
-fn advice(node: NodeId, data: &Path, protocol: Protocol, machine: Option<&str>) -> String {
+fn advice(node: NodeId, data: &Path, protocol: Option<Protocol>, machine: Option<&str>) -> String {
     let data = quoted(&data.display().to_string());
-    let save = if protocol.has_leader() {
-        let new = if machine == Some(COORDINATION) { " --new-cluster" } else { "" };
-        format!(
-            "To save them, run `paxos backup {node}.backup --data {data}`. Then `paxos restore {node}.backup --cluster \
-             saved-{node}{new}` creates a new cluster with them. The other nodes can have acknowledged writes that {node} \
-             lacks, so stop the clients and these nodes, and save each of them in the same way"
-        )
-    } else {
-        format!(
-            "To save them, stop the clients and all nodes, and copy each directory. To read what {node} knows, remove the file \
-             `{DISAGREEMENT}` from its copy, and start only {node} with this copy. A store then answers stale reads, such as \
-             `paxos kv range --stale`"
-        )
+    let copy = "stop the clients and all nodes, and copy each data directory";
+    let save = match protocol {
+        Some(protocol) if protocol.has_leader() => {
+            let new = if machine == Some(COORDINATION) { " --new-cluster" } else { "" };
+            format!(
+                "run `paxos backup {node}.backup --data {data}`. Then `paxos restore {node}.backup --cluster \
+                 saved-{node}{new}` creates a new cluster that contains them\n\
+                 help: the other nodes may have acknowledged writes that {node} lacks, so stop the clients and those \
+                 nodes, and save each node's data in the same way"
+            )
+        }
+        // These nodes cannot read without a quorum.
+        None | Some(Protocol::Cas) => copy.into(),
+        Some(_) => {
+            let example = if machine.is_none() { ", such as `paxos kv range --stale`" } else { "" };
+            format!(
+                "{copy}\n\
+                 help: to read what {node} knows, remove the file `{DISAGREEMENT}` from its copy and start only \
+                 {node} with that copy. It then serves stale reads{example}"
+            )
+        }
     };
     format!(
-        "The nodes disagree about what is chosen, perhaps because others were started with old copies of their data. The \
-         directory {data} {ONLY_COPY}: do not delete or replace it. {save}"
+        "note: the nodes disagree about what is chosen, possibly because other nodes were started with old copies of \
+         their data\n\
+         help: do not delete or replace the directory {data}, which {ONLY_COPY}\n\
+         help: to save these writes, {save}"
     )
 }
 
@@ -109,7 +125,7 @@ mod tests {
             ("no Agreement: the sum is too large", false),
         ] {
             let directory = tempfile::tempdir().unwrap();
-            let evidence = Evidence::new(NodeId(1), directory.path(), Protocol::Raft, None);
+            let evidence = Evidence::new(NodeId(1), directory.path(), Some(Protocol::Raft), None);
             let text = evidence.secure(message);
             assert!(text.starts_with(message) && has_disagreed(&text) == expected, "{text}");
             assert_eq!(evidence.refuse_start().err(), expected.then_some(NodeError::Panicked(text)));
@@ -119,9 +135,17 @@ mod tests {
     #[test]
     fn the_advice_is_not_taken_for_that_about_useless_data() {
         for protocol in Protocol::ALL {
-            let text = advice(NodeId(1), Path::new("a b"), protocol, Some(COORDINATION));
+            let text = advice(NodeId(1), Path::new("a b"), Some(protocol), Some(COORDINATION));
             assert!(has_disagreed(&text) && !has_old_copy(&text) && !must_stay_down(&text), "{text}");
             assert_eq!(text.contains("saved-n1 --new-cluster`"), protocol.has_leader(), "{text}");
+        }
+    }
+
+    #[test]
+    fn stale_reads_are_advised_only_where_one_node_can_serve_them() {
+        for protocol in Protocol::ALL {
+            let text = advice(NodeId(1), Path::new("n1"), Some(protocol), None);
+            assert_eq!(text.contains("--stale"), !protocol.has_leader() && protocol != Protocol::Cas, "{text}");
         }
     }
 }

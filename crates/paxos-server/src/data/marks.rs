@@ -25,7 +25,10 @@ pub(crate) fn read(data: &Path, name: &str) -> Result<Option<String>, NodeError>
         Ok(bytes) => Ok(Some(String::from_utf8_lossy(&bytes).into_owned())),
         // If the directory itself is unusable, opening the log fails with a better explanation.
         Err(_) if file.symlink_metadata().is_err_and(|error| is_absent(error.kind())) => Ok(None),
-        Err(error) => Err(NodeError::Disk(format!("cannot read {}, which forbids a start: {error}", file.display()))),
+        Err(error) => Err(NodeError::Disk(format!(
+            "cannot read {}, whose presence prevents the node from starting: {error}",
+            file.display()
+        ))),
     }
 }
 

@@ -174,7 +174,7 @@ fn updated(text: &str, first: &Quorums, now: &Configuration) -> anyhow::Result<O
     }
     let new =
         toml::from_str::<Written>(&lines).ok().filter(|new| has_table && !new.peers.keys().any(|id| is_removed(id)));
-    ensure!(new.is_some() || now.members.number == 0, "it needs a table [peers] with one line for each node");
+    ensure!(new.is_some() || now.members.number == 0, "the file must have a [peers] table with one line for each node");
     Ok((0 < now.members.number && new != Some(old)).then_some(lines))
 }
 
@@ -197,8 +197,8 @@ fn text_of(file: &Path) -> std::io::Result<String> {
 
 /// The file in the data directory of a node.
 pub(crate) const MEMBERS: &str = "members.toml";
-const FIRST: &str = "# The members have changed: `paxos members` shows them. `first-members` and `quorums` describe the\n\
-                     # beginning of the log, and must stay as they are.";
+const FIRST: &str = "# The membership has changed: `paxos members` shows the current members. `first-members` and\n\
+                     # `quorums` describe the cluster's initial membership and must not be edited.";
 
 #[cfg(test)]
 mod tests {

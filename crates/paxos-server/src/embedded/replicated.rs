@@ -239,7 +239,7 @@ impl<M: StateMachine> Replicated<M> {
     pub async fn status(&self) -> Result<Status, Error> {
         match self.node.reading(self.node.ask(Slot(0), Ask::Status.into())).await? {
             Reply::Status(status) => Ok(status),
-            other => unreachable!("a node answers with its status, not with {other:?}"),
+            other => unreachable!("expected the node's status, but got {other:?}"),
         }
     }
 

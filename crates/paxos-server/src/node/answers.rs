@@ -177,7 +177,10 @@ impl<P: StoreNode> Answers<P> for Responder {
         let to = successor(Reason::Disk(&is_quorum), &own.possible_successors(|node| stats.last_sync_of(node)))?.node;
         // A leader of Raft goes on leading for a moment, so the node can ask several times.
         if self.handed_over.replace(Instant::now()).is_none_or(|last| Syncs::LONG < last.elapsed()) {
-            warn!(target: "paxos::node", node = %own.node, %to, "hands over its leadership, because its disk is too slow or hangs");
+            warn!(
+                target: "paxos::node", node = %own.node, %to,
+                "transferring leadership, because this node's disk is too slow or hanging"
+            );
         }
         Some(Request::Transfer(to))
     }
@@ -327,7 +330,7 @@ pub(crate) mod tests {
     fn a_tool_that_cannot_reach_the_leader_does_not_say_that_there_is_none() {
         let answer = |status| Ok(inspection(status, &Counts::default()));
         let mut inspected = BTreeMap::from([(NodeId(2), answer(Status { leads: false, ..STATUS }))]);
-        assert!(silent_leader(&inspected).unwrap().starts_with("n2 follows the leader n1, which does not answer"));
+        assert!(silent_leader(&inspected).unwrap().starts_with("n2 follows the leader n1, which did not respond"));
         inspected.insert(NodeId(1), answer(STATUS));
         assert_eq!(silent_leader(&inspected), None);
     }

@@ -41,7 +41,7 @@ impl EventLog {
             && self.warned.is_none_or(|warned| BETWEEN_WARNINGS <= warned.elapsed())
         {
             self.warned = Some(Instant::now());
-            warn!(target: "paxos::output", node = %self.node, "has refused a write, because {failure}");
+            warn!(target: "paxos::output", node = %self.node, "rejected a write: {failure}");
         }
     }
 
@@ -57,10 +57,10 @@ impl EventLog {
             }
             Output::Follows { leader } => span(None, None, "elect").in_scope(|| match leader {
                 Some(leader) => info!(target: "paxos::output", "follows {leader}"),
-                None => info!(target: "paxos::output", "knows no leader"),
+                None => info!(target: "paxos::output", "doesn't know of a leader"),
             }),
             Output::Restored { upto } => span(None, Some(*upto), "learn")
-                .in_scope(|| info!(target: "paxos::output", "has installed a snapshot of all slots below")),
+                .in_scope(|| info!(target: "paxos::output", "has installed a snapshot of all slots below {upto}")),
             Output::Applied { .. } | Output::Answer { .. } => trace!(target: "paxos::output", %node, "{output}"),
         }
     }
@@ -81,7 +81,8 @@ impl<R: StoreNode> Observer<R> for EventLog {
             }
             Event::Timeout(timer) => debug!(target: "paxos::timer", node = %self.node, "{timer}"),
             Event::Request(Request::Campaign) | Event::Request(Request::Transfer(_)) => {
-                info!(target: "paxos::request", node = %self.node, "asked to hand over leadership, or to try to lead");
+                info!(target: "paxos::request", node = %self.node, "received a request to transfer leadership or \
+                                                                    start an election");
             }
             Event::Start
             | Event::Receive { .. }
@@ -101,7 +102,7 @@ impl<R: StoreNode> Observer<R> for EventLog {
             info!(
                 target: "paxos::output",
                 node = %self.node,
-                "all other nodes have reported what it may have promised: it votes again"
+                "all other nodes have reported what this node may have promised, so it votes again"
             );
         }
         trace!(target: "paxos::record", node = %self.node, "{record}");

@@ -71,7 +71,7 @@ async fn hand_over(monitor: &Monitor, handle: &dyn Access, election: Duration) {
         }
         let best = successor(Reason::Stop(asked), &followers).filter(has_caught_up);
         if let Some(to) = best.map(|best| best.node).filter(|_| leads && next <= Instant::now()) {
-            info!(target: "paxos::node", %node, %to, "hands over its leadership before it stops");
+            info!(target: "paxos::node", %node, %to, "transferring leadership before stopping");
             let _ = handle.ask(Ask::Transfer(to).into()); // there is no answer
             asked.insert(to);
             next = Instant::now() + election / 2;

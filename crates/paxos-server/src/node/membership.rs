@@ -43,8 +43,8 @@ impl Membership {
         if let Some(own) = roster.address(node).filter(|_| roster.is_elsewhere()) {
             warn!(
                 target: "paxos::node", %node, %own,
-                "the log has other addresses than --peers for all members, as in a copy of a cluster. So this node does not use \
-                 them: name all members in --peers. The next change of members stores the new addresses"
+                "ignoring the member addresses in the log, because they all differ from --peers, as in a copy of a \
+                 cluster. List all members in --peers. The next membership change will store the new addresses"
             );
         }
         roster.call_first(settings.alive);

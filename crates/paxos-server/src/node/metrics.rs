@@ -71,13 +71,24 @@ fn serve(
     let probe = probe.map(RefCell::new);
     let write = move |text: &mut String| {
         handle.stats().counts().write_text(text);
-        gauge(text, "inputs_waiting", "Messages and requests that wait for the process.", handle.waiting() as u64);
+        gauge(
+            text,
+            "inputs_waiting",
+            "Messages and requests waiting for the protocol thread.",
+            handle.waiting() as u64,
+        );
         let different = findings.different.load(Relaxed);
         let slot = findings.slot.load(Relaxed);
-        gauge(text, "peers_with_different_state", "Connected peers with another state. This must be 0.", different);
-        gauge(text, "state_compared_slot", "The newest slot at which the state was compared with a peer.", slot);
+        gauge(
+            text,
+            "peers_with_different_state",
+            "Connected peers whose state differs from this node's. Must be 0.",
+            different,
+        );
+        gauge(text, "state_compared_slot", "Latest slot at which the state was compared with a peer's.", slot);
         let status = waiting.block_on(status(&*handle));
-        let answers = "Whether the process answers immediately. It does not while its disk hangs or while it stops.";
+        let answers = "Whether the protocol thread responds promptly. It doesn't while the disk is hanging or the \
+                       node is stopping.";
         gauge(text, "process_answers", answers, status.is_some().into());
         write_readiness(&measured.verdict(status.is_some()), text);
         if let Some(status) = status {
@@ -139,13 +150,18 @@ fn write_readiness(own: &Readiness, text: &mut String) {
         gauge(
             text,
             "state_age_seconds",
-            "Time since this node had all slots that it knew to be chosen.",
+            "Time since this node last had every slot that it knew to be chosen.",
             age.as_secs(),
         );
     }
     let Some(members) = own.members.as_ref().filter(|_| own.leads()) else { return };
     let failures = tolerated(members, own.can_vote()).unwrap_or(0);
-    gauge(text, "failures_tolerated", "Voters that may still fail. Only the leader reports this.", failures as u64);
+    gauge(
+        text,
+        "failures_tolerated",
+        "Number of further voter failures that the cluster can tolerate. Only the leader reports this.",
+        failures as u64,
+    );
     text.push_str("# HELP paxos_peer_can_vote Whether a follower can vote now.\n# TYPE paxos_peer_can_vote gauge\n");
     for (peer, verdict) in &own.followers {
         let _ = writeln!(text, "paxos_peer_can_vote{{peer=\"{peer}\"}} {}", u8::from(verdict.is_ok()));
@@ -154,19 +170,29 @@ fn write_readiness(own: &Readiness, text: &mut String) {
 
 fn write_status(status: &Status, text: &mut String) {
     let leader = status.leader.map_or(0, |leader| leader.0.into());
-    gauge(text, "leads", "Whether this node leads and serves clients.", status.leads.into());
-    gauge(text, "leader", "The number of the leader that this node knows, or 0.", leader);
+    gauge(text, "leads", "Whether this node is the leader and is serving clients.", status.leads.into());
+    gauge(text, "leader", "ID of the leader known to this node, or 0 if there is none.", leader);
     let has_leader = status.leaderless || status.leader.is_some();
-    gauge(text, "has_leader", "Whether this node knows a leader, or needs none.", has_leader.into());
+    gauge(
+        text,
+        "has_leader",
+        "Whether this node knows of a leader. Always 1 in a leaderless protocol.",
+        has_leader.into(),
+    );
     gauge(text, "ballot_round", "The round of the leader's ballot.", status.ballot.map_or(0, |ballot| ballot.round));
     gauge(text, "chosen_slot", "The first slot that is not known to be chosen.", status.chosen.0);
-    gauge(text, "applied_slot", "The first slot that is not applied.", status.applied.0);
+    gauge(text, "applied_slot", "The first slot that hasn't been applied.", status.applied.0);
     gauge(text, "keys", "Keys that have a value.", status.keys);
     gauge(text, "store_bytes", "Bytes of all keys and values.", status.bytes);
     gauge(text, "sessions", "Open sessions.", status.sessions);
-    gauge(text, "batches_under_way", "Batches that are proposed but not known to be chosen.", status.under_way);
-    gauge(text, "commands_queued", "Commands that wait to be proposed.", status.queued);
-    gauge(text, "reads_waiting", "Reads that wait until the leader is confirmed.", status.reads);
+    gauge(
+        text,
+        "batches_under_way",
+        "Batches that have been proposed but are not yet known to be chosen.",
+        status.under_way,
+    );
+    gauge(text, "commands_queued", "Commands waiting to be proposed.", status.queued);
+    gauge(text, "reads_waiting", "Reads waiting for the leadership to be confirmed.", status.reads);
 }
 
 fn gauge(text: &mut String, name: &str, what: &str, value: u64) {

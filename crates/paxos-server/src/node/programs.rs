@@ -71,8 +71,9 @@ impl ProgramSurvey {
         let mut programs = stored(&file);
         if let Some(conflict) = programs.get(&node).and_then(|last| program.conflict(last)) {
             return Err(NodeError::ForeignData(format!(
-                "this program does not fit the data of {node}: {conflict}. If it corrects a program that could not run or \
-                 could not save its state, or a version that has never taken effect, delete {} and start it again",
+                "this program is incompatible with the data of {node}: {conflict}\n\
+                 help: if it fixes a program that couldn't run or couldn't save its state, or a version that never \
+                 took effect, delete {} and start the node again",
                 file.display()
             )));
         }
@@ -148,7 +149,8 @@ impl ProgramSurvey {
                 && let Some(program) = self.program_of(peer, roster)
             {
                 if let Some(conflict) = program.conflict(&self.programs[&self.node]) {
-                    warn!(target: "paxos::node", node = %self.node, "in the program of {peer}, {conflict}");
+                    warn!(target: "paxos::node", node = %self.node, "{peer} runs an incompatible program, in which \
+                                                                     {conflict}");
                 }
                 self.asked.insert(peer, number);
                 self.programs.insert(peer, program);

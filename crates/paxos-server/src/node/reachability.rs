@@ -85,8 +85,8 @@ impl Reachability {
             let published = roster.published(*node).expect("a stray has an address");
             warn!(
                 target: "paxos::node", node = %self.node,
-                "{node} answers at {claimed}, but not at its address {published}. Use `paxos members move {}={claimed} \
-                 {}`. Without a leader, restart this node with the new address in --peers",
+                "{node} is reachable at {claimed}, but not at its registered address {published}. Run `paxos members \
+                 move {}={claimed} {}`. If there is no leader, restart this node with the new address in --peers",
                 node.0, self.target
             );
         }
@@ -102,7 +102,10 @@ impl Reachability {
             if let Some(Objection::Unreachable { from, to, address, why, .. }) = &found
                 && found != last
             {
-                warn!(target: "paxos::node", node = %this.node, why, "a change waits: {from} cannot reach {to} at {address}");
+                warn!(
+                    target: "paxos::node", node = %this.node, why,
+                    "a membership change is waiting, because {from} cannot reach {to} at {address}"
+                );
             }
             found
         };
@@ -123,7 +126,7 @@ impl Reachability {
 
     /// Lets `peer` make the calls. An earlier version can only report its connections.
     fn ask(&self, peer: NodeId, calls: &Calls) -> Result<CallResults, ClientError> {
-        let address = self.roster.address(peer).ok_or_else(|| ClientError::Unsent("it has no address".into()))?;
+        let address = self.roster.address(peer).ok_or_else(|| ClientError::Unsent("its address is unknown".into()))?;
         let mut operator = self.connect(&address)?;
         let deadline = Instant::now() + 2 * HANDSHAKE_LIMIT;
         if operator.fingerprint().run().is_none()

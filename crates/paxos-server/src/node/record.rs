@@ -54,7 +54,7 @@ impl<O> Recording<O> {
         let Some(recorder) = &mut self.recorder else { return };
         what(recorder, self.node);
         if let Some(error) = recorder.take_error() {
-            error!(target: "paxos::node", node = %self.node, "cannot write the recorded run, which ends here: {error}");
+            error!(target: "paxos::node", node = %self.node, "cannot write the recording, so it ends here: {error}");
             self.recorder = None;
         }
     }

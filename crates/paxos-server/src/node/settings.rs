@@ -18,6 +18,7 @@ use crate::{
     options::{
         advice::unexpected,
         args,
+        config::{DATA_SOURCES, EXPECT_DATA_SOURCES},
         identity::{identity, words_with},
     },
 };
@@ -59,7 +60,7 @@ impl Settings {
         // A removed node can have no settings, because the files no longer have its address.
         if stored.is_some_and(|stored| stored.excludes(id)) {
             // The message about a removal says that the data is no longer needed.
-            Evidence::new(id, &config.data, protocol, machine).refuse_start()?;
+            Evidence::new(id, &config.data, config.store_protocol(), machine).refuse_start()?;
             return Err(NodeError::Removed);
         }
         let rule = quorum_rule(config.intent(), config.quorums, protocol.quorums());
@@ -68,7 +69,8 @@ impl Settings {
         let quorums = quorums.map_err(|error| invalid(error.to_string()))?;
         // The options can be older than this node.
         let own = peers.remove(&id).or_else(|| members_file.as_ref()?.peers.get(&id).cloned());
-        let own = own.ok_or_else(|| invalid(format!("--peers must name this node too: {}=HOST:PORT", id.0)))?;
+        let own =
+            own.ok_or_else(|| invalid(format!("--peers doesn't list this node\nhelp: add {}=HOST:PORT to it", id.0)))?;
         config.check(machine.is_some()).map_err(invalid)?;
         Ok(Self {
             protocol,
@@ -100,7 +102,7 @@ impl Settings {
     }
 
     pub(crate) fn evidence(&self) -> Evidence {
-        Evidence::new(self.id, &self.data, self.protocol, self.machine.as_deref())
+        Evidence::new(self.id, &self.data, self.config.store_protocol(), self.machine.as_deref())
     }
 
     pub(crate) fn options(&self) -> Options {
@@ -134,18 +136,28 @@ impl Settings {
         (nodes, client::Config { key: Some(Key::bound_to_node(config.key, self.data.clone())), ..config })
     }
 
+    /// Whether `--peers` or a file of members names another node.
+    pub(crate) fn knows_peers(&self) -> bool {
+        self.for_client().0.keys().any(|node| *node != self.id)
+    }
+
     /// Fails if the node must have data, and has none.
     pub(crate) fn expect_data(&self) -> Result<(), NodeError> {
-        if self.config.expect_data {
-            paxos_node::expect_data(&self.data, self.id)
-                .map_err(|error| NodeError::LostData(unexpected(error, self.protocol)))
-        } else {
-            Ok(())
+        // The advice in the error of `paxos-node` fits only a node that can recover.
+        if self.config.expect_data && paxos_node::expect_data(&self.data, self.id).is_err() {
+            let protocol = self.config.store_protocol();
+            return Err(NodeError::LostData(unexpected(self.id, &self.data, protocol, self.knows_peers())));
         }
+        Ok(())
     }
 }
 
 impl Config {
+    /// The protocol of the store. A node of a single decision has none.
+    const fn store_protocol(&self) -> Option<Protocol> {
+        if self.is_single_decree { None } else { Some(self.protocol) }
+    }
+
     pub(crate) const fn intent(&self) -> Intent {
         match self.start {
             Start::Member => Intent::Member,
@@ -160,7 +172,7 @@ impl Config {
         for (id, address) in self.peers() {
             let address = address_of(id, address)?;
             if members.insert(valid(id)?, address).is_some() {
-                return Err(format!("--peers names {id} twice"));
+                return Err(format!("--peers lists {id} twice"));
             }
         }
         args::check_distinct(&members)?;
@@ -171,16 +183,20 @@ impl Config {
         let heartbeat = self.heartbeat;
         let (shortest, longest) = self.election.clone().into_inner();
         if self.data.as_os_str().is_empty() {
-            Err("no data directory given: use --data, PAXOS_DATA, or `data` in the --config file".into())
+            Err(format!("no data directory specified\nhelp: use {DATA_SOURCES}"))
         } else if self.expect_data && self.start == Start::NewCluster {
-            Err("--new-cluster is for a node without data, but --expect-data (or PAXOS_EXPECT_DATA, or `expect-data` in \
-                 the --config file) makes this an error: use only one of them".into())
-        } else if longest < shortest || Duration::from_secs(3600) < longest {
-            Err("--election needs two times of at most one hour, with the shorter time first".into())
-        } else if heartbeat.is_zero() || shortest / 2 < heartbeat {
             Err(format!(
-                "--election {shortest:?}..{longest:?} is too short for a --heartbeat of {heartbeat:?}: use several \
-                 heartbeats"
+                "cannot combine --new-cluster with --expect-data{EXPECT_DATA_SOURCES}\n\
+                 note: the former is for a node without data, which the latter treats as an error"
+            ))
+        } else if longest < shortest || Duration::from_secs(3600) < longest {
+            Err("--election requires two times of at most one hour, with the shorter time first".into())
+        } else if heartbeat.is_zero() {
+            Err("--heartbeat must be greater than zero".into())
+        } else if shortest / 2 < heartbeat {
+            Err(format!(
+                "--election {shortest:?}..{longest:?} is too short for a --heartbeat of {heartbeat:?}\n\
+                 help: make the election timeout several times as long as the heartbeat interval"
             ))
         } else {
             Ok(self.check_protocol(is_custom)?)
@@ -191,15 +207,17 @@ impl Config {
     fn check_protocol(&self, is_custom: bool) -> Result<(), &'static str> {
         let protocol = self.protocol;
         if self.thrifty && protocol != Protocol::Multi {
-            Err("--thrifty works only with --protocol multi: the other protocols always ask all nodes")
+            Err("--thrifty requires --protocol multi, because the other protocols always contact all nodes")
         } else if self.leases && !protocol.has_leader() {
-            Err("--leases works only with --protocol multi or raft: the other protocols have no leader")
+            Err("--leases requires --protocol multi or raft, because the other protocols have no leader")
         } else if self.start == Start::Join && !protocol.has_leader() {
-            Err("--join works only with --protocol multi or raft: the members of the other protocols cannot change")
+            Err("--join requires --protocol multi or raft, because the other protocols don't support membership \
+                 changes")
         } else if is_custom && !protocol.has_log() {
-            Err("--protocol cas and epaxos work only with the key-value store: use a protocol with a log")
+            Err("--protocol cas and epaxos support only the key-value store\n\
+                 help: use a protocol with a log, such as multi")
         } else if is_custom && self.record.is_some() {
-            Err("--record works only with the key-value store")
+            Err("--record supports only the key-value store")
         } else {
             Ok(())
         }
@@ -219,7 +237,7 @@ impl Config {
 }
 
 fn address_of(id: NodeId, text: &str) -> Result<Address, String> {
-    text.parse().map_err(|why| format!("invalid address of {id}: {why}"))
+    text.parse().map_err(|why| format!("invalid address for {id}: {why}"))
 }
 
 fn valid(id: NodeId) -> Result<NodeId, String> {

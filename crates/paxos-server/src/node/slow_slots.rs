@@ -58,8 +58,9 @@ impl Witness for SlowSlots {
         if let Some(time) = state.warning(Instant::now(), *election) {
             warn!(
                 target: "paxos::apply", %node, machine, %slot, commands = state.commands, ms = time.as_millis() as u64,
-                "`apply` is slow, and the node sends no heartbeat or vote meanwhile. After {election:?}, this can cause an \
-                 election: do long work outside the state machine, or raise the election timeout"
+                "`apply` is slow, and the node can't send heartbeats or votes while it runs. If it takes longer than \
+                 {election:?}, it can trigger an election. Move slow work out of the state machine, or increase the \
+                 election timeout"
             );
         }
     }

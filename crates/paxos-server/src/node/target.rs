@@ -5,7 +5,22 @@ use std::path::{Path, PathBuf};
 use paxos_kv::{client, members::Configuration};
 use paxos_node::{Key, Tls};
 
-use crate::{cluster::DESCRIPTION, node::settings::Settings, options::args::quoted};
+use crate::{
+    cluster::DESCRIPTION,
+    node::settings::Settings,
+    options::{advice::Advice, args::quoted},
+};
+
+/// The advice for this node. Its commands go to the nodes of [`target`].
+pub(crate) fn advice<'a>(settings: &'a Settings, now: Option<&Configuration>) -> Advice<'a> {
+    Advice {
+        protocol: settings.protocol,
+        node: settings.id,
+        directory: &settings.data,
+        target: target(settings, now),
+        knows_peers: now.is_some() || settings.knows_peers(),
+    }
+}
 
 /// The options for the other nodes, or for those of `now`.
 pub(crate) fn target(settings: &Settings, now: Option<&Configuration>) -> String {

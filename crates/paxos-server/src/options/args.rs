@@ -65,7 +65,7 @@ pub fn node_id(text: &str) -> Result<NodeId, String> {
     let number =
         number.map_err(|_| format!("invalid node {text:?}: expected a number such as 1, or a name such as n1"))?;
     NodeId::try_from(number)
-        .map_err(|error| format!("{error}. If a store has used up all IDs, restore a backup as a new cluster"))
+        .map_err(|error| format!("{error}. If a cluster has run out of IDs, restore a backup as a new cluster"))
 }
 
 /// Parses an element of a list that is separated by commas. Spaces around it do not matter. An element without text is
@@ -97,7 +97,7 @@ pub fn check_distinct<'a, A: Display + 'a>(
     let mut nodes = BTreeMap::new();
     for (node, address) in members {
         if let Some(other) = nodes.insert(address.to_string(), node) {
-            return Err(format!("{other} and {node} have the same address {address}: each node needs its own"));
+            return Err(format!("{other} and {node} have the same address {address}, but each node needs its own"));
         }
     }
     Ok(())

@@ -54,6 +54,8 @@ pub struct Config {
     pub(crate) record: Option<PathBuf>,
     pub(crate) delay: Duration,
     pub(crate) disk_faults: Option<DiskFaults>,
+    /// Whether this is `paxos node basic`. It has no store, so `protocol` does not apply.
+    pub(crate) is_single_decree: bool,
 }
 
 /// What an empty data directory means. A node that finds its data continues with it.
@@ -104,6 +106,7 @@ impl Config {
             record: None,
             delay: Duration::ZERO,
             disk_faults: None,
+            is_single_decree: false,
         }
     }
 
@@ -223,3 +226,7 @@ impl Config {
 
 /// `Duration::MAX` cannot be added to the current time.
 const YEAR: Duration = Duration::from_secs(365 * 24 * 3600);
+
+/// Where else `paxos node` takes these options from. An embedded node has no such sources, so it removes these words.
+pub(crate) const EXPECT_DATA_SOURCES: &str = " (or PAXOS_EXPECT_DATA, or `expect-data` in the --config file)";
+pub(crate) const DATA_SOURCES: &str = "--data, PAXOS_DATA, or `data` in the --config file";

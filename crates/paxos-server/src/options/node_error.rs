@@ -49,7 +49,7 @@ impl NodeError {
     }
 
     pub(crate) fn system(error: io::Error) -> Self {
-        Self::System(format!("cannot start a thread of the node: {error}"))
+        Self::System(format!("cannot start one of the node's threads: {error}"))
     }
 
     pub(crate) fn disk(error: anyhow::Error) -> Self {

@@ -58,8 +58,9 @@ impl Stopping {
             }
             requested.request(haste);
         };
-        on_request(with_stdin, request)
-            .context("this node needs a process of its own: inside another program, use `Replicated::start`")?;
+        on_request(with_stdin, request).context(
+            "this node must have its own process (to run a node inside another program, use `Replicated::start`)",
+        )?;
         Ok(stopping)
     }
 
@@ -93,7 +94,8 @@ impl Stopping {
 /// A node waits for its disk when it stops, and a disk can hang. To exit without it is as safe as a crash.
 fn exit_soon() {
     thread::sleep(LAST_MOMENT);
-    tracing::warn!(target: "paxos::node", "exits after a second signal, although the node has not stopped. Its disk may hang");
+    tracing::warn!(target: "paxos::node", "exiting after a second signal, although the node is still stopping. Its \
+                                           disk may be hanging");
     let _ = Log.flush(); // this never fails
     process::exit(0);
 }
@@ -102,7 +104,7 @@ fn exit_soon() {
 /// that started this one has ended, or has closed the pipe.
 pub(crate) fn on_request(with_stdin: bool, stop: impl Fn(Haste) + Clone + Send + 'static) -> anyhow::Result<()> {
     let signalled = stop.clone();
-    ctrlc::set_handler(move || signalled(Haste::HandOver)).context("cannot listen for signals")?;
+    ctrlc::set_handler(move || signalled(Haste::HandOver)).context("cannot install the signal handler")?;
     if with_stdin {
         thread::spawn(move || {
             let _ = io::copy(&mut io::stdin(), &mut io::sink()); // an error also counts as the end
@@ -130,10 +132,10 @@ pub(crate) fn at_a_panic_with(explain: Box<dyn Fn(&str) -> String + Send + Sync>
         let thread = thread::current();
         let place = panic.location().map(ToString::to_string).unwrap_or_default();
         if paxos_kv::is_panic_caught() {
-            tracing::error!(target: "paxos::node", "a request has panicked at {place}, and the node continues: {said}");
+            tracing::error!(target: "paxos::node", "a request panicked at {place}, but the node continues: {said}");
             return;
         }
-        let thread = thread.name().unwrap_or("without a name");
+        let thread = thread.name().unwrap_or("unnamed");
         let explained = explain(said);
         on_stderr(format_args!("thread {thread:?} panicked at {place}"));
         on_stderr(format_args!("error: {}", paxos_node::NodeError::Panicked(explained)));

@@ -69,7 +69,7 @@ fn targets(wanted: &str) -> String {
     let (of_spans, parts): (Vec<_>, Vec<_>) = parts.partition(|part| part.contains('['));
     if !of_spans.is_empty() {
         let ignored = of_spans.join(",");
-        on_stderr(format_args!("RUST_LOG: filters on spans are not supported and are ignored: {ignored}"));
+        on_stderr(format_args!("warning: ignoring {ignored} in RUST_LOG, because span filters are not supported"));
     }
     if parts.is_empty() { "error".to_owned() } else { parts.join(",") }
 }
@@ -89,7 +89,7 @@ pub fn is_screen(stream: &impl IsTerminal) -> bool {
 pub(crate) fn say_removed(node: paxos_process::NodeId, format: LogFormat) {
     crate::os::lines::on_stdout(match format {
         LogFormat::Text => {
-            format!("{node} was removed from the cluster, and has stopped. Its data is no longer needed")
+            format!("{node} was removed from the cluster and has stopped. Its data is no longer needed")
         }
         LogFormat::Json => serde_json::json!({ "removed": node.to_string() }).to_string(),
     });

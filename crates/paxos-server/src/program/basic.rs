@@ -13,6 +13,7 @@ use crate::{
     cluster::Cause,
     node::settings::Settings,
     options::{advice, args},
+    os::cause::MUST_STAY_DOWN,
     program::{
         flags::{Common, Flags},
         tools::command_line::{adapted_option, as_called, one_of},
@@ -37,7 +38,7 @@ pub(crate) struct Basic {
     /// Single-decree protocol to run. It must be the same on every node
     #[arg(long, default_value = "basic", value_parser = one_of(protocols()))]
     protocol: String,
-    /// The released spelling of --protocol fast
+    /// Older spelling of --protocol fast
     #[arg(long, hide = true, conflicts_with = "protocol")]
     fast: bool,
     /// How long to wait for a decision before retrying, picked at random from this range
@@ -73,12 +74,13 @@ impl Basic {
         }
         let mut flags = Flags::default();
         flags.common = common;
+        flags.is_single_decree = true;
         let prepare =
             |settings: &Settings, _: &_| settings.config.record.as_ref().map_or(Ok(None), |_| Err(NO_RECORD.into()));
         flags.run(None, prepare, |host, given| {
             let node = OneDecision { host, log_format: given.log_format, words, retry };
             let ended = enter(protocol, &Options::default(), node).expect("the catalogue has both protocols");
-            ended.map_err(|error| advice::if_old_copy(error, "the node must stay down permanently"))
+            ended.map_err(|error| advice::if_old_copy(error, &stay_down()))
         })
     }
 }
@@ -107,16 +109,16 @@ impl Visitor<Decree> for OneDecision {
         let is_new = !data.join("wal").exists();
         if is_new && KnownNodes::exist_in(data) {
             let data = data.display();
-            let problem = format!("{id} has lost its log: {data} has other files of {id}, but no log");
+            let problem = format!("{id} has lost its log: {data} contains the node's other files, but no log");
             host.owner.fails(Cause::NoRecovery);
-            return Err(NodeError::LostData(format!("{problem}. {MUST_STAY_DOWN}")));
+            return Err(NodeError::LostData(format!("{problem}\nnote: {}", stay_down())));
         }
         let identity = crate::identity(words, id, &settings.cluster, &settings.quorums);
         let (store, records) =
             Store::open(data, identity.clone()).map_err(|error| match NodeError::of_store(&error) {
                 NodeError::DamagedData(text) => {
                     host.owner.fails(Cause::NoRecovery);
-                    NodeError::DamagedData(format!("{text} {} the node must stay down permanently", advice::COPY))
+                    NodeError::DamagedData(advice::if_damaged(&text, &stay_down()))
                 }
                 error => error,
             })?;
@@ -140,7 +142,7 @@ impl Visitor<Decree> for OneDecision {
         match end.lost {
             Some(why) => {
                 host.owner.fails(Cause::NoRecovery);
-                Err(NodeError::LostData(format!("{why}. {MUST_STAY_DOWN}")))
+                Err(NodeError::LostData(format!("{why}\nnote: {}", stay_down())))
             }
             None => Ok(()),
         }
@@ -159,11 +161,15 @@ fn answers(request: &Request<Decree>, output: &Output<Decree>) -> bool {
 
 /// A recorded run contains each request as `Display` shows it, and `Display` shows only the beginning of a [`Decree`].
 /// So a replay of the run could propose another value.
-const NO_RECORD: &str = "a node of Basic Paxos does not record its run (--record, PAXOS_RECORD): its values can be \
-                         longer than a line of a recorded run. To record a run of the same protocol, use `paxos sim \
-                         basic --record FILE`. To record a node of the replicated store, use `paxos node --record \
-                         FILE`";
-const MUST_STAY_DOWN: &str = "It could vote again, and another value could be chosen, so it must stay down permanently";
+const NO_RECORD: &str = "a single-decree node can't record its run (--record, PAXOS_RECORD), because its values may \
+                         not fit on one line of a recording\n\
+                         help: to record a simulated run of Basic Paxos, use `paxos sim basic --record FILE`\n\
+                         help: to record a node of the replicated store, use `paxos node --record FILE`";
+/// The advice for a node without usable data.
+fn stay_down() -> String {
+    format!("the node {MUST_STAY_DOWN}, because it could vote again and a second value could be chosen")
+}
+
 /// The version of the records and messages of Basic Paxos. The number grows when they change. [`FAST`] is the same for
 /// Fast Paxos.
 pub(crate) const PROTOCOL: &str = "basic-paxos/1";

@@ -170,9 +170,12 @@ impl Node {
         start: Start,
     ) -> anyhow::Result<ExitCode> {
         let start = move |running, port: Port| {
-            anyhow::ensure!(port.tls.is_none(), "this program has no TLS for clients: leave out --cert-file");
+            anyhow::ensure!(
+                port.tls.is_none(),
+                "this program doesn't support TLS for clients\nhelp: remove --cert-file"
+            );
             let has_limit = port.retention().is_some_and(|retention| retention != Retention::All);
-            anyhow::ensure!(!has_limit, "this program does not take --auto-compaction-retention");
+            anyhow::ensure!(!has_limit, "this program doesn't support --auto-compaction-retention");
             start(running)
         };
         self.run_with(move |id, quorums, options, keep_history, _| make(id, quorums, options, keep_history), start)
@@ -228,17 +231,21 @@ impl Settings {
         let (scheme, address) = url.split_once("://").unwrap_or((scheme, &url));
         match address.parse::<Address>() {
             Ok(address) if ["http", "https"].contains(&scheme) => Ok(format!("{scheme}://{address}")),
-            _ => Err(format!("cannot advertise {url:?}: expected HOST:PORT, perhaps after http:// or https://")),
+            _ => {
+                Err(format!("cannot advertise {url:?}: expected HOST:PORT, optionally preceded by http:// or https://"))
+            }
         }
     }
 
     /// Checks the options that only such a node has. The error is for the user.
     fn client_address(&self, given: Option<NamedClients>, written: Option<&str>) -> Result<SocketAddr, Problem> {
         if self.protocol != Protocol::Multi {
-            return Err("the API of etcd is served only with Multi-Paxos: leave out --protocol".into());
+            return Err("the etcd API requires Multi-Paxos\nhelp: remove --protocol".into());
         }
         if self.id.0 == 0 {
-            return Err("clients of etcd take the ID 0 for a missing member: number the nodes from 1".into());
+            return Err("cannot use the node ID 0, which etcd clients interpret as a missing member\n\
+                        help: number the nodes from 1"
+                .into());
         }
         let written = written.map(str::parse).transpose();
         let written = written.map_err(|error| format!("invalid `clients` in the --config file: {error}"))?;
@@ -303,7 +310,7 @@ impl FromStr for NamedClients {
     fn from_str(text: &str) -> Result<Self, String> {
         let address: Address = text.strip_suffix('+').unwrap_or(text).parse()?;
         if address.port() == 0 {
-            return Err("clients must know the port, so it cannot be 0".into());
+            return Err("the port can't be 0, because clients need to know it".into());
         }
         Ok(Self { address, is_first: text.ends_with('+') })
     }

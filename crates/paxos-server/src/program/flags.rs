@@ -63,7 +63,7 @@ pub(crate) struct Flags {
          without it is connected, the leader contacts a quorum for each read"
     ))]
     leases: bool,
-    /// Maximum number of batches in progress. `paxos bench` sets it
+    /// Maximum number of batches in flight. Used by `paxos bench`
     #[arg(long, hide = true, value_parser = clap::value_parser!(u8).range(1..=64))]
     pipeline: Option<u8>,
     /// Serve metrics over HTTP at this address, in the Prometheus text format. The metrics are at /metrics, and /ready
@@ -88,6 +88,10 @@ pub(crate) struct Flags {
     /// can be lost
     #[arg(long, value_name = "FAULTS", value_parser = any_case::<DiskFaults>)]
     disk_faults: Option<DiskFaults>,
+
+    /// For `paxos node basic`.
+    #[arg(skip)]
+    pub(crate) is_single_decree: bool,
 }
 
 /// The options of every node: of a store, and of a single decision.
@@ -180,11 +184,15 @@ impl Flags {
             let name = |machine: Option<&str>| machine.unwrap_or("the key-value store").to_owned();
             let written = name(written.machine.as_deref());
             let own = name(machine);
-            let add = machine
-                .map(|machine| format!(". Is it a new file? Then add the line `machine = {}`", as_toml(machine)));
-            let add = add.or((written == "etcd/1").then(|| format!(": use `{} etcd node`", args::called())));
+            let add = machine.map(|machine| {
+                format!(
+                    "\nhelp: if you wrote this file for a new cluster, add the line `machine = {}`",
+                    as_toml(machine)
+                )
+            });
+            let add = add.or((written == "etcd/1").then(|| format!("\nhelp: use `{} etcd node`", args::called())));
             return Err(format!(
-                "the cluster in the --config file is for {written}, but this program is for {own}{}",
+                "the --config file describes a cluster for {written}, but this program runs {own}{}",
                 add.unwrap_or_default()
             )
             .into());
@@ -211,7 +219,9 @@ impl Flags {
                 NodeId::try_from(*number).map_err(|error| in_file("id", error))?
             }
             (None, Some(WrittenId::Name(name))) => args::node_id(name).map_err(|error| in_file("id", error))?,
-            (None, None) => return Err("no node number given: use --id, PAXOS_ID, or `id` in the --config file".into()),
+            (None, None) => {
+                return Err("no node ID specified\nhelp: use --id, PAXOS_ID, or `id` in the --config file".into());
+            }
         };
         let peers = members(common.peers.into_iter().flatten().collect(), &written.peers)?;
         let beside = self.config.as_deref().and_then(Path::parent).unwrap_or(Path::new(""));
@@ -251,6 +261,7 @@ impl Flags {
             record: common.record,
             delay: common.delay,
             disk_faults: self.disk_faults,
+            is_single_decree: self.is_single_decree,
             ..default
         })
     }
@@ -277,7 +288,7 @@ mod tests {
     use clap::Parser as _;
 
     use super::*;
-    use crate::cluster::LocalCluster;
+    use crate::{cluster::LocalCluster, node::settings::Settings};
 
     #[derive(clap::Parser)]
     struct Program {
@@ -302,5 +313,20 @@ mod tests {
         cluster.options.clear();
         cluster.store_options().unwrap();
         assert_eq!(used(&cluster), (false, false, None), "only the last `paxos cluster` counts");
+    }
+
+    #[test]
+    fn a_node_of_a_single_decision_does_not_get_the_advice_of_multi_paxos() {
+        let place = tempfile::tempdir().unwrap();
+        let data = place.path().to_str().unwrap();
+        for is_single_decree in [false, true] {
+            let words = ["node", "--id=1", "--peers=1=127.0.0.1:1,2=127.0.0.1:2", "--expect-data", "--data", data];
+            let flags = Flags { is_single_decree, ..Program::parse_from(words).flags };
+            let settings = Settings::of(flags.complete(None).unwrap().config, None).unwrap();
+            let error = settings.expect_data().unwrap_err().to_string();
+            assert_eq!(error.contains("if the data is lost, don't start"), is_single_decree, "{error}");
+            let advice = settings.evidence().explained("Agreement: two values");
+            assert_eq!(advice.contains("`paxos "), !is_single_decree, "{advice}");
+        }
     }
 }

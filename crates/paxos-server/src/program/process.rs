@@ -132,7 +132,7 @@ impl Owner for Program {
                     self.serve.as_ref().map(|serve| format!(" for nodes and at {} for clients", serve.listen));
                 let clients = clients.unwrap_or_default();
                 let log = log.display();
-                format!("{id} is ready at {address}{clients}, with its memory in {log}")
+                format!("{id} is ready at {address}{clients}, with its write-ahead log in {log}")
             }
             LogFormat::Json => {
                 json!({ "ready": id, "address": address, "records": records, "metrics": metrics }).to_string()

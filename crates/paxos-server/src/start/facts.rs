@@ -14,7 +14,7 @@ pub(super) fn options(settings: &Settings) -> Options {
     Options {
         node: settings.id,
         address: settings.own.to_string(),
-        knows_peers: settings.for_client().0.keys().any(|node| *node != settings.id),
+        knows_peers: settings.knows_peers(),
         first: settings.quorums,
         intent: settings.config.intent(),
         expects_data: settings.config.expect_data,

@@ -97,7 +97,7 @@ impl Host {
         let peers = peers.known(known.clone()).leases(leases).keep_file_limit(!self.owner.is_whole_process());
         let faults = settings.config.disk_faults.unwrap_or_default(); // by default, no fault ever happens
         if let Some(faults) = settings.config.disk_faults {
-            warn!(target: "paxos::node", node = %id, ?faults, "disk faults are injected, as requested");
+            warn!(target: "paxos::node", node = %id, ?faults, "injecting disk faults, as requested");
         }
         let node = Node::start_among(peers, config, process, records, Faulty::new(store, faults), observer)
             .map_err(|error| self.cannot_listen(listen, &error))?;

@@ -32,7 +32,8 @@ pub(super) struct LeaderClient {
 impl LeaderClient {
     pub(super) fn new(settings: &Settings, guide: Option<&Guide>) -> Result<Self, NodeError> {
         if let Some((peer, _)) = guide {
-            info!(target: "paxos::node", node = %settings.id, "{peer} reports other first members: starting as with --join");
+            info!(target: "paxos::node", node = %settings.id, "{peer} reports different initial members, so this \
+                                                               node is starting as if it had --join");
         }
         let settings = settings.with_guide(guide)?;
         let (mut nodes, config) = settings.for_client();
@@ -56,16 +57,16 @@ impl LeaderClient {
 
     /// Pauses before the next attempt. Each reason is logged once.
     pub(super) fn wait(&mut self, host: &Host, why: &Wait) -> Result<(), NodeError> {
-        let no_leader = |error: &str| format!("no leader answers: {error}. {OLD_PEERS}");
+        let no_leader = |error: &str| format!("no leader is responding: {error}. {OLD_PEERS}");
         let why = match why {
-            Wait::NotAMember => format!("it is not a member yet. Add it: `{}`", self.addition),
+            Wait::NotAMember => format!("it isn't a member yet. Add it with `{}`", self.addition),
             Wait::NoLeader(error) => no_leader(error),
             Wait::FormerLeader(node) => {
                 no_leader(&ChangeError::from(Error::NotDone(format!("{node} has lost its leadership"))).to_string())
             }
         };
         if !self.logged.contains(&why) && self.logged.len() < MAX_LOGGED_REASONS {
-            info!(target: "paxos::node", node = %host.settings.id, why, "has no data, and waits for the leader");
+            info!(target: "paxos::node", node = %host.settings.id, why, "has no data and is waiting for the leader");
             self.logged.push(why);
         }
         host.owner.waits();

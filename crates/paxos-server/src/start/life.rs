@@ -17,9 +17,9 @@ use tracing::warn;
 use crate::{
     NodeError,
     data::{marks, members_file::MembersFile},
-    node::target::target,
+    node::target::advice,
     node::{record, settings::Settings},
-    options::advice::{if_old_copy, without_data},
+    options::advice::if_old_copy,
     start::{
         facts, host::Host, leader::LeaderClient, log::OpenLog, refusal::refused, restore::restore, run::without_memory,
         scout::Scout,
@@ -91,7 +91,7 @@ impl Life {
             let (run, process) = loop {
                 match start(&self.options, &self.disk, &self.answers) {
                     Step::Found(run) | Step::Resume(run) | Step::Join(run) => break (run, make(node, run.first)),
-                    Step::Recover(run) => break (run, without_memory(node, make(node, run.first))),
+                    Step::Recover(run) => break (run, without_memory(&self.host.settings, make(node, run.first))),
                     Step::Refuse(refusal) => return Err(refused(&self.host, refusal)),
                     Step::Wait(why) => {
                         self.leader.as_mut().expect("a node waits only for the leader").wait(&self.host, &why)?;
@@ -177,7 +177,8 @@ impl Life {
         warn!(
             target: "paxos::node",
             node = %self.options.node, %why,
-            "starting again as a node that has lost its data. If the cluster is new, start all nodes without data"
+            "restarting as a node that has lost its data. If the cluster is meant to be new, start all nodes with \
+             empty directories"
         );
         self.answers.note_loss();
     }
@@ -185,7 +186,8 @@ impl Life {
     fn mark_second_cluster(&self, why: String) -> NodeError {
         let settings = &self.host.settings;
         if let Err(error) = marks::write(&settings.data, marks::SECOND_CLUSTER, &why) {
-            warn!(target: "paxos::node", node = %settings.id, %error, "the data directory cannot be marked as a second cluster");
+            warn!(target: "paxos::node", node = %settings.id, %error, "cannot mark the data directory as that of a \
+                                                                       second cluster");
         }
         refused(&self.host, Refusal::SecondCluster(why))
     }
@@ -197,6 +199,6 @@ impl Life {
         if matches!(error, NodeError::Listen(..)) && is_replaced(&self.options, ask) {
             return NodeError::Removed;
         }
-        if_old_copy(error, &without_data(settings.protocol, settings.id, &settings.data, &target(settings, None)))
+        if_old_copy(error, &advice(settings, None).without_data())
     }
 }

@@ -38,8 +38,8 @@ pub(crate) fn at(
                     info!(
                         target: "paxos::node",
                         %node, name = %own, %address,
-                        "on this machine, the name of the node belongs only to a loopback address, which other machines \
-                         cannot reach. So the node listens at all addresses. To choose one, use --listen"
+                        "listening on all addresses, because this node's host name resolves only to a loopback \
+                         address here, which other machines can't reach. To choose one address, use --listen"
                     );
                 }
                 return Some(address);
@@ -50,7 +50,8 @@ pub(crate) fn at(
             Err(error) if !is_reported => {
                 warn!(
                     target: "paxos::node",
-                    %node, %error, "waiting for its own address. To start without the name, use --listen"
+                    %node, %error, "waiting until this node's own host name can be resolved. To start without \
+                                    resolving it, use --listen"
                 );
                 is_reported = true;
                 waits();
@@ -69,8 +70,8 @@ pub(crate) fn check_own(node: NodeId, own: &Address) {
     if own.is_unspecified() {
         warn!(
             target: "paxos::node", %node,
-            "other machines cannot reach {node} at {own}. Give it its real address in --peers, as {}=HOST:{}. To listen at all \
-             addresses, add --listen {own}",
+            "other machines can't reach {node} at {own}. Specify its real address in --peers, as {}=HOST:{}. To \
+             listen on all addresses, add --listen {own}",
             node.0, own.port()
         );
     }

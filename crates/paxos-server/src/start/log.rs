@@ -6,9 +6,7 @@ use paxos_catalogue::StoreNode;
 use paxos_host::start::{Opened, data::Records};
 use paxos_node::{Beginning, KnownNodes, NodeData};
 
-use crate::{
-    NodeError, node::target::target, operator::readiness::last_write, options::advice::advised, start::host::Host,
-};
+use crate::{NodeError, node::target::advice, operator::readiness::last_write, start::host::Host};
 
 /// An open log, with the traces of earlier runs that this run will overwrite.
 pub(super) struct OpenLog<R: StoreNode> {
@@ -25,7 +23,7 @@ impl<R: StoreNode> OpenLog<R> {
         settings.expect_data()?; // a disk can go away while the node waits for peers or for a name server
         let last_write = last_write(&settings.data);
         let mut data = NodeData::open_with(&settings.data, settings.identity(), beginning, Self::begins_recovery)
-            .map_err(|error| advised(error, settings.protocol, settings.id, &settings.data, &target(settings, None)))
+            .map_err(|error| advice(settings, None).added_to(error))
             .inspect_err(|error| {
                 if let NodeError::DamagedData(_) = error {
                     host.has_lost_its_data();

@@ -8,11 +8,11 @@ use super::host::Host;
 use crate::{
     NodeError, Start,
     data::marks::SECOND_CLUSTER,
-    node::{settings::Settings, target::target},
-    options::{
-        advice::{forgotten, remembered, without_data},
-        identity::words_with,
+    node::{
+        settings::Settings,
+        target::{advice, target},
     },
+    options::identity::words_with,
 };
 
 pub(super) fn refused(host: &Host, refusal: Refusal) -> NodeError {
@@ -28,29 +28,38 @@ pub(super) fn refused(host: &Host, refusal: Refusal) -> NodeError {
         Refusal::Disagreement(message) => NodeError::Panicked(settings.evidence().explained(&message)),
         Refusal::SecondCluster(why) => LostData(second_cluster(settings, &why)),
         Refusal::DataExpected => settings.expect_data().err().unwrap_or_else(|| {
-            LostData(format!("the data in {} have appeared after the start of {id}: start it again", data.display()))
+            LostData(format!(
+                "the data in {} appeared only after {id} had started\nhelp: start the node again",
+                data.display()
+            ))
         }),
-        Refusal::NoData => LostData(forgotten(protocol, id, data, &target(settings, None), true)),
-        Refusal::NotNew(why) => LostData(format!("{}: {why}", remembered(protocol, id, &target(settings, None)))),
-        Refusal::LostVoter(now) => LostData(forgotten(protocol, id, data, &target(settings, Some(&now)), false)),
+        Refusal::NoData => LostData(advice(settings, None).forgotten(true)),
+        Refusal::NotNew(why) => LostData(advice(settings, None).remembered(&why)),
+        Refusal::LostVoter(now) => LostData(advice(settings, Some(&now)).forgotten(false)),
         Refusal::LostLearner(now) => LostData(format!(
-            "the learner {id} has lost its data: use `paxos members remove {} {}`, and add this node with a new ID",
+            "the learner {id} has lost its data\n\
+             help: remove it with `paxos members remove {} {}`, then add it again with a new ID",
             id.0,
             target(settings, Some(&now))
         )),
-        Refusal::FirstMember => Config(format!("{id} is one of the first members: start it without --join")),
+        Refusal::FirstMember => Config(format!(
+            "cannot join, because {id} is one of the cluster's initial members\nhelp: start it without --join"
+        )),
         Refusal::NoPeers => {
-            Config(format!("{id} has no data, and knows no other node: add a current member to --peers"))
+            Config(format!("{id} has no data and doesn't know any other node\nhelp: add a current member to --peers"))
         }
         Refusal::FixedMembers => Config(format!("cannot join: {}", Objection::Fixed)),
         Refusal::OtherProtocol(used) => {
             let own = words_with(protocol, settings.machine.as_deref());
-            Config(format!("the cluster uses {used:?}, but this node {own:?}: check --protocol"))
+            Config(format!(
+                "the cluster uses the protocol {used:?}, but this node uses {own:?}\nhelp: check --protocol"
+            ))
         }
         Refusal::OtherFirstMembers(peer, remedy) => Config(other_first_members(id, &peer, remedy)),
         Refusal::UsedLog(Sighting { node, address, .. }) => ForeignData(format!(
-            "the data in {} belong to a cluster with other first members than that of {node} at {address}. If {id} should \
-             be a part of that cluster, move the whole directory away, and start it with --join",
+            "the data in {} belongs to a cluster whose initial members differ from those of {node} at {address}\n\
+             help: if {id} should be in the same cluster as {node}, move the whole directory away and start it with \
+             --join",
             data.display()
         )),
     }
@@ -58,16 +67,18 @@ pub(super) fn refused(host: &Host, refusal: Refusal) -> NodeError {
 
 fn other_first_members(id: NodeId, Sighting { node, address, first, .. }: &Sighting, remedy: Remedy) -> String {
     let advice = match remedy {
-        Remedy::SameOptions => "give it these members in --peers, and the same --quorums",
+        Remedy::SameOptions => "start it with these members in --peers and the same --quorums",
         Remedy::NewId => {
-            "it needs an unused --id, because a voter cannot return without its data. Then start it with --join, and without \
-             --new-cluster"
+            "give it an unused --id, because a voter can't return without its data. Then start it with --join and \
+             without --new-cluster"
         }
-        Remedy::Join => "start it with --join, and without --new-cluster",
+        Remedy::Join => "start it with --join and without --new-cluster",
     };
     format!(
-        "{id} has no data, and {node} at {address} already runs a cluster with other first members: {} {first}. If {id} \
-         should be a part of this cluster, {advice}. Otherwise, correct the addresses in --peers",
+        "{id} has no data, and {node} at {address} is already running a cluster with different initial members and \
+         quorums: {} {first}\n\
+         help: if {id} should be part of that cluster, {advice}\n\
+         help: otherwise, correct the addresses in --peers",
         first.members()
     )
 }
@@ -78,13 +89,15 @@ fn second_cluster(settings: &Settings, why: &str) -> String {
         _ => ("--new-cluster", "--peers, and start it with --join"),
     };
     let advice = if settings.protocol.recalls() {
-        format!("move the whole directory away, add a current member to {joining}, and without {founding}")
+        format!("move the whole directory away, add a current member to {joining} and without {founding}")
     } else {
-        without_data(settings.protocol, settings.id, &settings.data, &target(settings, None))
+        advice(settings, None).without_data()
     };
     format!(
-        "{why}. It stops, because it may now run a second cluster. Writes that it has accepted are only in {}. If it has \
-         lost its disk, {advice}. If you want a separate cluster, remove {}, and take {founding} out of its options",
+        "{why}. The node won't run, because it may have started a second cluster\n\
+         note: any writes that it has accepted exist only in {}\n\
+         help: if it has lost its disk, {advice}\n\
+         help: if you want a separate cluster, remove {} and take {founding} out of the node's options",
         settings.data.display(),
         settings.data.join(SECOND_CLUSTER).display()
     )

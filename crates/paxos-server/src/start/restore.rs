@@ -17,16 +17,17 @@ pub(super) fn restore(settings: &Settings) -> Result<(), NodeError> {
         let data = settings.data.display();
         let problem = match backup {
             Ok(backup) if backup.seed().contradicts(&settings.data) => {
-                format!("the data in {data} do not come from {name}")
+                format!("the data in {data} wasn't restored from {name}")
             }
             Ok(_) => return Ok(()),
             // The operator may have removed the file since the first start.
             Err(BackupError::Read(_, error)) if error.kind() == ErrorKind::NotFound => return Ok(()),
-            Err(error) => format!("cannot check whether the data in {data} come from {name}: {error}"),
+            Err(error) => format!("cannot check whether the data in {data} was restored from {name}: {error}"),
         };
         return Err(NodeError::ForeignData(format!(
-            "{problem}. To restore this backup, use an empty directory. To continue with the data, start the node as a \
-                 member"
+            "{problem}\n\
+             help: to restore this backup, use an empty directory. To keep the existing data, start the node with \
+             `Start::Member`"
         )));
     }
     let restored = backup.and_then(|backup| match &backup.summary().machine {

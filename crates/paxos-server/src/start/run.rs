@@ -14,7 +14,6 @@ use paxos_host::start::{End, Run};
 use paxos_kv::{AfterSlot, members::Configuration};
 use paxos_messages::{Timed as _, Timeouts};
 use paxos_node::{Durations, KnownNodes, Leases, NodeData, known_nodes};
-use paxos_process::NodeId;
 use tracing::warn;
 
 use crate::{
@@ -24,6 +23,7 @@ use crate::{
         answers::Responder, event_log::EventLog, membership::Membership, monitor::Monitor, programs::ProgramSurvey,
         reactions::Reactions, record::Recording, recovery::Recovery, settings::Settings, slow_slots::SlowSlots,
     },
+    options::advice::while_recovering,
     start::{
         companions::Companions,
         host::{Host, Hosted},
@@ -41,7 +41,7 @@ impl Host {
         listen: SocketAddr,
     ) -> Result<End, NodeError> {
         let settings = &self.settings;
-        assert_eq!(settings.quorums, run.first, "the log and the process have the same first members");
+        assert_eq!(settings.quorums, run.first, "the log and the process have the same initial members");
         let OpenLog { data: NodeData { store, records, .. }, last_write, was_connected } = log;
         // This comes first. A founder that fails before it has this file is no longer new at its next start.
         let known = known(settings, &run)?;
@@ -53,7 +53,8 @@ impl Host {
         }
         let recovery = Recovery::after::<R>(&records);
         if recovery.goes_on() {
-            warn!(target: "paxos::node", node = %settings.id, "still without votes, until all other nodes have answered");
+            let outlook = while_recovering(settings.knows_peers());
+            warn!(target: "paxos::node", node = %settings.id, "this node is still recovering lost data: {outlook}");
         }
         let leases = leases(settings, was_connected)?;
         let reactions = Reactions {
@@ -93,13 +94,9 @@ impl Host {
 }
 
 /// Returns a service that does not vote before all other nodes have answered.
-pub(super) fn without_memory<R: StoreNode>(node: NodeId, service: R) -> R {
-    warn!(
-        target: "paxos::node",
-        %node,
-        "the data is lost: this node does not vote until all other nodes have answered. If this is the first start of a \
-         new cluster, stop all nodes, and start them with --new-cluster"
-    );
+pub(super) fn without_memory<R: StoreNode>(settings: &Settings, service: R) -> R {
+    let (node, outlook) = (settings.id, while_recovering(settings.knows_peers()));
+    warn!(target: "paxos::node", %node, "assuming that this node has lost its data: {outlook}");
     service.without_memory(RandomState::new().hash_one(node)).expect("only a protocol with a recovery rule recovers")
 }
 

@@ -88,10 +88,12 @@ impl Scout {
                     continue;
                 }
                 let round = self.round(&roster, 0 < status.applied.0);
+                let knows_peers = 0 < round.asked;
                 match watch.judge(&Round { met: known.as_ref().map(KnownNodes::met).unwrap_or_default(), ..round }) {
                     Verdict::Continue => {}
                     Verdict::Warn(why) => {
-                        warn!(target: "paxos::node", node = %self.node, "finds no leader. {}", self.advice(&why));
+                        let advice = self.advice(&why, knows_peers);
+                        warn!(target: "paxos::node", node = %self.node, "cannot find a leader. {advice}");
                     }
                     Verdict::Removed => roster.change([], NodeSet::only(self.node)),
                     Verdict::Contradiction(peer) => {
@@ -149,21 +151,23 @@ impl Scout {
         }))
     }
 
-    fn advice(&self, warning: &Warning) -> String {
+    fn advice(&self, warning: &Warning, knows_peers: bool) -> String {
         let cause = |rejection: &Rejection| match rejection {
-            Rejection::Connection(address, why) => format!("The node at {address} runs, but refuses this one: {why}. "),
+            Rejection::Connection(address, why) => {
+                format!("The node at {address} is running but rejects this one: {why}. ")
+            }
             Rejection::Protocol(node, address, protocol) => {
-                format!("{node} at {address} runs, but uses {protocol:?}, and this node {:?}. ", self.protocol)
+                format!("{node} at {address} uses the protocol {protocol:?}, but this node uses {:?}. ", self.protocol)
             }
         };
         match warning {
             Warning::MayBeRemoved(node, address) => format!(
-                "{node} at {address} reports that {} was removed. If this is its cluster, stop this node permanently. \
-                 Otherwise, correct --peers",
+                "{node} at {address} reports that {} was removed. If {node} belongs to this node's cluster, stop \
+                 this node permanently. Otherwise, correct --peers",
                 self.node
             ),
             Warning::Peers { rejections, are_silent } => {
-                let start = if *are_silent { "Start the other nodes. " } else { "" };
+                let start = if *are_silent && knows_peers { "Start the other nodes. " } else { "" };
                 rejections.iter().map(cause).collect::<String>() + start + OLD_PEERS
             }
         }

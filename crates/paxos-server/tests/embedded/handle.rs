@@ -197,7 +197,7 @@ async fn errors_name_a_forgotten_new_cluster_and_their_advice_works() {
         for config in &configs[..running] {
             nodes.push(start(config.clone().start(how.clone()).deadline(Duration::from_millis(50))).await.unwrap());
         }
-        let cause = if how == Start::Member { "has found no data" } else { "knows no leader yet" };
+        let cause = if how == Start::Member { "has found no data" } else { "doesn't know of a leader yet" };
         let names_it =
             |error| matches!(error, Error::NotDone(why) if why.contains(cause) && why.contains("`Start::NewCluster`"));
         until(async || names_it(nodes[0].apply(1).await.unwrap_err())).await;

@@ -125,19 +125,19 @@ impl From<Dropped> for FollowError {
 impl fmt::Display for FollowError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::FallenBehind => {
-                f.write_str("the reader has fallen behind, and has missed commands: call `follow` again")
-            }
+            Self::FallenBehind => f.write_str("the reader has fallen behind and missed commands. Call `follow` again"),
             Self::Upgraded { version } => {
                 write!(
                     f,
-                    "the state was upgraded to version {version}: call `follow` to read it again, or `next` to continue"
+                    "the state was upgraded to version {version}. Call `follow` to read it again, or `next` to \
+                     continue"
                 )
             }
             Self::Undecodable(why) => {
                 write!(
                     f,
-                    "a command of an earlier version cannot be decoded: {why}. Each version must read all earlier commands"
+                    "cannot decode a command from an earlier version: {why}. Every version must be able to decode \
+                     all earlier commands"
                 )
             }
             Self::Ended(why) => why.fmt(f),

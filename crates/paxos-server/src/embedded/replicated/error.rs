@@ -57,13 +57,15 @@ impl From<ChangeError> for Error {
 impl fmt::Display for Error {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::NotDone(why) => write!(f, "not done: {why}"),
+            Self::NotDone(why) => write!(f, "the request was not executed: {why}"),
             Self::Unknown(why) => write!(f, "outcome unknown: {why}"),
             Self::Failed(failure) => failure.fmt(f),
-            Self::Outdated(outdated) => write!(f, "refused: {outdated}"),
-            Self::Refused(objection) => write!(f, "refused: {}", for_handle(&objection.to_string())),
-            Self::Panicked(message) => write!(f, "the read has panicked: {message}"),
-            Self::Encoding(why) => write!(f, "refused: {why}"),
+            Self::Outdated(outdated) => write!(f, "the command was rejected: {outdated}"),
+            Self::Refused(objection) => {
+                write!(f, "the membership change was rejected: {}", for_handle(&objection.to_string()))
+            }
+            Self::Panicked(message) => write!(f, "the read panicked: {message}"),
+            Self::Encoding(why) => write!(f, "the command was rejected: {why}"),
             Self::Ended(why) => why.fmt(f),
         }
     }

@@ -152,7 +152,7 @@ impl EmbeddedNode {
 
     /// Runs a request that changes nothing, until the deadline or the end of the node.
     pub(super) async fn reading<T>(&self, request: impl Future<Output = Result<T, Error>>) -> Result<T, Error> {
-        let late = |_| Error::NotDone(format!("{} has not answered within {:?}", self.id, self.deadline));
+        let late = |_| Error::NotDone(format!("{} didn't respond within {:?}", self.id, self.deadline));
         let request = async { timeout(self.deadline, request).await.map_err(late)? };
         select! {
             biased;
@@ -179,19 +179,24 @@ impl EmbeddedNode {
         let has_no_leader = self.has_leader && self.leader.borrow().is_none();
         let store = self.store.borrow();
         if waits {
-            Some("has not started yet: it waits for `add_member` or `replace_member`, or for its host name")
+            Some(
+                "hasn't started yet, because it is waiting for `add_member` or `replace_member`, or for its host \
+                 name to resolve",
+            )
         } else if store.recovery.goes_on() {
             Some(
-                "has found no data, so it votes only after all other nodes have answered. If this is the first start of a \
-                 new cluster, start all its nodes with `Start::NewCluster`",
+                "has found no data, so it can't vote unless it recovers from other nodes, all of which must reply. \
+                 If this is the first start of a new cluster, start all its nodes with `Start::NewCluster`",
             )
         } else if has_no_leader && store.applied == Slot(0) {
             Some(
-                "knows no leader yet: a new cluster needs a quorum of nodes that were started with `Start::NewCluster`",
+                "doesn't know of a leader yet. A new cluster needs a quorum of nodes that were started with \
+                 `Start::NewCluster`",
             )
         } else {
-            has_no_leader
-                .then_some("knows no leader: check that a quorum of nodes runs, and that they reach each other")
+            has_no_leader.then_some(
+                "doesn't know of a leader. Check that a quorum of nodes is running and that they can reach each other",
+            )
         }
     }
 
@@ -253,7 +258,7 @@ impl EmbeddedNode {
     }
 
     fn unanswered(&self) -> Error {
-        Error::NotDone(format!("{} is stopping, or is overloaded", self.id))
+        Error::NotDone(format!("{} is stopping or overloaded", self.id))
     }
 }
 

@@ -3,7 +3,10 @@
 //! Several crates write these texts, and cannot tell an embedded node from `paxos node`. Each flag has a counterpart
 //! with the same name, so one rule here replaces a second version of each text.
 
-use crate::NodeError;
+use crate::{
+    NodeError,
+    options::config::{DATA_SOURCES, EXPECT_DATA_SOURCES},
+};
 
 /// The error with the text of [`for_handle`]. The advice after a panic stays, because it is for the tools of an
 /// operator.
@@ -27,14 +30,14 @@ pub(super) fn node_error(mut error: NodeError) -> NodeError {
 pub(super) fn for_handle(text: &str) -> String {
     let text = PHRASES.iter().fold(text.to_owned(), |text, (phrase, other)| text.replace(phrase, other));
     let parts = text.split('`').enumerate().map(|(index, part)| match index % 2 {
-        0 => part.split(' ').map(word).collect::<Vec<_>>().join(" "),
+        0 => part.split_inclusive([' ', '\n']).map(word).collect::<String>(),
         _ => COMMANDS.iter().find(|(start, _)| part.starts_with(start)).map_or(part, |(_, method)| method).into(),
     });
     parts.collect::<Vec<_>>().join("`")
 }
 
 fn word(word: &str) -> String {
-    let flag = word.trim_end_matches(['.', ',', ':', ';', ')']);
+    let flag = word.trim_end_matches(['.', ',', ':', ';', ')', ' ', '\n']);
     let Some(name) = flag.strip_prefix("--").map(|name| name.replace('-', "_")) else { return word.into() };
     let is_in = |names: &str| names.split_whitespace().any(|it| it == name);
     let item = match name.as_str() {
@@ -53,10 +56,8 @@ const CONFIG: &str = "id data peers expect_data key protocol quorums listen metr
 const TLS: &str = "cert_file key_file trusted_ca_file peer_cert_file peer_key_file peer_trusted_ca_file \
     peer_cert_allowed_cn allow_plaintext";
 /// An embedded node reads neither the environment nor a file of options.
-const PHRASES: [(&str, &str); 2] = [
-    (" (or PAXOS_EXPECT_DATA, or `expect-data` in the --config file)", ""),
-    ("--data, PAXOS_DATA, or `data` in the --config file", "the second argument of `Config::new`"),
-];
+const PHRASES: [(&str, &str); 2] = [(EXPECT_DATA_SOURCES, ""), (DATA_SOURCES, "the second argument of `Config::new`")];
+
 /// The beginnings of quoted commands. The first one that matches counts.
 const COMMANDS: [(&str, &str); 6] = [
     ("paxos members remove", "Replicated::remove_member"),
@@ -84,6 +85,7 @@ mod tests {
                 "use `Replicated::move_member`, or `Config::listen`",
             ),
             ("/x/--data and `du --data`  --other", "/x/--data and `du --data`  --other"),
+            ("invalid --peers\nhelp: use --join", "invalid `Config::peers`\nhelp: use `Start::Join`"),
             ("a single ` in --data", "a single ` in --data"),
         ] {
             assert_eq!(for_handle(text), expected);

@@ -76,7 +76,9 @@ impl Compaction {
             }
         };
         if keep_history {
-            return Err("--keep-history contradicts --auto-compaction-retention: remove one, also from the files of the cluster".into());
+            return Err("cannot combine --keep-history with --auto-compaction-retention\n\
+                        help: remove one of them from both the command line and the cluster's configuration files"
+                .into());
         }
         Ok(Some(retention))
     }
@@ -100,7 +102,7 @@ mod tests {
         for (mode, text) in [(None, ""), (None, "-1"), (None, "soon"), (Some("revision"), "1h"), (Some("size"), "1")] {
             assert!(of(mode, text, false).unwrap_err().starts_with("invalid --auto-compaction-"), "{mode:?} {text}");
         }
-        assert!(of(None, "1h", true).unwrap_err().contains("contradicts"));
+        assert!(of(None, "1h", true).unwrap_err().contains("cannot combine"));
     }
 
     #[test]

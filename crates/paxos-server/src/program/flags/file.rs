@@ -130,7 +130,9 @@ pub(super) fn members(given: Vec<Member>, written: &BTreeMap<String, String>) ->
     let members =
         if given.is_empty() { in_table().collect() } else { Ok(given) }.map_err(|error| in_file("peers", error))?;
     if members.is_empty() {
-        return Err("no members given: use --peers, PAXOS_PEERS, or a table [peers] in the --config file".into());
+        return Err(
+            "no members specified\nhelp: use --peers, PAXOS_PEERS, or a [peers] table in the --config file".into()
+        );
     }
     Ok(members)
 }
@@ -184,7 +186,10 @@ mod tests {
             let of_client = paxos_kv::client::file::read(&file).err().unwrap().to_string();
             let of_cluster = format!("{:#}", LocalCluster::open(directory.path()).err().unwrap());
             for error in [of_node, of_client, of_cluster] {
-                assert!(error.contains(&format!("`{name}` is below")) && error.ends_with("above [peers]"), "{error}");
+                assert!(
+                    error.contains(&format!("`{name}` is in the [peers] section")) && error.ends_with("above [peers]"),
+                    "{error}"
+                );
             }
         }
     }
