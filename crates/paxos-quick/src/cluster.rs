@@ -14,7 +14,10 @@ use paxos_server::{
 };
 use serde_json::{Value, json};
 
-use crate::output::{called, invalid, quoted};
+use crate::{
+    checks::counted,
+    output::{called, invalid, quoted},
+};
 
 pub(crate) mod etcd;
 
@@ -103,7 +106,8 @@ impl Cluster {
         protocol.entry().allows(rule).map_err(invalid)?;
         let is_new = existing.is_none();
         if is_new {
-            rule.of(NodeSet::first(nodes)).map_err(|problem| invalid(format_args!("--quorums {rule}: {problem}")))?;
+            rule.of(NodeSet::first(nodes))
+                .map_err(|problem| invalid(format_args!("cannot use --quorums '{rule}': {problem}")))?;
             self.port.map_or(Ok(()), |port| LocalCluster::check_ports(nodes, port))?;
         }
         let tls = self.certificates(existing.as_ref()).map_err(invalid)?;
@@ -141,11 +145,11 @@ impl Cluster {
         }
         let killed: Vec<_> = unstopped.killed.iter().map(NodeId::to_string).collect();
         let text = if !unstopped.failed.is_empty() {
-            "No node runs any more, but some have failed. Check their logs before the next start."
+            "All nodes have stopped, but some of them failed. Check their logs before you start the cluster again."
         } else if killed.is_empty() {
             "All nodes have stopped."
         } else {
-            "All nodes have stopped. Some did not stop in time and were killed, but no data is lost."
+            "All nodes have stopped. Some did not stop in time and were killed, but no data was lost."
         };
         self.tell("stopped", json!({ "killed": killed }), text);
         Ok(ExitCode::SUCCESS)
@@ -157,7 +161,9 @@ impl Cluster {
         let key = existing.filter(|_| self.etcd.is_none()).and_then(|cluster| cluster.config().key);
         let written = key.as_ref().and_then(Key::tls).map(Tls::options);
         if written.is_some_and(|options| options.allow_plaintext) {
-            crate::output::on_stderr("warning: TLS is not required until you remove allow-plaintext from cluster.toml");
+            crate::output::on_stderr(
+                "warning: the nodes accept connections without TLS until you remove allow-plaintext from cluster.toml",
+            );
         }
         self.tls.read(written)
     }
@@ -173,12 +179,12 @@ impl Cluster {
         existing.map_or(Ok(()), |cluster| self.check_unchanged(cluster))?;
         let protocol = existing.map_or(self.protocol.unwrap_or_default(), |cluster| cluster.protocol);
         let conflict = if self.record.as_deref().is_some_and(|directory| directory.exists() && !directory.is_dir()) {
-            "--record needs a directory, but there is a file with this name"
+            "--record requires a directory, but this path is a file"
         } else if self.thrifty && protocol != Protocol::Multi {
-            "--thrifty works only with --protocol multi: the other protocols always ask all nodes"
+            "--thrifty requires --protocol multi, because the other protocols always contact all nodes"
         } else if self.leases && !protocol.has_leader() {
             &format!(
-                "--leases works only with --protocol {}: the others have no leader",
+                "--leases requires --protocol {}, because the other protocols have no leader",
                 protocols(Protocol::has_leader)
             )
         } else {
@@ -194,20 +200,27 @@ impl Cluster {
         let first = cluster.quorums().map_or(size, |first| first.members().len());
         let change = if cluster.machine.as_deref() != self.machine() {
             let start = match cluster.machine.as_deref() {
-                None => format!("is a key-value store: start it with `{} cluster`", called()),
-                Some(paxos_server::etcd::MACHINE) => format!("serves etcd's API: start it with `{} etcd`", called()),
-                Some(machine) => format!("is for {machine}: start it with its own program"),
+                None => format!("is a key-value store\nhelp: start it with `{} cluster`", called()),
+                Some(paxos_server::etcd::MACHINE) => {
+                    format!("serves the etcd API\nhelp: start it with `{} etcd`", called())
+                }
+                Some(machine) => format!("runs the state machine {machine}\nhelp: start it with its own program"),
             };
             format!("{start}, {other}")
         } else if self.nodes.is_some_and(|nodes| ![size, first].contains(&usize::from(nodes))) {
-            format!("has {size} nodes, and only `{} members` changes them: leave out --nodes, {other}", called())
+            let members = if protocol.has_leader() {
+                format!("\nhelp: to add or remove nodes, use `{} members` while the cluster is running", called())
+            } else {
+                format!("\nnote: {} doesn't support membership changes", protocol.title())
+            };
+            format!("already has {}\nhelp: omit --nodes, {other}{members}", counted(size, "node"))
         } else if self.protocol.is_some_and(|wanted| wanted != protocol) {
             let uses = format!("uses --protocol {}", protocol.name());
-            format!("{uses}, and other protocols cannot read its data: leave out --protocol, {other}")
+            format!("{uses}, and other protocols can't read its data\nhelp: omit --protocol, {other}")
         } else if self.quorums.is_some_and(|wanted| wanted != rule) {
-            format!("was created with the quorum rule `{rule}`: leave out --quorums, {other}")
+            format!("was created with the quorum rule `{rule}`\nhelp: omit --quorums, {other}")
         } else if self.port.is_some() {
-            "already has its ports: leave out --port, or change the addresses in cluster.toml".to_owned()
+            "already has its ports\nhelp: omit --port, or change the addresses in cluster.toml".to_owned()
         } else {
             return Ok(());
         };
@@ -218,11 +231,12 @@ impl Cluster {
         // A path that is not UTF-8 cannot be in JSON, so its other bytes are replaced.
         let (directory, protocol) = (cluster.directory.display().to_string(), cluster.protocol);
         let addresses: Vec<_> = cluster.members.values().map(SocketAddr::to_string).collect();
-        let kind = if is_new { "A new cluster" } else { "The cluster" };
+        let kind = if is_new { "a new cluster" } else { "the cluster" };
         let status = || format!("{} kv status --cluster {}", called(), quoted(&directory));
         let next = self.etcd.as_ref().map_or_else(status, |etcd| etcd.first_command(cluster));
-        let (count, title) = (addresses.len(), protocol.title());
-        let text = format!("{kind} of {count} nodes in {directory}, with {title}. Ctrl-C stops it.\nTry: {next}");
+        let (count, title) = (counted(addresses.len(), "node"), protocol.title());
+        let text =
+            format!("Starting {kind} of {count} in {directory}, using {title}. Press Ctrl-C to stop it.\nTry: {next}");
         let fields = json!({
             "directory": directory, "new": is_new, "protocol": protocol.name(), "addresses": addresses,
         });
@@ -235,7 +249,7 @@ impl Cluster {
             NodeEvent::Ready { node, records, metrics } => {
                 let (address, pid) = (cluster.members[node], supervisor.pid(*node).unwrap_or(0));
                 let replayed =
-                    if *records == 0 { "no records yet".into() } else { format!("{records} records replayed") };
+                    if *records == 0 { "no records yet".into() } else { counted(records, "record") + " replayed" };
                 let counters = metrics.map(|at| format!(", metrics at http://{at}/metrics")).unwrap_or_default();
                 let mut fields = json!({
                     "node": node.to_string(), "address": address, "pid": pid, "records": records, "metrics": metrics,
@@ -250,24 +264,19 @@ impl Cluster {
                 self.tell(
                     "removed",
                     json!({ "node": node.to_string() }),
-                    &format!("{node} was removed, and has stopped"),
+                    &format!("{node} was removed and has stopped"),
                 );
             }
             NodeEvent::Stopped(node) => {
-                let text = format!("{node} was stopped on purpose, and stays down");
+                let text = format!("{node} was stopped on request and won't be restarted");
                 self.tell("stopped on purpose", json!({ "node": node.to_string() }), &text);
             }
             NodeEvent::MustStayDown { node, why } if cluster.cause(*node) != Cause::NoRecovery => {
-                let text = format!("{node} has stopped, and is not restarted: {why}");
+                let text = format!("{node} has stopped and won't be restarted: {why}");
                 self.tell("stays away", json!({ "node": node.to_string(), "why": why }), &text);
             }
             NodeEvent::MustStayDown { node, why } => {
-                let text = format!(
-                    "{node} has lost its data, and {} has no recovery rule for such a node. {node} stays down \
-                     permanently. The other nodes continue as long as they are a majority{}",
-                    cluster.protocol.title(),
-                    if cluster.protocol.has_leader() { ". `members replace` replaces it" } else { "" }
-                );
+                let text = without_recovery(cluster, *node);
                 self.tell("stays away", json!({ "node": node.to_string(), "why": why }), &text);
             }
             NodeEvent::Failed { node, status, why, times } => {
@@ -275,17 +284,17 @@ impl Cluster {
                 let advice = (HOPELESS <= *times && cluster.cause(*node) == Cause::PortTaken).then(|| {
                     let (address, file) = (cluster.members[node], cluster.description());
                     format!(
-                        "another program uses {address}: end that program, or stop this cluster and change the address \
-                         of {node} in {}",
+                        "another program is using {address}. Stop that program, or stop this cluster and change the \
+                         address of {node} in {}",
                         file.display()
                     )
                 });
                 let colon = if why.is_empty() { "" } else { ": " };
                 let text = if *times < HOPELESS || why.is_empty() {
-                    format!("{node} has died ({status}){colon}{why}; it is restarted")
+                    format!("{node} has died ({status}) and will be restarted{colon}{why}")
                 } else if *times == HOPELESS {
                     let advice = advice.as_deref().unwrap_or(why);
-                    format!("{node} cannot start: {advice}. The cluster keeps trying, without more messages")
+                    format!("{node} keeps failing to start, and further attempts won't be reported: {advice}")
                 } else {
                     String::new()
                 };
@@ -306,6 +315,25 @@ impl Cluster {
         } else if !text.is_empty() {
             on_stdout(text);
         }
+    }
+}
+
+/// The report about a node that has lost its data, if the protocol has no recovery rule.
+fn without_recovery(cluster: &LocalCluster, node: NodeId) -> String {
+    let title = cluster.protocol.title();
+    let lost = format!("{node} has lost its data and must stay down permanently, because {title} can't recover it");
+    let available = "note: the cluster remains available as long as the other nodes form a quorum";
+    match (cluster.protocol.has_leader(), cluster.members.len()) {
+        (true, _) => format!(
+            "{lost}\n\
+             help: to replace it with a node that has a new ID, run `{} members replace {} NEW --cluster {}`. If too \
+             few members remain to form a quorum, restore a backup as a new cluster instead",
+            called(),
+            node.0,
+            quoted(&cluster.directory.display().to_string())
+        ),
+        (false, 1) => format!("{lost}\nhelp: it was the only member, so create a new cluster"),
+        (false, _) => format!("{lost}\n{available}"),
     }
 }
 

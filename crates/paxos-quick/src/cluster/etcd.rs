@@ -9,7 +9,7 @@ use std::{
     thread,
 };
 
-use anyhow::Context as _;
+use anyhow::{Context as _, anyhow};
 use paxos_process::{NodeId, NodeSet};
 use paxos_server::{
     IS_OPTIMISED,
@@ -39,8 +39,9 @@ impl Nodes {
         for address in
             nodes.iter().map(|node| self.address(node)).filter(|_| !existing.is_some_and(LocalCluster::is_running))
         {
-            let advice = "if an etcd runs there, stop it. Or choose other ports with --port";
-            TcpListener::bind(address).with_context(|| format!("cannot serve clients at {address}: {advice}"))?;
+            let advice = "if etcd is running there, stop it, or choose other ports with --port";
+            TcpListener::bind(address)
+                .map_err(|error| anyhow!("cannot serve clients at {address}: {error}\nhelp: {advice}"))?;
         }
         if self.code.is_linked() { Ok(None) } else { program(self.is_optimised).map(Some) }
     }
@@ -90,7 +91,7 @@ impl EtcdCode {
         let (program, arguments) = (program(IS_OPTIMISED)?, env::args_os().skip(words_before));
         let Some(backup) = consumed else { return whole::replace_with(&program, arguments) };
         // A temporary file would leave the unencrypted backup on a disk.
-        let (reader, mut writer) = io::pipe().context("cannot pass the backup on")?;
+        let (reader, mut writer) = io::pipe().context("cannot pass the backup to paxos-etcd")?;
         thread::spawn(move || writer.write_all(&backup)); // after an error, the reader finds a wrong checksum
         let mut command = Command::new(program);
         command.args(arguments).env(PASSED_ON, "1").stdin(reader);
@@ -112,5 +113,8 @@ fn program(is_optimised: bool) -> anyhow::Result<PathBuf> {
         return Ok(beside);
     }
     let built = whole::build(if is_optimised { &whole::FAST_ETCD } else { &whole::ETCD });
-    built.context("the nodes need the program paxos-etcd, which `cargo install --path crates/paxos-etcd` installs")
+    built.context(
+        "this command needs the paxos-etcd program, which you can install with `cargo install --path \
+         crates/paxos-etcd`",
+    )
 }
