@@ -50,7 +50,12 @@ impl<V: fmt::Display + FromStr> Commands<V> {
     pub fn text() -> Self {
         Self::new(
             |command| command.to_string().parse().ok(),
-            |change| change.to_string().parse().unwrap_or_else(|_| panic!("no command has the text `{change}`")),
+            |change| {
+                change
+                    .to_string()
+                    .parse()
+                    .unwrap_or_else(|_| panic!("cannot parse the membership change `{change}` as a command"))
+            },
         )
     }
 }

@@ -1,6 +1,10 @@
 //! The reasons against a change of members.
 
-use alloc::string::String;
+use alloc::{
+    format,
+    string::{String, ToString},
+    vec::Vec,
+};
 use core::fmt;
 
 use paxos_process::{NodeId, NodeSet};
@@ -84,42 +88,49 @@ impl Objection {
     }
 }
 
+// Logs and other errors quote these texts, so each stays on one line.
 impl fmt::Display for Objection {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Fixed => f.write_str("only the members of a log with a leader can change: use Multi-Paxos or Raft"),
-            Self::Outdated => f.write_str("the members have changed in the meantime: repeat the request"),
-            Self::InProgress => f.write_str("the last change is not complete: wait until its old voters may stop"),
-            Self::Used(node) => write!(f, "{node} was removed, and an ID is never used again: choose a new one"),
-            Self::Window(window) => write!(f, "this log has a window of {window} slots: a change must name the same"),
-            Self::Unknown(node) => write!(f, "{node} is not a member: check its ID"),
+            Self::Fixed => f.write_str("membership changes require a leader-based log (Multi-Paxos or Raft)"),
+            Self::Outdated => f.write_str("the membership has changed in the meantime. Try again"),
+            Self::InProgress => {
+                f.write_str("the previous membership change is still in progress. Wait for it to finish")
+            }
+            Self::Used(node) => write!(f, "{node} was removed, and IDs are never reused. Choose a new ID"),
+            Self::Window(window) => write!(f, "the change must specify the same window as the log, which is {window}"),
+            Self::Unknown(node) => write!(f, "{node} is not a member. Check its ID"),
             Self::Address(node, address) => {
-                write!(f, "{node} is already a member at {address}: a new node needs its own ID and its own address")
+                write!(f, "{node} is already a member at {address}, and a new node needs its own ID and address")
             }
             Self::InvalidAddress(text) => {
-                write!(f, "invalid address {text:?}: expected the HOST:PORT at which other nodes reach the node")
+                write!(f, "invalid address {text:?}: expected the HOST:PORT at which other nodes can reach the node")
             }
-            Self::LastVoter(node) => write!(f, "{node} is the last voter: add another one first"),
-            Self::Quorums(why) => write!(f, "the quorums do not fit the new voters: {why}"),
-            Self::Behind(node) => write!(f, "{node} has not caught up: check that it runs, and wait"),
+            Self::LastVoter(node) => write!(f, "{node} is the last voter. Add another one first"),
+            Self::Quorums(why) => write!(f, "the quorum system doesn't work for the new voters: {why}"),
+            Self::Behind(node) => {
+                write!(f, "{node} has not caught up. Check that it is running, and give it more time")
+            }
             Self::NoQuorum(nodes) => write!(
                 f,
-                "the new voters would have no quorum, because {nodes} do not answer or are far behind: start or replace \
-                 these nodes first, or wait until they have caught up"
+                "the new voters would have no quorum, because the leader can't count on {} (not responding or far \
+                 behind). Start or replace these nodes first, or wait until they have caught up",
+                list(*nodes)
             ),
             Self::NoElection(nodes) => write!(
                 f,
-                "a change needs an election, and with these quorums no leader is elected without {nodes}: start these nodes \
-                 first"
+                "the change requires an election, and with these quorums no leader can be elected without {}. Start \
+                 these nodes first",
+                list(*nodes)
             ),
             Self::Unreachable { from, to, address, why, found } => {
                 write!(f, "{from} cannot reach {to} at {address}: {why}. ")?;
                 match found {
-                    Some(found) => write!(f, "{to} answers at {found}: use `paxos members move {}={found}`", to.0),
+                    Some(found) => write!(f, "{to} responds at {found}, so run `paxos members move {}={found}`", to.0),
                     None => write!(
                         f,
-                        "Check the network between them, and their logs. If {to} has another address, use `paxos members \
-                         move {}=HOST:PORT`",
+                        "Check their logs and the network between them. If {to} has a different address, run `paxos \
+                         members move {}=HOST:PORT`",
                         to.0
                     ),
                 }
@@ -129,27 +140,35 @@ impl fmt::Display for Objection {
             }
             Self::NotStartedAt(node, address) => write!(
                 f,
-                "{node} would have only outdated addresses: first restart it with {}={address} in its --peers. If it must listen \
-                 elsewhere, add --listen",
+                "after this change, {node} would have only outdated addresses in its options, so first restart it with \
+                 {}={address} in its --peers. If it must listen on a different address, add --listen",
                 node.0
             ),
             Self::Votes(node) => {
-                write!(
-                    f,
-                    "{node} is a voter, or was added to become one: a learner needs its own ID and its own address"
-                )
+                write!(f, "{node} is a voter or was added to become one, and a learner needs its own ID and address")
             }
             Self::NoIdLeft => write!(
                 f,
-                "all {} IDs are used up, because an ID is never used again. A new cluster has all IDs: stop the clients, save \
-                 the store with `paxos backup store.backup`, and create the cluster with `paxos restore store.backup --cluster \
+                "all {} node IDs are used up, because IDs are never reused. To get them back, move to a new cluster: \
+                 stop the clients, run `paxos backup store.backup`, and then run `paxos restore store.backup --cluster \
                  restored`",
                 NodeId::LIMIT
             ),
-            Self::Version(nodes) => {
-                write!(f, "{nodes} may run a version that cannot change members: update and start these nodes first")
-            }
+            Self::Version(nodes) => write!(
+                f,
+                "{} may be running a version that doesn't support membership changes. Upgrade and start these nodes \
+                 first",
+                list(*nodes)
+            ),
         }
+    }
+}
+
+/// A text such as `n1, n2 and n3`.
+fn list(nodes: NodeSet) -> String {
+    match &nodes.iter().map(|node| node.to_string()).collect::<Vec<_>>()[..] {
+        [others @ .., last] if !others.is_empty() => format!("{} and {last}", others.join(", ")),
+        names => names.concat(),
     }
 }
 

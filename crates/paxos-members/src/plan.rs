@@ -203,7 +203,7 @@ impl Goal {
             (Some(last), ..) if voters.is_empty() => Err(Objection::LastVoter(last)),
             // Weights belong to the voters in the order of their IDs, so other voters would get the weights in silence.
             (_, None, Rule::Weighted(..)) if voters != now.members() => {
-                Err(Objection::Quorums("give the weights of the new voters".into()))
+                Err(Objection::Quorums("their weights must be specified".into()))
             }
             (_, rule, same) => rule.unwrap_or(same).of(voters).map_err(|why| Objection::Quorums(why.to_string())),
         }

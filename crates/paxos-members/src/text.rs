@@ -63,7 +63,7 @@ impl FromStr for Members {
 
     fn from_str(text: &str) -> Result<Self, String> {
         let expected = "`members 1: n1 n2 n4, learners n5, quorums majority, window 64, n5 at host:7005`";
-        members(text).ok_or_else(|| format!("invalid members {text:?}: expected a text such as {expected}"))
+        members(text).ok_or_else(|| format!("invalid members {text:?}: expected something like {expected}"))
     }
 }
 
