@@ -360,8 +360,8 @@ impl Client {
 /// Why a request has no result.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Error {
-    /// The operation was not executed, and never will be. The text gives the reason, such as the last problem before
-    /// the deadline.
+    /// The operation was not executed, and never will be. The text gives the reason, such as what happened at each
+    /// node before the deadline.
     NotDone(String),
     /// It is unknown whether the operation was executed, or will be. The text gives the reason.
     Unknown(String),
@@ -372,14 +372,14 @@ pub enum Error {
 
 impl Error {
     fn mismatch() -> Self {
-        Self::Unknown("the answer does not match the request".into())
+        Self::Unknown("the response does not match the request".into())
     }
 }
 
 impl fmt::Display for Error {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::NotDone(why) => write!(f, "not done: {why}"),
+            Self::NotDone(why) => write!(f, "the request was not executed: {why}"),
             Self::Unknown(why) => write!(f, "outcome unknown: {why}"),
             Self::Failed(failure) => failure.fmt(f),
         }

@@ -342,17 +342,21 @@ impl fmt::Display for Failure {
         match self {
             Self::KeyTooLong => write!(f, "the key is too long: expected at most {MAX_KEY} bytes"),
             Self::ValueTooLong => write!(f, "the value is too long: expected at most {MAX_VALUE} bytes"),
-            Self::SessionExpired => f.write_str("session expired: outcome unknown"),
-            Self::Acknowledged => f.write_str("already acknowledged by the client: the answer is no longer stored"),
+            Self::SessionExpired => {
+                f.write_str("the session has expired, so an earlier attempt may have been executed")
+            }
+            Self::Acknowledged => {
+                f.write_str("the client has already acknowledged this command, so its response is no longer stored")
+            }
             Self::TooManyUnderWay => f.write_str("the session has too many operations in progress"),
             Self::Unreadable => f.write_str(
-                "the nodes do not know this command: the cluster is for another application, or its program is older. \
-                 If it is a query, it may have panicked: see the log of the node. Also check that its type can be \
-                 encoded and decoded without the names of its fields",
+                "the nodes don't recognise this request: the cluster may belong to another application or run an older \
+                 program. If the request is a query, it may have panicked, so check the node's log. Also check that \
+                 its type can be encoded and decoded without field names",
             ),
             Self::StoreFull => write!(f, "the store is full: the limit is {} MiB of keys and values", MAX_STORE >> 20),
             Self::NoRanges => f.write_str(
-                "this store cannot read ranges, because it does not sort its keys: read the keys one by one",
+                "this store cannot read ranges because it doesn't keep its keys sorted. Read the keys one at a time",
             ),
         }
     }

@@ -122,6 +122,8 @@ pub mod history;
 
 mod hash;
 mod wire;
+#[cfg(any(feature = "client", feature = "custom"))]
+mod wording;
 
 pub use ask::{Ask, Output, Reply, Request};
 pub use batch::{Batch, Commands, MAX_COMMAND};

@@ -128,7 +128,7 @@ impl<K: Ord + Clone, V: Clone> Map<K, V> {
             let chunk = self.chunks.pop_first().map_or_else(Arc::default, |(_, chunk)| chunk);
             self.chunks.insert(key.clone(), chunk);
         }
-        let (_, chunk) = self.chunk(&key).expect("the first chunk begins at this key or before it");
+        let (_, chunk) = self.chunk(&key).expect("the first chunk starts at or before this key");
         let chunk = Arc::make_mut(chunk);
         let former = chunk.insert(key, value);
         if LARGEST < chunk.len() {

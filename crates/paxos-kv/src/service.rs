@@ -119,7 +119,7 @@ impl<R: Log, S: State> Service<R, S> {
 
     const fn with(replica: R, state: S, part: S::Part, options: Options) -> Self {
         let can_propose = 0 < options.pipeline && 0 < options.batch_commands;
-        assert!(can_propose, "the pipeline and the batch need room for at least one command");
+        assert!(can_propose, "the pipeline and the batch must each have room for at least one command");
         Self {
             replica,
             report: None,

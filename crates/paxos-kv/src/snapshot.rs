@@ -254,7 +254,7 @@ impl fmt::Display for RestoreError {
         match self {
             Self::NoSnapshot => f.write_str("not a snapshot of a replicated state"),
             Self::Version(version) => {
-                write!(f, "the snapshot has version {version}, but this program reads version {VERSION}")
+                write!(f, "the snapshot has format version {version}, but this program reads version {VERSION}")
             }
             Self::Short => f.write_str("the snapshot is incomplete"),
             Self::Damaged => f.write_str("the snapshot is damaged: its hash does not match its content"),
@@ -263,7 +263,9 @@ impl fmt::Display for RestoreError {
             Self::Entries => {
                 f.write_str("the entries in the snapshot are invalid: too few, too long, or in the wrong order")
             }
-            Self::Long(bytes) => write!(f, "the snapshot has {bytes} more bytes after its end"),
+            Self::Long(bytes) => {
+                write!(f, "the snapshot is followed by {bytes} extra byte{}", if *bytes == 1 { "" } else { "s" })
+            }
         }
     }
 }

@@ -193,7 +193,7 @@ impl State for Store {
         let mut reader = Reader::new(&snapshot.as_slice()[rest.clone()]);
         let stop = reader.left().saturating_sub(piece);
         while stop < reader.left() {
-            let (key, value) = entry(snapshot, rest.end, &mut reader).expect("this node has written the snapshot");
+            let (key, value) = entry(snapshot, rest.end, &mut reader).expect("this node wrote the snapshot");
             // Values that were changed since then keep their own memory.
             if let Some(cell) = self.entries.get_mut(key).filter(|cell| cell.value == value) {
                 cell.value = value;

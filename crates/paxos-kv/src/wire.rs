@@ -85,7 +85,7 @@ pub(crate) fn put_u64(out: &mut Vec<u8>, number: u64) {
 ///
 /// If the key has 64 KiB or more. The caller must check its length before.
 pub(crate) fn put_key(out: &mut Vec<u8>, key: &[u8]) {
-    let length = u16::try_from(key.len()).expect("the length of a key is checked before");
+    let length = u16::try_from(key.len()).expect("the key's length has already been checked");
     out.extend_from_slice(&length.to_le_bytes());
     out.extend_from_slice(key);
 }
@@ -96,7 +96,7 @@ pub(crate) fn put_key(out: &mut Vec<u8>, key: &[u8]) {
 ///
 /// If there are 4 GiB or more. The caller must check the length before.
 pub(crate) fn put_bytes(out: &mut Vec<u8>, bytes: &[u8]) {
-    let length = u32::try_from(bytes.len()).expect("the length of a value is checked before");
+    let length = u32::try_from(bytes.len()).expect("the value's length has already been checked");
     out.extend_from_slice(&length.to_le_bytes());
     out.extend_from_slice(bytes);
 }

@@ -118,7 +118,7 @@ impl Egalitarian {
     /// If a limit is 0.
     #[must_use]
     pub fn pipelining(self, pipeline: usize, batch: usize) -> Self {
-        assert!(0 < batch, "a command needs room for at least one operation");
+        assert!(0 < batch, "the batch size must be at least 1");
         Self { replica: self.replica.pipelining(pipeline), pipeline: Pipeline::new(pipeline, batch), ..self }
     }
 
@@ -141,7 +141,7 @@ impl Egalitarian {
     /// If `room` is 0, because no write could ever be finished, or more than the default of 1,024.
     #[must_use]
     pub fn remembering(self, room: usize) -> Self {
-        assert!((1..=ROOM).contains(&room), "a key must store 1 to {ROOM} answers");
+        assert!((1..=ROOM).contains(&room), "a key must store between 1 and {ROOM} responses");
         Self { room: room as u32, ..self }
     }
 

@@ -49,7 +49,7 @@ impl Registers {
     /// If `room` is 0, because no write could ever be finished.
     #[must_use]
     pub fn remembering(self, room: usize) -> Self {
-        assert!(0 < room, "a register must store at least one answer");
+        assert!(0 < room, "a register must store at least one response");
         Self { room, ..self }
     }
 

@@ -113,7 +113,9 @@ impl Client {
             // The new version may have taken effect since the refusal.
             Ok(None) if 1 < M::VERSION => send().await.map(Ok),
             // `Failed` would say that a repetition is useless, but the nodes may only need an update.
-            Err(Error::NotDone(why)) => Err(Error::NotDone(format!("it was refused, and the cause is unknown: {why}"))),
+            Err(Error::NotDone(why)) => {
+                Err(Error::NotDone(format!("it was rejected, and the attempt to find out why failed: {why}")))
+            }
             Ok(None) | Err(_) => Err(REFUSED),
         }
     }
@@ -177,9 +179,9 @@ fn not_done(outdated: Outdated) -> Error {
 fn decoded<A: DeserializeOwned>(found: Found) -> Result<A, Error> {
     match found {
         Found::Value(Some(answer)) => decode(answer.as_slice()).map_err(|error| {
-            Error::Unknown(format!("the request was executed, but its answer cannot be decoded: {error}. {NO_NAMES}"))
+            Error::Unknown(format!("the request was executed, but its response cannot be decoded: {error}. {NO_NAMES}"))
         }),
-        Found::Value(None) => Err(Error::Unknown("the answer is longer than 256 KiB, or cannot be encoded".into())),
+        Found::Value(None) => Err(Error::Unknown("the response is longer than 256 KiB or cannot be encoded".into())),
         Found::Page(_) => Err(Error::mismatch()),
     }
 }

@@ -56,12 +56,12 @@ pub fn read(file: &Path) -> io::Result<(BTreeMap<NodeId, Address>, Config)> {
     for (name, address) in &peers {
         let number = name.strip_prefix(['n', 'N']).unwrap_or(name).parse::<u8>().ok();
         let id = number.and_then(|number| NodeId::try_from(number).ok());
-        let id = id.ok_or_else(|| wrong(format!("invalid node number {name:?}: expected a number such as 1")))?;
+        let id = id.ok_or_else(|| wrong(format!("invalid node ID {name:?}: expected a number such as 1")))?;
         nodes.insert(id, address.parse::<Address>().map_err(|why| wrong(format!("{id}: {why}")))?);
         resolved.extend(address.trim().parse().map(|address| (id, address)));
     }
     if nodes.is_empty() {
-        return Err(wrong("it names no nodes in [peers]".into()));
+        return Err(wrong("[peers] doesn't list any nodes".into()));
     }
     let key = key.map(|key| Key::read(file.with_file_name(key))).transpose().map_err(io::Error::other)?;
     // A client can replace these certificates by its own, and may have no permission to read them.
@@ -76,7 +76,8 @@ pub fn check_peers(text: &str) -> Result<(), String> {
     let Ok(Names { peers }) = toml::from_str(text) else { return Ok(()) };
     match peers.keys().find(|name| !name.contains(|letter: char| letter.is_ascii_digit())) {
         Some(name) => Err(format!(
-            "`{name}` is below [peers], where each line is a node with a number such as 1. If it is an option, move it above [peers]"
+            "`{name}` is in the [peers] section, where each key must be a node ID such as 1. If it is an option, move \
+             it above [peers]"
         )),
         None => Ok(()),
     }

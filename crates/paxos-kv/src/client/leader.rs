@@ -30,7 +30,7 @@ use super::{
     runtime::Runtime,
     survey::Limits,
 };
-use crate::{Ask, Reply};
+use crate::{Ask, Command, Reply};
 
 /// The nodes, the connections to them, and the node to ask first.
 pub(super) struct Leader {
@@ -169,7 +169,11 @@ impl Leader {
             if !failed.is_busy {
                 self.search().on_failure(node, failed.leader, self.connections.nodes());
             }
-            refusals.note(node, failed.cause, &failed.why);
+            if failed.may_be_done && matches!(ask, Ask::Execute(Command::Do { .. })) {
+                refusals.may_have_reached(node);
+            }
+            let is_cut_short = deadline <= Instant::now() && begin.elapsed() < LONGEST;
+            refusals.note(node, failed.cause, failed.why, is_cut_short);
             // Ask a named leader without a pause. But two nodes can name each other, so the number of redirects is
             // limited.
             if failed.leader.is_some_and(|leader| leader != node) && redirects < self.connections.nodes().len() {
@@ -180,7 +184,7 @@ impl Leader {
             }
             redirects = 0;
             if deadline <= Instant::now() + pause || refusals.are_final(self.connections.nodes()) {
-                let why = refusals.explain(node, &failed.why);
+                let why = refusals.explain(self.connections.nodes());
                 return Err(if may_be_done { Error::Unknown(why) } else { Error::NotDone(why) });
             }
             sleep(jitter(pause)).await;
@@ -220,7 +224,7 @@ impl Leader {
         let link = match &self.own {
             Some(own) if own.node == node => {
                 let link = (own.find)().map(|send| Link::Own(send, self.era()));
-                link.ok_or_else(|| ClientError::Unsent("the node does not run".into()).into())
+                link.ok_or_else(|| ClientError::Unsent("the node is not running".into()).into())
             }
             Some(own) => own.runtime.enter(self.connections.get(node, limits)).await.map(remote),
             None => self.connections.get(node, limits).await.map(remote),
@@ -288,9 +292,12 @@ impl Leader {
             is_busy: false,
         };
         match answer {
-            Reply::NotLeader { leader } => Err(FailedAttempt { leader, ..failed("not the leader", false) }),
-            Reply::Busy => Err(FailedAttempt { is_busy: true, ..failed("busy", false) }),
-            Reply::Unknown => Err(failed("lost its leadership", true)),
+            Reply::NotLeader { leader } => {
+                Err(FailedAttempt { leader, cause: Cause::NotLeader(leader), ..failed("not the leader", false) })
+            }
+            Reply::Busy => Err(FailedAttempt { is_busy: true, ..failed("the node is busy", false) }),
+            // Usually it has lost its leadership, but stores without a leader send this reply too.
+            Reply::Unknown => Err(failed("the node could not confirm the outcome", true)),
             Reply::Done(_)
             | Reply::Found(_)
             | Reply::Status(_)

@@ -35,7 +35,7 @@ impl Link {
         match self {
             Self::Remote(connection, _) => connection.ask(ask).await,
             Self::Own(send, _) => match send(ask.clone()) {
-                Ok(reply) => reply.await.map_err(|_| ClientError::Dismissed("it has stopped, or is overloaded".into())),
+                Ok(reply) => reply.await.map_err(|_| ClientError::Dismissed("it has stopped or is overloaded".into())),
                 Err(AskError::Busy) => Err(ClientError::Busy),
                 Err(error) => Err(ClientError::Unsent(error.to_string())),
             },

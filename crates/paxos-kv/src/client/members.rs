@@ -195,7 +195,7 @@ impl From<Error> for ChangeError {
 impl fmt::Display for ChangeError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Refused(objection) => write!(f, "refused: {objection}"),
+            Self::Refused(objection) => write!(f, "the request was rejected: {objection}"),
             Self::Unanswered(error) => error.fmt(f),
         }
     }

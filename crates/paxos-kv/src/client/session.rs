@@ -108,7 +108,8 @@ impl Session {
 
     async fn open(&self, leader: &Arc<Leader>, deadline: Instant) -> Result<(), Error> {
         let opening = timeout_at(deadline, self.opening.lock()).await;
-        let _opening = opening.map_err(|_| Error::NotDone("the session was not opened in time".into()))?;
+        let _opening =
+            opening.map_err(|_| Error::NotDone("timed out while waiting for a session to be opened".into()))?;
         if self.lock().open.is_some() {
             return Ok(()); // another caller has opened it
         }
@@ -127,7 +128,7 @@ impl Session {
                 self.change(|state| state.open = Some(((answered.link.era(), session), window)));
                 Ok(())
             }
-            _ => Err(Error::NotDone("the answer does not match the request".into())),
+            _ => Err(Error::NotDone("the response does not match the request".into())),
         }
     }
 }

@@ -37,7 +37,7 @@ impl Client {
         if let Ok(slot) = self.applied(node, link, Instant::now() + self.0.deadline).await {
             return Ok(slot);
         }
-        let unknown = |_| Error::Unknown("the command was executed, but no leader has reported its slot".into());
+        let unknown = |_| Error::Unknown("the command was executed, but no leader reported its slot".into());
         let slot = self.current_slot().await.map_err(unknown)?;
         if link.era() == self.0.leader.era() { Ok(slot) } else { Err(Error::Unknown(REPLACED.into())) }
     }
@@ -49,7 +49,7 @@ impl Client {
         let link = leader.link_to(node, deadline).await?;
         while Slot(0) < slot && self.applied(node, &link, deadline).await? < slot {
             if deadline <= Instant::now() + PAUSE {
-                return Err(Error::NotDone(format!("{node} has not reached {slot} in time")));
+                return Err(Error::NotDone(format!("{node} did not reach {slot} in time")));
             }
             sleep(PAUSE).await;
         }

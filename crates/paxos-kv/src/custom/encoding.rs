@@ -22,12 +22,13 @@ pub fn encoding_mistake<T: Serialize + DeserializeOwned>(value: &T) -> Option<St
         Err(EncodeError::TooLong) => return None,
         Err(error) => error.to_string(),
     };
-    Some(format!("this value of `{}` cannot be encoded and decoded again: {why}. {NO_NAMES}", type_name::<T>()))
+    Some(format!("this `{}` value cannot be encoded and decoded again: {why}. {NO_NAMES}", type_name::<T>()))
 }
 
 /// The usual reason why a value cannot be decoded.
-pub(crate) const NO_NAMES: &str = "The encoding has no names of fields, so use no `skip_serializing_if`, `flatten`, `tag`, \
-    `untagged` or `serde_json::Value`. JSON can be sent in a `String`";
+pub(crate) const NO_NAMES: &str = "The encoding doesn't include field names, so it doesn't support \
+                                   `skip_serializing_if`, `flatten`, `tag`, `untagged` or `serde_json::Value`. You can \
+                                   send JSON in a `String`";
 
 impl<'a> Execution<'a> {
     /// If a [`StateMachine`] has executed a command: this command and its answer, in the format of `paxos-codec`. An
@@ -60,7 +61,7 @@ pub(super) fn name<M: StateMachine>() -> u64 {
 pub(super) fn decoded<M: StateMachine, T: DeserializeOwned>(bytes: &[u8]) -> Result<T, DecodeError> {
     match decode::<(u64, T)>(bytes)? {
         (sent, value) if sent == name::<M>() => Ok(value),
-        _ => Err(DecodeError::Malformed("it is for another state machine".into())),
+        _ => Err(DecodeError::Malformed("it is meant for a different state machine".into())),
     }
 }
 
@@ -81,7 +82,7 @@ pub(super) fn encoded(value: &impl Serialize) -> Result<Bytes, Failure> {
 /// If this node cannot read the command. The node that has proposed it could, so it has a newer program.
 pub(super) fn chosen<M: StateMachine>(command: &[u8]) -> M::Command {
     decoded::<M, _>(command).unwrap_or_else(|error| {
-        panic!("cannot read a command of {}: {error}. Start this node with the newest program", type_name::<M>())
+        panic!("cannot decode a command for {}: {error}. Start this node with the newest program", type_name::<M>())
     })
 }
 

@@ -55,12 +55,12 @@ impl Layout {
                 match new.get(index) {
                     None => must_grow.then(|| format!("`{name}` was removed")),
                     Some(other) if has_moved(old, new, index) => {
-                        Some(format!("`{}` is in the place of `{name}`", other.name))
+                        Some(format!("`{}` has taken the place of `{name}`", other.name))
                     }
                     Some(new) => variant.layout.conflict(&new.layout, must_grow).map(|it| format!("in `{name}`, {it}")),
                 }
             }),
-            _ => Some("a field has another type".into()),
+            _ => Some("a field's type has changed".into()),
         })
     }
 
@@ -150,9 +150,9 @@ mod tests {
     fn only_new_names_and_variants_at_the_end_are_no_conflict() {
         let (old, appended) = (Layout::of::<Nested<Old>>(), Layout::of::<Nested<Appended>>());
         let check = |new: Layout, text: &str| assert_eq!(old.conflict(&new, false).unwrap(), text);
-        check(Layout::of::<Nested<Inserted>>(), "`Refund` is in the place of `Pay`");
+        check(Layout::of::<Nested<Inserted>>(), "`Refund` has taken the place of `Pay`");
         check(Layout::of::<Nested<Tree>>(), "in `Pay`, a field was added or removed");
-        check(Layout::of::<Nested<u32>>(), "a field has another type");
+        check(Layout::of::<Nested<u32>>(), "a field's type has changed");
         assert_eq!((old.conflict(&appended, true), appended.conflict(&old, false)), (None, None));
         assert_eq!(appended.conflict(&old, true).unwrap(), "`Refund` was removed");
     }

@@ -76,5 +76,5 @@ impl Types {
 }
 
 const APPEND: &str = "Leave the existing variants as they are, and add new ones at the end of the enum";
-pub(super) const RAISE: &str =
-    "To change a state, keep the old type, raise VERSION in the new one, and implement `StateMachine::upgrade`";
+pub(super) const RAISE: &str = "To change the state type, keep the old type, raise VERSION in the new one, and \
+                                implement `StateMachine::upgrade`";

@@ -79,7 +79,10 @@ impl<M: StateMachine> Parts<M> {
         // Endless parts need not repeat themselves, for example if they are numbered.
         let is_far_too_long = before / LONGEST < out.len() / LONGEST && length(&self.whole) < out.len() / 2;
         if is_far_too_long || self.earlier.as_ref() == Some(&part) {
-            refuse::<M>("has parts without an end", "Let `part` continue after `after`, and return `None` at the end");
+            refuse::<M>(
+                "produces an endless sequence of parts",
+                "Make `part` continue after `after`, and return `None` at the end",
+            );
         }
         self.count += 1;
         if self.count.is_power_of_two() {
@@ -101,7 +104,7 @@ pub(super) fn join_parts<M: StateMachine>(reader: &mut Reader<'_>) -> Result<M, 
     let next = |reader: &mut Reader<'_>| {
         decode_long::<M>(reader.part().ok_or("a part is incomplete")?).map_err(|error| {
             format!(
-                "{} cannot be decoded: {error}. Start the node with the types that have written the snapshot. {RAISE}",
+                "{} cannot be decoded: {error}. Start the node with the types that wrote the snapshot. {RAISE}",
                 type_name::<M>()
             )
         })
@@ -142,17 +145,17 @@ fn read_back<M: StateMachine>(part: &[u8]) -> M {
 
 fn refuse<M>(problem: impl Display, remedy: impl Display) -> ! {
     panic!(
-        "{} {problem}. {remedy}. This snapshot has not replaced the log: start the corrected program with the same data. \
-         If you have changed a type, first delete the file `programs` in the data directory",
+        "{} {problem}. {remedy}. This snapshot has not replaced the log, so you can start the fixed program with the \
+         same data. If you have changed a type, first delete the file `programs` in the data directory",
         type_name::<M>()
     )
 }
 
-const DIFFERS: &str = "is not the same after it was saved and restored";
-const ALL_FIELDS: &str = "Save all its fields: do not use #[serde(skip)]. If an earlier snapshot exists, a skipped field \
-                          must stay skipped: leave it out of `==`, or rebuild it when the state is decoded";
-const ALL_PARTS: &str = "Put each field that is not divided into the first `part`, and let `join` add all later parts";
-const NO_NAMES: &str = "Snapshots contain no names of fields, so remove the serde attributes `tag`, `untagged`, `flatten` \
-                        and `skip_serializing_if`, and types such as `serde_json::Value`";
+const DIFFERS: &str = "is different after being saved and restored";
+const ALL_FIELDS: &str = "Save all its fields, and don't use #[serde(skip)]. If an earlier snapshot exists, a skipped \
+                          field must stay skipped: leave it out of `==`, or rebuild it when the state is decoded";
+const ALL_PARTS: &str = "Put every field that isn't split up in the first `part`, and make `join` add all later parts";
+const NO_NAMES: &str = "Snapshots don't contain field names, so remove the serde attributes `tag`, `untagged`, \
+                        `flatten` and `skip_serializing_if`, and types such as `serde_json::Value`";
 /// A replica ignores a longer snapshot, and keeps its log.
 const LONGEST: usize = 1 << 30;

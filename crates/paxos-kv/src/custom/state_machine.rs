@@ -152,6 +152,6 @@ pub trait StateMachine: Value + Default + Serialize + DeserializeOwned + Send + 
 
     /// Adds the next part to the parts before it, so that the result is the whole state.
     fn join(&mut self, _part: Self) {
-        panic!("{} has the method `part`, so it also needs `join`", type_name::<Self>())
+        panic!("{} implements `part`, so it must also implement `join`", type_name::<Self>())
     }
 }

@@ -93,16 +93,17 @@ pub struct Outdated {
 
 impl fmt::Display for Outdated {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { nodes, in_effect, wanted } = self;
+        let Self { in_effect, wanted, .. } = self;
+        let nodes = crate::wording::list(self.nodes);
         if in_effect < wanted {
-            write!(f, "version {in_effect} is in effect, and does not know this request: ")?;
-            write!(f, "run version {wanted} on {nodes}, or remove them from the cluster")
+            write!(f, "version {in_effect} is in effect and doesn't support this request. ")?;
+            write!(f, "Run version {wanted} on {nodes}, or remove these nodes from the cluster")
         } else {
             write!(
                 f,
-                "{nodes} cannot read this command, because the commands have changed within version {in_effect}: "
+                "{nodes} cannot read this command, because the commands have changed within version {in_effect}. "
             )?;
-            f.write_str("update these nodes first, and raise VERSION when you change the commands")
+            f.write_str("Upgrade these nodes first, and raise VERSION whenever you change the commands")
         }
     }
 }

@@ -63,7 +63,7 @@ impl<M: RefUnwindSafe> RefUnwindSafe for Versioned<M> {}
 impl<M: StateMachine> Versioned<M> {
     /// The default state of this version.
     pub(super) fn begin(version: u32) -> Self {
-        const { assert!(0 < M::VERSION, "the first VERSION is 1") };
+        const { assert!(0 < M::VERSION, "VERSION must be at least 1") };
         let mut earlier = M::upgrade().0.filter(|_| version < M::VERSION);
         earlier.iter_mut().for_each(|earlier| earlier.begin(version));
         Self { version, newest: M::default(), earlier }
@@ -93,9 +93,10 @@ impl<M: StateMachine> Versioned<M> {
             let remedy = if own < version {
                 "Start this node with the newest program"
             } else {
-                "Keep the type of each version since then, and convert it in `StateMachine::upgrade` of the next one"
+                "Keep the type of every version since then, and convert each one in the next version's \
+                 `StateMachine::upgrade`"
             };
-            format!("the data has version {version} of {name}, but this program has version {own}. {remedy}")
+            format!("the data was written by version {version} of {name}, but this program has version {own}. {remedy}")
         })
     }
 

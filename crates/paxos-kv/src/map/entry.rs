@@ -152,4 +152,4 @@ impl<'a, K: Ord + Clone, V: Clone> OccupiedEntry<'a, K, V> {
     }
 }
 
-const OCCUPIED: &str = "the map has the key of an occupied entry";
+const OCCUPIED: &str = "an occupied entry's key is in the map";

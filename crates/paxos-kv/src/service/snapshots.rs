@@ -12,8 +12,8 @@ impl<R: Log, S: State> Service<R, S> {
     /// If the snapshot is damaged or does not end at `upto`. With a wrong state, this node would give wrong answers.
     pub(super) fn restore(&mut self, upto: Slot, state: &Bytes, out: &mut EffectsOf<Self>) {
         let machine = Machine::restore_or_explain(state)
-            .unwrap_or_else(|error| panic!("cannot restore the snapshot to {upto}: {error}"));
-        assert!(machine.applied() == upto, "the snapshot to {upto} contains a state to {}", machine.applied());
+            .unwrap_or_else(|error| panic!("cannot restore the snapshot up to {upto}: {error}"));
+        assert!(machine.applied() == upto, "the snapshot up to {upto} contains the state up to {}", machine.applied());
         self.machine = machine;
         (self.since_snapshot, self.writing, self.sharing) = (0, None, None);
         self.compact_after = self.next_after(state);

@@ -249,7 +249,7 @@ impl StateMachine for Forgetful {
 }
 
 #[test]
-#[should_panic(expected = "Forgetful is not the same after it was saved and restored")]
+#[should_panic(expected = "Forgetful is different after being saved and restored")]
 fn a_node_stops_before_it_saves_incomplete_parts() {
     let mut machine = Machine::with(Custom::<Forgetful>::default());
     let add = |number| without_session(Custom::<Forgetful>::operation(&number).unwrap());

@@ -105,13 +105,13 @@ fn only_a_snapshot_that_restores_the_state_reaches_the_log() {
     };
     for has_parts in [false, true] {
         check(None, has_parts, &[]);
-        check(Some(Mistake::Skip), has_parts, &["is not the same", "serde(skip)"]);
+        check(Some(Mistake::Skip), has_parts, &["is different after", "serde(skip)"]);
         check(Some(Mistake::Tag), has_parts, &["AnyNotSupported", "`tag`"]);
     }
-    check(Some(Mistake::PartForgets), true, &["is not the same", "first `part`"]);
-    check(Some(Mistake::JoinReplaces), true, &["is not the same", "`join`"]);
-    check(Some(Mistake::JoinChanges), true, &["is not the same", "`join`"]);
-    check(Some(Mistake::PartsBeginAgain), true, &["without an end", "`None`"]);
+    check(Some(Mistake::PartForgets), true, &["is different after", "first `part`"]);
+    check(Some(Mistake::JoinReplaces), true, &["is different after", "`join`"]);
+    check(Some(Mistake::JoinChanges), true, &["is different after", "`join`"]);
+    check(Some(Mistake::PartsBeginAgain), true, &["endless sequence of parts", "`None`"]);
 }
 
 #[test]

@@ -324,7 +324,7 @@ fn a_snapshot_can_be_requested_before_the_log_has_grown() {
 }
 
 #[test]
-#[should_panic(expected = "cannot restore the snapshot to s9: not a snapshot")]
+#[should_panic(expected = "cannot restore the snapshot up to s9: not a snapshot")]
 fn a_node_stops_if_a_snapshot_is_damaged() {
     TestNode::new(Options::default()).emit(Output::Installed { upto: Slot(9), state: bytes("nonsense") });
 }

@@ -148,7 +148,7 @@ fn a_new_log_needs_no_earlier_versions() {
 }
 
 #[test]
-#[should_panic(expected = "the data has version 1 of notes, but this program has version 3. Keep the type")]
+#[should_panic(expected = "the data was written by version 1 of notes, but this program has version 3. Keep the type")]
 fn an_old_log_needs_its_version() {
     add(&mut leader::<Custom<OnlyThird>>());
 }
