@@ -9,7 +9,7 @@ use std::{
 
 use anyhow::{Context, bail};
 use paxos_messages::single::{Output, Request};
-use paxos_node::{Address, ClientError, Key};
+use paxos_node::{Address, ClientError, Key, Mismatch};
 use paxos_server::{Decree, args, tls::ClientFlags};
 use paxos_text::{MAX_TEXT, read};
 use serde_json::json;
@@ -89,13 +89,18 @@ impl Propose {
         let text = if self.value == "-" { from_stdin()? } else { self.value };
         let value: Decree = text.try_into().map_err(invalid)?;
         let unknown = format!(
-            "the outcome is unknown: your value may be chosen now or later. To see the chosen value, use `{} learn`",
+            "the outcome is unknown\nnote: your value may have been chosen, or may still be chosen later\n\
+             help: to find out which value was chosen, use `{} learn`",
             output::called()
         );
         output::may_change_cluster();
         let chosen = match self.asking.ask(&self.to, &Request::Propose(value.clone()), &unknown)? {
             Output::Learned(chosen) => chosen,
-            other => bail!(output::failed(format!("unexpected answer {other}: {unknown}"), true, self.asking.json)),
+            other => bail!(output::failed(
+                format!("the node sent the unexpected response `{other}`, so {unknown}"),
+                true,
+                self.asking.json
+            )),
         };
         let ours = chosen == value;
         let whose = if ours {
@@ -111,13 +116,13 @@ impl Propose {
 
 impl Learn {
     pub(crate) fn run(self) -> anyhow::Result<ExitCode> {
-        let unknown = "it is unknown whether a value is chosen. Check that a majority of the nodes is running";
+        let unknown = "it is unknown whether a value has been chosen";
         let (fields, text) = match self.asking.ask(&self.from, &Request::Learn, unknown)? {
             Output::Learned(chosen) => (json!({ "chosen": chosen }), format!("chosen: {}", chosen.as_str())),
             Output::NothingChosen { below } => {
                 let text = format!(
-                    "Nothing is chosen yet: no value was chosen in a ballot below {below}, and none can be chosen \
-                     there now."
+                    "Nothing is chosen yet: no value was chosen in any ballot below {below}, and those ballots can no \
+                     longer choose one."
                 );
                 (json!({ "chosen": null, "below": below.to_string() }), text)
             }
@@ -128,8 +133,8 @@ impl Learn {
 }
 
 impl Asking {
-    /// Sends a request and waits for the answer. If the request may have had an effect, the error message ends with the
-    /// text in `unknown`.
+    /// Sends a request and waits for the answer. If the request may have had an effect, the error includes the text in
+    /// `unknown`.
     ///
     /// # Errors
     ///
@@ -139,17 +144,33 @@ impl Asking {
         let key = self.key.as_ref().map(Key::read).transpose().map_err(|error| failed(error.to_string(), false))?;
         let key = self.tls.added_to(key).map_err(|error| failed(error.to_string(), false))?;
         let deadline = Instant::now() + self.timeout;
-        let store = format!("If this is a node of a store, use `{} kv`", output::called());
-        let mut client = node
-            .reach(deadline, |address, until| Asker::connect(address, &self.cluster, key.as_ref(), until))
-            .map_err(|error| failed(format!("the request was not sent to {node}: {error}. {store}"), false))?;
+        let store = format!("\nhelp: if this node belongs to a key-value store, use `{} kv`", output::called());
+        let connected =
+            node.reach(deadline, |address, until| Asker::connect(address, &self.cluster, key.as_ref(), until));
+        let mut client = connected.map_err(|error| {
+            let help = match &error {
+                ClientError::Unreachable(_) | ClientError::TimedOut => format!(
+                    "\nhelp: check that a node is running at this address; `{} node basic --help` shows how to start \
+                     one",
+                    output::called()
+                ),
+                _ if error.mismatch() == Some(Mismatch::Name) => {
+                    format!("\nhelp: specify the cluster's name with --name{store}")
+                }
+                _ => store.clone(),
+            };
+            failed(format!("the request was not sent to {node}: {error}{help}"), false)
+        })?;
+        let id = client.node();
         client.ask(request, deadline).map_err(|error| match error {
             ClientError::TimedOut => {
-                failed(format!("no answer from {} in {:?}: {unknown}", client.node(), self.timeout), true)
+                let help =
+                    format!("help: check that enough nodes for a quorum are running and that {id} can reach them");
+                failed(format!("{id} did not respond within {:?}, so {unknown}\n{help}", self.timeout), true)
             }
-            ClientError::Dismissed(_) => failed(format!("{error}. {store}. Otherwise, {unknown}"), true),
-            error if error.is_unknown() => failed(format!("{error}: {unknown}"), true),
-            error => failed(error.to_string(), false),
+            ClientError::Dismissed(_) => failed(format!("{id}: {error}, so {unknown}{store}"), true),
+            error if error.is_unknown() => failed(format!("{id}: {error}, so {unknown}"), true),
+            error => failed(format!("the request was not executed: {id}: {error}"), false),
         })
     }
 }

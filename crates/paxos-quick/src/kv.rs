@@ -34,7 +34,7 @@ mod status;
 
 mod load;
 
-pub(crate) use paxos_server::tools::target::{Named, Target, client};
+pub(crate) use paxos_server::tools::target::{Named, Purpose, Target, client};
 
 /// Read and write a replicated key-value store
 ///
@@ -166,32 +166,34 @@ impl Kv {
             What::Load(command) => command.run(),
             What::Judge(command) => command.run(),
             What::Get { key, stale: true, raw, target } => read_stale(&key, raw, &target),
-            What::Get { key, stale: false, raw, target } => ask(&target, async |client: Client| {
+            What::Get { key, stale: false, raw, target } => ask(&target, Purpose::Read, async |client: Client| {
                 Ok(Told { raw, ..Told::value(&key, client.get(bytes(&key)).await?) })
             }),
             What::Put { key, value, target } => {
                 let value = argument(value)?;
-                ask(&target, async |client: Client| {
+                ask(&target, Purpose::Write, async |client: Client| {
                     let existed = client.put(bytes(&key), value.clone()).await?;
                     Ok(Told::done("done", json!({ "done": true, "existed": existed })))
                 })
             }
-            What::Cas { key, value, expect, absent: _, target } => ask(&target, async |client: Client| {
-                let expected = expect.as_deref().map(bytes);
-                let compare = Operation::CompareAndSwap { key: bytes(&key), expected, value: bytes(&value) };
-                match client.execute(compare).await? {
-                    Outcome::Wrote(Written::Compared { swapped, existed }) => Ok(Told::compared(swapped, existed)),
-                    _ => Err(Error::Unknown("the node sent an unexpected answer".into())),
-                }
-            }),
+            What::Cas { key, value, expect, absent: _, target } => {
+                ask(&target, Purpose::Write, async |client: Client| {
+                    let expected = expect.as_deref().map(bytes);
+                    let compare = Operation::CompareAndSwap { key: bytes(&key), expected, value: bytes(&value) };
+                    match client.execute(compare).await? {
+                        Outcome::Wrote(Written::Compared { swapped, existed }) => Ok(Told::compared(swapped, existed)),
+                        _ => Err(Error::Unknown("the node sent an unexpected response".into())),
+                    }
+                })
+            }
             What::Append { key, suffix, target } => {
                 let suffix = argument(suffix)?;
-                ask(&target, async |client: Client| {
+                ask(&target, Purpose::Write, async |client: Client| {
                     let length = client.append(bytes(&key), suffix.clone()).await?;
                     Ok(Told::done(format!("{length} bytes now"), json!({ "length": length })))
                 })
             }
-            What::Delete { key, target } => ask(&target, async |client: Client| {
+            What::Delete { key, target } => ask(&target, Purpose::Write, async |client: Client| {
                 let existed = client.delete(bytes(&key)).await?;
                 let line = if existed { "deleted" } else { "the key had no value" };
                 Ok(Told::done(line, json!({ "existed": existed })))
@@ -201,10 +203,14 @@ impl Kv {
 }
 
 /// Lets a client send requests, and prints the answer.
-fn ask(target: &Target, asking: impl AsyncFnOnce(Client) -> Result<Told, Error>) -> anyhow::Result<ExitCode> {
+fn ask(
+    target: &Target,
+    purpose: Purpose,
+    asking: impl AsyncFnOnce(Client) -> Result<Told, Error>,
+) -> anyhow::Result<ExitCode> {
     let client = client(target.unbound_config()?);
     let told = crate::load::runtime()?.block_on(asking(client.clone()));
-    let told = told.map_err(|error| target.unanswered_at(&client, &error))?;
+    let told = told.map_err(|error| target.unanswered_for(purpose, &error, client.mismatch()))?;
     Ok(told.print(target.json()))
 }
 

@@ -120,7 +120,7 @@ impl Load {
                 let handles = shared.iter().cycle().take(usize::try_from(plan.clients)?).cloned();
                 let all: Vec<_> = handles.map(|client| tokio::spawn(Arc::clone(&clients).run(client))).collect();
                 for client in all {
-                    client.await.context("a client has panicked")?;
+                    client.await.context("a client panicked")?;
                 }
                 Ok(Seen { took: started.elapsed(), ..mem::take(&mut clients.seen()) })
             })
@@ -170,7 +170,7 @@ impl Load {
     ///
     /// If the clients could not run.
     pub fn join(self) -> anyhow::Result<Seen> {
-        self.running.join().map_err(|_| anyhow::anyhow!("the clients have panicked"))?
+        self.running.join().map_err(|_| anyhow::anyhow!("the clients' thread panicked"))?
     }
 }
 
@@ -228,7 +228,7 @@ impl Shared {
 impl Default for Seen {
     fn default() -> Self {
         Self {
-            latency: Histogram::new_with_bounds(1, LONGEST, 3).expect("bounds in order, and three digits"),
+            latency: Histogram::new_with_bounds(1, LONGEST, 3).expect("the bounds and the precision are valid"),
             answered: 0,
             acknowledged: 0,
             failed: 0,

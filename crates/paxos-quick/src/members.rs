@@ -153,5 +153,5 @@ fn new_node(text: &str) -> Result<New, String> {
 
 fn reachable(text: &str) -> Result<Member, String> {
     let member: Member = text.parse()?;
-    if member.address.port() == 0 { Err("the other nodes cannot reach port 0".into()) } else { Ok(member) }
+    if member.address.port() == 0 { Err("the other nodes cannot connect to port 0".into()) } else { Ok(member) }
 }

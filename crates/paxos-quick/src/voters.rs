@@ -10,7 +10,7 @@ use std::{
 use paxos_kv::{client::Config, members::Configuration};
 use paxos_process::{NodeId, NodeSet};
 use paxos_quorums::Rule;
-pub(crate) use paxos_server::tools::target::names;
+pub(crate) use paxos_server::tools::target::{clause, names};
 use paxos_server::{
     inspect::{Inspected, inspect_members, inspect_others, resolved, strays},
     overview::Overview,
@@ -82,32 +82,32 @@ pub(crate) fn in_use(chosen: Configuration, overview: &Overview) -> Configuratio
 /// The members in a few sentences.
 pub(crate) fn summary(now: &Configuration, overview: &Overview) -> String {
     let (quorums, voters, [count, at_best]) = (now.members.quorums, now.members.voters(), failures(now, overview));
-    let failures = match count {
-        0 => "no failure".into(),
-        1 => "1 failure".into(),
-        count => format!("{count} failures"),
-    };
+    let failures = if count == 0 { "no failures".into() } else { counted(count as u64, "failure") };
     let mut text = format!("Voters: {}. They tolerate {failures}", names(voters));
     if overview.leader.is_none() {
-        text = format!("Voters: {}. They accept no writes without a leader", names(voters));
+        text = format!("Voters: {}. They can't accept writes without a leader", names(voters));
     } else if count < at_best {
-        _ = write!(text, " now, and {at_best} when all can vote");
+        _ = write!(text, " now, and {at_best} once all of them can vote");
     }
     match quorums.rule() {
         Rule::Majority if voters.len() % 2 == 0 && overview.leader.is_some() => {
-            _ = write!(text, ": an even number of voters is no safer than the odd number below it.");
+            _ = write!(text, ": an even number of voters tolerates no more failures than the odd number below it.");
         }
         Rule::Majority => text.push('.'),
-        rule => _ = write!(text, ", with the quorums `{rule}`."),
+        rule => _ = write!(text, ", with the quorum system `{rule}`."),
     }
     if !now.members.learners.is_empty() {
         _ = write!(text, " Learners: {}.", names(now.members.learners));
     }
     if let Some(old) = now.old {
-        _ = write!(text, " A change is in progress: the old voters {} are still needed.", names(old.members()));
+        _ = write!(
+            text,
+            " A membership change is in progress, so the old voters ({}) are still needed.",
+            names(old.members())
+        );
     }
     if overview.leader.is_none() {
-        text.push_str(" No leader has confirmed these members, so there may be newer ones.");
+        text.push_str(" No leader has confirmed this membership, so it may be out of date.");
     }
     text
 }
@@ -143,5 +143,10 @@ fn failures(now: &Configuration, overview: &Overview) -> [usize; 2] {
 }
 
 pub(crate) fn slots(count: u64) -> String {
-    format!("{count} slot{}", if count == 1 { "" } else { "s" })
+    counted(count, "slot")
+}
+
+/// A number with a noun that has a regular plural.
+pub(crate) fn counted(count: u64, noun: &str) -> String {
+    format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
 }

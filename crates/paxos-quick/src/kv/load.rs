@@ -16,8 +16,9 @@ use serde_json::json;
 use super::Target;
 use crate::{
     load::{EVERY_KIND, Load, Mix, Plan, Seen, Work},
-    output::{save_history, say},
+    output::{on_stderr, save_history, say},
     progress::{stop_on_interrupt, styled_bar},
+    voters::counted,
 };
 
 /// Generate read and write load from many concurrent clients and measure the latency
@@ -82,7 +83,7 @@ impl LoadCommand {
                 load.stop();
             }
             bar.set_position(load.now() / 1_000_000_000);
-            bar.set_message(format!("{} operations", load.done()));
+            bar.set_message(counted(load.done(), "operation"));
             thread::sleep(if left.is_zero() { SOON } else { TICK.min(left) });
         }
         let seen = load.join()?;
@@ -90,6 +91,9 @@ impl LoadCommand {
         self.print(&seen);
         if let Some(file) = &self.history {
             save_history(&seen.history, file)?;
+        }
+        if 0 < seen.failed + seen.unknown && !stop.load(Ordering::Relaxed) {
+            self.target.trouble().into_iter().for_each(on_stderr);
         }
         Ok(ExitCode::from(u8::from(seen.failed + seen.unknown > 0)))
     }
@@ -119,23 +123,25 @@ impl LoadCommand {
             }));
         }
         say(format_args!(
-            "{} operations in {:.1} s, {} of them writes: {:.0} per second; {} not executed, {} with unknown outcome",
-            seen.answered,
+            "{} completed in {:.1} s ({:.0} per second), including {}; {} not executed, {} with unknown outcome",
+            counted(seen.answered, "operation"),
             seen.took.as_secs_f64(),
-            seen.acknowledged,
             seen.rate(),
+            counted(seen.acknowledged, "write"),
             seen.failed,
             seen.unknown
         ));
         let [median, p99, p999, longest] =
             [median, p99, p999, longest].map(|time| time.map_or("-".into(), |time| format!("{time:.2}")));
-        say(format_args!("latency of all operations in ms: p50 {median}, p99 {p99}, p99.9 {p999}, longest {longest}"));
+        say(format_args!("latency of all operations in ms: p50 {median}, p99 {p99}, p99.9 {p999}, max {longest}"));
         if let Some(trouble) = &seen.trouble {
             say(format_args!("last error: {trouble}"));
         }
         if !IS_OPTIMISED {
-            say("This program was built without optimisation, so do not quote these results. To measure, run\n  \
-                 cargo build --release -p paxos-cli\nand use target/release/paxos for the cluster and for the load.");
+            say(
+                "This program was built without optimisation, so do not quote these results. To measure, run\n  cargo \
+                 build --release -p paxos-cli\nand use target/release/paxos for both the cluster and the load.",
+            );
         }
     }
 }

@@ -16,7 +16,7 @@ use paxos_kv::{
 use paxos_messages::Bytes;
 use serde_json::json;
 
-use super::{Target, bytes, client, insert, stale};
+use super::{Purpose, Target, bytes, client, insert, stale};
 use crate::{knowledge, load::runtime, output::on_stderr};
 
 /// Print keys and their values in key order
@@ -56,9 +56,10 @@ impl RangeCommand {
         let (client, runtime) = (client(config.map_or_else(|| self.target.config(), Ok)?).stay(), runtime()?);
         // A store has fewer keys than `u32::MAX`: see `MAX_STORE`.
         let (mut next, mut left, mut is_first) = (Some(bytes(&self.start)), self.limit.unwrap_or(u32::MAX), true);
+        let purpose = if self.stale { Purpose::Other } else { Purpose::Read };
         while let Some(start) = next {
             let page = runtime.block_on(self.page(&client, start, left));
-            let page = page.map_err(|error| self.target.unanswered_at(&client, &error))?;
+            let page = page.map_err(|error| self.target.unanswered_for(purpose, &error, client.mismatch()))?;
             let text = if self.target.json() { json_text(&page, is_first) } else { text(&page) };
             (left, is_first) = (left.saturating_sub(page.entries.len() as u32), false);
             next = page.next.filter(|_| 0 < left);
@@ -88,7 +89,7 @@ impl RangeCommand {
         }
         match client.read_stale(Query::Range { start, end, limit }).await? {
             Found::Page(page) => Ok(page),
-            Found::Value(_) => Err(Error::Unknown("the node sent an unexpected answer".into())),
+            Found::Value(_) => Err(Error::Unknown("the node sent an unexpected response".into())),
         }
     }
 }

@@ -4,9 +4,9 @@ use std::time::{Duration, Instant};
 
 use paxos_kv::client::Config;
 use paxos_node::ClientError;
-use paxos_server::{overview::readiness, readiness::Readiness, survey::bind};
+use paxos_server::{overview::readiness, readiness::Readiness, survey::bind, tools::target::each_node};
 
-use super::Target;
+use super::{Purpose, Target};
 use crate::{knowledge::backup, output::Reported};
 
 /// Selects the node for a stale read: the first one that answers. Returns a configuration with only this node.
@@ -14,23 +14,29 @@ pub(super) fn one_node(target: &Target) -> Result<(Config, Readiness), Reported>
     let (mut config, deadline) = (target.config()?, target.deadline());
     let mut patience = Duration::from_secs(1);
     loop {
-        let errors = bind(&mut config, deadline).err().unwrap_or_default();
-        let mut mismatch = errors.values().find_map(ClientError::mismatch);
-        let mut failures: Vec<_> = errors.iter().map(|(node, error)| format!("{node}: {error}")).collect();
-        for node in config.nodes.clone().into_keys().filter(|node| !errors.contains_key(node)) {
-            match readiness(&config, node, deadline.min(Instant::now() + patience)) {
+        let mut errors = bind(&mut config, deadline).err().unwrap_or_default();
+        for node in config.nodes.clone().into_keys() {
+            if errors.contains_key(&node) {
+                continue;
+            }
+            let error = match readiness(&config, node, deadline.min(Instant::now() + patience)) {
                 Ok(knows) => {
                     config.nodes.retain(|other, _| *other == node);
                     return Ok((config, knows));
                 }
-                Err(error) => {
-                    mismatch = mismatch.or(error.mismatch());
-                    failures.push(format!("{node}: {error}"));
-                }
-            }
+                Err(error) => error,
+            };
+            errors.insert(node, error);
         }
-        if deadline <= Instant::now() + PAUSE {
-            return Err(target.not_done(format_args!("not done: {}", failures.join("; ")), mismatch));
+        // A last round without enough time would hide the real errors behind timeouts.
+        if deadline <= Instant::now() + 2 * PAUSE {
+            let each = each_node(&errors.iter().map(|(node, error)| (*node, Some(error))).collect::<Vec<_>>());
+            let mismatch = errors.values().find_map(ClientError::mismatch);
+            return Err(target.unavailable(
+                Purpose::Other,
+                format_args!("the request was not executed: {each}"),
+                mismatch,
+            ));
         }
         patience = config.deadline / 2;
         std::thread::sleep(PAUSE);
@@ -40,7 +46,7 @@ pub(super) fn one_node(target: &Target) -> Result<(Config, Readiness), Reported>
 /// The warning for a stale read. `None` if the node keeps up with its cluster.
 pub(super) fn warning(knows: &Readiness, target: &Target) -> Option<String> {
     let rest = if 0 < knows.unconfirmed && knows.leader.is_none() {
-        format!(" To save them too, use {}.", target.advice(backup(knows)))
+        format!("\nhelp: to save the unconfirmed entries too, run {}", target.advice(backup(knows)))
     } else {
         String::new()
     };

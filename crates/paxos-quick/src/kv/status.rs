@@ -16,9 +16,9 @@ use paxos_server::{
 };
 use serde_json::{Value, json};
 
-use super::{Named, Target};
+use super::{Named, Purpose, Target};
 use crate::{
-    output::{Reported, invalid, say, tell},
+    output::{Reported, invalid, on_stderr, say, tell},
     voters::{self, both},
 };
 
@@ -124,6 +124,9 @@ impl StatusCommand {
             behind.iter().for_each(|behind| say(format_args!("{behind}.")));
         }
         let serves = leader.is_some() || is_leaderless(&inspected);
+        if !serves && !self.target.json() {
+            self.target.remedies(Purpose::Other, config, &inspected, members.as_ref()).into_iter().for_each(on_stderr);
+        }
         Ok(ExitCode::from(u8::from(!serves || warnings.iter().any(|warning| warning.is_alarm))))
     }
 }
@@ -144,16 +147,15 @@ fn name_silent_nodes(named: &mut Named, inspected: &mut Inspected) {
 fn show(named: &Named, inspected: &Inspected, states: &Comparison, leader: Option<NodeId>, warnings: &[Warning]) {
     table(named, inspected, states, leader).into_iter().for_each(say);
     match leader {
-        Some(leader) => say(format_args!("{leader} leads.")),
-        None if is_leaderless(inspected) => say("This store has no leader: every node answers clients."),
+        Some(leader) => say(format_args!("{leader} is the leader.")),
+        None if inspected.values().all(Result::is_err) => say("No node reported its status."),
+        None if is_leaderless(inspected) => say("This store has no leader: every node serves clients."),
         None if inspected.values().flatten().any(|found| found.status.leaderless) => {
-            say(
-                "Too few nodes answer. Check that more than half of all nodes are running, and that you have named all of them.",
-            );
+            say("Too few nodes responded. More than half of all nodes must be running, and you must specify all of \
+                 them.");
         }
         None if let Some(silent) = silent_leader(inspected) => say(format_args!("{silent}.")),
-        None => say("None of these nodes leads. Check that more than half of all nodes are running, and that you can \
-             reach them. If a leader has just failed, try again in a moment."),
+        None => say("None of the nodes that responded is the leader."),
     }
     not_compared(inspected, states).into_iter().for_each(say);
     warnings.iter().for_each(|warning| say(format_args!("{}.", warning.text)));
@@ -164,7 +166,7 @@ fn show_obstacles(overview: &Overview) {
     for (node, knows) in &overview.nodes {
         match overview.obstacle(*node) {
             Some(_) if overview.leader.is_none() => say(knows),
-            Some(obstacle) => say(format_args!("{node} cannot vote now: it {obstacle}.")),
+            Some(obstacle) => say(format_args!("{node} cannot vote now because it {obstacle}.")),
             None => {}
         }
     }
@@ -218,7 +220,9 @@ impl Transfer {
         }
         let from = transfer(config, self.node, deadline).map_err(|error| match error {
             TransferError::Leaderless => invalid(error),
-            TransferError::Failed(_) => self.target.not_done(self.target.advice(error), mismatch),
+            TransferError::Failed(_) => {
+                self.target.unavailable(Purpose::Transfer(self.node), self.target.advice(error), mismatch)
+            }
         })?;
         let fields = json!({ "leader": self.node.to_string(), "from": from.map(|from| from.to_string()) });
         tell(self.target.json(), &fields, format_args!("{} leads", self.node));
@@ -232,13 +236,13 @@ impl Transfer {
         {
             return self.target.failed(format_args!("cannot resolve {address}, the address of {node}"), false);
         } else if members.is_some() || !named.by_address {
-            return invalid(format_args!("{node} is not a node of this cluster"));
+            return invalid(format_args!("{node} is not a member of this cluster"));
         }
         let missing = format!("none of the nodes at --to is {node}");
         if named.silent.is_empty() {
             return invalid(missing);
         }
-        let silent: Vec<_> = named.silent.iter().map(|(address, why)| format!("{address}: {why}")).collect();
-        self.target.not_done(format_args!("{missing}; {}", silent.join("; ")), mismatch)
+        let problem = format!("leadership was not transferred, because none of the nodes that responded is {node}");
+        self.target.unavailable(Purpose::Transfer(node), problem, mismatch)
     }
 }

@@ -35,7 +35,7 @@ impl Step {
             operation => client.execute(operation).await?,
         };
         answered(&self.action, &outcome)
-            .ok_or_else(|| Error::Unknown("the answer does not match the request".to_owned()))
+            .ok_or_else(|| Error::Unknown("the response does not match the request".to_owned()))
     }
 
     /// The operation and its result as a call of a history.
@@ -80,12 +80,12 @@ impl FromStr for Step {
             "append" => Action::append(value(rest)),
             "cas" => {
                 let Some(expect) = first_word(rest).filter(|expect| !expect.rest.is_empty()) else {
-                    return wrong("it needs two values");
+                    return wrong("cas requires an expected value and a new value");
                 };
                 let is_absent = expect.text == "-" && !expect.is_quoted;
                 Action::compare_and_swap((!is_absent).then(|| expect.text.to_owned()), value(expect.rest))
             }
-            "delete" | "get" if !rest.is_empty() => return wrong("there is text after the key"),
+            "delete" | "get" if !rest.is_empty() => return wrong("unexpected text after the key"),
             "delete" => Action::delete(),
             "get" => Action::get(),
             _ => return wrong("unknown command"),

@@ -9,20 +9,28 @@ use crate::{kv::Target, output::on_stderr};
 
 /// Warns about members that answer at another address than their own, and if few IDs are left.
 pub(super) fn advise(now: &Configuration, strays: &BTreeMap<NodeId, String>, has_leader: bool, target: &Target) {
-    let warn = |text: String| on_stderr(format_args!("warning: {}.", target.advice(text)));
+    let warn = |text: String| on_stderr(format_args!("warning: {}", target.advice(text)));
     let strays = strays.iter().filter(|(node, _)| now.members.nodes().contains(**node));
     let moves = strays.map(|(node, address)| format!("{}={address}", node.0)).collect::<Vec<_>>().join(" ");
     match (moves.is_empty(), has_leader) {
         (true, _) => {}
         (false, true) => {
-            warn(format!("members answer at other addresses than their own. Use `paxos members move {moves}`"));
+            warn(format!(
+                "some members respond at a different address than the one stored for them\n\
+                 help: run `paxos members move {moves}`"
+            ));
         }
-        (false, false) => warn(format!("members have moved. Restart the other nodes with {moves} in their --peers")),
+        (false, false) => {
+            warn(format!("some members have moved\nhelp: restart the other nodes with {moves} in their --peers"))
+        }
     }
     match now.unused().len() {
         0 => warn(Objection::NoIdLeft.to_string()),
         left @ ..=FEW => {
-            warn(format!("unused IDs: only {left}. After the last one, restore a backup as a new cluster"));
+            warn(format!(
+                "node IDs are running out ({left} left)\n\
+                 note: after the last one is used, you will have to restore a backup as a new cluster"
+            ));
         }
         _ => {}
     }
@@ -32,29 +40,29 @@ pub(super) fn advise(now: &Configuration, strays: &BTreeMap<NodeId, String>, has
 pub(super) fn remedy(objection: &Objection, goal: &Goal, now: &Configuration) -> Option<String> {
     Some(match (objection, &goal.joins) {
         (Objection::Address(member, _), Some((node, address))) if member == node => {
-            format!("If the address of {node} is wrong, use `paxos members move {}={address}`.", node.0)
+            format!("if {node}'s stored address is wrong, run `paxos members move {}={address}`", node.0)
         }
         (Objection::Address(member, _), Some((node, address))) if goal.leaves == Some(*member) => format!(
-            "Give {node} another port. Or, if {member} has failed, use `paxos members remove {}` first, and then \
-             `paxos members add {}={address}`.",
+            "give {node} another port or, if {member} has failed, run `paxos members remove {}` and then `paxos \
+             members add {}={address}`",
             member.0, node.0
         ),
         (Objection::InvalidAddress(address), _) => {
             let (node, _) = now.members.addresses.iter().find(|(_, at)| *at == address)?;
             format!(
-                "{address} is the address of {node} in --peers, but belongs into --listen. Store its real address first: \
-                 `paxos members move {}=HOST:PORT`.",
+                "{address} is {node}'s address in --peers, but belongs in --listen; first store its real address with \
+                 `paxos members move {}=HOST:PORT`",
                 node.0
             )
         }
         (Objection::Replaced { .. }, Some((node, address))) if !now.nodes().contains(*node) => {
-            format!("If you want one more voter, use `paxos members add {}={address}`.", node.0)
+            format!("if you want another voter, run `paxos members add {}={address}`", node.0)
         }
         (Objection::Used(_), _) => {
             let unused = now.unused().iter().min_by_key(|node| node.0.wrapping_sub(1))?; // 0 comes last
-            format!("The ID {} is unused.", unused.0)
+            format!("ID {} has never been used", unused.0)
         }
-        (Objection::Unreachable { .. }, Some(_)) => "Then repeat this command, with the right address.".into(),
+        (Objection::Unreachable { .. }, Some(_)) => "then run this command again, with the correct address".into(),
         _ => return None,
     })
 }

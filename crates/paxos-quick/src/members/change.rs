@@ -18,6 +18,7 @@ use paxos_server::{
     Protocol,
     cluster::LocalCluster,
     inspect::{Operator, resolved},
+    overview::Overview,
     tools::command_line::program_of,
     update_addresses, update_members,
 };
@@ -26,12 +27,12 @@ use serde_json::json;
 use super::{
     How, New,
     advice::{advise, remedy},
-    show::{NO_LEADER, REFUSES},
+    show::REFUSES,
 };
 use crate::{
-    kv::{Target, client},
-    output::{self, Reported, invalid, on_stderr, quoted, say},
-    voters::{after_change, names, slots, summary, to_json},
+    kv::{Purpose, Target, client},
+    output::{Reported, invalid, on_stderr, quoted, say},
+    voters::{after_change, clause, names, slots, summary, to_json},
 };
 
 /// Reaches `goal`, with the node `new` as a member. With `is_member`, this node must be a member already.
@@ -44,8 +45,12 @@ pub(super) fn run(how: &How, goal: Goal, new: Option<New>, is_member: bool) -> a
         && before.members.nodes().contains(old)
         && (old == *node || before.members.voters().contains(*node))
     {
-        let advice = target.advice(format!("To remove {old} without a new node, use `paxos members remove {}`", old.0));
-        return Err(invalid(format_args!("{node} cannot replace {old}: the new node needs a new ID. {advice}")).into());
+        let advice =
+            target.advice(format!("to remove {old} without replacing it, run `paxos members remove {}`", old.0));
+        return Err(invalid(format_args!(
+            "{node} cannot replace {old}, because the new node needs a new ID\nhelp: {advice}"
+        ))
+        .into());
     }
     if let Some((node, Some(address))) = &new
         && let Some(other) = member_at(address, &before, target).filter(|other| other != node)
@@ -66,7 +71,7 @@ pub(super) fn run(how: &How, goal: Goal, new: Option<New>, is_member: bool) -> a
     if let Some(addresses) = &moved {
         runtime.block_on(client.move_members(addresses, how.wait)).map_err(|error| failed(&error, target))?;
         if let Some(Err(error)) = target.description().map(|file| update_addresses(&file, addresses)) {
-            on_stderr(format_args!("warning: {error:#}. Correct the address of the learner in this file"));
+            on_stderr(format_args!("warning: {error:#}\nhelp: correct the learner's address in that file"));
         }
     }
     let (first, last, told) = (first.quorums, before.clone(), None);
@@ -77,7 +82,10 @@ pub(super) fn run(how: &How, goal: Goal, new: Option<New>, is_member: bool) -> a
         let updated = update_members(&file, &first, now);
         updated
             .map_err(|error| {
-                on_stderr(format_args!("warning: {error:#}. {} tries again", target.advice("`paxos members`")));
+                on_stderr(format_args!(
+                    "warning: {error:#}\nhelp: run {} to retry the update",
+                    target.advice("`paxos members`")
+                ));
             })
             .is_err()
     });
@@ -90,20 +98,7 @@ pub(super) fn run(how: &How, goal: Goal, new: Option<New>, is_member: bool) -> a
     }
     advise(now, &[].into(), true, target);
     let (is_changed, overview) = (*now != before, after_change(config, now));
-    // An interrupted command may have added the learner without saying how it is started.
-    if let Some((node, _)) = goal.joins.as_ref().filter(|(node, _)| !is_changed && !overview.nodes.contains_key(node))
-        && now.members.learners.contains(*node)
-    {
-        steps.tell(&format!("{node} is a learner, but does not answer. {}", steps.start(*node, now)));
-    }
-    if target.json() {
-        let mut fields = to_json(now, &overview);
-        (fields["changed"], fields["file_is_stale"]) = (is_changed.into(), is_stale.into());
-        say(fields);
-    } else {
-        say(format_args!("{}{}", if is_changed { "Done. " } else { "Nothing to do. " }, summary(now, &overview)));
-        goal.leaves.iter().for_each(|node| say(format_args!("{node} may be stopped. If it runs, it stops by itself.")));
-    }
+    steps.conclude(&goal, is_changed, is_stale, &overview);
     Ok(ExitCode::SUCCESS)
 }
 
@@ -138,38 +133,44 @@ fn address_of(node: NodeId, now: &Configuration, target: &Target) -> anyhow::Res
     }
     let local = target.directory().and_then(|directory| LocalCluster::open(directory).ok());
     if !local.is_some_and(|local| local.members.values().all(|address| address.ip().is_loopback())) {
-        return Err(invalid(format_args!("{node} needs an address: {}=HOST:PORT", node.0)).into());
+        return Err(invalid(format_args!("{node} needs an address\nhelp: specify it as {}=HOST:PORT", node.0)).into());
     }
     // The port of a member is free while it is down. So there is one more candidate than there are members.
     let free = free_addresses(now.nodes().with(node))?.into_values().map(|address| address.to_string());
     let free = free.into_iter().find(|free| !now.members.addresses.values().any(|used| used == free));
-    free.ok_or_else(|| anyhow::anyhow!("no port is free"))
+    free.ok_or_else(|| anyhow::anyhow!("cannot find a free port for {node}"))
 }
 
 /// Reports an error on the way to `goal`, and how the user can continue or give up.
 pub(super) fn failed_at(error: &ChangeError, goal: &Goal, now: &Configuration, target: &Target) -> Reported {
     let reported = failed(error, target);
     if let ChangeError::Refused(objection) = error {
-        remedy(objection, goal, now).into_iter().for_each(|text| on_stderr(target.advice(text)));
+        remedy(objection, goal, now)
+            .into_iter()
+            .for_each(|text| on_stderr(format_args!("help: {}", target.advice(text))));
     }
     let stays = |node| now.members.learners.contains(node) && *error != ChangeError::Refused(Objection::Votes(node));
     if let Some((node, address)) = goal.joins.as_ref().filter(|(node, _)| stays(*node)) {
         let id = node.0;
         if matches!(error, ChangeError::Unanswered(_)) {
             on_stderr(
-                target.advice(format!("If {node} is not at {address}, use `paxos members move {id}=HOST:PORT`.")),
+                target.advice(format!("help: if {node} is not at {address}, run `paxos members move {id}=HOST:PORT`")),
             );
         }
-        on_stderr(target.advice(format!("{node} stays a learner. To give up, use `paxos members remove {id}`.")));
+        on_stderr(
+            target.advice(format!(
+                "help: {node} remains a learner; to abandon the change, run `paxos members remove {id}`"
+            )),
+        );
     }
     reported
 }
 
 /// Reports an error of the first request, at which the nodes may have refused the client.
 pub(super) fn unreached(error: &ChangeError, client: &paxos_kv::client::Client, target: &Target) -> Reported {
-    match (error, client.mismatch()) {
-        (ChangeError::Unanswered(error @ Error::NotDone(_)), mismatch @ Some(_)) => target.not_done(error, mismatch),
-        _ => failed(error, target),
+    match error {
+        ChangeError::Unanswered(error) => target.unanswered_for(Purpose::Change, error, client.mismatch()),
+        ChangeError::Refused(_) => failed(error, target),
     }
 }
 
@@ -177,19 +178,19 @@ pub(super) fn unreached(error: &ChangeError, client: &paxos_kv::client::Client, 
 fn failed(error: &ChangeError, target: &Target) -> Reported {
     match error {
         ChangeError::Refused(objection) => {
-            let advice =
-                if matches!(objection, Objection::Quorums(_)) { ". Give other ones with --quorums" } else { "" };
+            let advice = if matches!(objection, Objection::Quorums(_)) {
+                "\nhelp: specify a different quorum system with --quorums"
+            } else {
+                ""
+            };
             refused(&target.advice(objection), advice, target)
         }
-        ChangeError::Unanswered(Error::Unknown(why)) => {
-            output::failed(format_args!("outcome unknown; repeating is harmless: {why}"), true, target.json())
-        }
-        ChangeError::Unanswered(error) => target.failed(format_args!("{error}. {NO_LEADER}"), false),
+        ChangeError::Unanswered(error) => target.unanswered_for(Purpose::Change, error, None),
     }
 }
 
 pub(super) fn refused(why: &str, advice: &str, target: &Target) -> Reported {
-    on_stderr(format_args!("error: refused: {why}{advice}"));
+    on_stderr(format_args!("error: the change was rejected: {why}{advice}"));
     if target.json() {
         say(json!({ "error": why, "outcome": "refused" }));
     }
@@ -220,14 +221,17 @@ impl Steps<'_> {
             let _ = update_members(&file, &self.first, now); // the last call reports errors
         }
         for node in now.members.learners.difference(before.members.nodes()) {
-            self.tell(&format!("{node} is a learner. {}", self.start(node, now)));
+            self.tell(&format!("{node} has been added as a learner. {}", self.start(node, now)));
             self.told = Some(Instant::now());
         }
         if let Some(old) = now.old.filter(|_| before.members.number != now.members.number) {
             let leaving = old.members().difference(now.members.voters());
-            let needed =
-                if leaving.is_empty() { String::new() } else { format!(" {} is still needed.", names(leaving)) };
-            self.tell(&format!("The voters change to {}.{needed}", names(now.members.voters())));
+            let needed = if leaving.is_empty() {
+                String::new()
+            } else {
+                format!(" {} still needed for now.", clause(leaving, "is", "are"))
+            };
+            self.tell(&format!("Changing the voters to {}.{needed}", names(now.members.voters())));
         }
         if let Some(&Objection::Behind(node)) = waits.filter(|_| self.told.is_none_or(|told| AGAIN <= told.elapsed())) {
             let is_first = self.told.replace(Instant::now()).is_none();
@@ -235,13 +239,34 @@ impl Steps<'_> {
                 return self.tell(&format!("Waiting for {node}, which {REFUSES}: {why}."));
             }
             self.tell(&match report.progress.get(&node).filter(|slot| 0 < slot.0) {
-                Some(_) => format!("Waiting for {node}, which lacks {}.", slots(report.lag(node))),
+                Some(_) => format!("Waiting for {node}, which is {} behind.", slots(report.lag(node))),
                 None if is_first => format!("Waiting for {node}. {}", self.start(node, now)),
                 None => format!(
                     "Waiting for {node}, which has not started, is receiving a snapshot, or cannot be reached at {}.",
                     now.members.addresses.get(&node).map_or("?", String::as_str)
                 ),
             });
+        }
+    }
+
+    /// Reports the members after `goal` has been reached. `is_stale` says that `cluster.toml` could not be updated.
+    fn conclude(&self, goal: &Goal, is_changed: bool, is_stale: bool, overview: &Overview) {
+        let now = &self.last;
+        // An interrupted command may have added the learner without saying how it is started.
+        if let Some((node, _)) =
+            goal.joins.as_ref().filter(|(node, _)| !is_changed && !overview.nodes.contains_key(node))
+            && now.members.learners.contains(*node)
+        {
+            self.tell(&format!("{node} is a learner, but isn't responding. {}", self.start(*node, now)));
+        }
+        if self.target.json() {
+            let mut fields = to_json(now, overview);
+            (fields["changed"], fields["file_is_stale"]) = (is_changed.into(), is_stale.into());
+            return say(fields);
+        }
+        say(format_args!("{}{}", if is_changed { "Done. " } else { "Nothing to do. " }, summary(now, overview)));
+        if let Some(node) = goal.leaves {
+            say(format_args!("{node} is no longer needed. If it is running, it will stop by itself."));
         }
     }
 
@@ -263,11 +288,12 @@ impl Steps<'_> {
         if let Some((directory, file)) = self.target.directory().zip(self.target.description()) {
             if LocalCluster::open(directory).is_ok_and(|local| local.members.contains_key(&node) && local.is_running())
             {
-                return "The running cluster starts it.".into();
+                return "The running cluster will start it.".into();
             }
             let file = quoted(&file.display().to_string());
             return format!(
-                "Start it on its machine, with a copy of this file and of the key:\n  {command} --config {file}"
+                "Start it on its machine, with copies of this configuration file and the cluster key:\n  {command} \
+                 --config {file}"
             );
         }
         let nodes: NodeSet = now.members.nodes();
@@ -285,11 +311,12 @@ impl Steps<'_> {
         if !self.target.tls_flags().is_empty() {
             let peer = if machine == paxos_server::etcd::MACHINE { "peer-" } else { "" };
             return format!(
-                "Start it on its machine, in a directory with its own certificate, and add options of the other nodes such \
-                 as --leases:\n  {command} --{peer}cert-file node.pem --{peer}key-file node.key --{peer}trusted-ca-file ca.pem"
+                "Start it on its machine, in a directory that contains its own certificate, and add any options that \
+                 the other nodes use, such as --leases:\n  {command} --{peer}cert-file node.pem --{peer}key-file \
+                 node.key --{peer}trusted-ca-file ca.pem"
             );
         }
-        format!("Start it on its machine, and add options of the other nodes such as --leases:\n  {command}")
+        format!("Start it on its machine, and add any options that the other nodes use, such as --leases:\n  {command}")
     }
 
     fn tell(&self, text: &str) {
@@ -297,7 +324,7 @@ impl Steps<'_> {
     }
 }
 
-pub(super) const FIRST_CHANGE: &str =
-    "This is the first change. There is no way back: version 0.2.0 and earlier cannot open the data now.";
+pub(super) const FIRST_CHANGE: &str = "note: after this first membership change, version 0.2.0 and earlier can no \
+                                       longer open the cluster's data";
 /// The time between two lines about a learner that must catch up.
 const AGAIN: Duration = Duration::from_secs(5);

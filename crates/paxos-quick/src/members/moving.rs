@@ -21,8 +21,12 @@ use crate::{
 
 pub(super) fn run(how: &How, members: &[Member]) -> anyhow::Result<ExitCode> {
     let addresses: BTreeMap<_, _> = members.iter().map(|member| (member.id, member.address.to_string())).collect();
-    if addresses.len() < members.len() || how.quorums.is_some() {
-        return Err(invalid("name each member once, and change --quorums with a command of its own").into());
+    if addresses.len() < members.len() {
+        return Err(invalid("a member is listed more than once").into());
+    } else if how.quorums.is_some() {
+        return Err(
+            invalid("--quorums cannot be used with `move`\nhelp: change the quorums in a separate command").into()
+        );
     }
     let (target, runtime) = (&how.target, crate::load::runtime()?);
     let mut config = target.config()?;
@@ -34,8 +38,8 @@ pub(super) fn run(how: &How, members: &[Member]) -> anyhow::Result<ExitCode> {
     let now = moved
         .map_err(|error| match error {
             ChangeError::Refused(Objection::Address(other, address)) => refused(
-                &format!("{other} has the address {address}: choose another one, or move both in one command"),
-                "",
+                &format!("{other} already has the address {address}"),
+                "\nhelp: choose another address, or move both nodes in one command",
                 target,
             ),
             error => failed_at(&error, &Goal::default(), &before, target),
@@ -43,7 +47,7 @@ pub(super) fn run(how: &How, members: &[Member]) -> anyhow::Result<ExitCode> {
         .configuration;
     let is_stale = target.description().is_some_and(|file| {
         let updated = update_members(&file, &first.quorums, &now).and_then(|()| update_addresses(&file, &addresses));
-        updated.map_err(|error| on_stderr(format_args!("warning: {error:#}. Repeat the command"))).is_err()
+        updated.map_err(|error| on_stderr(format_args!("warning: {error:#}\nhelp: run this command again"))).is_err()
     });
     let tell = |text: &str| if target.json() { on_stderr(text) } else { say(text) };
     if before.members.number == 0 {
@@ -51,11 +55,12 @@ pub(super) fn run(how: &How, members: &[Member]) -> anyhow::Result<ExitCode> {
     }
     for (node, address) in &addresses {
         let runs = runtime.block_on(client.status(*node)).is_ok();
-        let start = if runs { "" } else { " It does not answer: start it with this address in its --peers." };
-        tell(&format!("Done. The address of {node} is {address}.{start}"));
+        let start = if runs { "" } else { "  It isn't responding, so start it with this address in its --peers." };
+        tell(&format!("Done. {node}'s address is now {address}.{start}"));
         if now.members.learners.contains(*node) {
             tell(&format!(
-                "{node} is still a learner. If it should vote, repeat your `add` or `replace` with {}={address}.",
+                "{node} is still a learner. To make it a voter, run your `add` or `replace` command again with \
+                 {}={address}.",
                 node.0
             ));
         }

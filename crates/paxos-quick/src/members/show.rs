@@ -12,6 +12,7 @@ use paxos_server::{
     inspect::{Inspected, ask, silent_leader},
     overview::Overview,
     readiness::{Obstacle, Readiness, tolerated},
+    tools::target::each_inspected,
     update_members,
 };
 use serde_json::json;
@@ -19,7 +20,7 @@ use serde_json::json;
 use super::advice::advise;
 use crate::{
     knowledge,
-    kv::Target,
+    kv::{Purpose, Target},
     output::{on_stderr, say},
     voters::{find, in_use, names, slots, summary, to_json, with_vote},
 };
@@ -30,18 +31,16 @@ pub(super) fn run(target: &Target) -> anyhow::Result<ExitCode> {
     let ((inspected, now, strays, overview), deadline) = (find(&mut config), target.deadline());
     let running: NodeSet = inspected.iter().filter(|(_, found)| found.is_ok()).map(|(node, _)| *node).collect();
     let Some(now) = now else {
-        let why = match inspected.values().flatten().next() {
-            None if let Some((node, why)) = inspected.keys().find_map(|it| Some((it, refusal(*it, &inspected)?))) => {
-                format!("{node} {REFUSES}: {why}")
+        let objection = match inspected.values().flatten().next() {
+            None => {
+                let problem = format!("cannot get the members from any node: {}", each_inspected(&inspected));
+                let mismatch = inspected.values().find_map(|found| found.as_ref().err()?.mismatch());
+                return Err(target.unavailable(Purpose::Members, problem, mismatch).into());
             }
-            None => format!(
-                "no node answers. If these nodes were replaced or have moved, name a current member in cluster.toml or --to. {NO_LEADER}"
-            ),
-            Some(found) if found.status.leaderless => Objection::Fixed.to_string(),
-            Some(_) => Objection::Version(running).to_string(),
+            Some(found) if found.status.leaderless => Objection::Fixed,
+            Some(_) => Objection::Version(running),
         };
-        let mismatch = inspected.values().find_map(|found| found.as_ref().err()?.mismatch());
-        return Err(target.not_done(why, mismatch.filter(|_| running.is_empty())).into());
+        return Err(target.failed(objection, false).into());
     };
     // A command that was interrupted, or that had no --cluster, has not updated the file.
     if let Some(file) = target.description().filter(|_| 0 < now.members.number)
@@ -54,6 +53,9 @@ pub(super) fn run(target: &Target) -> anyhow::Result<ExitCode> {
     let now = in_use(now, &overview);
     print(&now, &overview, &inspected, target);
     advise(&now, &strays, overview.leader.is_some(), target);
+    if overview.leader.is_none() && !target.json() {
+        target.remedies(Purpose::Members, &config, &inspected, Some(&now)).into_iter().for_each(on_stderr);
+    }
     Ok(ExitCode::from(u8::from(overview.leader.is_none())))
 }
 
@@ -75,20 +77,20 @@ fn print(now: &Configuration, overview: &Overview, inspected: &Inspected, target
     for node in now.nodes() {
         let state = match (overview.obstacle(node), behind(node)) {
             (Some(Obstacle::Behind), Some(count)) => {
-                format!("cannot vote now: it is catching up, {} behind", slots(count))
+                format!("can't vote yet: catching up, {} behind", slots(count))
             }
-            (Some(Obstacle::Silent), Some(_)) => "runs, but does not answer the leader".into(),
+            (Some(Obstacle::Silent), Some(_)) => "running, but not responding to the leader".into(),
             (Some(Obstacle::Silent), None) if refusal(node, inspected).is_some() => REFUSES.into(),
             (Some(obstacle), _) => obstacle.to_string(),
-            (None, _) if leader == Some(node) => "leads".into(),
-            (None, None) => "answers the leader, but not this command".into(),
+            (None, _) if leader == Some(node) => "leader".into(),
+            (None, None) => "responds to the leader, but not to this command".into(),
             (None, Some(_)) => "up to date".into(),
         };
         say(format_args!("{:4}  {:width$}  {:7}  {state}", node.to_string(), address(node), role(node, now)));
     }
     say(summary(now, overview));
     if !now.may_stop().is_empty() {
-        say(format_args!("Removed, and may be stopped: {}.", names(now.may_stop())));
+        say(format_args!("Removed and safe to stop: {}.", names(now.may_stop())));
     }
     overview.nodes.values().filter(|_| leader.is_none()).for_each(say);
     advice(now, overview, inspected, target).into_iter().for_each(say);
@@ -111,9 +113,13 @@ fn advice(now: &Configuration, overview: &Overview, inspected: &Inspected, targe
         let learner = now.members.learners.iter().find(|learner| overview.obstacle(*learner).is_none());
         let new = learner.map_or_else(|| "NEW=HOST:PORT".into(), |learner| learner.0.to_string());
         let can_change = overview.leader.is_some() && now.old.is_none() && tolerated(now, able).is_some();
-        let replace = format!("Start a failed node, or use `paxos members replace {} {new}`", node.0);
-        let advice = if can_change { target.advice(replace) } else { "Start failed nodes first".into() };
-        lines.push(format!("Failed now: {}. {advice}.", names(failed)));
+        let replace = format!("Restart {node}, or replace it with `paxos members replace {} {new}`", node.0);
+        let advice = if can_change {
+            target.advice(replace)
+        } else {
+            "Restart the failed nodes before you change the membership".into()
+        };
+        lines.push(format!("Not responding: {}. {advice}.", names(failed)));
     }
     let unable = voters.difference(able).difference(failed);
     let with_data = voters.difference(down).iter().filter(|node| overview.obstacle(*node) != Some(Obstacle::Recovers));
@@ -122,21 +128,26 @@ fn advice(now: &Configuration, overview: &Overview, inspected: &Inspected, targe
     let rank = |node: &&Readiness| (stored(node), node.obstacle != Some(Obstacle::Recovers));
     if overview.leader.is_some() {
         lines.extend(
-            (!unable.is_empty()).then(|| format!("Cannot vote now: {}. Each counts as a failure.", names(unable))),
+            (!unable.is_empty())
+                .then(|| format!("Cannot vote now: {}. Each such node counts as a failure.", names(unable))),
         );
     } else if let Some(silent) = silent_leader(inspected) {
         lines.push(format!("{silent}."));
     } else if tolerated(now, with_data.collect()).is_some() {
-        lines.push("No node leads, but enough voters run. Try again, and check that they reach each other.".into());
+        lines.push(
+            "There is no leader, although enough voters are running. Try again, and check that they can reach each \
+             other."
+                .into(),
+        );
     } else if let Some(best) = overview.nodes.values().filter(|node| 0 < stored(node)).max_by_key(rank) {
         lines.push(format!(
-            "No node leads. If the majority is lost, start enough voters with their data again: they may have other \
-             addresses. If their data is gone, save what {} knows with {}, and restore a new cluster from this file.",
+            "There is no leader. If the majority is lost, restart enough voters with their data, at new addresses if \
+             necessary. If their data is gone, save what {} knows with {}, and restore that backup as a new cluster.",
             best.node,
             target.advice(knowledge::backup(best))
         ));
     } else {
-        lines.push("No node leads, and no running node has data. Start the voters that have them.".into());
+        lines.push("There is no leader, and no running node has any data. Start the voters that have it.".into());
     }
     lines
 }
@@ -154,8 +165,4 @@ fn role(node: NodeId, now: &Configuration) -> &'static str {
 }
 
 /// The state of a node that refuses this command, or is refused by it.
-pub(super) const REFUSES: &str = "answers, but the handshake fails";
-/// What to do without a leader.
-pub(super) const NO_LEADER: &str = "The members cannot change without a leader. If the majority is lost, start enough \
-    voters with their data again: they may have other addresses. If their data is gone, save what a remaining node knows with \
-    `paxos backup --node ID` or `--data DIR`, and create a new cluster with `paxos restore`.";
+pub(super) const REFUSES: &str = "responds, but the handshake fails";

@@ -30,7 +30,10 @@ impl Downloads {
         if self.0.len() == MOST {
             self.0.remove(0);
         }
-        let records = process.checkpoint().into_iter().map(|record| encode_long(&record).expect("logs store records"));
+        let records = process
+            .checkpoint()
+            .into_iter()
+            .map(|record| encode_long(&record).expect("a stored record can be encoded"));
         let id = RandomState::new().hash_one(0);
         self.0.push(Download { id, records: Box::new(records), rest: Vec::new(), used: Instant::now() });
         id

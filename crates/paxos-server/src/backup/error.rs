@@ -74,55 +74,74 @@ impl fmt::Display for BackupError {
         match self {
             Self::Read(path, error) => write!(f, "cannot read {}: {error}", path.display()),
             Self::Write(path, error) => write!(f, "cannot write {}: {error}", path.display()),
-            Self::Exists(path) => write!(f, "{} has other data, which stay unchanged: use a new path", path.display()),
+            Self::Exists(path) => {
+                write!(f, "{} already exists and was not overwritten\nhelp: choose another path", path.display())
+            }
             Self::Format => {
-                f.write_str("the file is not a backup of `paxos backup`, or a later version has written it")
+                f.write_str("the file is not a backup from `paxos backup`, or was written by a newer version")
             }
             Self::Compressed(command) => {
-                write!(f, "the file is compressed: unpack it with `{command}`, into a file or a pipe")
+                write!(f, "the file is compressed\nhelp: decompress it with `{command}`, into a file or a pipe")
             }
             Self::NoBytes(path) => {
-                write!(f, "{} is empty: check the command that should have written the backup", path.display())
+                write!(f, "{} is empty\nhelp: check the command that should have written the backup", path.display())
             }
-            Self::Damaged => f.write_str("the backup is damaged or incomplete: use another copy"),
+            Self::Damaged => f.write_str("the backup is damaged or incomplete\nhelp: use another copy"),
             Self::Protocol => f.write_str(
-                "backups work only with Multi-Paxos and Raft. With another protocol, stop all nodes, and copy all data \
-                 directories",
+                "backups work only with Multi-Paxos and Raft\n\
+                 help: with other protocols, stop all nodes and copy all their data directories",
             ),
-            Self::Coordination => {
-                write!(f, "for the coordination service, use `{} restore`", program_of(Some(COORDINATION)))
-            }
+            Self::Coordination => write!(
+                f,
+                "this is a backup of the coordination service\nhelp: restore it with `{} restore`",
+                program_of(Some(COORDINATION))
+            ),
             Self::Foreign => f.write_str(
-                "it is not a backup of paxos-etcd. To copy the keys of a real etcd, use `etcdctl make-mirror`",
+                "the file is not a backup of paxos-etcd\n\
+                 help: to copy the keys from a real etcd cluster, use `etcdctl make-mirror`",
             ),
-            Self::Unfinished => {
-                f.write_str("the backup was taken during a restore, and may lack keys: use the file of that restore")
-            }
-            Self::NoLog(path) => write!(f, "{} has no file `wal`: name the data directory of one node", path.display()),
-            Self::InUse(path) => {
-                write!(f, "a node runs in {}: stop it, or take the backup from the running node", path.display())
-            }
+            Self::Unfinished => f.write_str(
+                "the backup was taken during a restore, so keys may be missing\n\
+                 help: use the backup that was being restored",
+            ),
+            Self::NoLog(path) => write!(
+                f,
+                "{} doesn't contain a `wal` file\nhelp: specify the data directory of a single node",
+                path.display()
+            ),
+            Self::InUse(path) => write!(
+                f,
+                "a node is running in {}\nhelp: stop it, or take the backup from the running node",
+                path.display()
+            ),
             Self::Log(StoreError::Wal(WalError::Corrupt { file, offset, damage })) => {
-                write!(f, "{} is corrupt at byte {offset}: {damage}. Use another node", file.display())
+                write!(f, "{} is corrupt at byte {offset}: {damage}\nhelp: back up another node", file.display())
             }
             Self::Log(error) => error.fmt(f),
-            Self::Empty(node) => {
-                write!(f, "{node} has no state, perhaps because it has lost its data: use another node")
+            Self::Empty(node) => write!(
+                f,
+                "{node} has nothing to back up, perhaps because it has lost its data\nhelp: back up another node"
+            ),
+            Self::NoLeader(answers) => {
+                write!(f, "no backup was taken, because no leader confirmed that it would be complete: {answers}")
             }
-            Self::NoLeader(answers) => write!(f, "no leader confirms that a backup would have all writes ({answers})"),
-            Self::NoMember(node) => write!(f, "{node} is not among the nodes that were named or found"),
+            Self::NoMember(node) => write!(f, "{node} is not among the nodes that were specified or discovered"),
             Self::Outdated(node) => write!(
                 f,
-                "the program of {node} is too old to send a backup: update it, or stop a node and use its directory"
+                "{node} runs a version that is too old to send a backup\n\
+                 help: upgrade it, or stop a node and back up its data directory"
             ),
-            Self::Unanswered(node, error) => write!(f, "{node} has not sent its data: {error}"),
+            Self::Unanswered(node, error) => {
+                write!(f, "no backup was taken, because {node} did not send its data: {error}")
+            }
             Self::SameName(name) => write!(
                 f,
-                "the backup comes from the cluster {name:?}: give the new cluster another name, so that it refuses the \
-                 old nodes and clients"
+                "the new cluster cannot be called {name:?}, because the backup comes from a cluster with that \
+                 name\nhelp: choose another name, so that the new cluster rejects the old one's nodes and clients"
             ),
             Self::Machine(name) => {
-                write!(f, "the backup is for {}: use its program", name.as_deref().unwrap_or("the key-value store"))
+                let machine = name.as_deref().unwrap_or("the key-value store");
+                write!(f, "this is a backup of {machine}\nhelp: use the program that runs {machine}")
             }
         }
     }

@@ -19,7 +19,7 @@ pub(crate) trait Asking {
     fn ask(&mut self, ask: WireAsk) -> Result<Reply, ClientError> {
         let mut answer = None;
         self.repeat(ask, 1, &mut |reply| answer.replace(reply).is_some())?;
-        Ok(answer.expect("only an answer ends the requests"))
+        Ok(answer.expect("the requests end only with a response"))
     }
 }
 
@@ -77,7 +77,7 @@ fn pages(node: &mut dyn Asking, most: usize) -> Result<Vec<u8>, ClientError> {
     has_more.map(|_| bytes)
 }
 
-const GIVEN_UP: &str = "too many backups are in progress, or this one has paused";
+const GIVEN_UP: &str = "too many backups are in progress, or this one was idle for too long";
 /// Maximum number of pages on their way. They have 4 MiB, which is also what a node buffers for a connection.
 const OPEN_PAGES: usize = 16;
 

@@ -44,27 +44,34 @@ impl fmt::Display for Summary {
         });
         let machine = own.as_deref().unwrap_or("the key-value store");
         let protocol = self.protocol.title();
-        writeln!(f, "The backup has {machine} up to slot {slots}, from {node} of cluster {cluster:?} ({protocol}).")?;
+        writeln!(
+            f,
+            "The backup contains {machine} up to slot {slots}, taken from {node} of cluster {cluster:?} ({protocol})."
+        )?;
         if self.is_complete {
-            return f.write_str("It has every write that was acknowledged before it began.");
+            return f.write_str("It includes every write that was acknowledged before the backup started.");
         }
-        write!(f, "Acknowledged writes may be missing: all that the cluster has chosen without {node}.")?;
+        write!(f, "Acknowledged writes may be missing, because it doesn't include anything chosen without {node}.")?;
         if 0 < *unconfirmed {
             write!(
                 f,
-                "\n{node} did not know whether its entries from slot {} on are chosen. A restore executes them, \
-                 although some may never have been acknowledged.",
+                "\n{node} did not know whether its entries from slot {} onwards were chosen. A restore will execute \
+                 them, although some may never have been acknowledged.",
                 slots.saturating_sub(*unconfirmed)
             )?;
         }
         if 0 < *left_out {
             write!(
                 f,
-                "\n{node} had no value for slot {slots}, so its votes for later slots are left out: {left_out}."
+                "\n{node} had no value for slot {slots}, so the backup omits its {left_out} vote{} for later slots.",
+                if *left_out == 1 { "" } else { "s" }
             )?;
         }
         if self.is_behind {
-            write!(f, "\n{node} had lost data or was far behind, so much can be missing. Prefer another node.")?;
+            write!(
+                f,
+                "\n{node} had lost data or was far behind, so a lot may be missing. Use another node if you can."
+            )?;
         }
         Ok(())
     }

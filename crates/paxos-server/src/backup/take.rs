@@ -26,6 +26,7 @@ use crate::{
         inspect::{self, Inspected, inspect_members, silent_leader},
         survey::bind,
         wire::{Question, WireAsk, unpack},
+        wording::each_inspected,
     },
 };
 
@@ -126,10 +127,10 @@ impl Backup {
         let source = Summary { is_complete: matches!(claim, Claim::Complete(_)), ..source(cluster, node, &protocol)? };
         // The records of Raft do not show which entries are chosen.
         let Reply::Status(status) = asking.ask(Ask::Status.into()).map_err(failed)? else {
-            return Err(failed(ClientError::Misunderstood("unexpected answer".into())));
+            return Err(failed(ClientError::Misunderstood("unexpected response".into())));
         };
         if matches!(claim, Claim::Complete(confirmed) if status.applied < confirmed) {
-            return Err(failed(ClientError::Unsent("the node has restarted, and has not caught up yet".into())));
+            return Err(failed(ClientError::Unsent("the node has restarted and has not caught up yet".into())));
         }
         let receive = if source.protocol == Protocol::Raft { receive::<RaftRecord> } else { receive::<MultiRecord> };
         // The node closes an idle connection, and to decode a large backup takes seconds. So the pages come last.
@@ -137,7 +138,11 @@ impl Backup {
         let mut known = receive(asking).map_err(failed)?;
         known.content.program = program;
         if source.is_complete && known.content.end() < status.applied.0 {
-            let why = format!("it has applied {} slots, but has sent {}", status.applied.0, known.content.end());
+            let why = format!(
+                "its data is incomplete (slots applied: {}, slots sent: {})",
+                status.applied.0,
+                known.content.end()
+            );
             return Err(failed(ClientError::Misunderstood(why)));
         }
         known.chosen = known.chosen.max(status.applied.0);
@@ -175,13 +180,15 @@ type Operator = Client<WireAsk, Reply>;
 /// A connection to `leader`, and a slot that it has reached after a linearizable read. The connection comes last,
 /// because a node closes the idle connection of an operator after a few seconds.
 fn confirmed(config: &Config, leader: NodeId, deadline: Instant) -> Result<(Operator, Slot), BackupError> {
-    let failed = |why: &dyn Display| BackupError::NoLeader(format!("{leader} has reported that it leads, but: {why}"));
+    let failed = |why: &dyn Display| {
+        BackupError::NoLeader(format!("{leader} reports that it is the leader, but the check failed: {why}"))
+    };
     let connect = |at| {
         let client = Client::connect(at, &config.cluster, config.key.as_ref(), deadline).map_err(|it| failed(&it))?;
         if client.node() == leader {
             Ok(client)
         } else {
-            Err(failed(&format_args!("{} answers at {at}", client.node())))
+            Err(failed(&format_args!("the node at {at} is {}", client.node())))
         }
     };
     let mut client = Address::follow(config.nodes[&leader], deadline, connect)?;
@@ -192,9 +199,9 @@ fn confirmed(config: &Config, leader: NodeId, deadline: Instant) -> Result<(Oper
     // An own state machine refuses this query, but only after the confirmation.
     let (Reply::Found(_) | Reply::Failed(Failure::Unreadable)) = ask(Ask::Read(Query::Get { key: Bytes::default() }))?
     else {
-        return Err(failed(&"no quorum has confirmed this"));
+        return Err(failed(&"no quorum confirmed its leadership"));
     };
-    let Reply::Status(status) = ask(Ask::Status)? else { return Err(failed(&"it has not sent its status")) };
+    let Reply::Status(status) = ask(Ask::Status)? else { return Err(failed(&"it did not send its status")) };
     let operator = inspect::connect(config, leader, deadline).map_err(|error| failed(&error))?;
     Ok((operator, status.applied))
 }
@@ -208,11 +215,8 @@ fn without_leader(mut answers: Inspected) -> BackupError {
     {
         return BackupError::Unanswered(node, refusal);
     }
-    let lines = answers.iter().map(|(node, answer)| match answer {
-        Ok(_) => format!("{node} runs"),
-        Err(error) => format!("{node}: {error}"),
-    });
-    BackupError::NoLeader(lines.chain(silent_leader(&answers)).collect::<Vec<_>>().join("; "))
+    let silent = silent_leader(&answers).map(|silent| format!(". {silent}")).unwrap_or_default();
+    BackupError::NoLeader(each_inspected(&answers) + &silent)
 }
 
 /// A summary without slots. `words` is the protocol in the identity of the node.

@@ -152,7 +152,7 @@ fn inspect_until(config: &Config, nodes: NodeSet, deadline: Instant) -> Inspecte
     let answers = ask_until(config, nodes, &Ask::Inspect, deadline).into_iter();
     let inspection = |reply| match reply {
         Reply::Inspected(inspection) => Ok(*inspection),
-        _ => Err(ClientError::Misunderstood("unexpected answer".into())),
+        _ => Err(ClientError::Misunderstood("unexpected response".into())),
     };
     answers.map(|(node, answer)| (node, answer.and_then(inspection))).collect()
 }
@@ -214,7 +214,7 @@ pub fn inspect_others(config: &mut Config, inspected: &mut Inspected, now: &Conf
 }
 
 /// The nodes that have answered.
-fn running(inspected: &Inspected) -> NodeSet {
+pub(crate) fn running(inspected: &Inspected) -> NodeSet {
     inspected.iter().filter(|(_, found)| found.is_ok()).map(|(node, _)| *node).collect()
 }
 
@@ -258,8 +258,8 @@ pub fn silent_leader(inspected: &Inspected) -> Option<String> {
     let mut silent = followed.filter(|(_, leader)| inspected.get(leader).is_none_or(Result::is_err));
     let (follower, leader) = silent.next().filter(|_| leader(inspected).is_none())?;
     Some(format!(
-        "{follower} follows the leader {leader}, which does not answer this command. Check that you can reach {leader}. If it \
-         has just failed, try again in a moment"
+        "{follower} follows the leader {leader}, which does not answer this command. Check that you can reach \
+         {leader}. If it has just failed, try again in a moment"
     ))
 }
 

@@ -9,3 +9,4 @@ pub mod states;
 pub mod survey;
 pub mod versions;
 pub(crate) mod wire;
+pub(crate) mod wording;

@@ -108,9 +108,10 @@ pub(crate) fn confirmed_end(config: &Config, node: NodeId, deadline: Instant) ->
 }
 
 /// What to do if nodes have different states.
-pub const ADVICE: &str = "This must never happen, and clients can read wrong values. Stop all nodes, and copy their data \
-    directories before you do anything else. They show which node is wrong. With a state machine of your own, first check \
-    that its `apply` depends only on the state and the command";
+pub const ADVICE: &str = "This must never happen, and clients may read incorrect values. Before you do anything else, \
+                          stop all nodes and copy their data directories, which show which node is wrong. If you use \
+                          your own state machine, first check that its `apply` depends only on the state and the \
+                          command";
 /// How long to wait for new digests.
 const DIGEST_TIMEOUT: Duration = Duration::from_secs(1);
 const BETWEEN_LOOKS: Duration = Duration::from_millis(50);

@@ -74,7 +74,7 @@ pub(crate) fn pack(answer: &impl Serialize) -> Reply {
 /// The answer that [`pack`] has put into `reply`.
 pub(crate) fn unpack<T: DeserializeOwned>(reply: &Reply) -> Result<T, ClientError> {
     let answer = if let Reply::Found(Found::Value(Some(bytes))) = reply { decode(bytes.as_slice()).ok() } else { None };
-    answer.ok_or_else(|| ClientError::Misunderstood("unexpected answer".into()))
+    answer.ok_or_else(|| ClientError::Misunderstood("unexpected response".into()))
 }
 
 impl From<Ask> for WireAsk {

@@ -7,6 +7,7 @@ mod asking;
 mod backups;
 mod by_hand;
 mod demo;
+mod diagnoses;
 mod disagreement;
 mod disk;
 mod dropped_errors;

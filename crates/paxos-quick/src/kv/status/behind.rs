@@ -117,13 +117,13 @@ impl Behind {
 impl fmt::Display for Behind {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { node, slots, .. } = self;
-        write!(f, "{node} is catching up: it lacks {}", crate::voters::slots(*slots))?;
+        write!(f, "{node} is catching up: it is {} behind", crate::voters::slots(*slots))?;
         if let Some((received, total)) = self.snapshot {
             let [received, total] = [received, total].map(|bytes| bytes as f64 / 1e6);
-            write!(f, ", and has received {received:.1} of {total:.1} MB of a snapshot")?;
+            write!(f, " and has received {received:.1} of {total:.1} MB of a snapshot")?;
         }
         match self.needs {
-            Some(needs) => write!(f, ". It needs about {} s more", needs.as_secs_f64().ceil()),
+            Some(needs) => write!(f, ". This will take about {} s", needs.as_secs_f64().ceil()),
             None => write!(f, ". It has made no progress in the last {SAMPLE:?}"),
         }
     }
@@ -153,13 +153,14 @@ mod tests {
             behind.iter().map(ToString::to_string).collect::<Vec<_>>().join("; ")
         };
         let text = told([[100, 99, 40], [110, 109, 60]], [None; 2], 100);
-        assert_eq!(text, "n3 is catching up: it lacks 50 slots. It needs about 3 s more");
+        assert_eq!(text, "n3 is catching up: it is 50 slots behind. This will take about 3 s");
         assert_eq!(told([[100, 99, 40], [110, 109, 101]], [None; 2], 100), "");
         let text = told([[9, 9, 0]; 2], [None; 2], 9);
-        assert_eq!(text, "n3 is catching up: it lacks 9 slots. It has made no progress in the last 500ms");
+        assert_eq!(text, "n3 is catching up: it is 9 slots behind. It has made no progress in the last 500ms");
         assert_eq!(
             told([[9, 9, 0]; 2], [Some((2_000_000, 9_000_000)), Some((3_000_000, 9_000_000))], 9),
-            "n3 is catching up: it lacks 9 slots, and has received 3.0 of 9.0 MB of a snapshot. It needs about 6 s more",
+            "n3 is catching up: it is 9 slots behind and has received 3.0 of 9.0 MB of a snapshot. This will take \
+             about 6 s",
         );
     }
 }

@@ -5,6 +5,8 @@ use std::collections::BTreeMap;
 use paxos_process::{NodeId, NodeSet};
 use paxos_server::versions::Versions;
 
+use crate::voters::names;
+
 /// Says which version is in effect, and which of the `nodes` keep a newer one from taking effect.
 pub(super) fn summary(nodes: NodeSet, versions: &BTreeMap<NodeId, Versions>) -> Option<String> {
     let in_effect = versions.values().map(|it| it.in_effect).max()?;
@@ -15,9 +17,11 @@ pub(super) fn summary(nodes: NodeSet, versions: &BTreeMap<NodeId, Versions>) -> 
         now
     } else if rest.is_empty() {
         format!(
-            "{now} Version {newest} takes effect when the leader has reached all members, and they have the same types."
+            "{now} Version {newest} will take effect once the leader has confirmed that all members use the same \
+             types."
         )
     } else {
-        format!("{now} Version {newest} runs on {updated}, and takes effect when it also runs on {rest}.")
+        let (updated, rest) = (names(updated), names(rest));
+        format!("{now} Version {newest} is running on {updated}, and will take effect once it also runs on {rest}.")
     })
 }

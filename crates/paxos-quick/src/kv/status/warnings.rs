@@ -19,6 +19,7 @@ use serde_json::{Value, json};
 use crate::{
     kv::Named,
     output::{called, quoted},
+    voters,
 };
 
 /// A warning about some nodes.
@@ -33,7 +34,8 @@ pub(super) struct Warning {
 impl Warning {
     pub(super) fn to_json(&self) -> Value {
         let kind = if self.is_alarm { "different states" } else { "lost data" };
-        json!({ "kind": kind, "nodes": names(&self.nodes), "text": self.text })
+        let nodes: Vec<_> = self.nodes.iter().map(NodeId::to_string).collect();
+        json!({ "kind": kind, "nodes": nodes, "text": self.text })
     }
 }
 
@@ -66,17 +68,20 @@ pub(super) fn alarm(inspected: &Inspected, states: &Comparison) -> Option<Warnin
 /// A note about the nodes whose content is unknown, although there are others to compare them with.
 pub(super) fn not_compared(inspected: &Inspected, states: &Comparison) -> Option<String> {
     let running = || inspected.iter().filter(|(_, found)| found.is_ok()).map(|(node, _)| *node);
-    let nodes = names(&running().filter(|node| !states.compared.contains_key(node)).collect()).join(" and ");
+    let nodes = names(&running().filter(|node| !states.compared.contains_key(node)).collect());
     (states.is_status_partial && 1 < running().count() && !nodes.is_empty()).then(|| {
-        format!("The state of {nodes} was not compared: a node is behind, needs more time, or has an older program.")
+        format!(
+            "The state of {nodes} was not compared, because a node is behind, needs more time or runs an older \
+             version."
+        )
     })
 }
 
 fn ahead(nodes: &BTreeSet<NodeId>) -> Option<Warning> {
     let text = format!(
-        "ALARM: {} and the leader have different states: the leader lacks chosen slots, as if a majority had started \
-         with old copies of its data. {ADVICE}",
-        names(nodes).join(" and ")
+        "ALARM: {} and the leader have different states: the leader is missing chosen slots, as if a majority of the \
+         nodes had started from old copies of their data. {ADVICE}",
+        names(nodes)
     );
     (!nodes.is_empty()).then(|| Warning { is_alarm: true, nodes: nodes.clone(), text })
 }
@@ -89,10 +94,10 @@ fn different_states(found: impl Iterator<Item = (NodeId, Slot, u64)>) -> Option<
         states.entry(applied).or_default().entry(digest).or_default().insert(node);
     }
     let (slot, states) = states.into_iter().find(|(_, states)| 1 < states.len())?;
-    let groups: Vec<_> = states.values().map(|nodes| names(nodes).join(" and ")).collect();
+    let groups: Vec<_> = states.values().map(|nodes| names(nodes)).collect();
     let text = format!(
-        "ALARM: {} have different states after the same slots, those below {slot}. {ADVICE}",
-        groups.join(", and ")
+        "ALARM: nodes have different states after applying the same slots, up to {slot} ({}). {ADVICE}",
+        groups.join(" versus ")
     );
     Some(Warning { is_alarm: true, nodes: states.into_values().flatten().collect(), text })
 }
@@ -110,21 +115,21 @@ fn recovering(named: &Named, inspected: &Inspected, deadline: Instant) -> BTreeS
 /// no connection.
 fn recovers(node: NodeId, missing: &BTreeSet<NodeId>) -> Warning {
     let advice = match missing.len() {
-        0 => "This takes a moment".into(),
-        _ => format!("Start {}", names(missing).join(" and ")),
+        0 => "This should take only a moment".into(),
+        _ => format!("Start {}", names(missing)),
     };
-    let text = format!("{node} has lost its data. It does not vote until all other nodes have answered. {advice}");
+    let text = format!("{node} has lost its data. It won't vote until all other nodes have replied. {advice}");
     Warning { is_alarm: false, nodes: [node].into(), text }
 }
 
 /// The warning about several nodes without data. None of them can vote again, because each needs the answers of all
 /// other nodes. None has voted since its start, so data that comes back is still complete.
 fn wait_for_each_other(nodes: &BTreeSet<NodeId>) -> Warning {
-    let names = names(nodes).join(" and ");
+    let names = names(nodes);
     let text = format!(
-        "{names} have no data. They cannot vote, because each of them waits for the answers of the others. If this is a new \
-         cluster, stop all nodes, and start them with --new-cluster. If the data is on disks that are not mounted, stop \
-         these nodes, mount the disks, and start them again"
+        "{names} have no data. They cannot vote because each is waiting for the others to reply. If this is a new \
+         cluster, stop all nodes and start them with --new-cluster. If the data is on disks that aren't mounted, stop \
+         these nodes, mount the disks and start the nodes again"
     );
     Warning { is_alarm: false, nodes: nodes.clone(), text }
 }
@@ -143,22 +148,22 @@ fn is_gone(cluster: &LocalCluster, node: NodeId) -> Option<Warning> {
     let directory = quoted(&cluster.directory.display().to_string());
     let advice = match cluster.protocol.has_leader() {
         true => format!(
-            "Replace it by a node with a new ID: `{} members replace {} NEW --cluster {directory}`",
+            "Replace it with a node that has a new ID: `{} members replace {} NEW --cluster {directory}`",
             called(),
             node.0
         ),
-        false => "For a cluster with all nodes, create a new one, and write the keys there".into(),
+        false => "To get back to the full number of nodes, create a new cluster and copy the keys to it".into(),
     };
     let text = format!(
-        "{node} has lost its data and must stay down permanently, because {} has no recovery rule for such a node. The \
-         other nodes continue as long as they are a majority. {advice}",
+        "{node} has lost its data and must stay down permanently, because {} can't recover such a node. The other \
+         nodes keep working as long as they form a majority. {advice}",
         cluster.protocol.title()
     );
     (cause == Cause::NoRecovery).then(|| Warning { is_alarm: false, nodes: [node].into(), text })
 }
 
-fn names(nodes: &BTreeSet<NodeId>) -> Vec<String> {
-    nodes.iter().map(NodeId::to_string).collect()
+fn names(nodes: &BTreeSet<NodeId>) -> String {
+    voters::names(nodes.iter().copied().collect())
 }
 
 #[cfg(test)]
@@ -177,8 +182,8 @@ mod tests {
         check(&[(5, 1), (5, 1), (5, 1)], "");
         check(&[(5, 1), (6, 2), (7, 3)], "");
         check(&[(0, 0), (0, 0), (0, 0)], "");
-        check(&[(5, 1), (5, 2), (7, 3)], "n1, and n2 have different states after the same slots, those below s5");
-        check(&[(5, 1), (5, 2), (5, 1)], "n1 and n3, and n2 have");
+        check(&[(5, 1), (5, 2), (7, 3)], "different states after applying the same slots, up to s5 (n1 versus n2)");
+        check(&[(5, 1), (5, 2), (5, 1)], "(n1 and n3 versus n2)");
     }
 
     #[test]
@@ -189,13 +194,17 @@ mod tests {
         states.ahead.insert(NodeId(3));
         assert!(text(&states).unwrap().starts_with("ALARM: n3 and the leader have different states"));
         states.different = Some((Slot(8), [(NodeId(1), 1), (NodeId(2), 2)].into()));
-        assert!(text(&states).unwrap().starts_with("ALARM: n1, and n2 have different states"));
+        assert!(
+            text(&states).unwrap().starts_with(
+                "ALARM: nodes have different states after applying the same slots, up to s8 (n1 versus n2)"
+            )
+        );
     }
 
     #[test]
     fn several_nodes_without_data_cannot_recover() {
         let warning = wait_for_each_other(&[1, 2, 3].map(NodeId).into());
-        assert!(warning.text.starts_with("n1 and n2 and n3 have no data") && warning.text.contains("--new-cluster"));
+        assert!(warning.text.starts_with("n1, n2 and n3 have no data") && warning.text.contains("--new-cluster"));
     }
 
     #[test]

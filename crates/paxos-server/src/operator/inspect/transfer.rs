@@ -13,7 +13,7 @@ use paxos_process::NodeId;
 use super::{
     Inspected, connect, inspect_patiently, is_leaderless, leader, measure, patience, silent_leader, unanswered,
 };
-use crate::operator::{readiness::Obstacle, survey::bind};
+use crate::operator::{readiness::Obstacle, survey::bind, wording::each_inspected};
 
 /// Makes `node` the leader. Returns the leader that was asked to hand over, or `None` if the node already led.
 ///
@@ -58,9 +58,11 @@ pub fn transfer(config: &Config, node: NodeId, deadline: Instant) -> Result<Opti
         }
         if let Some(from) = found.filter(|_| verdict.map_or(inspected[&node].is_ok(), |verdict| verdict.is_ok())) {
             if !transfers.may_ask(inspected[&from].as_ref().ok().and_then(|leader| leader.status.ballot)) {
-                let why =
-                    "Its disk or link may be too slow to win an election, or another caller may be moving the leader";
-                return Err(TransferError::Failed(format!("{node} does not lead: {from} was elected instead. {why}")));
+                let why = "Its disk or network link may be too slow to win an election, or someone else may be \
+                           transferring leadership";
+                return Err(TransferError::Failed(format!(
+                    "{node} did not become the leader, because {from} was elected instead. {why}"
+                )));
             }
             asked = Some(from);
             // A node does not answer this request. The second deadline only leaves time for the request to arrive.
@@ -70,22 +72,27 @@ pub fn transfer(config: &Config, node: NodeId, deadline: Instant) -> Result<Opti
             thread::sleep(BETWEEN_LOOKS);
         }
     }
-    let unable = unable.map(|why| format!(". {node} cannot vote now: it {why}")).unwrap_or_default();
+    let unable = unable.map(|why| format!(". {node} cannot vote now because it {why}")).unwrap_or_default();
     let open = asked
         .map(|from| {
             format!(
-                ". {from} was asked to hand over, so {node} may still be elected, unless that attempt has already \
-                 failed. After a failed attempt, a leader ignores transfers to {node} for 16 election timeouts"
+                ". {from} was asked to transfer leadership, so {node} may still be elected, unless that attempt has \
+                 already failed. After a failed attempt, a leader ignores transfers to {node} for 16 election timeouts"
             )
         })
         .unwrap_or_default();
-    Err(TransferError::Failed(format!("{node} does not lead: {}{unable}{open}", obstacle(config, node, &inspected))))
+    let outcome = if asked.is_some() {
+        format!("{node} has not become the leader")
+    } else {
+        format!("leadership was not transferred to {node}")
+    };
+    Err(TransferError::Failed(format!("{outcome}: {}{unable}{open}", obstacle(config, node, &inspected))))
 }
 
 /// Why `node` cannot lead the members `now`, if it is not one of their voters.
 fn no_voter(node: NodeId, now: &Configuration) -> Option<String> {
     if now.members.learners.contains(node) {
-        Some(format!("{node} is a learner, and only a voter can lead. First run `paxos members promote {}`", node.0))
+        Some(format!("{node} is a learner, and only voters can lead. First run `paxos members promote {}`", node.0))
     } else {
         (!now.members.voters().contains(node)).then(|| format!("{node} is no longer a voter, so it cannot lead"))
     }
@@ -106,12 +113,14 @@ fn obstacle(config: &Config, node: NodeId, inspected: &Inspected) -> String {
     let leader = leader(inspected).and_then(|leader| Some((leader, inspected[&leader].as_ref().ok()?)));
     match (inspected.get(&node), leader) {
         (None, _) => "there was no time to ask the nodes".into(),
-        (Some(Err(error)), _) => format!("no answer from {}: {error}", config.nodes[&node]),
-        (Some(Ok(_)), None) => silent_leader(inspected)
-            .unwrap_or_else(|| "there is no leader. Check that more than half of the nodes are running".into()),
+        (Some(Err(error)), Some(_)) => format!("no response from {}: {error}", config.nodes[&node]),
+        (Some(_), None) => {
+            let silent = silent_leader(inspected).map(|silent| format!(". {silent}")).unwrap_or_default();
+            format!("no leader was found; {}{silent}", each_inspected(inspected))
+        }
         (Some(Ok(own)), Some((leader, its))) => {
             let [own, its] = [own, its].map(|inspection| inspection.status.applied.0);
-            format!("{leader} leads. It has applied {its} slots, and {node} has applied {own}")
+            format!("{leader} is the leader (applied slots: {its} on {leader}, {own} on {node})")
         }
     }
 }
@@ -128,7 +137,9 @@ pub enum TransferError {
 impl fmt::Display for TransferError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Leaderless => f.write_str("this store has no leader: every node answers"),
+            Self::Leaderless => {
+                f.write_str("cannot transfer leadership: this store has no leader, because every node serves clients")
+            }
             Self::Failed(why) => f.write_str(why),
         }
     }

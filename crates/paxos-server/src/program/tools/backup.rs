@@ -19,7 +19,7 @@ use super::{
     command_line::{any_case, cluster_directory, needs_leader, program_of, protocols},
     knowledge,
     output::{FAILED, Reported, failed, grouped, invalid, tell},
-    target::Target,
+    target::{Purpose, Target},
 };
 use crate::{
     Protocol,
@@ -169,11 +169,11 @@ impl Save {
             format!("{} is valid", input::name(&self.file).display())
         } else if let Some(stream) = stream {
             stream.write(&backup).map_err(refused)?;
-            format!("The backup is written to {}", stream.name.display())
+            format!("The backup was written to {}", stream.name.display())
         } else {
             finish_despite_ctrl_c()?;
             backup.save(&self.file).map_err(refused)?;
-            format!("{} is saved", self.file.display())
+            format!("The backup was saved to {}", self.file.display())
         };
         tell(self.target.json(), &fields, format_args!("{verdict}.\n{text}"));
         Ok(ExitCode::SUCCESS)
@@ -183,7 +183,7 @@ impl Save {
     fn age(&self) -> Option<(Value, String)> {
         if let Some(directory) = &self.data {
             let age = last_write(directory)?.elapsed().ok()?;
-            let text = format!("The log was last written {} ago. Its content may be older.", roughly(age));
+            let text = format!("The log was last written {} ago. Its contents may be older than that.", roughly(age));
             return Some((
                 json!({ "current": false, "age_seconds": null, "last_write_seconds": age.as_secs_f64() }),
                 text,
@@ -196,9 +196,10 @@ impl Save {
     }
 
     fn refused(&self, error: &BackupError) -> Reported {
-        let mismatch = if let BackupError::Unanswered(_, error) = error { error.mismatch() } else { None };
-        let reported = self.target.not_done(error, mismatch);
+        let purpose = Purpose::Backup(self.node);
         match error {
+            BackupError::NoLeader(_) | BackupError::NoMember(_) => self.target.unavailable(purpose, error, None),
+            BackupError::Unanswered(_, cause) => self.target.unavailable(purpose, error, cause.mismatch()),
             BackupError::Damaged
             | BackupError::Format
             | BackupError::Compressed(_)
@@ -207,15 +208,11 @@ impl Save {
             | BackupError::Unfinished
                 if self.check =>
             {
-                return Reported(ExitCode::FAILURE);
+                self.target.failed(error, false);
+                Reported(ExitCode::FAILURE)
             }
-            BackupError::NoLeader(_) => on_stderr(
-                "Check that you have named all nodes. If the majority is lost, add --node ID for a node that runs, or \
-                 use --data DIR for a stopped one.",
-            ),
-            _ => {}
+            _ => self.target.failed(error, false),
         }
-        reported
     }
 }
 
@@ -225,11 +222,12 @@ impl Restore {
     pub fn running(&self) -> Result<Option<PathBuf>, Reported> {
         let Some(directory) = self.cluster.as_deref().filter(|_| !self.new_cluster) else { return Ok(None) };
         if (self.nodes, self.port, self.protocol, self.quorums) != (None, None, None, Rule::Majority) {
-            return Err(invalid("--nodes, --port, --protocol and --quorums need --new-cluster"));
+            return Err(invalid("--nodes, --port, --protocol and --quorums require --new-cluster"));
         }
         if !LocalCluster::exists(directory) {
             return Err(invalid(format_args!(
-                "there is no cluster.toml in {}. Name the directory of a running cluster, or add --new-cluster to create one",
+                "there is no cluster.toml in {}\n\
+                 help: specify the directory of a running cluster, or add --new-cluster to create one",
                 directory.display()
             )));
         }
@@ -257,19 +255,19 @@ impl Restore {
     }
 
     pub fn run(mut self, open: Open) -> anyhow::Result<ExitCode> {
-        let path = self.cluster.as_ref().or(self.data.as_ref()).ok_or_else(|| invalid("--cluster is missing"))?;
+        let path = self.cluster.as_ref().or(self.data.as_ref()).ok_or_else(|| invalid("--cluster is required"))?;
         let nodes = self.nodes.unwrap_or(3);
         let refused = |error| match error {
             BackupError::SameName(_) | BackupError::NoMember(_) => invalid(error),
             BackupError::Protocol => {
-                invalid(format!("a restore works only with --protocol {}", protocols(Protocol::has_leader)))
+                invalid(format!("`restore` works only with --protocol {}", protocols(Protocol::has_leader)))
             }
             error => failed(error, false, self.json),
         };
         let rule = self.quorums;
         let peers = self.peers.iter().map(|peer| peer.id).collect::<NodeSet>();
         if peers.len() < self.peers.len() {
-            return Err(invalid("--peers names a node twice").into());
+            return Err(invalid("--peers lists a node twice").into());
         }
         let members = if self.id.is_some() { peers } else { NodeSet::first(nodes) };
         let quorums = rule.of(members).map_err(|problem| invalid(format_args!("--quorums {rule}: {problem}")))?;
@@ -278,7 +276,9 @@ impl Restore {
         protocol.entry().allows(rule).map_err(invalid)?;
         let machine = backup.summary().machine.as_deref();
         if machine == Some(COORDINATION) && (protocol != Protocol::Multi || members.contains(NodeId(0))) {
-            return Err(invalid("the coordination service needs --protocol multi, and node numbers from 1").into());
+            return Err(
+                invalid("the coordination service requires --protocol multi and node IDs of 1 or higher").into()
+            );
         }
         finish_despite_ctrl_c()?;
         let directory = path.display().to_string();
@@ -289,8 +289,8 @@ impl Restore {
             let peers: Vec<_> = self.peers.iter().map(|peer| format!("{}={}", peer.id.0, peer.address)).collect();
             let others = if peers.len() == 1 { "" } else { "Restore the other nodes from the same file. " };
             let start = format!(
-                "{others}Start this node with these options, and your --key and certificates:\n  \
-                 {program} node --data {data} --id {} --peers {} --name {} --protocol {} --quorums {rule}",
+                "{others}Start this node with this command, adding your --key and certificate options:\n  {program} \
+                 node --data {data} --id {} --peers {} --name {} --protocol {} --quorums {rule}",
                 id.0,
                 quoted(&peers.join(",")),
                 quoted(&name),
@@ -299,18 +299,23 @@ impl Restore {
             (name, start)
         } else {
             let cluster = backup.restore_local(path, protocol, rule, nodes, self.port).map_err(refused)?;
-            let each = format!("Start each node: {program} node --config {data}/cluster.toml --id ID");
+            let each = format!("Start each node with: {program} node --config {data}/cluster.toml --id ID");
             let start = match machine {
-                None => format!("Start it: {program} cluster --cluster {data}"),
-                Some(COORDINATION) => format!("{each}\nOr start all: {} etcd --cluster {data}", called()),
+                None => format!("Start it with: {program} cluster --cluster {data}"),
+                Some(COORDINATION) => format!("{each}\nOr start them all with: {} etcd --cluster {data}", called()),
                 Some(_) => each,
             };
             (cluster.name, start)
         };
         let own = machine.filter(|name| *name != COORDINATION);
-        let start = start + &own.map(|name| format!("\n{program} is your program for {name}.")).unwrap_or_default();
+        let start = start
+            + &own.map(|name| format!("\nReplace {program} with the program that runs {name}.")).unwrap_or_default();
         let fields = json!({ "directory": directory, "cluster": name, "protocol": protocol.name(), "backup": fields });
-        tell(self.json, &fields, format_args!("{text}\n{directory} now has data of the new cluster {name:?}. {start}"));
+        tell(
+            self.json,
+            &fields,
+            format_args!("{text}\nRestored the backup into {directory}, for the new cluster {name:?}.\n{start}"),
+        );
         Ok(ExitCode::SUCCESS)
     }
 }
@@ -354,8 +359,8 @@ impl Description {
     /// A file of `etcdctl snapshot save` does not say where it comes from.
     pub fn of_etcdctl(checksum: String) -> Self {
         let text = format!(
-            "The backup has the coordination service, from `etcdctl snapshot save`.\nWrites may be missing if its node had no \
-             leader.\nChecksum: {checksum}"
+            "The backup contains the coordination service and was taken with `etcdctl snapshot save`.\nWrites may be \
+             missing if the node that sent it had no leader.\nChecksum: {checksum}"
         );
         Self { fields: json!({ "machine": COORDINATION, "checksum": checksum }), text, checksum }
     }
@@ -378,6 +383,6 @@ fn finish_despite_ctrl_c() -> Result<(), ctrlc::Error> {
         if mem::replace(&mut was_pressed, true) {
             process::exit(FAILED.into());
         }
-        on_stderr("The files are being written. Press Ctrl-C again to stop before they are complete.");
+        on_stderr("Still writing files. Press Ctrl-C again to stop now and leave them incomplete.");
     })
 }

@@ -30,8 +30,11 @@ pub fn say(line: impl Display) {
 /// The same for bytes, without a newline after them.
 pub fn say_bytes(bytes: &[u8]) {
     if let Err(error) = write(bytes) {
-        let (rest, code) =
-            if MAY_CHANGE.load(Relaxed) { (". The command may have had its effect", UNDECIDED) } else { ("", FAILED) };
+        let (rest, code) = if MAY_CHANGE.load(Relaxed) {
+            ("\nnote: the command may still have taken effect", UNDECIDED)
+        } else {
+            ("", FAILED)
+        };
         on_stderr(format_args!("error: cannot write to standard output: {error}{rest}"));
         exit(code.into());
     }
@@ -96,7 +99,7 @@ pub struct Reported(pub ExitCode);
 
 impl Display for Reported {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("the command has failed, and the reason is already printed")
+        f.write_str("the command failed, and the reason has already been printed")
     }
 }
 

@@ -1,9 +1,13 @@
-//! The options of a client that name the cluster and limit the time for an operation.
+//! The options of a client that name the cluster and limit the time for an operation. `diagnosis.rs` explains
+//! why a command got no result from the cluster.
+
+mod diagnosis;
 
 use std::{
     collections::BTreeMap,
     fmt::Display,
     path::{Path, PathBuf},
+    sync::OnceLock,
     time::{Duration, Instant},
 };
 
@@ -17,12 +21,14 @@ use paxos_kv::{
     client::{Client, Config, Error},
 };
 use paxos_node::{Address, ClientError, Key, Mismatch};
-use paxos_process::NodeSet;
 
+pub use self::diagnosis::Purpose;
+use self::diagnosis::is_silence;
 use super::{
     command_line::{ETCD_DIRECTORY, STORE_DIRECTORY, cluster_directory},
-    output::{self, Reported, invalid},
+    output::{self, Reported},
 };
+pub use crate::operator::wording::{clause, each_inspected, each_node, names};
 use crate::{
     cluster::{LocalCluster, description_at},
     operator::{
@@ -33,7 +39,6 @@ use crate::{
         args::{self, called, quoted},
         tls::ClientFlags,
     },
-    os::lines::on_stderr,
 };
 
 /// The options that name a cluster.
@@ -67,11 +72,34 @@ struct Options {
     has_default_deadline: bool,
     #[arg(skip)]
     has_default_cluster: bool,
+    #[arg(skip)]
+    context: Box<Context>,
     /// Print JSON
     #[arg(long)]
     json: bool,
     #[command(flatten)]
     tls: ClientFlags,
+}
+
+/// What the advice after an error depends on.
+#[derive(Clone, Default)]
+struct Context {
+    /// The environment variables that have supplied an option.
+    variables: Vec<&'static str>,
+    /// Whether the command line has an option that works only with --to.
+    needs_addresses: bool,
+    /// Whether the command is only for the coordination service.
+    is_for_etcd: bool,
+    found: OnceLock<Found>,
+}
+
+/// The result of the search for the cluster.
+#[derive(Clone)]
+struct Found {
+    named: Named,
+    mismatch: Option<Mismatch>,
+    /// Whether a program has responded at one of the silent addresses, but not as a node that this client can use.
+    was_rejected: bool,
 }
 
 impl FromArgMatches for Target {
@@ -89,16 +117,20 @@ impl FromArgMatches for Target {
         // A name or a key in the environment belongs to another cluster than the default one.
         let is_described = ["name", "key_file"].into_iter().any(|option| is_from(ValueSource::EnvVariable, option));
         let has_default_deadline = is_from(ValueSource::DefaultValue, "deadline");
-        let mut options = Options { has_default_deadline, ..Options::from_arg_matches_mut(matches)? };
+        let variables = VARIABLES.into_iter().filter(|(option, _)| is_from(ValueSource::EnvVariable, option));
+        let variables = variables.map(|(_, variable)| variable).collect();
+        let context = Box::new(Context { variables, needs_addresses: by_address || by_name, ..Context::default() });
+        let mut options = Options { has_default_deadline, context, ..Options::from_arg_matches_mut(matches)? };
         match (by_address, by_directory) {
             (true, true) => {
                 return Err(conflict(
-                    "--cluster cannot be used with --to or --key: it names a directory. For the name of the cluster, use --name",
+                    "--cluster cannot be used with --to or --key\n\
+                     help: --cluster takes a directory; to specify the cluster's name, use --name",
                 ));
             }
             (false, false) if both_exported && by_name => options.cluster = None,
             (false, false) if both_exported => {
-                return Err(conflict("PAXOS_DIR and PAXOS_TO are both set: choose one with --cluster or --to"));
+                return Err(conflict("PAXOS_DIR and PAXOS_TO are both set\nhelp: choose one with --cluster or --to"));
             }
             (true, false) => options.cluster = None,
             (false, true) => options.to.clear(),
@@ -137,16 +169,12 @@ pub fn client(config: Config) -> Client {
     Client::at(config.nodes.iter().map(|(node, found)| (*node, Address::behind(*found))).collect(), config)
 }
 
-/// A text such as `n1 n2 n3`.
-pub fn names(nodes: NodeSet) -> String {
-    nodes.iter().map(|node| node.to_string()).collect::<Vec<_>>().join(" ")
-}
-
 fn conflict(problem: &str) -> clap::Error {
     clap::Error::raw(ErrorKind::ArgumentConflict, format!("{problem}\n"))
 }
 
 /// A cluster, as far as it is known.
+#[derive(Clone)]
 pub struct Named {
     /// The name, the key and the known nodes of the cluster. A node at --to or at a host name is known if it has
     /// reported its number.
@@ -163,6 +191,7 @@ pub struct Named {
 impl Target {
     /// If the user has named no cluster, takes the first of these directories that has one.
     pub fn default_to(&mut self, directories: &[&str]) {
+        self.0.context.is_for_etcd = directories == [ETCD_DIRECTORY];
         if self.0.has_default_cluster {
             self.0.cluster = directories.iter().map(PathBuf::from).find(|directory| LocalCluster::exists(directory));
         }
@@ -238,34 +267,30 @@ impl Target {
     /// The same as for [`find`](Self::find).
     pub fn find_with_mismatch(&self) -> Result<(Named, Option<Mismatch>), Reported> {
         if self.0.to.iter().flatten().next().is_none() && self.0.cluster.is_none() {
-            let problem = "no cluster given: start one, or use --cluster DIR (or PAXOS_DIR), or \
-                --to ADDR,ADDR,... (or PAXOS_TO). A cluster that \
-                `paxos cluster` or `paxos etcd` runs in its default directory needs no option, unless PAXOS_CLUSTER or \
-                PAXOS_KEY is set";
-            return Err(invalid(self.advice(problem)));
+            return Err(self.no_cluster());
         }
-        let (mut named, mismatch) = self.named().map_err(|error| self.failed(format_args!("{error:#}"), false))?;
+        let mut found = self.search().map_err(|error| self.failed(format_args!("{error:#}"), false))?;
         // A request can need a handshake with each node until it has found the leader.
-        let needed = if self.0.has_default_deadline { 3 * named.config.attempt } else { Duration::ZERO };
-        named.config.deadline = self.0.deadline.max(needed);
-        Ok((named, mismatch))
+        let needed = if self.0.has_default_deadline { 3 * found.named.config.attempt } else { Duration::ZERO };
+        found.named.config.deadline = self.0.deadline.max(needed);
+        let _ = self.0.context.found.set(found.clone()); // the first search is enough for a diagnosis
+        Ok((found.named, found.mismatch))
     }
 
-    fn named(&self) -> anyhow::Result<(Named, Option<Mismatch>)> {
+    fn search(&self) -> anyhow::Result<Found> {
         if let Some(directory) = &self.0.cluster {
             let (mut config, names) = LocalCluster::contact(directory)?;
             config.key = self.0.tls.added_to(config.key)?;
-            let (silent, mismatch) = self.identify(&names, &mut config)?;
+            let mut found = self.identify(&names, config)?;
             // `LocalCluster::open` resolves all host names, which can take longer than the client wants to wait. So it
             // is called only if the cluster has no host names.
-            let local = (names.is_empty() && directory.is_dir()).then(|| LocalCluster::open(directory)).transpose()?;
-            return Ok((Named { config, silent, by_address: false, local }, mismatch));
+            found.named.local =
+                (names.is_empty() && directory.is_dir()).then(|| LocalCluster::open(directory)).transpose()?;
+            return Ok(found);
         }
         let key = self.0.tls.added_to(self.0.key.as_ref().map(Key::read).transpose()?)?;
-        let mut config = Config { key, ..Config::new(BTreeMap::new(), self.0.name.clone()) };
-        let to: Vec<_> = self.0.to.iter().flatten().cloned().collect();
-        let (silent, mismatch) = self.identify(&to, &mut config)?;
-        Ok((Named { config, silent, by_address: true, local: None }, mismatch))
+        let config = Config { key, ..Config::new(BTreeMap::new(), self.0.name.clone()) };
+        self.identify(&self.0.to.iter().flatten().cloned().collect::<Vec<_>>(), config)
     }
 
     /// The configuration for a client, with at least one known node.
@@ -274,10 +299,10 @@ impl Target {
     ///
     /// The same as for [`find`](Self::find), and if no node is known.
     pub fn config(&self) -> Result<Config, Reported> {
-        let (Named { config, silent, .. }, mismatch) = self.find_with_mismatch()?;
+        let (Named { config, .. }, mismatch) = self.find_with_mismatch()?;
         if config.nodes.is_empty() {
-            let why: Vec<_> = silent.iter().map(|(address, why)| format!("{address}: {why}")).collect();
-            return Err(self.not_done(format_args!("no node at --to accepts requests: {}", why.join("; ")), mismatch));
+            let problem = "the request was not sent, because no node accepted a connection";
+            return Err(self.unavailable(Purpose::Other, problem, mismatch));
         }
         Ok(config)
     }
@@ -298,37 +323,27 @@ impl Target {
 
     /// The same for an operation that was not executed, with advice if a node has refused this client.
     pub fn not_done(&self, error: impl Display, mismatch: Option<Mismatch>) -> Reported {
-        let advice = match (mismatch, self.description()) {
-            (Some(Mismatch::Name), None) => {
-                ". If these are the right nodes, give the name of their cluster with --name".into()
-            }
-            (Some(Mismatch::Name), Some(file)) => {
-                format!(". Check the line `cluster` and the addresses in {}", file.display())
-            }
-            _ => String::new(),
-        };
-        self.failed(format_args!("{error}{advice}"), false)
+        self.failed(format_args!("{error}{}", self.mismatch_help(mismatch)), false)
     }
 
-    /// Adds the nodes at `names` to `config`, and binds it to their cluster. Returns the reason for each name without
-    /// such a node, and the cause of a refusal among them.
-    fn identify(
-        &self,
-        names: &[Address],
-        config: &mut Config,
-    ) -> anyhow::Result<(BTreeMap<String, String>, Option<Mismatch>)> {
+    /// Adds the nodes at `names` to `config`, and binds it to their cluster. Notes the reason for each name without
+    /// such a node.
+    fn identify(&self, names: &[Address], mut config: Config) -> anyhow::Result<Found> {
+        let named = |config, silent| Named { config, silent, by_address: self.0.cluster.is_none(), local: None };
         if names.is_empty() {
-            return Ok((BTreeMap::new(), None)); // the client or the tool finds its cluster when it connects
+            // The client or the tool finds its cluster when it connects.
+            return Ok(Found { named: named(config, BTreeMap::new()), mismatch: None, was_rejected: false });
         }
         // The nodes whose numbers are known have a vote too.
         let all: Vec<_> = names.iter().cloned().chain(config.nodes.values().copied().map(Address::from)).collect();
-        let handshakes = Handshakes::run(Survey::roll_call(0..all.len(), self.0.deadline), &all, config);
+        let handshakes = Handshakes::run(Survey::roll_call(0..all.len(), self.0.deadline), &all, &config);
         let unbound = config.clone();
-        let _ = handshakes.bind(config); // without a cluster, the roll rejects each node with the same reason
+        let _ = handshakes.bind(&mut config); // without a cluster, the roll rejects each node with the same reason
         let mut roll = Roll::new(&handshakes.survey);
-        let mut silent = BTreeMap::new();
+        let (mut silent, mut was_rejected) = (BTreeMap::new(), false);
         let mismatch = handshakes.results.iter().find_map(|result| result.as_ref().err()?.mismatch());
         for (name, result) in names.iter().zip(handshakes.results) {
+            let has_responded = !result.as_ref().is_err_and(is_silence);
             let why = match result {
                 Err(error) => unreached(&error),
                 Ok(it) => match roll.admit(it.node, &it.address, &it.fingerprint.claim(), it.fingerprint.run()) {
@@ -341,8 +356,9 @@ impl Target {
                 },
             };
             silent.insert(name.to_string(), why);
+            was_rejected |= has_responded;
         }
-        Ok((silent, mismatch))
+        Ok(Found { named: named(config, silent), mismatch, was_rejected })
     }
 
     /// Reports why a client has no answer, without advice.
@@ -353,24 +369,14 @@ impl Target {
 
     /// Reports why a client has no answer.
     pub fn unanswered_at(&self, client: &Client, error: &Error) -> Reported {
-        let Error::NotDone(_) = error else { return self.failed(error, matches!(error, Error::Unknown(_))) };
-        let mismatch = client.mismatch();
-        let reported = self.not_done(error, mismatch);
-        if mismatch.is_none() {
-            on_stderr("Check that more than half of the nodes are running, and that you can reach them.");
-            on_stderr(self.advice(
-                "`paxos members` shows what to do if a store has lost its leader. `kv get --stale` needs no quorum, but its \
-                 value can be old.",
-            ));
-        }
-        reported
+        self.unanswered_for(Purpose::Other, error, client.mismatch())
     }
 }
 
 fn unreached(error: &ClientError) -> String {
     match error {
         ClientError::Lost(_) | ClientError::Misunderstood(_) => format!("{error}. {OTHER_PORT}"),
-        ClientError::TimedOut => "it does not answer".into(),
+        ClientError::TimedOut => "did not respond in time".into(),
         _ => error.to_string(),
     }
 }
@@ -379,11 +385,16 @@ fn unreached(error: &ClientError) -> String {
 fn introduction(&Contact { node, address, .. }: &Contact, config: &Config) -> String {
     let one = Config { nodes: [(node, address)].into(), ..config.clone() };
     let members = match ask(&one, node, &Ask::Members, Instant::now() + NEAR_NODE) {
-        Ok(Reply::Members(report)) => format!(", with the members {}", names(report.configuration.nodes())),
+        Ok(Reply::Members(report)) => {
+            format!(", whose cluster has the members {}", names(report.configuration.nodes()))
+        }
         _ => String::new(),
     };
     format!("This is {node}{members}")
 }
 
 /// The advice if a program accepts the connection, but does not complete the handshake.
-const OTHER_PORT: &str = "Is this the port for clients of etcd, or for metrics? Use the address of the node in --peers";
+const OTHER_PORT: &str = "If this is the node's etcd client port or metrics port, use its address from --peers instead";
+/// The options that specify a cluster, and their environment variables.
+const VARIABLES: [(&str, &str); 4] =
+    [("to", "PAXOS_TO"), ("cluster", "PAXOS_DIR"), ("name", "PAXOS_CLUSTER"), ("key_file", "PAXOS_KEY")];

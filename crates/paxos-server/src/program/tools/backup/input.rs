@@ -49,7 +49,7 @@ fn read(path: &Path) -> Result<Vec<u8>, BackupError> {
 
 fn read_from(source: impl Read + IsTerminal) -> io::Result<Vec<u8>> {
     if source.is_terminal() {
-        return Err(io::Error::other("it is a terminal. Name a file, or use a pipe"));
+        return Err(io::Error::other("it is a terminal\nhelp: specify a file, or use a pipe"));
     }
     Backup::bytes_of(source)
 }

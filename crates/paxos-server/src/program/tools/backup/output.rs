@@ -30,19 +30,19 @@ impl Stream {
         let is_stdout = path == "-" || path == "/dev/stdout";
         let opened = match fs::metadata(path) {
             _ if is_stdout => duplicate(&io::stdout()),
-            Ok(found) if found.is_dir() => return refused("it is a directory. Name a new file in it"),
+            Ok(found) if found.is_dir() => return refused("it is a directory\nhelp: specify a new file inside it"),
             Ok(found) if has_data(&found) && !(is_descriptor(path) && found.is_file()) => {
                 return Err(BackupError::Exists(path.to_owned()));
             }
             Ok(_) => File::options().append(true).open(path),
             Err(_) if path.is_symlink() => {
-                return refused("it is a symbolic link to no file. Name the new file itself");
+                return refused("it is a broken symbolic link\nhelp: specify the new file directly");
             }
             Err(_) => return Ok(None),
         };
         let file = opened.map_err(failed)?;
         if file.is_terminal() {
-            return refused("it is a terminal, and a backup is not text. Name a file, or use a pipe");
+            return refused("it is a terminal, and a backup is binary data\nhelp: specify a file, or use a pipe");
         }
         if is_stdout || is_same(&file, duplicate(&io::stdout())) {
             print_lines(if is_same(&file, duplicate(&io::stderr())) { Lines::Nowhere } else { Lines::Stderr });
@@ -58,7 +58,7 @@ impl Stream {
         });
         written.map_err(|error| {
             let why = if error.kind() == ErrorKind::BrokenPipe {
-                "its reader has closed it".into()
+                "the reader closed the pipe".into()
             } else {
                 error.to_string()
             };
