@@ -8,6 +8,8 @@ use std::{
     io::{self, Write},
     net::{Ipv4Addr, SocketAddr, TcpListener},
     path::Path,
+    thread,
+    time::Duration,
 };
 
 use anyhow::{Context, anyhow, bail};
@@ -35,7 +37,7 @@ impl LocalCluster {
         create_directory(directory).with_context(|| format!("cannot create {}", directory.display()))?;
         let lock = private_file().write(true).create(true).truncate(false).open(directory.join(LOCK));
         let lock = lock.with_context(|| format!("cannot write to {}", directory.display()))?;
-        match lock.try_lock() {
+        match lock_exclusively(&lock) {
             Ok(()) if Self::exists(directory) => finish(directory).map(|()| lock),
             Ok(()) => Ok(lock),
             Err(TryLockError::WouldBlock) => {
@@ -269,6 +271,20 @@ fn addresses(nodes: u8, port: Option<u16>) -> anyhow::Result<BTreeMap<NodeId, So
     nodes.iter().map(address).collect()
 }
 
+/// Locks `file`, unless another program holds it exclusively. [`LocalCluster::is_running`] takes a shared lock for a
+/// moment, and a client that asks that question must not keep the cluster from starting, so this waits for such a lock.
+fn lock_exclusively(file: &File) -> Result<(), TryLockError> {
+    for _ in 0..LOCK_ATTEMPTS {
+        match file.try_lock() {
+            Err(TryLockError::WouldBlock) => file.try_lock_shared()?,
+            result => return result,
+        }
+        file.unlock().map_err(TryLockError::Error)?;
+        thread::sleep(LOCK_RETRY_INTERVAL);
+    }
+    Err(TryLockError::WouldBlock)
+}
+
 fn write_private(file: &Path, text: &str) -> io::Result<()> {
     let mut file = private_file().write(true).create_new(true).open(file)?;
     file.write_all(text.as_bytes())?;
@@ -278,6 +294,8 @@ fn write_private(file: &Path, text: &str) -> io::Result<()> {
 /// Maximum number of nodes in a local cluster.
 pub const MAX_NODES: u8 = 15;
 const LOCK: &str = "lock";
+const LOCK_ATTEMPTS: u32 = 2000;
+const LOCK_RETRY_INTERVAL: Duration = Duration::from_millis(10);
 const UNFINISHED: &str = "unfinished";
 /// The content of the file `unfinished`. It is compared with the files that released versions have left behind, so it
 /// cannot change.
@@ -410,6 +428,21 @@ mod tests {
         assert!(moved.name == created.name && moved.key == created.key && moved.protocol == created.protocol);
         assert!(moved.members.keys().eq(created.members.keys()));
         assert!(moved.members.values().all(|at| !created.members.values().any(|before| before == at)));
+    }
+
+    #[test]
+    fn a_client_that_checks_the_lock_does_not_keep_the_cluster_from_starting() {
+        let directory = tempfile::tempdir().unwrap();
+        let client = File::create(directory.path().join(LOCK)).unwrap();
+        client.lock_shared().unwrap();
+
+        thread::scope(|scope| {
+            let starting = scope.spawn(|| LocalCluster::lock(directory.path()));
+            // This only makes it likely that the first attempt meets the client's lock. Either order must succeed.
+            thread::sleep(10 * LOCK_RETRY_INTERVAL);
+            client.unlock().unwrap();
+            starting.join().unwrap().unwrap();
+        });
     }
 
     #[test]
