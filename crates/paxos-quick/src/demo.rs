@@ -3,10 +3,7 @@
 //! `log.rs` has the replicated store whose leader is killed under load. `basic.rs` has a single decision, message by
 //! message. This file has the code that both demonstrations share: how they end, and what happens if a port is taken.
 
-use std::{
-    fmt::Display,
-    process::{ExitCode, ExitStatus},
-};
+use std::process::{ExitCode, ExitStatus};
 
 use anyhow::anyhow;
 use paxos_process::NodeId;
@@ -83,20 +80,4 @@ fn ended(node: NodeId, status: ExitStatus, cause: Cause, last_words: &str) -> an
         return anyhow::Error::msg(PORT_TAKEN);
     }
     anyhow!("{node} exited unexpectedly ({status}): {}", last_words.trim())
-}
-
-/// A number followed by a noun in the singular or the plural, such as `1 key` or `2 keys`.
-fn counted<N: Display + PartialEq + From<u8>>(number: N, noun: &str) -> String {
-    let ending = if number == N::from(1_u8) { "" } else { "s" };
-    format!("{number} {noun}{ending}")
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn only_one_takes_the_singular() {
-        assert_eq!([0_u64, 1, 2].map(|number| counted(number, "key")), ["0 keys", "1 key", "2 keys"]);
-    }
 }

@@ -18,7 +18,7 @@ use paxos_server::{
 };
 use serde_json::{Value, json};
 
-use crate::knowledge;
+use crate::{checks::counted, knowledge};
 
 /// Asks all members that the nodes of `config` know, and those that these know. So a node that has missed changes still
 /// leads to the present members. Returns the newest chosen ones, and the [`strays`].
@@ -82,7 +82,7 @@ pub(crate) fn in_use(chosen: Configuration, overview: &Overview) -> Configuratio
 /// The members in a few sentences.
 pub(crate) fn summary(now: &Configuration, overview: &Overview) -> String {
     let (quorums, voters, [count, at_best]) = (now.members.quorums, now.members.voters(), failures(now, overview));
-    let failures = if count == 0 { "no failures".into() } else { counted(count as u64, "failure") };
+    let failures = if count == 0 { "no failures".into() } else { counted(count, "failure") };
     let mut text = format!("Voters: {}. They tolerate {failures}", names(voters));
     if overview.leader.is_none() {
         text = format!("Voters: {}. They can't accept writes without a leader", names(voters));
@@ -144,9 +144,4 @@ fn failures(now: &Configuration, overview: &Overview) -> [usize; 2] {
 
 pub(crate) fn slots(count: u64) -> String {
     counted(count, "slot")
-}
-
-/// A number with a noun that has a regular plural.
-pub(crate) fn counted(count: u64, noun: &str) -> String {
-    format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
 }

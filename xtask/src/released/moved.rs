@@ -37,7 +37,7 @@ fn renumber(value: &mut Value, field: &str, new_id: &dyn Fn(u64) -> u64) {
         Value::Object(fields) => fields.iter_mut().for_each(|(field, value)| renumber(value, field, new_id)),
         Value::Array(values) => values.iter_mut().for_each(|value| renumber(value, field, new_id)),
         Value::Number(id) if ID_FIELDS.contains(&field) => {
-            *id = new_id(id.as_u64().expect("a rustdoc ID should fit in a u64")).into()
+            *id = new_id(id.as_u64().expect("a rustdoc ID should fit in a u64")).into();
         }
         _ => {}
     }

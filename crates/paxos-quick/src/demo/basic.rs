@@ -23,8 +23,8 @@ use paxos_server::{
 use paxos_text::{lines, read};
 use serde_json::Value;
 
-use super::{Directory, Interrupted, RUN_AGAIN, counted, ended, is_started, screen::Screen};
-use crate::output::invalid;
+use super::{Directory, Interrupted, RUN_AGAIN, ended, is_started, screen::Screen};
+use crate::{checks::counted, output::invalid};
 
 mod cluster;
 mod tally;

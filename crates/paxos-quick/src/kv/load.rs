@@ -15,10 +15,10 @@ use serde_json::json;
 
 use super::Target;
 use crate::{
+    checks::counted,
     load::{EVERY_KIND, Load, Mix, Plan, Seen, Work},
     output::{on_stderr, save_history, say},
     progress::{stop_on_interrupt, styled_bar},
-    voters::counted,
 };
 
 /// Generate read and write load from many concurrent clients and measure the latency

@@ -21,7 +21,7 @@ pub(super) fn advise(now: &Configuration, strays: &BTreeMap<NodeId, String>, has
             ));
         }
         (false, false) => {
-            warn(format!("some members have moved\nhelp: restart the other nodes with {moves} in their --peers"))
+            warn(format!("some members have moved\nhelp: restart the other nodes with {moves} in their --peers"));
         }
     }
     match now.unused().len() {

@@ -16,10 +16,11 @@ use paxos_server::{
 };
 
 use super::{
-    super::{Interrupted, RUN_AGAIN, counted, ended, is_started, screen::Screen},
+    super::{Interrupted, RUN_AGAIN, ended, is_started, screen::Screen},
     verdict::{Facts, Given, Kill},
 };
 use crate::{
+    checks::counted,
     load::{Load, Mix, Plan, Seen, Step, Work, reads},
     progress::{style, styled_bar},
 };

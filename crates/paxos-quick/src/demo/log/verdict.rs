@@ -11,8 +11,11 @@ use paxos_kv::{Failure, MAX_KEY, MAX_STORE, MAX_VALUE};
 use paxos_process::NodeId;
 use serde_json::{Value, json};
 
-use super::super::{counted, screen::Screen};
-use crate::{checks::Checks, load::Seen};
+use super::super::screen::Screen;
+use crate::{
+    checks::{Checks, counted},
+    load::Seen,
+};
 
 /// The facts about a run.
 pub(super) struct Facts {

@@ -94,7 +94,7 @@ fn different_states(found: impl Iterator<Item = (NodeId, Slot, u64)>) -> Option<
         states.entry(applied).or_default().entry(digest).or_default().insert(node);
     }
     let (slot, states) = states.into_iter().find(|(_, states)| 1 < states.len())?;
-    let groups: Vec<_> = states.values().map(|nodes| names(nodes)).collect();
+    let groups: Vec<_> = states.values().map(names).collect();
     let text = format!(
         "ALARM: nodes have different states after applying the same slots, up to {slot} ({}). {ADVICE}",
         groups.join(" versus ")
