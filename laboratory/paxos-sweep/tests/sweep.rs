@@ -177,7 +177,7 @@ fn a_stall_of_the_disks_costs_at_most_an_ordinary_election() {
 #[test]
 fn the_mistakes_of_the_host_are_found_and_told_as_steps() {
     for (mutant, problem, step) in [
-        (Undone::X4, "DoesNotRecover", "the time of 15s is over"),
+        (Undone::X4, "DoesNotRecover", "timed out after 15s"),
         (Undone::X5, "a client with a session in", "recreate the cluster there"),
         (Undone::X6, "a tool mistook a response from", "to a second cluster"),
     ] {

@@ -69,8 +69,8 @@ fn impossible_settings_are_refused_before_a_process_starts() {
         nowhere.run(contender(name).expect("a contender"), setting, 1).expect_err("it cannot be done").to_string()
     };
     let slow = Setting { faults: vec![(0, Fault::Slow(1, 10))], ..Setting::default() };
-    assert!(refused("multi", &slow).contains("Slow(1, 10)"));
+    assert!(refused("multi", &slow).contains("`slow 1 10`"));
     assert!(refused("raft", &Setting { batch: 1, ..Setting::default() }).contains("at most 4096 commands"));
-    assert!(refused("forgetful", &Setting::default()).contains("does not run Multi-Paxos that loses its data"));
+    assert!(refused("forgetful", &Setting::default()).contains("Multi-Paxos that loses its data can't run"));
     assert!(refused("multi", &Setting::default()).contains("no-place"));
 }

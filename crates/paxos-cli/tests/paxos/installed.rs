@@ -71,7 +71,7 @@ fn the_coordination_service_needs_no_cargo() {
     // The commands of the key-value store pass such a file on.
     installed.succeeds("backup saved --check");
     let advice = installed.succeeds("restore saved --cluster new --new-cluster");
-    assert!(advice.contains("Start each node: paxos etcd node "), "{advice}");
+    assert!(advice.contains("Start each node with: paxos etcd node "), "{advice}");
     let mut piped = installed.command("backup - --check");
     let (code, stdout, stderr) = run(piped.stdin(fs::File::open(installed.0.path().join("saved")).unwrap()));
     assert!(code == 0 && stdout.contains("Leases: 0"), "{stdout}{stderr}");

@@ -85,7 +85,7 @@ fn the_driver_detects_a_broken_rule() {
     // The driver also reports invalid answers: S1 can send a client the result of another operation. A history does not
     // contain such an answer, so `paxos judge` may accept the history.
     let verdict = run["verdict"].as_str().expect("a text");
-    let fits = verdict.starts_with("linearizable") && verdict.contains("is not a valid answer to");
+    let fits = verdict.starts_with("linearizable") && verdict.contains("is not a valid response to");
     ends_with(paxos("judge").arg(&history), i32::from(!fits), &[]);
     fs::remove_dir_all(kept).expect("it was kept");
     ends_with(&mut paxos("maelstrom --drive --mutant M3"), 2, &["M3 is a mutant of basic"]);
@@ -111,6 +111,6 @@ fn an_interrupted_driver_ends_its_nodes_and_checks_its_history() {
     let output = driver.wait_with_output().unwrap();
     let out = String::from_utf8_lossy(&output.stdout);
     assert_eq!(output.status.code(), Some(3), "{out}\n{}", String::from_utf8_lossy(&output.stderr));
-    assert!(out.contains("stopped early: linearizable") && !out.contains("ended unexpectedly"), "{out}");
+    assert!(out.contains("stopped early: linearizable") && !out.contains("exited unexpectedly"), "{out}");
     nothing_is_left(place.path());
 }

@@ -92,7 +92,10 @@ fn a_file_gives_the_same_result_however_it_is_saved() {
         // Half of a code unit is missing at the end.
         let damaged: Vec<u8> = format!("\u{feff}{text}").encode_utf16().flat_map(u16::to_le_bytes).collect();
         let (found, _, stderr) = told(&damaged[..damaged.len() - 1]);
-        assert!(found == 2 && stderr.contains("saved") && stderr.contains("damaged"), "{name}: {found} {stderr}");
+        assert!(
+            found == 2 && stderr.contains("saved") && stderr.contains("not valid UTF-16"),
+            "{name}: {found} {stderr}"
+        );
     }
 }
 
