@@ -111,7 +111,7 @@ fn a_mistyped_address_gets_no_vote_and_a_dead_node_is_replaced_only_once() {
             1,
             &["another port", "members remove 3"],
         );
-        ends_with(&mut all.tool(&format!("members move 3={}", all.at(2)), 1), 1, &["n2 has the address"]);
+        ends_with(&mut all.tool(&format!("members move 3={}", all.at(2)), 1), 1, &["n2 already has the address"]);
         all.done(&format!("members add --learner 5={}", all.at(5)), 1);
         all.follow(
             &format!("members replace 3 4={} --wait 1s", all.at(9)),
@@ -168,7 +168,7 @@ fn an_emptied_founder_stops_its_second_cluster() {
             all.start("1", "1", "--new-cluster");
             assert_ne!(all.running.get_mut(&1).unwrap().exit_code(), Some(0));
             let log = fs::read_to_string(data.with_extension("log")).unwrap();
-            assert!(log.contains("It stops") && log.contains(advice), "{log}");
+            assert!(log.contains("The node won't run") && log.contains(advice), "{log}");
         }
         fs::remove_file(data.join("second-cluster")).unwrap();
         all.start("1", "1", "");
@@ -206,7 +206,10 @@ fn a_copy_and_its_clients_leave_the_original_alone() {
         all.done("kv transfer 3", 1);
         assert_eq!(executed(&mut all.tool("kv get drill", 3)).0, 1);
         let mut both = paxos(&format!("kv get drill --to {},{}", all.at(1), all.at(6)));
-        eventually("the refusal", || run(&mut both).2.contains("name only one cluster"));
+        eventually("the refusal", || {
+            let (.., stderr) = run(&mut both);
+            stderr.contains("a copy of it is running") && stderr.contains("Specify the addresses of only one cluster")
+        });
     }
 }
 
@@ -221,7 +224,9 @@ fn a_client_avoids_another_cluster_at_the_address_of_a_dead_member() {
     all.start("3", "3", "--new-cluster");
     all.done("kv put other 1", 3);
     let mut both = paxos(&format!("kv get other --to {},{}", all.at(1), all.at(3)));
-    eventually("the members of each", || run(&mut both).2.contains("This is n1, with the members n1 n2 n3"));
+    eventually("the members of each", || {
+        run(&mut both).2.contains("This is n1, whose cluster has the members n1, n2 and n3")
+    });
     let alias = format!("members move 3=localhost:{}", all.at(3).port());
     ends_with(&mut all.tool(&alias, 3), 1, &["first restart it with 3=localhost"]);
     eventually("no node leads", || run(&mut all.tool("members", 1)).0 == 1);

@@ -13,11 +13,12 @@ fn a_store_loses_nothing_when_all_its_nodes_are_killed(protocol: &str) {
     assert_eq!(local.ok("put colour blue"), "done");
     let description = local.directory().join("cluster.toml");
     let described = fs::read_to_string(&description).unwrap();
-    ends_with(paxos("cluster --data").arg(local.directory()), 4, &["another program runs the cluster"]);
-    if ["multi", "raft"].contains(&protocol) {
+    ends_with(paxos("cluster --data").arg(local.directory()), 4, &["another program is already running the cluster"]);
+    let has_leader = ["multi", "raft"].contains(&protocol);
+    if has_leader {
         assert_eq!(local.ok("transfer 2 --deadline 20s"), "n2 leads");
     } else {
-        local.shows(0, "This store has no leader: every node answers clients.");
+        local.shows(0, "This store has no leader: every node serves clients.");
         eventually("n1 reports that it does not lead", || {
             let status = local.status();
             status["leader"].is_null() && status["nodes"][0]["leads"] == false
@@ -40,7 +41,9 @@ fn a_store_loses_nothing_when_all_its_nodes_are_killed(protocol: &str) {
     assert_eq!(fs::read_to_string(&description).unwrap(), described);
     local.stop();
     let uses = format!("uses --protocol {protocol}");
-    for (option, why) in [("--protocol cas", uses.as_str()), ("--nodes 5", "members` changes them")] {
+    let members =
+        if has_leader { "members` while the cluster is running" } else { "doesn't support membership changes" };
+    for (option, why) in [("--protocol cas", uses.as_str()), ("--nodes 5", members)] {
         ends_with(paxos(&format!("cluster {option} --data")).arg(local.directory()), 2, &[why]);
     }
 }

@@ -20,17 +20,17 @@ fn a_silent_address_is_named_and_delays_no_other_node() {
     let target = local.by_address(|node| node != "n2", Some(&address));
     let (_, stdout, _) = run(&mut kv("status", &target));
     let row = stdout.lines().find(|line| line.contains(&address)).unwrap_or_else(|| panic!("{stdout}"));
-    assert!(row.starts_with('?') && row.contains("it does not answer"), "{stdout}");
+    assert!(row.starts_with('?') && row.contains("did not respond in time"), "{stdout}");
     let (_, stdout, _) = run(&mut kv("status --json", &target));
     let status: Value = serde_json::from_str(&stdout).unwrap();
-    let unknown = json!({ "node": null, "address": address, "error": "it does not answer" });
+    let unknown = json!({ "node": null, "address": address, "error": "did not respond in time" });
     assert!(status["nodes"].as_array().unwrap().contains(&unknown), "{status}");
 
     eventually("the other nodes name n2", || run(&mut kv("transfer 2", &target)).0 == 0);
 
     answered(&mut kv("put colour blue", &local.by_address(|_| true, Some(&address))));
     let alone = local.by_address(|_| false, Some(&address));
-    ends_with(&mut kv("put colour red --deadline 100ms", &alone), 4, &["no node at --to accepts requests"]);
+    ends_with(&mut kv("put colour red --deadline 100ms", &alone), 4, &["no node accepted a connection"]);
     assert_eq!(local.ok("get colour"), "blue");
     local.stop();
 }
@@ -54,7 +54,7 @@ fn one_follower_is_enough_for_each_tool() {
     eventually("the third node leads", || run(&mut tool(&format!("kv transfer {third}"))).0 == 0);
     answered(&mut tool("kv put colour blue"));
     answered(tool(&format!("backup --node {third}")).arg(local.directory().join("third.backup")));
-    ends_with(&mut tool("kv transfer 9 --deadline 20s"), 2, &["n9 is not a node of this cluster"]);
+    ends_with(&mut tool("kv transfer 9 --deadline 20s"), 2, &["n9 is not a member of this cluster"]);
     eventually("n4 is a learner", || run(&mut tool("members add 4=127.0.0.1:1 --learner")).0 == 0);
     // The test would not wait for this deadline.
     ends_with(&mut tool("kv transfer 4 --deadline 30m"), 4, &["n4 is a learner", "members promote 4 --to"]);
@@ -72,13 +72,16 @@ fn leadership_is_not_handed_over_to_a_node_that_does_not_answer() {
     let mut transfer = local.kv_command(&format!("transfer {} --json --deadline 30m", &other[1..]));
     let failure: Value = serde_json::from_str(&ends_with(&mut transfer, 4, &[])).unwrap();
     let why = failure["error"].as_str().unwrap();
-    assert!(why.starts_with(&format!("{other} does not lead: no answer from 127.0.0.1:")), "{why}");
+    assert!(
+        why.starts_with(&format!("leadership was not transferred to {other}: no response from 127.0.0.1:")),
+        "{why}"
+    );
     local.stop();
     // On a busy machine, an election can also change the leader. So the test searches the logs for a request to hand
     // over leadership.
     for node in ["n1", "n2", "n3"] {
         let log = fs::read_to_string(local.directory().join(format!("{node}.log"))).unwrap();
-        assert!(log.contains("ready") && !log.contains("asked to hand over leadership"), "{log}");
+        assert!(log.contains("ready") && !log.contains("received a request to transfer leadership"), "{log}");
     }
 }
 

@@ -1,6 +1,7 @@
 //! The commands `backup` and `restore`. The tests of `paxos-server` run restored clusters.
 
 use crate::{
+    diagnoses::reports,
     local::Local,
     support::{ends_with, paxos},
 };
@@ -16,5 +17,6 @@ fn backups_are_taken_checked_and_restored() {
     cluster.follow("backup_pipes", &[]);
     cluster.stop_node("n2");
     let mut without_quorum = paxos("backup none --cluster cluster --deadline 300ms");
-    ends_with(without_quorum.current_dir(cluster.path()), 4, &["no leader confirms", "--node ID"]);
+    ends_with(without_quorum.current_dir(cluster.path()), 4, &["no leader confirmed"]);
+    reports(&mut without_quorum, 4, &["`--node 1`"], &[]);
 }

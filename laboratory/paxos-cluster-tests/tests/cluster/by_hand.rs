@@ -35,8 +35,9 @@ fn peers_notice_a_lost_disk_also_with_new_cluster() {
     // n2 is down. n1 and n3 are a majority, but n3 has lost its votes. So they must not choose a value before n2
     // answers.
     cluster.spawn(3, founding);
-    eventually("n3 has lost its data", || cluster.log(3).contains("does not vote until all other nodes have answered"));
-    assert!(cluster.log(3).contains("n1 knows earlier data of it. So n3 has lost its data"), "{}", cluster.log(3));
+    eventually("n3 has lost its data", || cluster.log(3).contains("won't vote until all other nodes have replied"));
+    let why = "n1 remembers that it used to have data, so n3 has lost its data";
+    assert!(cluster.log(3).contains(why), "{}", cluster.log(3));
     cluster.kill(3);
     assert!(cluster.start_as(3, founding), "{}", cluster.log(3)); // like a service that is restarted
     let to = cluster.addresses.join(",");
@@ -44,7 +45,7 @@ fn peers_notice_a_lost_disk_also_with_new_cluster() {
     assert!([3, 4].contains(&code), "{stderr}");
     eventually("the status says what to do", || {
         let (_, stdout, _) = run(&mut paxos(&format!("kv status --to {to}")));
-        stdout.contains("n3 has lost its data. It does not vote until all other nodes have answered. Start n2.")
+        stdout.contains("n3 has lost its data. It won't vote until all other nodes have replied. Start n2.")
     });
     cluster.spawn(2, founding);
     eventually("n3 votes again", || cluster.log(3).contains("it votes again"));
@@ -60,7 +61,7 @@ fn a_new_cluster_can_start_again_with_the_forgotten_option() {
     let to = cluster.addresses.join(",");
     eventually("the status says what to do", || {
         let (_, stdout, _) = run(&mut paxos(&format!("kv status --to {to}")));
-        stdout.contains("n1 and n2 and n3 have no data") && stdout.contains("start them with --new-cluster")
+        stdout.contains("n1, n2 and n3 have no data") && stdout.contains("start them with --new-cluster")
     });
     (1..=3).for_each(|node| cluster.kill(node));
     found(&mut cluster, 3);
@@ -74,7 +75,7 @@ fn a_node_that_has_lost_its_data_does_not_start_without_a_recovery_rule() {
     have_met(&cluster);
     cluster.kill(3);
     let as_before: fn(Command) -> Command = |command| command;
-    for (start, why) in [(founding as _, "it must stay down permanently"), (as_before, "n3 finds no data in")] {
+    for (start, why) in [(founding as _, "it must stay down permanently"), (as_before, "n3 found no data in")] {
         fs::remove_dir_all(cluster.data(3)).unwrap();
         // The node must not start at the second attempt either, although the first one can have created a new log.
         for _ in 0..2 {
@@ -116,7 +117,8 @@ fn a_node_of_a_single_decision_ends_when_it_has_lost_its_data() {
     fs::remove_dir_all(cluster.data(3)).unwrap();
     cluster.start(3);
     assert_eq!(cluster.node(3).exit_code(), Some(4));
-    assert!(cluster.log(3).contains("So n3 has lost its data. It could vote again"), "{}", cluster.log(3));
+    let why = "so n3 has lost its data\nnote: the node must stay down permanently, because it could vote again";
+    assert!(cluster.log(3).contains(why), "{}", cluster.log(3));
     cluster.kill(2);
     fs::remove_file(cluster.data(2).join("wal")).unwrap();
     cluster.start(2);

@@ -28,7 +28,7 @@ fn tool(place: &Path, arguments: &str) -> Command {
 /// Repeats a command until it has this exit code and prints all the `words`, because the deadline can end an attempt
 /// early on a busy machine. Then checks that it prints nothing `wrong`, and returns its output.
 #[track_caller]
-fn reports(command: &mut Command, expected: i32, words: &[&str], wrong: &[&str]) -> String {
+pub(crate) fn reports(command: &mut Command, expected: i32, words: &[&str], wrong: &[&str]) -> String {
     let output = poll(|| {
         let (code, stdout, stderr) = run(command);
         let output = stdout + &stderr;

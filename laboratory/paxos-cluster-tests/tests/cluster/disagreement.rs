@@ -8,7 +8,7 @@ use serde_json::Value;
 use crate::{
     local::Local,
     old_copies::{copy, founded, kv, restore},
-    support::{Cluster, Guard, answered, ends_with, eventually, paxos, run, succeeds},
+    support::{Cluster, Guard, answered, ends_with, eventually, last_message, paxos, run, succeeds},
 };
 
 #[test]
@@ -96,7 +96,8 @@ fn stops(cluster: &mut Cluster, node: usize) -> String {
     cluster.spawn(node, |command| command);
     assert_eq!(cluster.node(node).exit_code(), Some(4));
     let log = cluster.log(node);
-    log.lines().rfind(|line| line.contains(ONLY_COPY)).unwrap_or_else(|| panic!("{log}")).to_owned()
+    let error = last_message(&log, |line| line.starts_with("error"));
+    error.filter(|error| error.contains(ONLY_COPY)).unwrap_or_else(|| panic!("{log}"))
 }
 
 /// Runs the commands in `advice`, starts the cluster that they create, and returns its keys.

@@ -60,7 +60,7 @@ fn a_founding_member_without_its_log_has_lost_its_data() {
     let peers = "--peers 1=127.0.0.1:0,2=127.0.0.1:1,3=127.0.0.1:2";
     let has_lost_its_data = |options: &str| {
         let log = log_until("ready node=n1", place.path(), &format!("{peers} {options}"));
-        log.contains("this node does not vote until all other nodes have answered")
+        log.contains("this node has lost its data: it won't vote until all other nodes have replied")
     };
     assert!(!has_lost_its_data("--new-cluster"));
     assert!(!has_lost_its_data(""), "a founding member without records has lost nothing");

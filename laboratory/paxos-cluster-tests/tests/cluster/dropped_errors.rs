@@ -16,10 +16,10 @@ fn a_mark_that_cannot_be_read_still_forbids_the_start() {
     cluster.kill(1);
     let mark = cluster.data(1).join("second-cluster");
     fs::write(&mark, b"\xff").unwrap();
-    assert!(!cluster.start(1) && cluster.log(1).contains("may now run a second cluster"), "{}", cluster.log(1));
+    assert!(!cluster.start(1) && cluster.log(1).contains("may have started a second cluster"), "{}", cluster.log(1));
     fs::remove_file(&mark).unwrap();
     fs::create_dir(&mark).unwrap();
-    assert!(!cluster.start(1) && cluster.log(1).contains("which forbids a start"), "{}", cluster.log(1));
+    assert!(!cluster.start(1) && cluster.log(1).contains("prevents the node from starting"), "{}", cluster.log(1));
 }
 
 #[test]
@@ -27,7 +27,7 @@ fn a_node_that_its_peers_refuse_is_not_told_to_start_them() {
     let mut cluster = Cluster::store("multi");
     assert!(cluster.start_as(1, with("--new-cluster --name other")));
     assert!((2..=3).all(|node| cluster.start_as(node, founding)));
-    let has_both = |line: &str| line.matches("runs, but refuses this one").count() == 2;
+    let has_both = |line: &str| line.matches("is running but rejects this one").count() == 2;
     eventually("n1 names the cause", || cluster.log(1).lines().any(has_both));
     assert!(!cluster.log(1).lines().any(|line| has_both(line) && line.contains("Start the other nodes")));
 }

@@ -60,7 +60,7 @@ fn without_a_majority_the_outcome_is_unknown() {
     let [running, killed] = [0, 1].map(|node| &cluster.addresses[node]);
     let (code, stdout, stderr) = executed(&mut paxos(&format!("propose --to {running} --timeout 2s blue")));
     assert_eq!((code, stdout.as_str()), (3, ""), "{stderr}");
-    assert!(stderr.contains("no answer from n1") && stderr.contains("outcome is unknown"), "{stderr}");
+    assert!(stderr.contains("n1 did not respond within") && stderr.contains("outcome is unknown"), "{stderr}");
     ends_with(&mut paxos(&format!("propose --to {killed} --timeout 20s blue")), 4, &["the request was not sent to"]);
     let stranger = format!("propose --to {running} --timeout 20s --cluster elsewhere blue");
     ends_with(&mut paxos(&stranger), 4, &["cluster \"elsewhere\""]);
@@ -124,11 +124,11 @@ fn invalid_arguments_have_exit_code_2_and_a_reason() {
     for (arguments, why) in [
         ("node basic", "--id"),
         ("node basic --id 64 --data x --peers 1=127.0.0.1:1", "nodes are numbered 0 to 63"),
-        ("node basic --id 3 --data x --peers 1=127.0.0.1:1", "must name this node"),
+        ("node basic --id 3 --data x --peers 1=127.0.0.1:1", "--peers doesn't list this node"),
         ("node basic --id 1 --data x --peers 127.0.0.1:1", "ID=HOST:PORT"),
         (&format!("{node},1=127.0.0.1:3"), "n1 twice"),
         (&format!("{node} --quorums flexible:1,1"), "they share no node"),
-        (&format!("{node} --record r"), "does not record its run"),
+        (&format!("{node} --record r"), "can't record its run"),
         (&format!("{node} --retry 300..150"), "the shorter time first"),
         (&format!("{node} --json --log-format text"), "cannot be used with"),
         ("propose --to 127.0.0.1 blue", "--to"),

@@ -13,6 +13,7 @@ use serde_json::{Value, json};
 use tempfile::TempDir;
 
 use crate::{
+    diagnoses::reports,
     local::Local,
     support::{Cluster, Guard, answered, ends_with, eventually, executed, founding, paxos, with},
 };
@@ -61,7 +62,7 @@ fn three_become_five_and_all_first_nodes_leave_while_a_client_writes() {
         stop.store(true, Relaxed);
         writing.join().unwrap()
     });
-    ends_with(&mut members("add 2 --deadline 20s"), 1, &["n2 was removed, and an ID is never used again"]);
+    ends_with(&mut members("add 2 --deadline 20s"), 1, &["n2 was removed, and IDs are never reused"]);
     ends_with(&mut members("replace 4 5 --deadline 20s"), 2, &["n5 cannot replace n4", "members remove 4"]);
     cluster.stop();
     fs::write(directory.join("cluster.toml"), first_file).unwrap(); // it names only removed nodes
@@ -74,7 +75,9 @@ fn three_become_five_and_all_first_nodes_leave_while_a_client_writes() {
     cluster.stop_node("n4");
     ends_with(&mut members("remove 5 --deadline 20s --wait 1s"), 1, &["would have no quorum", "n4"]);
     cluster.stop_node("n5");
-    ends_with(&mut members("remove 5 --deadline 500ms"), 4, &["If the majority is lost"]);
+    let mut without_quorum = members("remove 5 --deadline 500ms");
+    ends_with(&mut without_quorum, 4, &["the membership was not changed"]);
+    reports(&mut without_quorum, 4, &["not enough for a quorum", "shows how to recover"], &[]);
 }
 
 /// A new node that is started with the command that `paxos members` has printed.
@@ -161,5 +164,5 @@ fn a_dead_machine_is_replaced_and_new_nodes_get_a_snapshot_or_lose_their_disk() 
 fn a_store_without_a_leader_refuses_with_the_reason() {
     let cluster = Local::start_with("--protocol cas");
     let mut add = paxos("members add 4 --deadline 20s --cluster");
-    ends_with(add.arg(cluster.directory()), 1, &["only the members of a log with a leader can change"]);
+    ends_with(add.arg(cluster.directory()), 1, &["membership changes require a leader-based log"]);
 }

@@ -8,13 +8,13 @@ use std::{
 
 use crate::{
     local::Local,
-    support::{Cluster, Guard, answered, eventually, founding, paxos},
+    support::{Cluster, Guard, answered, eventually, founding, last_message, paxos},
 };
 
 #[test]
 fn an_old_copy_stops_and_does_not_start_again() {
     for (protocol, advice) in [
-        ("multi", "away, and start the node without --new-cluster"),
+        ("multi", "away and start the node without --new-cluster"),
         ("raft", "`paxos members replace 3 "),
         ("basic", "must stay down permanently"),
         ("fast", "must stay down permanently"),
@@ -149,7 +149,7 @@ fn stops(cluster: &mut Cluster, node: usize, words: &[&str]) {
     eventually(&format!("the old copy stops with {:?}", cluster.protocol), || !cluster.node(node).is_running());
     assert_eq!(cluster.node(node).exit_code(), Some(4));
     let log = cluster.log(node);
-    let last = log.lines().next_back().unwrap();
+    let last = last_message(&log, |_| true).unwrap();
     assert!(last.contains("has an old copy of its data") && words.iter().all(|words| last.contains(words)), "{log}");
 }
 

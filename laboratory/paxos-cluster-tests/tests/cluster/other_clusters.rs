@@ -123,7 +123,7 @@ fn all_tools_believe_the_same_cluster_however_its_nodes_are_named() {
         for view in ["kv status", "members"] {
             eventually(view, || {
                 let (code, text, _) = run(&mut tool(view));
-                code == 0 && text.contains("belongs to another cluster") && !text.contains("n1 leads")
+                code == 0 && text.contains("belongs to another cluster") && !text.contains("n1 is the leader")
             });
         }
     }

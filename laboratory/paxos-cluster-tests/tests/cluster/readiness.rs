@@ -70,7 +70,10 @@ fn catches_up_on_a_slow_link(protocol: &'static str) {
     eventually("n3 knows the leader", || http(&cluster, 3, "metrics").contains("\npaxos_has_leader 1"));
     assert!(http(&cluster, 3, "ready").starts_with("HTTP/1.1 503"));
     ends_with(&mut command("members remove 2 --wait 1s --deadline 20s"), 1, &["would have no quorum", "n3"]);
-    ends_with(&mut command("kv transfer 3 --deadline 3s"), 4, &["n3 does not lead"]);
+    // If the machine has stalled, the command may ask the leader before it learns that n3 is behind.
+    let outcomes = ["leadership was not transferred to n3", "n3 has not become the leader"];
+    let (code, _, stderr) = run(&mut command("kv transfer 3 --deadline 3s"));
+    assert!(code == 4 && outcomes.iter().any(|outcome| stderr.contains(outcome)), "{code}: {stderr}");
     eventually("n3 counts as a failure", || {
         let members = json_in(&format!("members --to {to}"));
         assert_eq!((&members["tolerates"], &members["tolerates_at_best"]), (&json!(0), &json!(1)), "{members}");
@@ -96,20 +99,20 @@ fn a_restarted_survivor_has_its_keys_and_members_and_says_how_old_they_may_be() 
         eventually("n1 is current", || json_in(&format!("kv get colour --stale {to}"))["knows"]["current"] == true);
         cluster.kill(2);
         eventually("n1 has no leader", || http(&cluster, 1, "ready").contains("no leader is known"));
-        ends_with(&mut paxos(&format!("kv get colour --stale {to}")), 0, &["n1 knows no leader", " s old"]);
+        ends_with(&mut paxos(&format!("kv get colour --stale {to}")), 0, &["n1 doesn't know of a leader", " s old"]);
         cluster.kill(1);
         assert!(cluster.start(1));
         let range = || paxos(&format!("kv range --stale {to}"));
-        assert_eq!(ends_with(&mut range(), 0, &["of any age", "last written"]), "colour\tblue\n");
+        assert_eq!(ends_with(&mut range(), 0, &["arbitrarily old", "last written"]), "colour\tblue\n");
         if protocol == "raft" {
             cluster.kill(1);
             fs::write(cluster.data(1).join("chosen"), [1; 24]).unwrap();
             assert!(cluster.start(1));
-            assert_eq!(ends_with(&mut range(), 0, &["does not know whether they are chosen", "--node 1"]), "");
+            assert_eq!(ends_with(&mut range(), 0, &["doesn't know whether they are chosen", "--node 1"]), "");
         }
         let members = json_in(&format!("members {to}"));
         assert_eq!((&members["voters"], &members["confirmed"]), (&json!(["n1", "n2"]), &json!(false)), "{members}");
-        assert!(members["advice"][0].as_str().unwrap().starts_with("Failed now: n2. "), "{members}");
+        assert!(members["advice"][0].as_str().unwrap().starts_with("Not responding: n2. "), "{members}");
         assert_eq!(members["nodes"][0]["knows"]["current"], false);
     }
 }
@@ -126,7 +129,7 @@ fn a_store_without_a_log_needs_a_quorum_and_counts_its_keys_as_they_change() {
     for protocol in ["cas", "epaxos"] {
         let mut cluster = Cluster::store(protocol);
         assert!(cluster.start_as(1, with(FOUNDER)));
-        eventually("n1 is alone", || http(&cluster, 1, "ready").contains("only {n1} are connected"));
+        eventually("n1 is alone", || http(&cluster, 1, "ready").contains("isn't connected to any other member"));
         assert!(cluster.start_as(2, with(FOUNDER)));
         for write in ["put a long", "put b 1", "put a 22", "delete b"] {
             answered(&mut cluster.kv(write));

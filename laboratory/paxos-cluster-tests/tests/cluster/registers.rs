@@ -13,7 +13,7 @@ fn a_store_in_registers_works_while_one_node_is_down() {
     let mut local = Local::start_with("--protocol cas");
     assert_eq!(local.ok("put colour blue --deadline 20s"), "done");
     assert_eq!(local.ok("append colour ish --deadline 20s"), "7 bytes now");
-    local.shows(0, "This store has no leader: every node answers clients.");
+    local.shows(0, "This store has no leader: every node serves clients.");
     for node in ["n1", "n2", "n3"] {
         local.signal(node, "KILL");
         assert_eq!(local.ok("get colour --deadline 20s"), "blueish", "{node} is dead");
@@ -33,6 +33,6 @@ fn a_store_in_registers_works_while_one_node_is_down() {
     assert_eq!(local.ok("put colour green --deadline 20s"), "done", "two of three are a majority");
     local.shows(0, "n3 has lost its data and must stay down permanently");
     local.stop_node("n1");
-    eventually("the status asks for a majority", || local.kv("status").1.contains("\nToo few nodes answer."));
+    eventually("the status asks for a majority", || local.kv("status").1.contains("\nToo few nodes responded."));
     local.stop();
 }

@@ -17,7 +17,7 @@ fn every_operation_reports_its_outcome() {
     local.follow("operations", &[]);
     eventually("the status names the new leader", || {
         assert_eq!(local.ok("transfer 3"), "n3 leads"); // again, if another node has been elected since then
-        local.kv("status").1.contains("n3 leads.")
+        local.kv("status").1.contains("n3 is the leader.")
     });
     local.all_equal();
     for node in ["n1", "n2", "n3"] {
@@ -29,7 +29,10 @@ fn every_operation_reports_its_outcome() {
     local.stop_node("n1");
     local.stop_node("n2");
     let (code, _, stderr) = local.kv("put colour red --deadline 2s");
-    assert!((code == 3 && stderr.contains("unknown")) || (code == 4 && stderr.contains("not done")), "{stderr}");
+    assert!(
+        (code == 3 && stderr.contains("unknown")) || (code == 4 && stderr.contains("was not executed")),
+        "{stderr}"
+    );
     local.stop();
 }
 

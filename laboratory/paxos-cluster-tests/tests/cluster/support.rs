@@ -67,6 +67,15 @@ pub(crate) fn ends_with(command: &mut Command, expected: i32, words: &[&str]) ->
     stdout
 }
 
+/// The last line of `log` that `is_wanted`, together with the `help:` and `note:` lines that continue it.
+pub(crate) fn last_message(log: &str, is_wanted: impl Fn(&str) -> bool) -> Option<String> {
+    let is_advice = |line: &str| line.starts_with("help: ") || line.starts_with("note: ");
+    let lines: Vec<_> = log.lines().collect();
+    let first = lines.iter().rposition(|line| !is_advice(line) && is_wanted(line))?;
+    let advice = lines[first + 1..].iter().take_while(|line| is_advice(line)).count();
+    Some(lines[first..=first + advice].join("\n"))
+}
+
 /// The same command, started by a shell after the command `before`.
 pub(crate) fn after(before: &str, command: &Command) -> Command {
     let mut shell = Command::new("sh");

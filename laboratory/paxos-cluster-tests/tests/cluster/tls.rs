@@ -74,7 +74,7 @@ fn a_running_cluster_turns_tls_on_node_by_node() {
         logs(&cluster, 3, "this node was started without certificates");
         logs(&cluster, 1, "the node does not use TLS");
         let mut members = files.using("client", key)(paxos(&format!("members --to {}", cluster.addresses.join(","))));
-        eventually("the cause", || run(&mut members).1.contains("n3 answers, but the handshake fails: TLS: "));
+        eventually("the cause", || run(&mut members).1.contains("n3 responds, but the handshake fails: TLS: "));
         assert!(!cluster.log(3).contains("a peer has connected"));
     }
 }
@@ -93,7 +93,7 @@ fn a_wrong_certificate_in_the_first_round_costs_no_quorum_and_needs_no_restart()
     logs(
         &cluster,
         1,
-        "not valid for the name 127.0.0.1: its subjectAltName has only DNS:localhost. It needs IP:127.0.0.1",
+        "not valid for the name 127.0.0.1: its subjectAltName lists only DNS:localhost. It needs IP:127.0.0.1",
     );
     shows("paxos_peer_encrypted{peer=\"n2\"} 0");
     assert!(!cluster.log(1).contains("all connections use TLS"));
@@ -119,13 +119,13 @@ fn both_sides_name_what_is_wrong_with_a_certificate() {
             .map(files.using("client", ""))
     };
     for (name, signer, extensions, years, cause) in [
-        ("client", "ca", CLIENT, [2020, 2021], "has expired at 2021-01-01 00:00:00 UTC"),
-        ("client", "ca", CLIENT, [2198, 2200], "is not valid yet, only from 2198-01-01"),
-        ("client", "foreign", CLIENT, VALID, "is signed by an unknown authority"),
-        ("client", "ca", "extendedKeyUsage=serverAuth", VALID, "has another purpose"),
-        ("node", "ca", NODE, [2020, 2022], "has expired at 2022-01-01"),
-        ("node", "ca", NODE, [2199, 2200], "is not valid yet, only from 2199-01-01"),
-        ("node", "foreign", NODE, VALID, "is signed by an unknown authority"),
+        ("client", "ca", CLIENT, [2020, 2021], "expired at 2021-01-01 00:00:00 UTC"),
+        ("client", "ca", CLIENT, [2198, 2200], "is not valid yet: its validity period starts at 2198-01-01"),
+        ("client", "foreign", CLIENT, VALID, "is signed by an unknown CA"),
+        ("client", "ca", "extendedKeyUsage=serverAuth", VALID, "has the wrong extendedKeyUsage"),
+        ("node", "ca", NODE, [2020, 2022], "expired at 2022-01-01"),
+        ("node", "ca", NODE, [2199, 2200], "is not valid yet: its validity period starts at 2199-01-01"),
+        ("node", "foreign", NODE, VALID, "is signed by an unknown CA"),
         ("node", "ca", NAMED, VALID, "is not valid for the name"),
     ] {
         files.issue(name, signer, extensions, years);
@@ -137,7 +137,8 @@ fn both_sides_name_what_is_wrong_with_a_certificate() {
             let line = client.line().unwrap();
             assert!(line.contains(cause) && client.exit_code() == Some(4), "{cause}: {line}");
         }
-        logs(&cluster, 1, &format!("{} {cause}", if name == "node" { "node.pem, which" } else { "of the caller" }));
+        let subject = if name == "node" { "node.pem, which" } else { "the caller's certificate" };
+        logs(&cluster, 1, &format!("{subject} {cause}"));
     }
     files.issue("node", "ca", NODE, VALID);
     files.issue("client", "ca", CLIENT, VALID);
@@ -145,8 +146,8 @@ fn both_sides_name_what_is_wrong_with_a_certificate() {
     _ = commands(&cluster).map(works);
     files.write("node.key", &files.read("client.key"));
     _ = commands(&cluster).map(works);
-    logs(&cluster, 1, "the earlier files of TLS stay in use");
-    for (options, cause) in [("-tls1_2", "does not offer TLS 1.3"), ("-tls1_3", "has shown no certificate")] {
+    logs(&cluster, 1, "rejected the changed TLS files and kept the old ones in use");
+    for (options, cause) in [("-tls1_2", "does not offer TLS 1.3"), ("-tls1_3", "presented no certificate")] {
         run(Command::new("openssl").args(["s_client", options, "-connect", &cluster.addresses[0]]));
         logs(&cluster, 1, cause);
     }
@@ -161,9 +162,9 @@ fn the_certificate_of_a_client_does_not_make_a_peer() {
     }
     let separate = "--peer-cert-file peer.pem --peer-key-file peer.key --peer-trusted-ca-file peers.pem";
     for (options, client, trusted, cause) in [
-        ("--client-cert-auth", "client", "ca", "has the certificate of a client"),
+        ("--client-cert-auth", "client", "ca", "has a client certificate"),
         ("--peer-cert-allowed-cn spare,node", "other", "ca", "is not in --peer-cert-allowed-cn"),
-        (separate, "other", "peers", "is signed by an unknown authority"),
+        (separate, "other", "peers", "is signed by an unknown CA"),
     ] {
         let mut cluster = Cluster::store("multi");
         (1..=2).for_each(|node| start(&mut cluster, node, files.using("node", &format!("--new-cluster {options}"))));
@@ -196,8 +197,8 @@ fn a_refused_peer_is_no_client_unless_the_authority_of_clients_has_signed_it() {
             files.using("", "")(paxos("kv put a b --cluster . --deadline 20s"))
         };
         works(put("node", "node"));
-        ends_with(&mut put("other", "node"), 4, &["the caller has the common name"]);
-        ends_with(&mut put("node", "other"), 4, &["the node has the common name"]);
+        ends_with(&mut put("other", "node"), 4, &["the caller's certificate has the common name"]);
+        ends_with(&mut put("node", "other"), 4, &["the node's certificate has the common name"]);
     }
 }
 
@@ -219,7 +220,7 @@ fn files_are_read_as_people_save_them() {
     files.issue("middle", "ca", CA, VALID);
     files.openssl("genrsa -out own.key 2048");
     files.sign("own", "middle", CLIENT, VALID);
-    ends_with(&mut put(), 4, &["Intermediate certificates must follow"]);
+    ends_with(&mut put(), 4, &["Any intermediate certificates must follow"]);
     let of_windows = |file| {
         let text = files.read(file);
         format!("\u{feff}{}", text[text.find("-----BEGIN").unwrap()..].trim().replace('\n', " \r\n"))
@@ -239,15 +240,15 @@ fn files_are_read_as_people_save_them() {
     for (command, cause) in [
         ("pkcs8 -topk8 -passout pass:test -in rsa.key", "own.key is encrypted"),
         ("ec -aes128 -passout pass:test -in client.key", "own.key is encrypted"),
-        ("pkey -in client.key", "does not belong to the first certificate in own.pem"),
-        ("pkey -outform DER -in rsa.key", "to the PEM format"),
+        ("pkey -in client.key", "does not match to the first certificate in own.pem"),
+        ("pkey -outform DER -in rsa.key", "convert it to PEM"),
         ("x509 -in ca.pem", "no complete private key"),
     ] {
         files.openssl(&format!("{command} -out own.key"));
         ends_with(&mut put(), 4, &[cause]);
     }
     let as_in_etcdctl = files.using("", "--cert client.pem --key client.key --cacert ca.pem");
-    ends_with(&mut as_in_etcdctl(cluster.kv("status")), 4, &["is --key-file"]);
+    ends_with(&mut as_in_etcdctl(cluster.kv("status")), 4, &["use --key-file"]);
     ends_with(
         paxos("node --id 1 --peers 1=127.0.0.1:0 --client-cert-auth --data").arg(files.path("n1")),
         2,
@@ -268,7 +269,7 @@ fn a_node_exits_with_4_while_its_files_may_still_be_written() {
         ("ca.pem", Some(""), 4, "contains no certificate"),
         ("node.pem", Some(&cert[..cert.len() - 40]), 4, "is incomplete"),
         ("node.key", Some(&key[..key.len() - 40]), 4, "no complete private key"),
-        ("node.key", Some(&files.read("client.key")), 4, "does not belong"),
+        ("node.key", Some(&files.read("client.key")), 4, "does not match"),
         ("node.key", Some(&cert), 2, "no complete private key"),
         ("node.pem", Some(&key), 2, "contains no certificate"),
     ] {
@@ -298,14 +299,14 @@ fn a_node_names_what_it_does_not_support() {
     files.openssl("req -new -key client.key -subj /CN=client -out client.csr");
     for (signer, options, cause) in [
         ("curve", "usage", "whose key uses the curve P-521"),
-        ("short", "usage", "an RSA key with fewer than 2048 bits"),
+        ("short", "usage", "an RSA key shorter than 2048 bits"),
         ("ca", "usage -sha512", "ECDSA with SHA-512"),
         ("ca", "authority", "(CA:TRUE)"),
     ] {
         files.openssl(&format!(
             "x509 -req -in client.csr -CA {signer}.pem -CAkey {signer}.key -set_serial 1 -out client.pem -extfile {options}"
         ));
-        ends_with(&mut files.using("client", "")(cluster.kv("put a b")), 4, &["has refused the certificate"]);
+        ends_with(&mut files.using("client", "")(cluster.kv("put a b")), 4, &["rejected the certificate"]);
         logs(&cluster, 1, cause);
     }
     // Since OpenSSL 3.2, only this option writes version 1, and earlier versions do not have it.
@@ -316,7 +317,7 @@ fn a_node_names_what_it_does_not_support() {
     }
     let client = format!("s_client -quiet -cert client.pem -key client.key -connect {}", cluster.addresses[0]);
     run(&mut files.using("", &client)(Command::new("openssl")));
-    logs(&cluster, 1, "of the caller is not an X.509 certificate of version 3");
+    logs(&cluster, 1, "the caller's certificate is not an X.509 version 3 certificate");
 }
 
 #[needs("openssl")]

@@ -244,7 +244,7 @@ impl Site {
         let failed = *(&self.voters - &self.running()).first()?;
         self.until("`members` says what to do", |site| {
             let output = site.run(&site.tool("members")).1;
-            let advice = output.lines().find(|line| line.starts_with("Failed now"))?;
+            let advice = output.lines().find(|line| line.starts_with("Not responding: "))?;
             match commands(advice).find(|it| it.contains(&format!("replace {failed} ")) && site.random.one_in(2)) {
                 Some(command) => _ = site.follow(command),
                 None => site.start_named(advice),

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::site::Site;
+use crate::support::last_message;
 
 impl Site {
     /// Runs a command that changes the members, and follows its advice until it succeeds. Returns false if the operator
@@ -73,9 +74,9 @@ impl Site {
             let (code, output) = (process.code(), process.output());
             if let Some(code) = code {
                 self.machine(id).process = None;
-                let last = output.lines().rfind(|line| line.starts_with("error") || line.contains("has stopped"));
-                self.note_output(code, last.unwrap_or(&output));
-                self.after_end(id, last.unwrap_or_default());
+                let last = last_message(&output, |line| line.starts_with("error") || line.contains("has stopped"));
+                self.note_output(code, last.as_deref().unwrap_or(&output));
+                self.after_end(id, &last.unwrap_or_default());
             } else if output.contains("stop this node permanently") {
                 assert!(!self.members().contains(&id), "n{id} is a member");
                 self.kill(id);

@@ -56,7 +56,7 @@ fn a_removed_node_returns_after_all_its_peers_were_replaced() {
     site.settle();
 
     site.machine(3).service = first_service;
-    let words = "n3 was removed from the cluster, and has stopped";
+    let words = "n3 was removed from the cluster and has stopped";
     for earlier_owner in [1, 3] {
         let id = site.new_machine();
         site.machine(id).address = site.machines[&earlier_owner].address.clone();

@@ -49,14 +49,14 @@ fn a_bad_certificate_never_replaces_a_good_one() {
     for (signer, extensions, years, cause) in [
         ("ca", &*format!("{both}\nextendedKeyUsage=serverAuth"), VALID, "lacks the extendedKeyUsage clientAuth"),
         ("ca", &format!("{both}\nextendedKeyUsage=clientAuth"), VALID, "lacks the extendedKeyUsage serverAuth"),
-        ("ca", &format!("{both}\n{CA}"), VALID, "is self-signed or that of an authority"),
+        ("ca", &format!("{both}\n{CA}"), VALID, "is self-signed or a CA certificate"),
         ("ca", &format!("{both}\nkeyUsage=cRLSign"), VALID, "lacks the keyUsage digitalSignature"),
         ("ca", NAMED, VALID, "is not valid for the name 127.0.0.1"),
         ("ca", NODE, VALID, "is not valid for the name localhost"),
-        ("ca", both, [2020, 2021], "has expired at 2021-01-01"),
+        ("ca", both, [2020, 2021], "expired at 2021-01-01"),
         ("ca", both, [2199, 2200], "is not valid yet"),
-        ("ended", both, VALID, "depends on the authority \"ended\" in ca.pem, which has expired"),
-        ("middle", both, VALID, "is signed by an unknown authority"),
+        ("ended", both, VALID, "depends on the CA \"ended\" in ca.pem, which expired"),
+        ("middle", both, VALID, "is signed by an unknown CA"),
     ] {
         files.sign("node", signer, extensions, years);
         replace(&files, "used.pem", &["node.pem"]);
@@ -90,9 +90,9 @@ fn an_expired_certificate_is_replaced_only_by_a_good_one() {
     let cluster = single(files.using("node", &format!("--new-cluster --metrics {metrics}")));
     replace(&files, "new.key", &["node.key"]);
     for (signer, extensions, years, cause) in [
-        ("ca", NODE, [2021, 2022], "has expired at 2022-01-01"),
+        ("ca", NODE, [2021, 2022], "expired at 2022-01-01"),
         ("ca", NAMED, VALID, "is not valid for the name 127.0.0.1"),
-        ("foreign", NODE, VALID, "is signed by an unknown authority"),
+        ("foreign", NODE, VALID, "is signed by an unknown CA"),
     ] {
         files.sign("new", signer, extensions, years);
         replace(&files, "node.pem", &["new.pem"]);
@@ -136,21 +136,21 @@ fn without_a_known_authority_only_the_certificate_and_its_issuer_decide() {
 
     let cluster =
         single(files.using("", "--new-cluster --cert-file used.pem --key-file leaf.key --trusted-ca-file ca.pem"));
-    logs(&cluster, 1, "which has expired at 2021-01-01 00:00:00 UTC: renew it. This concerns only callers");
+    logs(&cluster, 1, "which expired at 2021-01-01 00:00:00 UTC. Renew it. This only affects callers");
     replace(&files, "used.pem", &["leaf.pem", "middle.pem"]);
-    logs(&cluster, 1, "is no longer followed by the certificate \"root\"");
+    logs(&cluster, 1, "is no longer followed by the intermediate certificate \"root\"");
     replace(&files, "used.pem", &["leaf.pem"]);
     logs(&cluster, 1, "lacks the intermediate certificate \"middle\"");
     files.issue("next", "earlier", CA, VALID);
     files.sign("leaf", "next", NODE, VALID);
     replace(&files, "used.pem", &["leaf.pem"]);
-    logs(&cluster, 1, "is not followed by that of its issuer");
+    logs(&cluster, 1, "is not followed by its issuer's certificate");
 
     // The expired signature does not hide that the own certificate ends soon.
     let tomorrow = time_of_openssl(UNIX_EPOCH.elapsed().unwrap().as_secs() + 86_400);
     files.sign_between("leaf", "middle", NODE, ["20200101000000Z", &tomorrow]);
     replace(&files, "used.pem", &["leaf.pem", "middle.pem", "root.pem"]);
-    logs(&cluster, 1, "renew it before");
+    logs(&cluster, 1, "Renew it before");
 }
 
 #[needs("openssl")]
@@ -221,5 +221,5 @@ fn the_expiry_is_that_of_the_best_chain_with_its_authority() {
     assert!(!cluster.log(1).contains("will fail"));
     replace(&files, "ca.pem", &["ended.pem"]);
     has_metric(&metrics, &format!("{EXPIRY} 1609459200"));
-    logs(&cluster, 1, "depends on the authority \"ca\" in ca.pem, which has expired at 2021-01-01");
+    logs(&cluster, 1, "depends on the CA \"ca\" in ca.pem, which expired at 2021-01-01");
 }
