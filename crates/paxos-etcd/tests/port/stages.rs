@@ -156,7 +156,7 @@ fn a_node_that_cannot_recover_names_this_cause_to_probes() {
     node.process.wait();
     fs::remove_dir_all(node.directory.path().join("n1")).unwrap();
     node.process = node_in(node.directory.path(), "", &format!("--id 1 --clients {}", node.clients));
-    node.logs("the data is lost");
+    node.logs("assuming that this node has lost its data");
     node.logs("is ready");
     until("the node has lost its data", || get(node.clients, "/readyz"));
 }

@@ -180,7 +180,7 @@ async fn a_change_without_a_new_version_stops_no_running_node() {
     until(async || configs.iter().all(|config| fs::exists(config.data().join("programs")).unwrap())).await;
     drop(first);
     let error = start::<Forgotten<u64>>(&configs[0]).await.unwrap_err();
-    let says = |text: &str| text.contains("a field was added") && text.contains("increase VERSION");
+    let says = |text: &str| text.contains("a field was added") && text.contains("raise VERSION");
     assert!(matches!(&error, NodeError::ForeignData(text) if says(text)), "{error}");
 
     let first = start::<Forgotten<()>>(&configs[0]).await.unwrap();
@@ -189,7 +189,7 @@ async fn a_change_without_a_new_version_stops_no_running_node() {
     let _second: Replicated<Forgotten<()>> = restart(second, &configs[1]).await;
     refuses(&first, &[3]).await;
     let error = first.client().apply::<Forgotten<()>>(&Command::Refund(5)).await.unwrap_err();
-    assert!(error.to_string().contains("increase VERSION"), "{error}");
+    assert!(error.to_string().contains("raise VERSION"), "{error}");
     assert_eq!(first.apply(Command::Pay(10)).await, Ok(110));
     let _third: Replicated<Forgotten<()>> = restart(third, &configs[2]).await;
     until(async || first.apply(Command::Refund(5)).await == Ok(105)).await;
@@ -203,7 +203,7 @@ async fn a_new_program_restores_an_old_backup() {
     old.backup(&file).await.unwrap();
     let config = new[0].clone().cluster("restored").start(Start::FromBackup(file));
     let error = soon(Replicated::<Forgotten<u64>>::start(config.clone())).await.unwrap_err();
-    assert!(error.to_string().contains("increase VERSION"), "{error}");
+    assert!(error.to_string().contains("raise VERSION"), "{error}");
     let new = start_all::<Account>(&[config]).await.remove(0);
     until(async || new.apply(Command::Refund(5)).await == Ok(95)).await;
 }
@@ -247,7 +247,7 @@ async fn is_too_old(config: &Config) {
         Ok(node) => soon(node.ended()).await,
         Err(why) => why,
     };
-    assert!(why.to_string().contains("version 2 of account, but this program is version 1"), "{why}");
+    assert!(why.to_string().contains("version 2 of account, but this program has version 1"), "{why}");
 }
 
 fn operator(configs: &[Config]) -> client::Config {
