@@ -155,11 +155,11 @@ pub fn naming_the_command(script: &Script, error: ScriptError) -> ScriptError {
 #[must_use]
 pub fn note_on(invariant: Invariant) -> String {
     let rule = match invariant {
-        Invariant::Agreement => "at most one value is chosen in each slot",
+        Invariant::Agreement => "at most one value is chosen (in a log, one per slot)",
         Invariant::Validity => "every chosen value is one that a client asked for, or a no-op",
         Invariant::OnlyChosenIsLearned => "a node learns a value only after that value is chosen",
         Invariant::PromisesOnlyGrow => "an acceptor never promises or votes in a lower ballot than it has before",
-        Invariant::OneValuePerBallot => "only one value is proposed and voted for in each slot and ballot",
+        Invariant::OneValuePerBallot => "only one value is proposed and voted for in a ballot (in a log, per slot)",
         Invariant::ChosenStaysChosen => "once a value is chosen, every higher ballot proposes that value",
         Invariant::DurableBeforeVote => "a promise or vote is on disk before it is sent, and survives every restart",
         Invariant::LogsArePrefixes => "every node delivers the slots in order and without gaps",

@@ -13,11 +13,13 @@ use paxos_quick::{
     checks::counted,
     flags::trace::{Form, NO_PAXOS, TraceCommand, has_traces},
     output::{self, invalid, on_stderr},
-    replay::{HELD, naming_the_command, note_on},
+    replay::{HELD, is_about_a_disk, naming_the_command, note_on},
     worlds::{InWorld, Kind},
 };
 use paxos_quorums::Quorums;
-use paxos_sim::{Diagram, Header, Invariant, Script, Scriptable, SlotVoters, Trace, Watch, World, write_path};
+use paxos_sim::{
+    Diagram, Header, Invariant, Script, ScriptError, Scriptable, SlotVoters, Trace, Watch, World, write_path,
+};
 use paxos_text::{MAX_TEXT, json_lines, read_file};
 use paxos_trace::{Mermaid, Recorder, Run, SpaceTime, replay_first, rust_test};
 use serde::{Serialize, de::DeserializeOwned};
@@ -129,8 +131,15 @@ fn source(flags: &TraceCommand) -> Result<Source, String> {
         let cannot_read = |error: std::io::Error| format!("cannot read {}: {error}", path.display());
         if is_script(path).map_err(cannot_read)? {
             let text = read_file(path, MAX_TEXT).map_err(cannot_read)?;
-            let script =
-                Script::parse(&text).map_err(|error| said(&format!("neither a recorded run nor a script: {error}")))?;
+            let mistake = |error: ScriptError| {
+                if is_about_a_disk(&text) {
+                    let help = format!("help: replay it with `{} run`", output::called());
+                    said(&format!("cannot convert a script that describes a single disk (`protocol store`)\n{help}"))
+                } else {
+                    said(&format!("neither a recorded run nor a script: {error}"))
+                }
+            };
+            let script = Script::parse(&text).map_err(mistake)?;
             return if 1 < flags.files.len() {
                 Err(said(&"a script must be the only input file"))
             } else if flags.first.is_some() {

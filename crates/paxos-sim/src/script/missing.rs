@@ -45,7 +45,9 @@ fn explain((from, to): (NodeId, NodeId), text: &str, flying: &[String], waiting:
             listed(flying)
         )
     };
-    if is_cut {
+    if text.split(' ').any(|word| word == "#") {
+        error.push_str("\nhelp: to start a comment after a message, put two spaces before the `#`");
+    } else if is_cut {
         _ = write!(error, "\nnote: the link is cut, so any message that {from} sends on it is lost");
     } else if select(text, waiting).is_some() {
         _ = write!(error, "\nhelp: the message is waiting for {from}'s disk. Add `sync {from}` before this line");

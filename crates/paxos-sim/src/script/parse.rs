@@ -164,23 +164,51 @@ fn command(words: &[&str], line: &str) -> Result<Command, String> {
         ["cut", nodes @ ..] if !nodes.is_empty() => Command::Cut(links(nodes)?),
         ["heal", nodes @ ..] => Command::Heal(links(nodes)?),
         ["stabilize"] => Command::Stabilize,
-        _ => return Err(format!("invalid command `{}`\nhelp: {COMMANDS}", words.join(" "))),
+        _ => return Err(invalid_command(words)),
     })
 }
 
-const COMMANDS: &str = "the commands are `request n1 REQUEST`, `deliver [n1 n2 MESSAGE]`, `duplicate n1 n2 MESSAGE`, \
-    `drop n1 n2 MESSAGE`, `sync [n1]`, `fire n1 TIMER`, `crash n1 [keeping COUNT]`, `restart n1`, `lose n1`, \
-    `cut n1 [n2]`, `heal [n1 [n2]]`, `stabilize`, `hold n1 REQUEST`, `begin sync n1`, `checkpoint n1`, `copy n1` and \
-    `restore n1`. Parts in brackets are optional, and a message's number can replace `n1 n2 MESSAGE`";
+/// The error for a line that is no command. If it starts like one, only that command's syntax is shown.
+fn invalid_command(words: &[&str]) -> String {
+    let help = match COMMANDS.iter().find(|syntax| syntax.split(' ').next() == words.first().copied()) {
+        Some(syntax) => format!("the syntax is `{syntax}`"),
+        None => format!(
+            "the commands are `{}`. Parts in brackets are optional, and a message's number can replace `n1 n2 MESSAGE`",
+            COMMANDS.join("`, `")
+        ),
+    };
+    format!("invalid command `{}`\nhelp: {help}", words.join(" "))
+}
+
+const COMMANDS: [&str; 17] = [
+    "request n1 REQUEST",
+    "deliver [n1 n2 MESSAGE]",
+    "duplicate n1 n2 MESSAGE",
+    "drop n1 n2 MESSAGE",
+    "sync [n1]",
+    "fire n1 TIMER",
+    "crash n1 [keeping COUNT]",
+    "restart n1",
+    "lose n1",
+    "cut n1 [n2]",
+    "heal [n1 [n2]]",
+    "stabilize",
+    "hold n1 REQUEST",
+    "begin sync n1",
+    "checkpoint n1",
+    "copy n1",
+    "restore n1",
+];
 
 fn which(words: &[&str], line: &str) -> Result<Which, String> {
+    let help =
+        "help: specify its sender, its receiver and the start of its text, such as `n1 n2 Prepare`, or its number";
     match words {
+        [word] if word.starts_with(char::is_alphabetic) => Err(format!("`{word}` doesn't identify a message\n{help}")),
         [index] => Ok(Which::Number(number(index)?)),
         // A value in the message can contain spaces, so the text of the message is used unchanged too.
         [from, to, ..] => Ok(Which::Like { from: node(from)?, to: node(to)?, text: rest(line, 3).to_owned() }),
-        [] => Err("expected a message after the command\nhelp: specify its sender, its receiver and the start of its \
-                   text, such as `n1 n2 Prepare`, or its number"
-            .to_owned()),
+        [] => Err(format!("expected a message after the command\n{help}")),
     }
 }
 

@@ -76,6 +76,7 @@ fn a_script_that_cannot_be_replayed_gives_its_reason() {
         ("deliver n1 n2 Prepare", "no message is in flight from n1 to n2"),
         ("deliver n1 n9 Prepare", "there is no node n9"),
         ("request n1 propose a\nsync n1\ndeliver 3", "the messages in flight are numbered 0 to 2"),
+        ("request n1 propose a\nsync n1\ndeliver n1 n2 Prepare # why", "put two spaces before the `#`"),
         ("sync n1", "n1 has nothing to sync"),
         ("restart n1", "n1 hasn't crashed"),
         ("crash n1\ncrash n1", "n1 is down"),
