@@ -193,9 +193,10 @@ fn verdict(flags: &Mutants, rows: &[Row], stopped: bool, spared: &[Spared], dead
         ));
     } else {
         let passed = if dead.is_empty() { "passed" } else { "FAILED" };
+        let layer = if flags.layer.is_some() { "selected layer" } else { "layer" };
         say(format_args!(
-            "{killed} of {} mutants were caught by every layer that must catch them. The correct protocols {passed} \
-             the same tests.",
+            "{killed} of {} mutants were caught by every {layer} that must catch them. The correct protocols \
+             {passed} the same tests.",
             rows.len()
         ));
     }

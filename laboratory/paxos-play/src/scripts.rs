@@ -53,7 +53,7 @@ fn clients(run: &Run, script: &Script, mutant: Mutant) -> anyhow::Result<ExitCod
     let code = run.replay(script, world, &Invariant::ALL)?;
     match judge(&history.calls()).context("cannot check the script's client history")? {
         Verdict::NotLinearizable(why) => {
-            on_stderr(format_args!("the client history is not linearizable: {}", why.misfit));
+            on_stderr(format_args!("violated: linearizability\nnote: {why}"));
             Ok(ExitCode::from(1))
         }
         Verdict::Linearizable { .. } | Verdict::Undecided { .. } => Ok(code),

@@ -39,7 +39,7 @@ impl<V: Decree> Game<V> {
             let waiting = self.world.waiting(node).into_iter().next();
             let sends = waiting.map(|sent| format!("It will send “{}” once its disk has synced. ", sent.message));
             return format!(
-                "{node} hasn't synced its latest records yet. {}If it crashes before the sync, they are lost.",
+                "{node} hasn't synced its latest records yet. {}If it crashes before the sync, it loses those records.",
                 sends.unwrap_or_default()
             );
         }

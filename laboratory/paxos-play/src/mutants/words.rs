@@ -84,8 +84,11 @@ fn random_run(how: &str) -> Option<(&str, [String; 2])> {
         [failure.to_owned(), format!("violates {failure}")]
     } else if let Some(time) = deadline {
         [format!("misses a {time} ms deadline"), format!("doesn't make the expected progress within {time} ms")]
-    } else if failure.ends_with(" calls") {
-        [format!("{failure}, not linearizable"), format!("has a client history ({failure}) that is not linearizable")]
+    } else if let Some(count) = failure.strip_suffix(" calls") {
+        [
+            format!("{failure}, not linearizable"),
+            format!("has a client history of {count} operations that is not linearizable"),
+        ]
     } else if failure == "states differ" {
         ["the nodes' states differ".to_owned(), "leaves the nodes in different states".to_owned()]
     } else {
@@ -121,7 +124,7 @@ mod tests {
         for (failure, cell, sentence) in [
             ("Agreement", "Agreement", "violates Agreement"),
             ("late after 49 ticks", "misses a 49 ms deadline", "doesn't make the expected progress within 49 ms"),
-            ("5 calls", "5 calls, not linearizable", "has a client history (5 calls) that is not linearizable"),
+            ("5 calls", "5 calls, not linearizable", "has a client history of 5 operations that is not linearizable"),
             ("states differ", "the nodes' states differ", "leaves the nodes in different states"),
             ("Agreement: a and b", "panic: Agreement: a and b", "makes a node panic: Agreement: a and b"),
         ] {
