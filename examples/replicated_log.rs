@@ -51,7 +51,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
 
     println!("\nAll three nodes crash and restart from their disks. n1 hadn't yet recorded that pink is chosen, which");
     println!("is safe because no message depends on that record. The other nodes did record it, and even if they");
-    println!("hadn't, a quorum still has its votes for pink on disk.");
+    println!("hadn't, a quorum would still have its votes for pink on disk.");
     for node in [1, 2, 3] {
         cluster.crash(node);
     }

@@ -34,8 +34,12 @@ use toy::Toy;
 
 /// Runs the example.
 pub fn main() {
-    let drawn = std::env::args().nth(1).map_or(Some(0), |repairs| repairs.parse().ok());
-    let drawn = drawn.filter(|repairs| *repairs < Rule::ALL.len()).expect("invalid number of fixes: expected 0 to 5");
+    let argument = std::env::args().nth(1).unwrap_or_else(|| "0".to_owned());
+    let Some(drawn) = argument.parse::<usize>().ok().filter(|repairs| *repairs < Rule::ALL.len()) else {
+        eprintln!("error: invalid number of fixes `{argument}`: expected 0 to 5");
+        eprintln!("note: with all 6 fixes, the sketch never chooses two values, so there is no run to draw");
+        std::process::exit(2);
+    };
     println!("With {drawn} of the 6 fixes applied, this is the shortest run in which the sketch chooses two values:\n");
     println!("{}", draw_two_values(Rules::repaired(drawn)));
 
