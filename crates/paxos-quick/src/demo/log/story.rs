@@ -64,7 +64,7 @@ impl Story {
             format!(", starting with your {}", counted(commands, "command"))
         };
         self.screen.heading(
-            &format!("{who}{what}"),
+            &format!("The workload runs: {who}{what}"),
             "A write is acknowledged once a majority of the nodes has it on disk. Every request and response\n   \
              is recorded in a client history, which is checked at the end.",
         )?;

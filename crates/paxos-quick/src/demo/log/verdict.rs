@@ -87,6 +87,7 @@ impl Verdict {
             format!("no acknowledged write was lost or applied twice ({} checked)", counted(appends.checked, "append")),
         );
         checks.check_history(&facts.history);
+        checks.why.extend(appends.wrong.into_iter().take(SHOWN_APPENDS));
         checks.add(facts.state.is_some(), state);
         checks.add(
             not_done == 0,
@@ -205,6 +206,8 @@ fn refused(history: &[Call]) -> BTreeMap<Failure, u64> {
 
 /// The bytes that the store counts for an entry, in addition to its key and its value.
 const PER_ENTRY: usize = 16;
+/// The maximum number of lost or duplicated appends that the verdict lists.
+const SHOWN_APPENDS: usize = 5;
 
 #[cfg(test)]
 mod tests {
@@ -225,12 +228,22 @@ mod tests {
     /// Changes a run in which all checks pass. Then exactly the checks with these words in their texts must fail.
     #[track_caller]
     fn check(change: impl FnOnce(&mut Facts), failed: &[&str]) {
+        checks_after(change).must_fail(failed);
+    }
+
+    fn checks_after(change: impl FnOnce(&mut Facts)) -> Checks {
         let given = Given { commands: 1, asked: 1, keys: BTreeSet::from(["log".to_owned()]) };
         let history = vec![append("1;", 1, End::Returned(2)), get("1;", 10)];
         let (seen, took) = (Seen { answered: 2, acknowledged: 1, ..Seen::default() }, Duration::ZERO);
         let mut facts = Facts { seen, unread: 0, history, kills: Vec::new(), given, state: Some((7, 2)), took };
         change(&mut facts);
-        Verdict::on(&facts).checks.must_fail(failed);
+        Verdict::on(&facts).checks
+    }
+
+    #[test]
+    fn an_append_that_was_applied_twice_is_named() {
+        let why = checks_after(|facts| facts.history[1] = get("1;1;", 10)).why;
+        assert!(why.iter().any(|line| line.contains("appears 2 times")), "{why:?}");
     }
 
     #[test]
