@@ -28,17 +28,17 @@ impl Options {
         known.extend(switches(&header.protocol));
         if let Some(name) = header.options.keys().find(|name| !known.contains(&name.as_str())) {
             let known = if known.is_empty() { "no options".to_owned() } else { format!("only {}", known.join(", ")) };
-            return Err(format!("invalid option {name:?}: protocol {} accepts {known}", header.protocol));
+            return Err(format!("unknown option `{name}`: protocol {} accepts {known}", header.protocol));
         }
         let default = Self::default();
         let option = |name: &str, otherwise: u64| header.options.get(name).copied().unwrap_or(otherwise);
         let size = |name: &str, otherwise: usize| usize::try_from(option(name, otherwise as u64)).unwrap_or(usize::MAX);
         if option("window", 1) == 0 {
-            return Err("invalid option `window`: expected at least 1".to_owned());
+            return Err("invalid value for option `window`: expected at least 1".to_owned());
         }
         let has_batch = header.options.contains_key("batch_commands");
         if is_egalitarian && has_batch && option("pipeline", 0).min(option("batch_commands", 0)) == 0 {
-            return Err("invalid option `batch_commands`: both it and `pipeline` must be set to at least 1".to_owned());
+            return Err("option `batch_commands` must be at least 1 and requires a `pipeline` of at least 1".to_owned());
         }
         Ok(Self {
             log: paxos::multi::Options {
@@ -146,7 +146,9 @@ pub fn acceptors<I>(header: &Header<I>) -> Result<Quorums, String> {
     let few = count.map(NodeSet::first).and_then(|few| rule.of(few).or_else(|_| Quorums::majority(few)).ok());
     let option = if header.options.contains_key("acceptors") { "acceptors" } else { "members" };
     let nodes = header.quorums.members().len();
-    few.ok_or_else(|| format!("invalid option `{option}`: expected 1 to {nodes} (the number of nodes), found {first}"))
+    few.ok_or_else(|| {
+        format!("invalid value {first} for option `{option}`: expected 1 to {nodes} (the number of nodes)")
+    })
 }
 
 /// The options of every log.

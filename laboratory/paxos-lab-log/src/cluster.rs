@@ -42,7 +42,7 @@ impl Cluster {
             header.options.keys().find(|name| !["members", "acceptors", "window"].contains(&name.as_str()))
         {
             return Err(format!(
-                "invalid option `{name}`: `protocol lab` only supports `members`, `acceptors` and `window`"
+                "unknown option `{name}`: `protocol lab` only supports `members`, `acceptors` and `window`"
             ));
         }
         let nodes = header.quorums.members();

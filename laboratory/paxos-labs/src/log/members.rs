@@ -220,7 +220,7 @@ fn ask_all_slots(
     let log = Log { first_voters: NodeSet::first(3), votes: &votes, chosen: &chosen, first_hole };
     let knows = shortened(&listed(texts.iter(), ", ", "has an empty log"), 2);
     for slot in (0..=slots.len() as u64 + alpha).map(Slot) {
-        let describe = || format!("α is {alpha}, and the node {knows}, and it needs the voters for {slot}");
+        let describe = || format!("α is {alpha} and the node, which {knows}, needs the voters for {slot}");
         cases.ask_with_script(describe, || (rules.voters)(slot, &log, alpha), |named| stall(slot, &log, alpha, named));
     }
 }
