@@ -95,7 +95,7 @@ impl fmt::Display for FrameError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::NotAFrame => {
-                write!(f, "the data received is not a frame, so the other side may use another protocol")
+                write!(f, "the data received is not a frame, so the other side may be using another protocol")
             }
             Self::Version { found } => write!(f, "unsupported frame format version {found}"),
             Self::HeaderChecksum => write!(f, "a frame's header does not match its checksum"),

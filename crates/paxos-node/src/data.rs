@@ -175,10 +175,12 @@ pub fn expect_data(directory: impl AsRef<Path>, node: NodeId) -> Result<(), Stri
     if directory.join("wal").exists() {
         return Ok(());
     }
-    let link = dangling_link(directory).map(|explanation| format!(" ({explanation})")).unwrap_or_default();
+    let mount = dangling_link(directory).unwrap_or_else(|| "If the data is on another disk, mount that disk".into());
+    // The protocol is unknown here, so the advice must be true for all of them.
     Err(format!(
-        "{node} was started with --expect-data, but found no data in {}{link}. If the data is on another disk, mount \
-         that disk. If the data is lost, or if the node is new, start the node once without --expect-data",
+        "{node} was started with --expect-data, but found no data in {}. {mount}. If the node is new, start it once \
+         without --expect-data. If the data is lost, do that only if the protocol can recover the node's votes from \
+         its peers, as Multi-Paxos can. Otherwise, as with Raft, never start this node again",
         directory.display()
     ))
 }
@@ -236,3 +238,17 @@ fn remove(directory: &Path, file: &str) -> io::Result<()> {
 const FOUNDING: &str = "founding-member";
 /// The file of [`KnownNodes`].
 const KNOWN_NODES: &str = "known-nodes";
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_advice_for_missing_data_covers_protocols_that_cannot_recover() {
+        let directory = tempfile::tempdir().unwrap();
+        let error = expect_data(directory.path(), NodeId(1)).unwrap_err();
+        for advice in ["mount that disk", "If the node is new", "with Raft, never start this node again"] {
+            assert!(error.contains(advice), "{error}");
+        }
+    }
+}

@@ -48,7 +48,7 @@ pub(super) async fn check(node: &Node) -> Result<(), Status> {
         (None, None) => {
             warn!(
                 target: "paxos::node", node = %id,
-                "sending a backup without a leader, so it may be missing some writes"
+                "this node has no leader, so the backup that it is sending may be missing some writes"
             );
             return Ok(());
         }

@@ -117,9 +117,9 @@ fn log(node: NodeId, notice: Notice) {
     match notice {
         Notice::CallerWaits(peer) => info!(
             target: "paxos::link", %node, from = %peer,
-            "a caller has to wait until this new node has reached one of its own peers. If all of those peers have \
-             been replaced, list a current member in --peers and restart this node with --join and an empty directory. \
-             A Raft node that has lost its data can't rejoin, and must be replaced"
+            "a caller has to wait until this new node has reached one of its own peers, which is normal at first. If \
+             it can't because they have all been replaced, list a current member in --peers and restart this node with \
+             --join and an empty directory (with Raft, do this only if the node has never had any data)"
         ),
         Notice::MayBeSecondCluster(peer) => warn!(
             target: "paxos::link", %node, from = %peer,
