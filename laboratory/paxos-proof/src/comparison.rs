@@ -60,7 +60,7 @@ fn a_mistake_in_the_library_is_caught() {
             let mut wrong = library();
             assert!(wrong.insert(function, wrong[other]).is_some(), "the library has no {function}");
             let is_caught = samples.iter().any(|sample| allowing_path(&program, &wrong, sample).unwrap().is_none());
-            assert!(is_caught, "no step shows that {function} is not {other}");
+            assert!(is_caught, "no sample step distinguishes {function} from {other}");
         }
     }
 }
@@ -87,7 +87,7 @@ fn check(protocol: &'static Protocol, samples: &[Sample], functions: &[&str]) {
     for sample in samples {
         let path =
             allowing_path(&program, &library, sample).unwrap_or_else(|stop| panic!("{stop:?} in {}", sample.text));
-        lines.extend(path.unwrap_or_else(|| panic!("no path of the interpreter does this: {}", sample.text)).lines);
+        lines.extend(path.unwrap_or_else(|| panic!("no interpreter path matches this step: {}", sample.text)).lines);
     }
     println!("{} different steps", samples.len());
     for function in functions {

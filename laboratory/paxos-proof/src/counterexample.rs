@@ -21,6 +21,8 @@ use crate::trusted::value::{Step, Value};
 pub(crate) struct Explainer<'a> {
     pub(crate) program: &'a Program,
     pub(crate) texts: &'a Texts,
+    /// Whether `texts` differ from the files, so that no other command runs the same code.
+    pub(crate) is_edited: bool,
     pub(crate) z3: Z3,
 }
 
@@ -59,6 +61,7 @@ impl Critic for Explainer<'_> {
         text += &self.conclusion(&notation, goal);
         if goal.world.is_some() && !self.program.protocol.actions.is_empty() {
             text += UNREACHABLE;
+            text += if self.is_edited { SEARCH_EDITED } else { SEARCH };
         }
         Ok(Some(Failure { name: name(goal), text }))
     }
@@ -87,7 +90,7 @@ impl Explainer<'_> {
                 // An acceptor that has left several ballots needs only one line.
                 match sentence.rsplit_once(' ') {
                     Some((start, ballot)) if &*function.name == "has_left" && facts.contains(start) => {
-                        facts.insert_str(facts.len() - 1, &format!(", {ballot}"));
+                        facts.insert_str(facts.len() - 1, &format!(" and {ballot}"));
                     }
                     _ => _ = writeln!(facts, "    {sentence}"),
                 }
@@ -229,7 +232,9 @@ fn state(notation: &Notation, node: &Value, case: &Case) -> Outcome<String> {
     Ok(text)
 }
 
-const UNREACHABLE: &str = "\nnote: this counterexample assumes a state that may not occur in any real run\n\
-    help: to search for a complete run, use `cargo paxos check`\n";
+const UNREACHABLE: &str = "\nnote: this counterexample assumes a state that may not occur in any real run\n";
+const SEARCH: &str = "help: to search for a complete run, use `cargo paxos check`\n";
+const SEARCH_EDITED: &str =
+    "help: to search for a complete run, make the same edit in the source file, then use `cargo paxos check`\n";
 
 const LONG: usize = 10;

@@ -115,8 +115,9 @@ fn try_to_prove(task: &Task) -> Result<Report, String> {
     let selected = select(&program, task)?;
     let mut solver = Solver::start(axioms()).map_err(advice)?;
     let mut table = String::new();
+    let is_edited = !task.edits.is_empty();
     for (program, statements) in [(&ballots, all_of_ballots), (&program, selected)] {
-        let mut explainer = Explainer { program, texts: &texts, z3: Z3::start().map_err(advice)? };
+        let mut explainer = Explainer { program, texts: &texts, is_edited, z3: Z3::start().map_err(advice)? };
         match induction::prove(program, &statements, task.first, &mut solver, &mut explainer).map_err(advice)? {
             Verdict::Proved(counts) => {
                 for (name, count) in counts.iter().filter(|(_, count)| 0 < *count) {

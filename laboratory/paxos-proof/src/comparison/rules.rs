@@ -26,7 +26,7 @@ fn each_rule_allows_what_rust_does_and_a_mistake_in_it_would_not() {
     for sample in &samples {
         let path =
             allowing_path(&program, &library, sample).unwrap_or_else(|stop| panic!("{stop:?} in {}", sample.text));
-        let path = path.unwrap_or_else(|| panic!("no path of the interpreter does this: {}", sample.text));
+        let path = path.unwrap_or_else(|| panic!("no interpreter path matches this probe: {}", sample.text));
         path.rules.into_iter().for_each(|rule| users.entry(rule).or_default().push(sample));
     }
     let is_caught = |name: &'static str, wrong: Rule| {
@@ -47,7 +47,7 @@ fn each_rule_allows_what_rust_does_and_a_mistake_in_it_would_not() {
         [OF_WHOLE_STEPS, WITHOUT_CONTENT, OF_CLAIMS].into_iter().flat_map(str::split_whitespace).collect()
     );
     for (name, other) in CONFUSED {
-        assert!(is_caught(name, library[other]), "no probe shows that {name} is not {other}");
+        assert!(is_caught(name, library[other]), "no probe distinguishes {name} from {other}");
     }
 }
 

@@ -92,7 +92,7 @@ impl Tree {
             ("NodeId" | "Slot" | "Command", [inner]) => inner.number(),
             ("false" | "Noop", []) => 0,
             ("true", []) => 1,
-            (name, _) => name.trim_start_matches('n').parse().unwrap_or_else(|_| panic!("{name} is no number")),
+            (name, _) => name.trim_start_matches('n').parse().unwrap_or_else(|_| panic!("{name} is not a number")),
         }
     }
 
@@ -117,7 +117,7 @@ pub(super) fn describes(value: &Value, tree: &Tree) -> Term {
         Value::Table(kind, table) => describes_table(*kind, table, tree),
         Value::List(items) if items.len() != tree.parts.len() => Term::truth(false),
         Value::List(items) => Term::all(items.iter().zip(&tree.parts).map(|(item, part)| describes(item, part))),
-        other => panic!("{} is no data", other.type_name()),
+        other => panic!("{} is not a data type", other.type_name()),
     }
 }
 
@@ -144,6 +144,6 @@ pub(super) fn fill(model: &mut Model, description: &Term, truth: bool) {
         (Operator::Equal, [symbol, number]) => _ = model.insert(atom(symbol).unwrap(), number.as_literal().unwrap()),
         (Operator::Symbol(_), _) => _ = model.insert(atom(description).unwrap(), truth.into()),
         (Operator::ForAll(_) | Operator::Literal(1), _) => {}
-        _ => panic!("{description} describes no value"),
+        _ => panic!("{description} does not describe a value"),
     }
 }
