@@ -156,12 +156,7 @@ impl Report {
                         broken.steps.join("\n")
                     ));
                 }
-                say(format_args!("violated: {}, with seed {}", broken.violation, broken.seed));
-                if let Ok(invariant) = broken.violation.parse() {
-                    say(note_on(invariant));
-                } else if broken.violation == Violation::DoesNotRecover.to_string() {
-                    say("note: DoesNotRecover means that the cluster failed to recover after all faults had ended");
-                }
+                say(violated(&broken.violation, broken.seed));
                 let paxos = called();
                 if !broken.combination.is_empty() {
                     say(format_args!("this seed's combination: {}", broken.combination));
@@ -209,6 +204,20 @@ impl Report {
     }
 }
 
+/// Names a violation and its seed, and then explains it. The details come last, because they can take many lines.
+fn violated(violation: &str, seed: u64) -> String {
+    let (name, details) = violation.split_once(": ").unwrap_or((violation, ""));
+    let explanation = match name.parse() {
+        Ok(invariant) => format!("\n{}", note_on(invariant)),
+        Err(_) if name == Violation::DoesNotRecover.to_string() => {
+            "\nnote: DoesNotRecover means that the cluster failed to recover after all faults had ended".to_owned()
+        }
+        Err(_) if details.is_empty() => String::new(),
+        Err(_) => format!("\nwhat went wrong: {details}"),
+    };
+    format!("violated: {name}, with seed {seed}{explanation}")
+}
+
 /// Why a run of the host ends before its final checks.
 const PAST_A_LIMIT: &str = "because the simulated operator exceeded a documented limit (see docs/src/lost-disk.md)";
 
@@ -249,11 +258,6 @@ fn merge(reports: Vec<Report>) -> Result<(Report, Vec<(u64, u64)>), String> {
             ("commits", whole.commit.as_ref(), other.commit.as_ref()),
             ("features", whole.features.as_ref(), other.features.as_ref()),
             ("faults", whole.faults.as_ref(), other.faults.as_ref()),
-            (
-                "code (the first seed's runs have different fingerprints)",
-                Some(&whole.first_run),
-                Some(&other.first_run),
-            ),
         ] {
             if here != there {
                 let [here, there] = [here, there].map(|value| value.map_or("(not specified)", String::as_str));
@@ -276,6 +280,14 @@ fn merge(reports: Vec<Report>) -> Result<(Report, Vec<(u64, u64)>), String> {
         }
         if (whole.spare, &whole.drawn) != (other.spare, &other.drawn) {
             return Err("cannot merge results with different values of --nodes or --spare".to_owned());
+        }
+        // This check comes last, because most of the differences above also change the fingerprint.
+        if whole.first_run != other.first_run {
+            return Err(format!(
+                "cannot merge results in which seed {} produced different runs\n\
+                 note: the parts were probably run with different code, or only some of them with --trace",
+                whole.of.0
+            ));
         }
         whole.seeds.extend(other.seeds);
         whole.choices += other.choices;
@@ -357,11 +369,21 @@ mod tests {
     }
 
     #[test]
+    fn the_seed_comes_before_the_details_of_a_violation() {
+        let violation = Violation::Complaint("no valid order:\n  client 5: get".into()).to_string();
+        assert_eq!(
+            violated(&violation, 7),
+            "violated: Complaint, with seed 7\nwhat went wrong: no valid order:\n  client 5: get"
+        );
+    }
+
+    #[test]
     fn parts_of_different_sweeps_are_refused() {
-        let part = report((10, 20));
+        // A different option usually changes the fingerprint too, and the error must still name the option.
+        let part = Report { first_run: "2".into(), ..report((10, 20)) };
         for (other, difference) in [
             (Report { commit: None, ..part.clone() }, "commits"),
-            (Report { first_run: "2".into(), ..part.clone() }, "code"),
+            (part.clone(), "different code"),
             (Report { of: (0, 30), ..part.clone() }, "seed ranges: 0..20 and 0..30"),
             (Report { failing_ms: Some(500), ..part.clone() }, "--failing"),
             (Report { nodes: 5, ..part }, "nodes"),
