@@ -63,11 +63,8 @@ impl Directory {
     ///
     /// If the directory is not empty.
     pub fn check(named: &Path, option: &str) -> anyhow::Result<()> {
-        ensure!(
-            is_empty(named),
-            "{} is not empty\nhelp: specify a new or empty directory with {option}",
-            named.display()
-        );
+        let problem = if named.is_file() { "is a file, not a directory" } else { "is not empty" };
+        ensure!(is_empty(named), "{} {problem}\nhelp: specify a new or empty directory with {option}", named.display());
         Ok(())
     }
 

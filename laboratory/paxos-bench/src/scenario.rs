@@ -160,7 +160,7 @@ impl Scenario {
     /// For each curve of a panel, its protocol, its name, its colour and its changes.
     fn curves<'a>(&'a self, panel: &'a Part) -> Vec<(&'static Contender, &'a str, u8, &'a str)> {
         let named = if panel.protocols.is_empty() { &self.protocols } else { &panel.protocols };
-        let find = |name: &String| contender(name).unwrap_or_else(|| panic!("there is no protocol {name:?}"));
+        let find = |name: &String| contender(name).unwrap_or_else(|| panic!("unknown protocol {name:?}"));
         let of_protocol = |contender: &'static Contender| (contender, contender.title, contender.hue, "");
         if named.is_empty() && self.curves.is_empty() && panel.curves.is_empty() {
             return contenders().iter().map(of_protocol).collect();

@@ -95,7 +95,7 @@ impl Setting {
         let fault = self.fault(name, &parts).or_else(|_| self.fault(name, &whole))?;
         if self.warm_up + self.length <= time {
             return Err(format!(
-                "the run has already ended at {at}\nhelp: make it longer, for example with --set length={}",
+                "the run ends before the fault at {at}\nhelp: make the run longer, for example with --set length={}",
                 shown(2 * time)
             ));
         }

@@ -5,6 +5,7 @@ use std::{fs, process::ExitCode};
 use anyhow::Context as _;
 use paxos_bench::{Placement, Region, RoundTrips, Selection, placement_figure, placements};
 use paxos_quick::{
+    checks::counted,
     flags::bench::Place,
     output::{called, invalid, on_stderr, say},
 };
@@ -17,10 +18,14 @@ pub(super) fn run(flags: &Place) -> anyhow::Result<ExitCode> {
     let (file, contender) = (flags.file.display(), paxos_bench::contender(&flags.protocol).expect(KNOWN));
     let text = read_file(&flags.file, MAX_TEXT).map_err(|error| invalid(format!("cannot read {file}: {error}")))?;
     let trips = RoundTrips::read(&text).map_err(|why| invalid(format!("{file}: {why}")))?;
-    let advice =
-        if flags.nodes.is_empty() { "\nhelp: correct the file, or select locations with --nodes-at" } else { "" };
     let Selection { network, nodes, clients, warnings, .. } =
-        trips.select(&flags.nodes, &flags.clients).map_err(|why| invalid(format!("{file}: {why}{advice}")))?;
+        trips.select(&flags.nodes, &flags.clients).map_err(|why| {
+            // Selecting fewer nodes can't help if the error comes from --clients-at.
+            let is_about_nodes = flags.nodes.is_empty() && trips.select(&[], &[]).is_err_and(|other| other == why);
+            let advice =
+                if is_about_nodes { "\nhelp: correct the file, or select locations with --nodes-at" } else { "" };
+            invalid(format!("{file}: {why}{advice}"))
+        })?;
     if MOST_NODES < nodes.len() {
         let problem = format!(
             "cannot place {} nodes: a cluster can have at most {MOST_NODES}\n\
@@ -53,9 +58,9 @@ pub(super) fn run(flags: &Place) -> anyhow::Result<ExitCode> {
                 "warnings": warnings }));
     } else {
         say(format!(
-            "Write latency in ms for {} on {} nodes, counting only network delays.\n",
+            "Write latency in ms for {} on {}, counting only network delays.\n",
             contender.display_title(),
-            nodes.len()
+            counted(nodes.len(), "node")
         ));
         table(&all, &names(&clients));
         say(format!(

@@ -165,10 +165,11 @@ impl Judge {
         let age = |it: &Configuration| (it.members.number, it.old.is_none());
         if age(&self.members(cluster)) < age(chosen) {
             self.clusters.borrow_mut()[cluster.0].members = chosen.clone();
+            let learners = chosen.members.learners;
             self.tell(format_args!(
                 "  {cluster} has a new configuration (voters: {}; learners: {}){}",
                 names(chosen.members.voters()),
-                names(chosen.members.learners),
+                if learners.is_empty() { "none".to_owned() } else { names(learners) },
                 if chosen.old.is_some() { ", but still needs its old voters" } else { "" }
             ));
         }

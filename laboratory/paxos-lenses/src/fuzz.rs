@@ -79,7 +79,8 @@ fn test_target(flags: &Fuzz, target: &Target, stop: &Arc<AtomicBool>) -> anyhow:
     });
     let (inputs, early) =
         (counted(grouped(executions as usize), "input"), if stopped { ", stopped early" } else { "" });
-    let text = format!("{name:<12} held for {inputs} in {seconds:.1} s ({rate:.0} per second){early}");
+    let rate = grouped(rate.round() as usize);
+    let text = format!("{name:<12} held for {inputs} in {seconds:.1} s ({rate} per second){early}");
     tell(flags.json, &fields, text);
     Ok(if stopped { UNDECIDED } else { 0 })
 }

@@ -10,13 +10,13 @@ pub(crate) fn drawable(value: f64) -> bool {
 /// A whole number times a power of ten. It is parsed, because a computed value would not be exact: 3 times 0.1 is
 /// not 0.3.
 pub(crate) fn scientific(times: i64, power: i32) -> f64 {
-    format!("{times}e{power}").parse().expect("a number")
+    format!("{times}e{power}").parse().expect("a formatted number can be parsed")
 }
 
 /// The exponent of the largest power of ten that is not above a value. The sign of the value is ignored.
 pub(crate) fn decade(value: f64) -> i32 {
     let digits = format!("{:e}", value.abs());
-    digits.split_once('e').map_or(0, |(_, power)| power.parse().expect("a power"))
+    digits.split_once('e').map_or(0, |(_, power)| power.parse().expect("the exponent is an integer"))
 }
 
 /// Formats a number for a table, with up to six significant digits. Programs can read it back.
@@ -65,7 +65,7 @@ fn decimals(step: f64) -> usize {
 }
 
 fn rounded(value: f64, digits: usize) -> f64 {
-    format!("{value:.*e}", digits - 1).parse().expect("a number")
+    format!("{value:.*e}", digits - 1).parse().expect("a formatted number can be parsed")
 }
 
 const LETTERS: [(f64, &str); 4] = [(1e12, "T"), (1e9, "G"), (1e6, "M"), (1e3, "k")];

@@ -16,7 +16,7 @@ pub const BOLD: f64 = 1.13;
 pub fn wrap(text: &str, size: f64, room: f64) -> Vec<String> {
     let mut lines = vec![String::new()];
     for word in text.split_whitespace() {
-        let line = lines.last_mut().expect("a line");
+        let line = lines.last_mut().expect("there is at least one line");
         let space = if line.is_empty() { "" } else { " " };
         if width(&format!("{line}{space}{word}"), size) <= room {
             line.push_str(space);
@@ -27,11 +27,11 @@ pub fn wrap(text: &str, size: f64, room: f64) -> Vec<String> {
             lines.push(String::new());
         }
         for letter in word.chars() {
-            let line = lines.last_mut().expect("a line");
+            let line = lines.last_mut().expect("there is at least one line");
             if !line.is_empty() && width(line, size) + size * em(letter) > room {
                 lines.push(String::new());
             }
-            lines.last_mut().expect("a line").push(letter);
+            lines.last_mut().expect("there is at least one line").push(letter);
         }
     }
     lines

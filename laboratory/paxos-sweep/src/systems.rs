@@ -56,8 +56,10 @@ impl Creating<'_> {
         let Combination { protocol, mutant, nodes, .. } = self.combination;
         let (options, nodes) = (options(self.combination), *nodes);
         let undone = mutant.as_deref().and_then(|name| name.parse::<Undone>().ok());
-        let wrong =
-            mutant.as_deref().filter(|_| undone.is_none()).map(|name| name.parse::<Mutant>().expect("a mutant"));
+        let wrong = mutant
+            .as_deref()
+            .filter(|_| undone.is_none())
+            .map(|name| name.parse::<Mutant>().expect("the mutant name is known"));
         let tuning = self.combination.tuning();
         let member = move |id, quorums| -> Member {
             Member::new(replica(id, quorums, &options).tuned(tuning), options.store, false)

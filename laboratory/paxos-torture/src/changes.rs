@@ -14,6 +14,7 @@ use paxos_kv::{
 use paxos_node::free_addresses;
 use paxos_process::{NodeId, NodeSet};
 use paxos_quorums::Rule;
+use paxos_server::tools::target::names;
 use rand::RngExt;
 use rand_chacha::{ChaCha8Rng, rand_core::SeedableRng};
 
@@ -116,7 +117,7 @@ impl Changes {
         *nemesis.record.counts.entry(kind).or_default() += 1;
         nemesis.record.counts.insert("changes of members", report.configuration.members.number);
         self.again = Instant::now() + Duration::from_millis(self.rng.random_range(300..=2_000));
-        Ok(Some(format!("the voters are now {}", report.configuration.members.voters())))
+        Ok(Some(format!("the voters are now {}", names(report.configuration.members.voters()))))
     }
 }
 

@@ -132,7 +132,7 @@ impl<N: Node> Cluster for Nodes<N> {
             cluster.nodes[0].0.campaign();
             cluster.settle();
         }
-        panic!("the library has not elected a leader");
+        panic!("the library did not elect a leader");
     }
 
     fn work(&mut self, entries: Vec<Bytes>) -> u64 {

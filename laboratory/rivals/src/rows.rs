@@ -34,7 +34,7 @@ impl Row {
     ///
     /// When the library is measured only with disks.
     pub fn run_in_memory(&self) -> Outcome {
-        self.library.in_memory.expect("a library that runs in memory")(self.load)
+        self.library.in_memory.expect("the library can run in memory")(self.load)
     }
 
     /// Whether all nodes applied all commands in the same order, in each round.

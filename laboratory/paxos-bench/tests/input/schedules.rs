@@ -87,7 +87,7 @@ fn an_error_names_its_line_and_its_cause() {
         ("#NV crash 1", "line 1: #NV looks like"),
         ("node,time,fault\n#n/a,1s,crash", "line 2: #n/a looks like"),
         ("no,time,fault\n#1,1s,crash 2\n2,2s,restart", "line 2: # could start either a row number"),
-        ("1s heal\n4100ms heal", "line 2: the run has already ended at 4100ms"),
+        ("1s heal\n4100ms heal", "line 2: the run ends before the fault at 4100ms"),
     ] {
         let found = faults(lines).expect_err(lines);
         assert!(found.starts_with(why), "{lines:?}: {found}");

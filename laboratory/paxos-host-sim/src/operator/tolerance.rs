@@ -18,8 +18,8 @@ impl Operator {
         }
         let Overview { members, leader, can_vote, tolerated } = self.tool().overview().await?;
         self.tell(format_args!(
-            "members: {leader} leads, {} can vote, and the fault tolerance is {tolerated}. Test this by killing that \
-             many voters and writing",
+            "check that a write succeeds at the reported fault tolerance of {tolerated} (leader: {leader}; able to \
+             vote: {})",
             names(can_vote)
         ));
         let mut killed = NodeSet::EMPTY;

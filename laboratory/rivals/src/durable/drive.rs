@@ -46,7 +46,7 @@ pub fn run<N: Node<Message: Encoded>>(load: Load, dir: &Path) -> Outcome {
         }
         let mut nodes = nodes.into_iter();
         // The leader ends when all nodes have applied all commands, or when there is no progress.
-        let leader = nodes.next().expect("a leader").join().unwrap_or_default();
+        let leader = nodes.next().expect("a cluster has at least one node").join().unwrap_or_default();
         inboxes.iter().for_each(|inbox| drop(inbox.send(Mail::Stop)));
         let others: Vec<Outcome> = nodes.map(|node| node.join().unwrap_or_default()).collect();
         Outcome { verified: leader.verified && others.iter().all(|outcome| outcome.verified), ..leader }
@@ -90,7 +90,7 @@ impl<N: Node<Message: Encoded>> Driver<N> {
                 self.carry_out();
             }
         }
-        self.clients.as_mut().expect("clients at the leader").begin();
+        self.clients.as_mut().expect("the leader has the clients").begin();
     }
 
     /// Whether the node must continue. Followers continue until they receive a stop message. The leader continues until

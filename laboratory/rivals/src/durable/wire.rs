@@ -39,11 +39,11 @@ pub trait Encoded {
 
 impl<M: Serialize + DeserializeOwned> Encoded for M {
     fn write(&self, bytes: &mut Vec<u8>) {
-        encode(self, bytes).expect("a short message");
+        encode(self, bytes).expect("the message is within the size limit");
     }
 
     fn read(bytes: Bytes) -> Self {
-        decode(&bytes).expect("a message of a peer")
+        decode(&bytes).expect("a peer's message should be valid")
     }
 }
 
@@ -55,7 +55,7 @@ impl Encoded for Letter {
     }
 
     fn read(bytes: Bytes) -> Self {
-        Self(protobuf::Message::parse_from_carllerche_bytes(&bytes).expect("a message of a peer"))
+        Self(protobuf::Message::parse_from_carllerche_bytes(&bytes).expect("a peer's message should be valid"))
     }
 }
 
@@ -81,7 +81,7 @@ impl<M: Encoded> Net<M> for Sockets {
         message.clear();
         new.write(message);
         for to in to {
-            let peer = peers[to].as_mut().expect("another node");
+            let peer = peers[to].as_mut().expect("the receiver is a connected peer");
             if MAX_FRAME < peer.frame.len() + LENGTH + message.len() {
                 peer.flush(counters);
             }
@@ -167,7 +167,7 @@ pub(super) fn read(from: usize, mut stream: TcpStream, inbox: &Sender<Mail>) {
     loop {
         let Ok(read @ 1..) = stream.read(&mut buffer) else { return };
         let (mut unread, mut messages) = (&buffer[..read], Vec::new());
-        while let Some(payload) = frames.pull(&mut unread).expect("frames of a peer") {
+        while let Some(payload) = frames.pull(&mut unread).expect("a peer's frames should be valid") {
             messages.extend_from_slice(payload);
         }
         if !messages.is_empty() && inbox.send(Mail::Messages { from, messages: messages.into() }).is_err() {

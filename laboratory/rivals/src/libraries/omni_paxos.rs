@@ -89,7 +89,7 @@ impl Node for Omni {
             is_due.set(is_due.get() || !matches!(record, Record::Decided(_)));
         });
         let storage = Logged { memory: MemoryStorage::default(), write };
-        let library = cluster.build_for_server(server, storage).expect("a valid configuration");
+        let library = cluster.build_for_server(server, storage).expect("the configuration is valid");
         Self { library, outgoing: Vec::new(), waiting: Vec::new(), read: 0, disk, must_sync }
     }
 

@@ -58,7 +58,7 @@ impl<L: Log> Node for Ours<L> {
 
     fn new(id: usize, load: Load, disk: Disk) -> Self {
         let (nodes, _, in_flight) = load.cell;
-        let members = NodeSet::first(u8::try_from(nodes).expect("a few nodes"));
+        let members = NodeSet::first(u8::try_from(nodes).expect("the number of nodes fits in a byte"));
         let quorums = Quorums::majority(members).expect("a cluster has nodes");
         let (id, options) = (name(id), Options { window: in_flight as u64, ..Options::default() });
         let (mut library, mut out) = (L::create(id, quorums, options), Effects::new());

@@ -54,7 +54,7 @@ impl Node for RaftRs {
             ..Config::default()
         };
         let logger = slog::Logger::root(slog::Discard, slog::o!());
-        let library = RawNode::new(&config, storage.clone(), &logger).expect("a valid configuration");
+        let library = RawNode::new(&config, storage.clone(), &logger).expect("the configuration is valid");
         Self { library, storage, disk }
     }
 
@@ -71,11 +71,11 @@ impl Node for RaftRs {
         let entries: Vec<Entry> = entries.into_iter().map(|data| Entry { data, ..Entry::default() }).collect();
         let (msg_type, from) = (MessageType::MsgPropose, self.library.raft.id);
         let message = Message { msg_type, from, entries: entries.into(), ..Message::default() };
-        self.library.step(message).expect("a leader accepts it");
+        self.library.step(message).expect("the leader should accept the proposal");
     }
 
     fn receive(&mut self, _from: usize, Letter(message): Letter) {
-        self.library.step(message).expect("a message of a peer");
+        self.library.step(message).expect("the library should accept a peer's message");
     }
 
     fn carry_out(&mut self, net: &mut impl Net<Letter>, application: &mut Application) {
@@ -86,7 +86,7 @@ impl Node for RaftRs {
             for entry in ready.entries() {
                 self.disk.append_with(|bytes| write(ENTRY, entry, bytes));
             }
-            storage.append(ready.entries()).expect("entries without a gap");
+            storage.append(ready.entries()).expect("the entries should have no gap");
             if let Some(state) = ready.hs() {
                 self.disk.append_with(|bytes| write(HARD_STATE, state, bytes));
                 storage.set_hardstate(state.clone());

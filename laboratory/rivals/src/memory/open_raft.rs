@@ -71,19 +71,26 @@ impl Cluster for Nodes {
             snapshot_policy: SnapshotPolicy::Never,
             ..Config::default()
         };
-        let config = Arc::new(config.validate().expect("a valid configuration"));
+        let config = Arc::new(config.validate().expect("the configuration is valid"));
         let link = Link::default();
         let stores: Vec<_> = (0..count).map(|_| Store::new(load)).collect();
-        let runtime = Builder::new_current_thread().enable_time().build().expect("a runtime");
+        let runtime = Builder::new_current_thread().enable_time().build().expect("creating the runtime should succeed");
         let nodes = runtime.block_on(async {
             let mut nodes = Vec::new();
             for (id, store) in stores.iter().enumerate() {
                 let node = Raft::new(id as u64, config.clone(), link.clone(), store.clone(), store.clone());
-                nodes.push(node.await.expect("a node"));
+                nodes.push(node.await.expect("creating the node should succeed"));
             }
             assert!(link.peers.nodes.set(nodes.clone()).is_ok(), "connected once");
-            nodes[0].initialize(BTreeSet::from_iter(0..count as u64)).await.expect("new nodes");
-            nodes[0].wait(STEP_TIMEOUT).current_leader(0, "the first election").await.expect("a leader");
+            nodes[0]
+                .initialize(BTreeSet::from_iter(0..count as u64))
+                .await
+                .expect("initialising the cluster should succeed");
+            nodes[0]
+                .wait(STEP_TIMEOUT)
+                .current_leader(0, "the first election")
+                .await
+                .expect("the first node should be elected in time");
             nodes
         });
         Self { runtime, nodes, stores, link, last: None }
@@ -93,10 +100,10 @@ impl Cluster for Nodes {
         self.runtime.block_on(async {
             let mut answers = Vec::with_capacity(entries.len());
             for entry in entries {
-                answers.push(self.nodes[0].client_write_ff(entry).await.expect("a node that runs"));
+                answers.push(self.nodes[0].client_write_ff(entry).await.expect("the node should still be running"));
             }
             for answer in answers {
-                let answer = answer.await.expect("an answer").expect("a node that leads");
+                let answer = answer.await.expect("the node should reply").expect("the node should still be the leader");
                 self.last = Some(answer.log_id.index);
             }
         });
@@ -110,7 +117,7 @@ impl Cluster for Nodes {
                 node.wait(STEP_TIMEOUT)
                     .applied_index_at_least(self.last, "the last command")
                     .await
-                    .expect("it is applied");
+                    .expect("the commands should be applied in time");
             }
         });
     }
@@ -281,7 +288,7 @@ impl RaftNetwork<Types> for Link {
         request: AppendEntriesRequest<Types>,
         _option: RPCOption,
     ) -> Answer<AppendEntriesResponse<u64>> {
-        Ok(self.node().append_entries(request).await.expect("a node that runs"))
+        Ok(self.node().append_entries(request).await.expect("the node should still be running"))
     }
 
     async fn install_snapshot(
@@ -293,6 +300,6 @@ impl RaftNetwork<Types> for Link {
     }
 
     async fn vote(&mut self, request: VoteRequest<u64>, _option: RPCOption) -> Answer<VoteResponse<u64>> {
-        Ok(self.node().vote(request).await.expect("a node that runs"))
+        Ok(self.node().vote(request).await.expect("the node should still be running"))
     }
 }
