@@ -324,8 +324,13 @@ fn without_recovery(cluster: &LocalCluster, node: NodeId) -> String {
     let lost = format!("{node} has lost its data and must stay down permanently, because {title} can't recover it");
     let available = "note: the cluster remains available as long as the other nodes form a quorum";
     match (cluster.protocol.has_leader(), cluster.members.len()) {
+        (true, 1) => format!(
+            "{lost}\nhelp: it was the only member, so restore a backup as a new cluster (see `{} restore --help`)",
+            called()
+        ),
         (true, _) => format!(
             "{lost}\n\
+             {available}\n\
              help: to replace it with a node that has a new ID, run `{} members replace {} NEW --cluster {}`. If too \
              few members remain to form a quorum, restore a backup as a new cluster instead",
             called(),

@@ -71,7 +71,7 @@ pub(crate) fn check(file: &Path, data: &Path, quorums: &Quorums) -> anyhow::Resu
     let members = quorums.members();
     ensure!(
         members == NodeSet::first(count),
-        "cannot record this node: the members must be n1 to n{count}, but they are {members}"
+        "cannot record this node: the members must be numbered consecutively from n1, but they are {members}"
     );
     let directory = file.parent().filter(|directory| !directory.as_os_str().is_empty());
     let exists = directory.is_none_or(|directory| directory.is_dir() || directory == data);

@@ -187,7 +187,7 @@ impl Config {
         } else if self.expect_data && self.start == Start::NewCluster {
             Err(format!(
                 "cannot combine --new-cluster with --expect-data{EXPECT_DATA_SOURCES}\n\
-                 note: the former is for a node without data, which the latter treats as an error"
+                 note: --new-cluster is for a node without data, but --expect-data makes missing data an error"
             ))
         } else if longest < shortest || Duration::from_secs(3600) < longest {
             Err("--election requires two times of at most one hour, with the shorter time first".into())

@@ -115,8 +115,8 @@ impl Advice<'_> {
             "{} found no data in {}{new}\n\
              help: if the data is in another directory, pass that directory to --data. If it is on a disk that isn't \
              mounted, mount that disk\n\
-             note: if the data is lost, this node {MUST_STAY_DOWN}. {} can't recover its votes, so it could vote a \
-             second time and {harm}{}",
+             note: if the data is lost, this node {MUST_STAY_DOWN}, because {} can't recover its votes. If the node \
+             ran without them, it could vote twice and {harm}{}",
             self.node,
             self.directory.display(),
             self.protocol.title(),
@@ -149,6 +149,7 @@ fn is_coordination(identity: &Identity) -> bool {
 
 /// Adds to the `error` about a damaged log what to do, and what to do `otherwise`: without a copy of the log.
 pub(crate) fn if_damaged(error: &str, otherwise: &str) -> String {
+    let error = error.trim_end_matches('.');
     format!(
         "{error}\n\
          help: if you have a copy of the log that was made after this node last stopped, restore it\n\
@@ -168,7 +169,7 @@ pub(crate) fn if_old_copy(error: NodeError, otherwise: &str) -> NodeError {
 
 /// The error message for a node that has --expect-data, but no data. A node of a single decision has no `protocol`.
 pub(crate) fn unexpected(node: NodeId, directory: &Path, protocol: Option<Protocol>, knows_peers: bool) -> String {
-    let link = dangling_link(directory).map(|explanation| format!("\nnote: {explanation}")).unwrap_or_default();
+    let mount = dangling_link(directory).unwrap_or_else(|| "if the data is on another disk, mount that disk".into());
     let title = protocol.map_or("single-decree Paxos", Protocol::title);
     let lost = match protocol {
         Some(protocol) if protocol.recalls() && knows_peers => {
@@ -185,8 +186,8 @@ pub(crate) fn unexpected(node: NodeId, directory: &Path, protocol: Option<Protoc
         Some(_) | None => format!("don't start the node again, because {title} can't recover its votes"),
     };
     format!(
-        "{node} was started with --expect-data, but found no data in {}{link}\n\
-         help: if the data is on another disk, mount that disk\n\
+        "{node} was started with --expect-data, but found no data in {}\n\
+         help: {mount}\n\
          help: if the node is new, start it once without --expect-data\n\
          help: if the data is lost, {lost}",
         directory.display()

@@ -54,7 +54,7 @@ pub(crate) fn resolved(name: &str, address: &Address) -> Result<SocketAddr, Prob
         if is_number {
             Problem::Invalid(format!("invalid IP address in {name} {text}: expected HOST:PORT"))
         } else {
-            Problem::NotYet(format!("cannot resolve the name in {name} {text}: {error}"))
+            Problem::NotYet(format!("cannot resolve the host name in {name} {text}: {error}"))
         }
     })
 }

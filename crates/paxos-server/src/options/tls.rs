@@ -112,7 +112,7 @@ impl NodeFlags {
         let options = take(&mut self.clients).options().or(written, Path::new(""));
         let auth = self.client_cert_auth.take().map(|flag| flag.eq_ignore_ascii_case("true")).or(auth);
         if auth == Some(true) && options.trusted_ca_file.is_none() {
-            return Err("--client-cert-auth requires --trusted-ca-file, with the authorities that sign the clients' \
+            return Err("--client-cert-auth requires --trusted-ca-file, with the CAs that may sign the clients' \
                         certificates"
                 .into());
         }

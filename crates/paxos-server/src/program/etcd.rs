@@ -113,11 +113,11 @@ Exit code: 0 restored; 2 invalid arguments, or a damaged file for a running clus
 #[group(id = "etcd-node")]
 #[command(mut_arg("protocol", |it| it.hide(true)), mut_arg("record", |it| it.hide(true)))]
 #[command(mut_arg("cert_file", |it| it.help("Serve clients only over TLS, using this PEM certificate")))]
-#[command(mut_arg("trusted_ca_file", |it| it.help("Accept only clients with a certificate from these authorities")))]
+#[command(mut_arg("trusted_ca_file", |it| it.help("Accept only clients with a certificate from one of these CAs")))]
 #[command(mut_arg("client_cert_auth", |it| it.value_parser(["true", "false"]).help("Refuse to start without --trusted-ca-file")))]
 #[command(mut_arg("peer_cert_file", |it| it.help("Use TLS between nodes with this certificate")))]
 #[command(mut_arg("peer_key_file", |it| it.help("Private key for the peer certificate")))]
-#[command(mut_arg("peer_trusted_ca_file", |it| it.help("Authorities trusted to sign other nodes' certificates")))]
+#[command(mut_arg("peer_trusted_ca_file", |it| it.help("CAs trusted to sign other nodes' certificates")))]
 pub struct Node {
     /// Serve clients at this address. With HOST:PORT+, node 2 uses the next port, and so on [default: port 2379 on
     /// 127.0.0.1; if the peers are on this machine, node 2 uses 22379, node 3 uses 32379, …]
