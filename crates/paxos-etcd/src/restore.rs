@@ -15,6 +15,7 @@ use paxos_server::{
     tools::{
         backup::{Description, Opened, Restore as Options},
         output::{failed, invalid, tell},
+        target::Target,
     },
 };
 
@@ -54,10 +55,13 @@ pub(crate) fn into_running(mut options: Options, cluster: &Path) -> anyhow::Resu
             }
             (_, Some(mismatch)) => format!("the cluster in {name} doesn't match the backup: {mismatch}"),
             _ => {
-                format!(
-                    "cannot load the backup into the cluster in {name}: {error}\nhelp: make sure that all of its nodes \
-                     are running, then run this command again"
-                )
+                // That one request was not executed says nothing about the earlier ones.
+                let why = match error.downcast_ref::<client::Error>() {
+                    Some(client::Error::NotDone(why)) => why.clone(),
+                    _ => error.to_string(),
+                };
+                let problem = format!("cannot load the backup into the cluster in {name}: {why}\nnote: {RESUME}");
+                return Target::unrestored(cluster, &options.tls, json, problem);
             }
         };
         failed(problem, false, json)
@@ -115,6 +119,7 @@ fn counted(count: usize, noun: &str) -> String {
 }
 
 const NEW_CLUSTER: &str = "restore the backup into a new cluster";
+const RESUME: &str = "if any keys were loaded, running this command again continues the restore";
 const DISARM: &str =
     "if `etcdctl alarm list` shows an alarm, clear it with `etcdctl alarm disarm`. Then run this command again";
 /// The seconds of a lease that is missing in a backup.

@@ -11,7 +11,7 @@ use std::{
     time::{Instant, UNIX_EPOCH},
 };
 
-use anyhow::{Context as _, bail, ensure};
+use anyhow::{Context as _, anyhow, bail, ensure};
 use paxos_coordination::{
     Call, Difference, Error, Load, Request, Restore, Store,
     api::{Empty, HashKvRequest, HashKvResponse, LeaseLeasesResponse},
@@ -22,7 +22,11 @@ use paxos_kv::{
     client::{self, Address, Client, Config},
 };
 use paxos_process::NodeId;
-use paxos_server::{backup::Backup, inspect::Operator, lines::on_stderr};
+use paxos_server::{
+    backup::{Backup, BackupError},
+    inspect::Operator,
+    lines::on_stderr,
+};
 use prost::Message;
 use tokio::runtime::{Builder, Runtime};
 
@@ -99,7 +103,12 @@ impl Cluster {
             let reached = name.reach(Instant::now() + config.deadline, connect);
             config.nodes.extend(reached.ok()); // only the leader must answer
         }
-        Ok(Backup::of_cluster(&config)?.machine::<Store>()?.state().difference(content))
+        let loaded = Backup::of_cluster(&config).map_err(|error| match error {
+            BackupError::NoLeader(nodes) => anyhow!("the keys cannot be verified without a leader: {nodes}"),
+            BackupError::Unanswered(node, why) => anyhow!("{node} did not send its keys for verification: {why}"),
+            error => anyhow::Error::from(error),
+        })?;
+        Ok(loaded.machine::<Store>()?.state().difference(content))
     }
 
     /// The first release sends no backups, but its store is open. Its hash depends on the order in which the keys were

@@ -4,10 +4,11 @@ use std::time::{Duration, Instant};
 
 use paxos_kv::client::Config;
 use paxos_node::ClientError;
+use paxos_process::NodeSet;
 use paxos_server::{overview::readiness, readiness::Readiness, survey::bind, tools::target::each_node};
 
 use super::{Purpose, Target};
-use crate::{knowledge::backup, output::Reported};
+use crate::{knowledge::backup, output::Reported, voters::clause};
 
 /// Selects the node for a stale read: the first one that answers. Returns a configuration with only this node.
 pub(super) fn one_node(target: &Target) -> Result<(Config, Readiness), Reported> {
@@ -15,8 +16,13 @@ pub(super) fn one_node(target: &Target) -> Result<(Config, Readiness), Reported>
     let mut patience = Duration::from_secs(1);
     loop {
         let mut errors = bind(&mut config, deadline).err().unwrap_or_default();
+        let mut untried = NodeSet::EMPTY;
         for node in config.nodes.clone().into_keys() {
             if errors.contains_key(&node) {
+                continue;
+            }
+            if !errors.is_empty() && deadline <= Instant::now() {
+                untried.insert(node);
                 continue;
             }
             let error = match readiness(&config, node, deadline.min(Instant::now() + patience)) {
@@ -30,10 +36,13 @@ pub(super) fn one_node(target: &Target) -> Result<(Config, Readiness), Reported>
         }
         // A last round without enough time would hide the real errors behind timeouts.
         if deadline <= Instant::now() + 2 * PAUSE {
-            let each = each_node(&errors.iter().map(|(node, error)| (*node, Some(error))).collect::<Vec<_>>());
+            let mut each = each_node(&errors.iter().map(|(node, error)| (*node, Some(error))).collect::<Vec<_>>());
+            if !untried.is_empty() {
+                each = format!("{each}; {} not tried before the deadline", clause(untried, "was", "were"));
+            }
             let mismatch = errors.values().find_map(ClientError::mismatch);
             return Err(target.unavailable(
-                Purpose::Other,
+                Purpose::StaleRead,
                 format_args!("the request was not executed: {each}"),
                 mismatch,
             ));

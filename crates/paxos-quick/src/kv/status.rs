@@ -1,6 +1,9 @@
 //! `paxos kv status` and `paxos kv transfer`: show the state of the nodes, and change the leader.
 
-use std::{process::ExitCode, time::Duration};
+use std::{
+    process::ExitCode,
+    time::{Duration, Instant},
+};
 
 use paxos_kv::{Inspection, client::Config, members::Configuration};
 use paxos_node::Mismatch;
@@ -11,7 +14,7 @@ use paxos_server::{
     inspect::{Inspected, TransferError, inspect_members, is_leaderless, leader, silent_leader, transfer},
     overview::Overview,
     states::{Comparison, compare},
-    tools::command_line::protocols,
+    tools::{command_line::protocols, target::each_inspected},
     versions::versions,
 };
 use serde_json::{Value, json};
@@ -218,6 +221,11 @@ impl Transfer {
         if !config.nodes.contains_key(&self.node) {
             return Err(self.no_such_node(&named, of_silent, members.as_ref()).into());
         }
+        if deadline <= Instant::now() {
+            let (node, each) = (self.node, each_inspected(&inspected));
+            let problem = format!("leadership was not transferred to {node} before the deadline: {each}");
+            return Err(self.target.unavailable(Purpose::Transfer(node), problem, mismatch).into());
+        }
         let from = transfer(config, self.node, deadline).map_err(|error| match error {
             TransferError::Leaderless => invalid(error),
             TransferError::Failed(_) => {
@@ -235,7 +243,7 @@ impl Transfer {
             members.filter(|now| now.nodes().contains(node)).and_then(|now| now.members.addresses.get(&node))
         {
             return self.target.failed(format_args!("cannot resolve {address}, the address of {node}"), false);
-        } else if members.is_some() || !named.by_address {
+        } else if members.is_some() || (!named.by_address && named.silent.is_empty()) {
             return invalid(format_args!("{node} is not a member of this cluster"));
         }
         let missing = format!("none of the nodes at --to is {node}");

@@ -55,7 +55,7 @@ pub(super) fn run(how: &How, members: &[Member]) -> anyhow::Result<ExitCode> {
     }
     for (node, address) in &addresses {
         let runs = runtime.block_on(client.status(*node)).is_ok();
-        let start = if runs { "" } else { "  It isn't responding, so start it with this address in its --peers." };
+        let start = if runs { "" } else { " It isn't responding, so start it with this address in its --peers." };
         tell(&format!("Done. {node}'s address is now {address}.{start}"));
         if now.members.learners.contains(*node) {
             tell(&format!(

@@ -96,7 +96,7 @@ fn different_states(found: impl Iterator<Item = (NodeId, Slot, u64)>) -> Option<
     let (slot, states) = states.into_iter().find(|(_, states)| 1 < states.len())?;
     let groups: Vec<_> = states.values().map(names).collect();
     let text = format!(
-        "ALARM: nodes have different states after applying the same slots, up to {slot} ({}). {ADVICE}",
+        "ALARM: nodes have different states after applying the slots below {slot} ({}). {ADVICE}",
         groups.join(" versus ")
     );
     Some(Warning { is_alarm: true, nodes: states.into_values().flatten().collect(), text })
@@ -182,7 +182,7 @@ mod tests {
         check(&[(5, 1), (5, 1), (5, 1)], "");
         check(&[(5, 1), (6, 2), (7, 3)], "");
         check(&[(0, 0), (0, 0), (0, 0)], "");
-        check(&[(5, 1), (5, 2), (7, 3)], "different states after applying the same slots, up to s5 (n1 versus n2)");
+        check(&[(5, 1), (5, 2), (7, 3)], "different states after applying the slots below s5 (n1 versus n2)");
         check(&[(5, 1), (5, 2), (5, 1)], "(n1 and n3 versus n2)");
     }
 
@@ -195,9 +195,9 @@ mod tests {
         assert!(text(&states).unwrap().starts_with("ALARM: n3 and the leader have different states"));
         states.different = Some((Slot(8), [(NodeId(1), 1), (NodeId(2), 2)].into()));
         assert!(
-            text(&states).unwrap().starts_with(
-                "ALARM: nodes have different states after applying the same slots, up to s8 (n1 versus n2)"
-            )
+            text(&states)
+                .unwrap()
+                .starts_with("ALARM: nodes have different states after applying the slots below s8 (n1 versus n2)")
         );
     }
 

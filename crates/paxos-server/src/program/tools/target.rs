@@ -326,6 +326,26 @@ impl Target {
         self.failed(format_args!("{error}{}", self.mismatch_help(mismatch)), false)
     }
 
+    /// Reports the `problem` of a restore into the running cluster in `directory`, with advice.
+    pub fn unrestored(directory: &Path, tls: &ClientFlags, json: bool, problem: impl Display) -> Reported {
+        let target = Self(Options {
+            to: Vec::new(),
+            cluster: Some(directory.to_owned()),
+            name: String::new(),
+            key: None,
+            deadline: NEAR_NODE,
+            has_default_deadline: false,
+            has_default_cluster: false,
+            context: Box::default(),
+            json,
+            tls: tls.clone(),
+        });
+        if let Ok(found) = target.search() {
+            let _ = target.0.context.found.set(found); // it is still empty
+        }
+        target.unavailable(Purpose::Restore, problem, None)
+    }
+
     /// Adds the nodes at `names` to `config`, and binds it to their cluster. Notes the reason for each name without
     /// such a node.
     fn identify(&self, names: &[Address], mut config: Config) -> anyhow::Result<Found> {

@@ -3,7 +3,11 @@
 //! The command's error says what happened at each node, and whether the request may have been executed. The advice
 //! depends on the state that the nodes are in now, so it comes from one more inspection after the failure.
 
-use std::{fmt::Display, path::Path, time::Instant};
+use std::{
+    fmt::Display,
+    path::Path,
+    time::{Duration, Instant},
+};
 
 use paxos_kv::{
     Ask, Reply,
@@ -15,6 +19,8 @@ use paxos_process::{NodeId, NodeSet};
 
 use super::{Found, Target};
 use crate::{
+    Inspection,
+    backup::BackupError,
     cluster::{Cause, LocalCluster},
     operator::{
         inspect::{Inspected, ask, inspect_members, leader, patience, running},
@@ -37,6 +43,8 @@ use crate::{
 pub enum Purpose {
     /// A read by a command that has the option --stale.
     Read,
+    /// A read with --stale, which needs only one node if the store has a log.
+    StaleRead,
     /// A write, which a second run of the command would execute again.
     Write,
     /// A backup of the cluster, or of this node.
@@ -47,6 +55,8 @@ pub enum Purpose {
     Change,
     /// The list of members, which itself explains how to recover from a lost quorum.
     Members,
+    /// A restore into a running cluster. This command has no --deadline.
+    Restore,
     /// Anything else.
     Other,
 }
@@ -112,7 +122,7 @@ impl Target {
         let Some(found) = self.0.context.found.get() else { return Vec::new() };
         let diagnosis = Diagnosis { target: self, found, purpose, config, inspected, members };
         let mut lines = diagnosis.remedies();
-        if purpose != Purpose::Members && diagnosis.has_quorum() {
+        if purpose != Purpose::Members && diagnosis.has_quorum() && !diagnosis.is_leaderless() {
             lines.push("help: if the leader has just failed, try again in a moment".into());
         }
         lines
@@ -121,8 +131,8 @@ impl Target {
     fn diagnose(&self, purpose: Purpose, lines: impl FnOnce(&Diagnosis<'_>) -> Vec<String>) -> Vec<String> {
         let Some(found) = self.0.context.found.get() else { return Vec::new() };
         let mut config = found.named.config.clone();
-        // The handshakes may take half of this time.
-        let deadline = Instant::now() + 2 * patience(&config);
+        // The command's own deadline has usually passed, so nodes that hang may delay it only a little more.
+        let deadline = Instant::now() + (config.deadline / 10).clamp(SHORTEST_INSPECTION, 2 * patience(&config));
         let (inspected, members) = inspect_members(&mut config, deadline);
         lines(&Diagnosis {
             target: self,
@@ -182,6 +192,12 @@ impl Diagnosis<'_> {
 
     /// What the cluster lacks, how to repair it, and what works in the meantime.
     fn remedies(&self) -> Vec<String> {
+        if self.is_unsupported() {
+            return vec![match self.purpose {
+                Purpose::Backup(_) => format!("note: {}", BackupError::Protocol),
+                _ => "note: this command works only with Multi-Paxos and Raft, and this store has no leader".into(),
+            }];
+        }
         let running = running(self.inspected);
         if running.is_empty() {
             return self.without_nodes();
@@ -195,7 +211,7 @@ impl Diagnosis<'_> {
         if !has_quorum {
             lines.push(format!(
                 "note: only {}, which is not enough for a quorum",
-                clause(running, "responds", "respond")
+                clause(running, "is available", "are available")
             ));
         }
         lines.extend(self.start(self.down()));
@@ -211,8 +227,12 @@ impl Diagnosis<'_> {
 
     /// The advice to wait, if enough nodes are running to serve the request.
     fn retry(&self) -> Option<String> {
-        let needs_node = matches!(self.purpose, Purpose::Backup(Some(_)) | Purpose::Transfer(_));
-        (!needs_node && self.has_quorum()).then(|| {
+        let may_work = match self.purpose {
+            Purpose::Backup(Some(_)) | Purpose::Transfer(_) | Purpose::Restore => false,
+            Purpose::StaleRead if !self.is_leaderless() => !running(self.inspected).is_empty(),
+            _ => self.has_quorum() && !self.is_unsupported(),
+        };
+        may_work.then(|| {
             self.target.advice(
                 "help: try again in a moment or with a longer --deadline; `paxos kv status` shows the state of each \
                  node",
@@ -223,7 +243,7 @@ impl Diagnosis<'_> {
     fn without_nodes(&self) -> Vec<String> {
         let errors = || self.inspected.values().filter_map(|found| found.as_ref().err());
         if self.found.was_rejected || !errors().all(is_silence) {
-            return Vec::new(); // a program is running there, and the error gives its reason
+            return self.after_rejection();
         }
         let is_closed = errors().all(|error| matches!(error, ClientError::Unreachable(_)));
         let mut lines = match self.local() {
@@ -243,9 +263,8 @@ impl Diagnosis<'_> {
         if self.target.0.context.variables.contains(&variable) {
             lines.push(format!("note: this cluster was selected by {variable}"));
         }
-        if matches!(self.purpose, Purpose::Backup(_))
-            && self.found.named.local.as_ref().is_none_or(|it| it.protocol.has_leader())
-        {
+        // A node that hangs still locks its directory.
+        if matches!(self.purpose, Purpose::Backup(_)) && (is_closed || self.local().is_none()) {
             let data = self
                 .local()
                 .and_then(|local| local.members.keys().map(|node| local.data(*node)).find(|it| it.is_dir()));
@@ -255,6 +274,39 @@ impl Diagnosis<'_> {
             ));
         }
         lines
+    }
+
+    /// The advice if a program is running at one of the addresses, but does not accept this command.
+    fn after_rejection(&self) -> Vec<String> {
+        let reasons = || {
+            self.inspected.values().filter_map(|found| match found {
+                Err(ClientError::Refused(reason)) => Some(reason),
+                _ => None,
+            })
+        };
+        let mut lines = Vec::new();
+        if self.purpose == Purpose::Backup(None) && reasons().next().is_some() {
+            lines.push(format!("note: {}", each_inspected(self.inspected))); // its error names only one node
+        }
+        if reasons().chain(self.found.named.silent.values()).any(|reason| reason.contains(CLUSTER_KEY)) {
+            lines.push(match self.target.description() {
+                Some(file) => format!("help: check the `key` setting and the addresses in {}", file.display()),
+                None => "help: pass --key with the key file that the nodes use, or omit it if they use none".into(),
+            });
+        }
+        lines
+    }
+
+    /// Whether the store's protocol is known to have no leader.
+    fn is_leaderless(&self) -> bool {
+        self.found.named.local.as_ref().is_some_and(|local| !local.protocol.has_leader())
+            || self.inspected.values().flatten().any(|found| found.status.leaderless)
+    }
+
+    /// Whether the command would fail even if all nodes were running.
+    fn is_unsupported(&self) -> bool {
+        matches!(self.purpose, Purpose::Backup(_) | Purpose::Transfer(_) | Purpose::Change | Purpose::Members)
+            && self.is_leaderless()
     }
 
     /// How to get these nodes back.
@@ -308,12 +360,21 @@ impl Diagnosis<'_> {
 
     /// Whether enough nodes are running. A node that this command cannot reach counts if another node can.
     fn has_quorum(&self) -> bool {
-        let peers = self.inspected.values().flatten().flat_map(|found| &found.peers);
-        let alive = running(self.inspected).union(peers.filter(|peer| peer.connected).map(|peer| peer.node).collect());
+        let found = self.inspected.values().flatten();
+        let alive = found.fold(running(self.inspected), |alive, found| alive.union(self.reached_by(found)));
         match self.members {
             Some(now) => tolerated(now, alive).is_some(),
             None => self.nodes().len() < 2 * alive.len(),
         }
+    }
+
+    /// The peers that a node can reach. A node that hangs keeps its connections open, so these prove that it works only
+    /// while there is a leader to follow.
+    fn reached_by(&self, found: &Inspection) -> NodeSet {
+        let follows = found.status.leader.is_some() && !found.status.leads;
+        let hangs = |node: NodeId| matches!(self.inspected.get(&node), Some(Err(ClientError::TimedOut)));
+        let peers = found.peers.iter().filter(|peer| peer.connected && (follows || !hangs(peer.node)));
+        peers.map(|peer| peer.node).collect()
     }
 
     /// All nodes of the cluster. A store without a log reports no members, but each node knows its peers.
@@ -365,3 +426,8 @@ fn argument(path: &Path) -> String {
 fn below(lines: &[String]) -> String {
     lines.iter().flat_map(|line| ["\n", line.as_str()]).collect()
 }
+
+/// The time for the inspection, unless a tenth of the command's deadline is longer.
+const SHORTEST_INSPECTION: Duration = Duration::from_millis(500);
+/// All versions use these words in each rejection that is about the key. The handshake carries the reason only as text.
+const CLUSTER_KEY: &str = "cluster key";
