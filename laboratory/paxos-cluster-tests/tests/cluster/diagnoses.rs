@@ -96,7 +96,7 @@ fn without_a_quorum_only_the_alternatives_that_work_are_recommended() {
         let here = |command: &str| tool(place, &format!("{command} --cluster cluster"));
         let check = |command: &str, code: i32, own: &str, wrong: &str| {
             let start = "start n2 with `paxos node --config cluster/cluster.toml --id 2`";
-            let words = [own, "only n3 responds, which is not enough for a quorum", "start n1 with", start];
+            let words = [own, "only n3 is available, which is not enough for a quorum", "start n1 with", start];
             reports(&mut here(command), code, &words, &[wrong, "`paxos cluster", "longer --deadline"])
         };
         let each = "the request was not executed: n1 and n2 are unreachable (connection refused); n3";
@@ -116,6 +116,7 @@ fn without_a_quorum_only_the_alternatives_that_work_are_recommended() {
         } else {
             // Without a log, a stale read needs a quorum too, and the members cannot change.
             assert!(!check("kv get a", 4, each, "--stale").contains("paxos members"));
+            reports(&mut here("members remove 1"), 4, &["works only with Multi-Paxos and Raft"], &["start n1"]);
         }
         let _node = follow(place, &output, "start n2 with");
         assert_eq!(local.ok("get a"), "b", "the write was not executed");

@@ -22,9 +22,9 @@ fn a_node_exits_with_4_if_its_options_can_become_usable() {
         fs::write(place.path().join(file), text).unwrap();
     }
     for (options, code, words) in [
-        ("--metrics no..host:1", 4, "cannot resolve the name in --metrics"),
-        ("--listen no..host:1", 4, "cannot resolve the name in --listen"),
-        ("--config named.toml", 4, "cannot resolve the name in --metrics"),
+        ("--metrics no..host:1", 4, "cannot resolve the host name in --metrics"),
+        ("--listen no..host:1", 4, "cannot resolve the host name in --listen"),
+        ("--config named.toml", 4, "cannot resolve the host name in --metrics"),
         ("--config missing", 2, "cannot read missing"),
         ("--key late", 4, "cannot read the key file late"),
         ("--key empty", 4, "cannot read the key file empty"),

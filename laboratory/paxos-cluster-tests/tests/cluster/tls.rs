@@ -110,7 +110,11 @@ fn both_sides_name_what_is_wrong_with_a_certificate() {
     files.issue("foreign", "foreign", CA, VALID);
     files.write("secret", &"7".repeat(64));
     let mut cluster = single(files.using("node", "--new-cluster --key secret"));
-    ends_with(&mut files.using("client", "")(cluster.kv("put a b")), 4, &["the caller has no cluster key"]);
+    ends_with(
+        &mut files.using("client", "")(cluster.kv("put a b")),
+        4,
+        &["the caller has no cluster key", "pass --key"],
+    );
     let description = format!("cluster = \"paxos\"\nkey = \"secret\"\n[peers]\n1 = \"{}\"", cluster.addresses[0]);
     files.write("cluster.toml", &description);
     // The second command must not wait for its deadline.

@@ -146,17 +146,23 @@ fn is_gone(cluster: &LocalCluster, node: NodeId) -> Option<Warning> {
         });
     }
     let directory = quoted(&cluster.directory.display().to_string());
-    let advice = match cluster.protocol.has_leader() {
-        true => format!(
-            "Replace it with a node that has a new ID: `{} members replace {} NEW --cluster {directory}`",
+    let available = "The other nodes keep working as long as they form a quorum";
+    let advice = match (cluster.protocol.has_leader(), cluster.members.len()) {
+        (true, 1) => {
+            format!("It was the only member, so restore a backup as a new cluster (see `{} restore --help`)", called())
+        }
+        (true, _) => format!(
+            "{available}. Replace it with a node that has a new ID: `{} members replace {} NEW --cluster {directory}`",
             called(),
             node.0
         ),
-        false => "To get back to the full number of nodes, create a new cluster and copy the keys to it".into(),
+        (false, 1) => "It was the only member, so create a new cluster".into(),
+        (false, _) => format!(
+            "{available}. To get back to the full number of nodes, create a new cluster and copy the keys to it"
+        ),
     };
     let text = format!(
-        "{node} has lost its data and must stay down permanently, because {} can't recover such a node. The other \
-         nodes keep working as long as they form a majority. {advice}",
+        "{node} has lost its data and must stay down permanently, because {} can't recover such a node. {advice}",
         cluster.protocol.title()
     );
     (cause == Cause::NoRecovery).then(|| Warning { is_alarm: false, nodes: [node].into(), text })
