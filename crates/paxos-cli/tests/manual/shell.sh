@@ -28,13 +28,13 @@ whole() {
 # COMMAND: its process, `$!`, leads a group that also has its children.
 start() { eval "exec setsid env $1" & }
 
-# COMMAND: the bound is processor time, so a slow machine gets as far. A command that mostly waits gets 100 rounds.
+# COMMAND [HUNDREDTHS]: the bound is processor time, so a slow machine gets as far. A command that mostly waits gets 100 rounds.
 bounded() {
     local round stat
     start "$1"
     for round in {1..100}; do
         { read -ra stat < /proc/$!/stat; } 2> /dev/null || { wait $!; return; }
-        ((stat[13] + stat[14] < 30)) || break
+        ((stat[13] + stat[14] < ${2:-30})) || break
         sleep 0.03
     done
     kill -KILL -- -$!
@@ -68,6 +68,15 @@ stop() {
         servers[$name]=
     done
 }
+
+# COMMAND: starts this cluster, unless one is already running.
+running() { [ -n "${servers[cluster]}" ] || server "$1" 'is ready'; }
+
+# SUBCOMMAND FIRST LAST: prints a sample from the help, from the indented line that starts with FIRST to the one that starts with LAST.
+sample() { paxos $1 --help | sed -n "\|^  *$2|,\|^  *$3|s/^ *//p" | grep .; }
+
+# SUBCOMMAND PATTERN: prints the passages of the help that are between backticks and start with the regular expression.
+quoted() { paxos $1 --help | tr -s '\n ' ' ' | grep -oE "\`$2[^\`]*" | tr -d '`'; }
 
 certificates() {
     local name new="openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -noenc"

@@ -9,8 +9,9 @@
 //!   exist.
 //!
 //! `tests/manual/exceptions.txt` lists the commands that do not simply run to their end. `PAXOS_PAGES="tls backups"`
-//! selects pages.
+//! selects pages. `manual/help.rs` runs the examples in the help texts in the same way.
 
+mod help;
 mod page;
 mod shell;
 
@@ -34,24 +35,12 @@ use self::{
 #[test]
 #[cfg_attr(not(target_os = "linux"), ignore = "needs Linux: namespaces")]
 fn each_command_works_and_prints_what_its_page_shows() {
-    // `cargo test --workspace` has built these programs.
-    for name in ["paxos-etcd", "bank"] {
-        if !Path::new(crate::PROGRAM).with_file_name(name).exists() {
-            assert!(paxos_quick::cargo::cargo().args(["build", "--package", name]).status().unwrap().success());
-        }
-    }
     let mut pages = pages();
     if let Ok(names) = env::var("PAXOS_PAGES") {
         pages.retain(|(name, _)| names.split(' ').any(|it| it == name));
     }
     assert!(!pages.is_empty());
-    let (checkout, pages) = (shell::copy_checkout(), Mutex::new(pages));
-    let work = || -> Vec<String> {
-        let pages = std::iter::from_fn(|| pages.lock().unwrap().pop());
-        pages.flat_map(|(name, text)| follow(&name, &text, checkout.path())).collect()
-    };
-    let failures = thread::scope(|scope| [(); 3].map(|()| scope.spawn(work)).map(|it| it.join().unwrap())).concat();
-    assert!(failures.is_empty(), "{}", failures.join("\n\n"));
+    follow_all(pages, EXCEPTIONS);
 }
 
 #[needs("namespaces", "ip")]
@@ -73,15 +62,13 @@ fn a_wrong_page_fails() {
         "`cargo test -p paxos-wal no_such_name`",
         "`cargo run --example missing`",
     ];
-    let failures = follow("wrong", &wrong.join("\n\n"), shell::copy_checkout().path());
+    let failures = follow("wrong", &wrong.join("\n\n"), EXCEPTIONS, shell::copy_checkout().path());
     assert_eq!(failures.len(), wrong.len(), "{failures:#?}");
 }
 
 #[test]
 fn each_exception_is_needed() {
-    let steps: Vec<Step> = pages().iter().flat_map(|(name, text)| page::steps(name, text)).collect();
-    let unused: Vec<_> = exceptions().filter(|[_, pattern, _]| !steps.iter().any(|step| step.is(pattern))).collect();
-    assert!(unused.is_empty(), "no page has these commands of exceptions.txt: {unused:?}");
+    assert_needed(&pages(), EXCEPTIONS);
 }
 
 /// A `text` block can show a part of a run without its command. A stored script or an example must print these lines.
@@ -98,23 +85,49 @@ fn parts_of_runs_are_real() {
     assert!(parts.is_empty(), "no example and no script prints this:\n{}", parts.join("\n"));
 }
 
+/// Asserts that each exception in the list matches a command on one of the pages.
+fn assert_needed(pages: &[(String, String)], list: &'static str) {
+    let steps: Vec<Step> = pages.iter().flat_map(|(name, text)| page::steps(name, text)).collect();
+    let unused: Vec<_> =
+        exceptions(list).filter(|[_, pattern, _]| !steps.iter().any(|step| step.is(pattern))).collect();
+    assert!(unused.is_empty(), "these exceptions match no command: {unused:?}");
+}
+
+/// Runs the pages, three at a time, and asserts that all their commands work.
+fn follow_all(pages: Vec<(String, String)>, list: &'static str) {
+    // `cargo test --workspace` has built these programs.
+    for name in ["paxos-etcd", "bank"] {
+        if !Path::new(crate::PROGRAM).with_file_name(name).exists() {
+            assert!(paxos_quick::cargo::cargo().args(["build", "--package", name]).status().unwrap().success());
+        }
+    }
+    let (checkout, pages) = (shell::copy_checkout(), Mutex::new(pages));
+    let work = || -> Vec<String> {
+        let pages = std::iter::from_fn(|| pages.lock().unwrap().pop());
+        pages.flat_map(|(name, text)| follow(&name, &text, list, checkout.path())).collect()
+    };
+    let failures = thread::scope(|scope| [(); 3].map(|()| scope.spawn(work)).map(|it| it.join().unwrap())).concat();
+    assert!(failures.is_empty(), "{}", failures.join("\n\n"));
+}
+
 /// Runs the commands of a page, and returns the failures.
-fn follow(name: &str, text: &str, checkout: &Path) -> Vec<String> {
+fn follow(name: &str, text: &str, list: &'static str, checkout: &Path) -> Vec<String> {
     let (mut shell, mut failures) = (Shell::new(checkout), Vec::new());
     for step in page::steps(name, text) {
         let start = Instant::now();
-        let before = exceptions().filter(|[how, pattern, _]| *how == "before" && step.is(pattern));
+        let before = exceptions(list).filter(|[how, pattern, _]| *how == "before" && step.is(pattern));
         let before: Vec<Step> = before.map(|[_, _, command]| Step::new(name, command)).collect();
-        if let Err(why) = before.iter().chain([&step]).try_for_each(|step| check(step, &mut shell)) {
-            failures.push(format!("{name}.md: $ {}\n{why}", step.command));
+        if let Err(why) = before.iter().chain([&step]).try_for_each(|step| check(step, list, &mut shell)) {
+            failures.push(format!("{name}: $ {}\n{why}", step.command));
         }
         println!("{:5.2} s  {name}: {}", start.elapsed().as_secs_f64(), step.command);
     }
     failures
 }
 
-fn check(step: &Step, shell: &mut Shell) -> Result<(), String> {
-    let exception = |kind| exceptions().find(|[how, pattern, _]| *how == kind && step.is(pattern)).map(|[.., it]| it);
+fn check(step: &Step, list: &'static str, shell: &mut Shell) -> Result<(), String> {
+    let exception =
+        |kind| exceptions(list).find(|[how, pattern, _]| *how == kind && step.is(pattern)).map(|[.., it]| it);
     if step.is_misplaced {
         return Err("write this command after `$ ` in a `console` block".into());
     }
@@ -128,7 +141,7 @@ fn check(step: &Step, shell: &mut Shell) -> Result<(), String> {
     let call = match (exception("server"), &shorter, exception("bounded")) {
         (Some(ready), ..) => vec!["server", command, ready],
         (_, Some(shorter), _) if may_be_cut => vec!["whole", shorter],
-        (.., Some(_)) if may_be_cut => vec!["bounded", command],
+        (.., Some(bound)) if may_be_cut => vec!["bounded", command, bound],
         _ => vec!["whole", command],
     };
     // A client can come before the election, or a slow machine can exceed its deadline.
@@ -138,7 +151,8 @@ fn check(step: &Step, shell: &mut Shell) -> Result<(), String> {
     loop {
         let (code, output) = shell.call(&call);
         let has_found = code == 1 && exception("finds").is_some_and(|text| output.contains(text));
-        if (code == step.code || code == STOPPED || has_found) && shows(&output, &step.shown) {
+        let is_cut = code == STOPPED || (code == 3 && exception("limited").is_some());
+        if (code == step.code || is_cut || has_found) && shows(&output, &step.shown) {
             return Ok(());
         }
         failures.push(format!("-- but it has exit code {code}, and prints:\n{output}"));
@@ -178,9 +192,9 @@ fn check_names(step: &Step, shell: &mut Shell) -> Result<(), String> {
     }
 }
 
-/// The three columns of each line in `exceptions.txt`.
-fn exceptions() -> impl Iterator<Item = [&'static str; 3]> {
-    let lines = include_str!("../manual/exceptions.txt").lines().filter(|line| !line.is_empty() && !fits(line, "#…"));
+/// The three columns of each line in a list of exceptions.
+fn exceptions(list: &'static str) -> impl Iterator<Item = [&'static str; 3]> {
+    let lines = list.lines().filter(|line| !line.is_empty() && !fits(line, "#…"));
     lines.map(|line| {
         let mut columns = line.splitn(3, " | ");
         [(); 3].map(|()| columns.next().unwrap_or_default().trim())
@@ -200,4 +214,5 @@ fn files(folder: impl AsRef<Path>) -> Vec<PathBuf> {
     paths.flat_map(|path| if path.is_dir() { files(path) } else { vec![path] }).collect()
 }
 
+const EXCEPTIONS: &str = include_str!("../manual/exceptions.txt");
 const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../..");

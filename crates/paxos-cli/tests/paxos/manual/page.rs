@@ -39,7 +39,7 @@ impl Step {
     /// Whether the command fits `PATTERN` or `PAGE: PATTERN`.
     pub(super) fn is(&self, pattern: &str) -> bool {
         let (page, pattern) = pattern.split_once(": ").unwrap_or((&self.page, pattern));
-        page == self.page && fits(&self.words().join(" "), pattern)
+        fits(&self.page, page) && fits(&self.words().join(" "), pattern)
     }
 
     fn is_of_a_program(&self) -> bool {
