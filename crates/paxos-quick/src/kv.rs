@@ -54,7 +54,7 @@ enum What {
     #[command(after_help = "Examples:
   cargo paxos kv get colour
   cargo paxos kv get --stale colour
-  cargo paxos kv get --raw licence > LICENSE-MIT
+  cargo paxos kv get --raw licence > licence.txt
 
 Exit code: 0 the key has a value; 1 it has none; 2 invalid arguments; 4 the command failed: no reply.")]
     Get {

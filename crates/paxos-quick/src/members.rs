@@ -116,7 +116,7 @@ const EXAMPLES: &str = "Examples:
   cargo paxos members add 5 --learner
   cargo paxos members promote 5
   cargo paxos members remove 1
-  cargo paxos members move 2=10.0.0.9:7001
+  cargo paxos members move 2=10.0.0.9:7001            after you stop n2 or start it there
   cargo paxos members --quorums flexible:3,2
   cargo paxos members replace --to 10.0.0.1:7001,10.0.0.2:7001 3 4=10.0.0.4:7001
                                                       prints the command that starts n4

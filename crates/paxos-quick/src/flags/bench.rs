@@ -42,10 +42,10 @@ Examples:
   cargo paxos bench compare --protocols multi,cas --scenario reads --on processes
   cargo paxos bench compare --protocols multi,forgetful --scenario rate
                                                a store that loses data gets no measurements
-  cargo paxos bench compare --protocols multi --scenario crash --set workload.clients=10 --from-sending
+  cargo paxos bench compare --protocols multi --scenario crash --set clients=10 --from-sending
                                                run this with and without --from-sending: the
                                                difference is what coordinated omission hides
-  cargo paxos bench compare --protocols multi --scenario crash --set workload.payload=4000 --set timing.election=1s..2s
+  cargo paxos bench compare --protocols multi --scenario crash --set timing.election=1s..2s
   cargo paxos bench compare --protocols multi,epaxos --set network=regions --set leader=best
                                                leader= takes a node, a location name or best
 

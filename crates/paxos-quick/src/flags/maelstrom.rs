@@ -8,13 +8,16 @@ use super::names::Mutant;
 
 const EXAMPLES: &str = "\
 Examples:
-  Maelstrom starts a program by its path, so write a script, paxos-node.sh:
+  Maelstrom starts a program by its path, so write an executable script, paxos-node.sh:
     #!/bin/sh
     exec paxos maelstrom
   Run the script with Maelstrom (https://github.com/jepsen-io/maelstrom):
-    maelstrom test -w lin-kv --bin ./paxos-node.sh --node-count 3 --time-limit 30 --rate 50 --concurrency 2n --nemesis partition
+    maelstrom test -w lin-kv --bin ./paxos-node.sh --node-count 3 --time-limit 30 --rate 50 \\
+      --concurrency 2n --nemesis partition
   Start a single-node cluster by hand:
-    printf '%s\\n' '{\"src\":\"c1\",\"dest\":\"n1\",\"body\":{\"type\":\"init\",\"msg_id\":1,\"node_id\":\"n1\",\"node_ids\":[\"n1\"]}}' | paxos maelstrom
+    printf '%s\\n' \\
+    '{\"src\":\"c1\",\"dest\":\"n1\",\"body\":{\"type\":\"init\",\"msg_id\":1,\"node_id\":\"n1\",\"node_ids\":[\"n1\"]}}' \\
+    | paxos maelstrom
 
   Test three processes without Maelstrom. Messages are lost, duplicated, delayed and blocked,
   and processes are killed:

@@ -66,9 +66,9 @@ pub struct Save {
 
 pub(crate) const SAVE: &str = "Examples:
   cargo paxos backup shop.backup                           from a running cluster
-  cargo paxos backup shop.backup --to 10.0.0.1:7001,10.0.0.2:7001,10.0.0.3:7001 --key key
-  cargo paxos backup shop.backup --node 3                  from a node without a quorum
-  cargo paxos backup shop.backup --data paxos-cluster/n3   from a stopped node
+  cargo paxos backup copy.backup --to 10.0.0.1:7001,10.0.0.2:7001,10.0.0.3:7001 --key key
+  cargo paxos backup node.backup --node 3                  from a node without a quorum
+  cargo paxos backup disk.backup --data paxos-cluster/n3   from a stopped node
   cargo paxos backup shop.backup --check
   cargo paxos backup - | gzip > shop.backup.gz
 
