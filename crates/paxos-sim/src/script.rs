@@ -177,6 +177,17 @@ impl Links {
     }
 }
 
+/// The position of the message with this text, in any spelling. A message with exactly this text is preferred to one
+/// that only begins with it.
+fn select(text: &str, messages: &[String]) -> Option<usize> {
+    let first = |fits: &dyn Fn(&str) -> bool| {
+        messages
+            .iter()
+            .position(|message| fits(message) || fits(&short_spelling(message)) || fits(&snapshot_spelling(message)))
+    };
+    first(&|message| message == text).or_else(|| first(&|message| message.starts_with(text)))
+}
+
 /// A line with the short spelling of its message: `chosen s3` for `chosen below s3`. Scripts that users have saved
 /// contain it. This field follows the value, which can contain the same words.
 pub(crate) fn short_spelling(line: &str) -> String {

@@ -9,7 +9,8 @@ use paxos_members::{Members, Objection};
 
 use crate::{
     mutant,
-    node::{Caller, Memory, Server, names},
+    node::{Caller, Memory, Server},
+    wording::names,
     world::World,
 };
 

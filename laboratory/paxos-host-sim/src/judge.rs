@@ -28,7 +28,7 @@ use paxos_messages::{Slot, multi::Entry};
 use paxos_quorums::Quorums;
 use paxos_sim::timed::Violation;
 
-use crate::{clock::Clock, node::names};
+use crate::{clock::Clock, wording::names};
 
 /// The results of a run.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -29,6 +29,7 @@ mod replica;
 mod setup;
 mod tools;
 mod users;
+mod wording;
 mod world;
 
 use std::{

@@ -260,15 +260,6 @@ impl fmt::Display for Exit {
     }
 }
 
-/// The nodes as a phrase, such as `n1, n2 and n3`.
-pub(crate) fn names(nodes: NodeSet) -> String {
-    match Vec::from_iter(nodes.iter().map(|node| node.to_string())).as_slice() {
-        [] => "no nodes".to_owned(),
-        [only] => only.clone(),
-        [others @ .., last] => format!("{} and {last}", others.join(", ")),
-    }
-}
-
 /// Addresses as on a command line.
 pub(crate) fn list(addresses: &Addresses) -> String {
     Vec::from_iter(addresses.iter().map(|(node, at)| format!("{}={at}", node.0))).join(",")

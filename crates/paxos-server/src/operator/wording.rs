@@ -1,11 +1,9 @@
 //! How the operator's commands write about several nodes.
 
-use std::io::ErrorKind;
+use std::{collections::BTreeMap, io::ErrorKind};
 
 use paxos_node::ClientError;
 use paxos_process::{NodeId, NodeSet};
-
-use super::inspect::Inspected;
 
 /// A text such as `n1, n2 and n3`.
 #[must_use]
@@ -47,6 +45,6 @@ pub fn each_node(errors: &[(NodeId, Option<&ClientError>)]) -> String {
 
 /// The same as [`each_node`] for the results of an inspection.
 #[must_use]
-pub fn each_inspected(inspected: &Inspected) -> String {
+pub fn each_inspected<T>(inspected: &BTreeMap<NodeId, Result<T, ClientError>>) -> String {
     each_node(&inspected.iter().map(|(node, found)| (*node, found.as_ref().err())).collect::<Vec<_>>())
 }

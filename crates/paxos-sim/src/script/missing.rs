@@ -4,7 +4,7 @@ use std::fmt::Write as _;
 
 use paxos_process::NodeId;
 
-use super::replay::select;
+use super::select;
 use crate::{Choice, Scriptable, World};
 
 /// The error for a timer that isn't set.

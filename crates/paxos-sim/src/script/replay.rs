@@ -4,9 +4,7 @@ use std::fmt::Write as _;
 
 use paxos_process::{NodeId, NodeSet};
 
-use super::{
-    Command, Header, Line, Links, Order, Script, ScriptError, Which, missing, short_spelling, snapshot_spelling,
-};
+use super::{Command, Header, Line, Links, Order, Script, ScriptError, Which, missing, select};
 use crate::{Choice, ChoiceOf, Happening, Invariant, Scriptable, Step, Watch, World};
 
 /// The result of replaying a script.
@@ -251,17 +249,6 @@ pub(super) fn find<P: Scriptable>(which: &Which, world: &World<P>) -> Result<usi
             found.ok_or_else(|| missing::message(world, (*from, *to), text, &flying))
         }
     }
-}
-
-/// The position of the message with this text, in any spelling. A message with exactly this text is preferred to one
-/// that only begins with it.
-pub(super) fn select(text: &str, messages: &[String]) -> Option<usize> {
-    let first = |fits: &dyn Fn(&str) -> bool| {
-        messages
-            .iter()
-            .position(|message| fits(message) || fits(&short_spelling(message)) || fits(&snapshot_spelling(message)))
-    };
-    first(&|message| message == text).or_else(|| first(&|message| message.starts_with(text)))
 }
 
 /// Collects the lines below a command.

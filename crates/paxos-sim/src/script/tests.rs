@@ -105,6 +105,6 @@ fn both_spellings_select_the_same_message() {
         ("b, chosen below s7, chosen s2", Some(2)),
         ("b, chosen s7", None),
     ] {
-        assert_eq!(replay::select(text, &messages), expected, "{text}");
+        assert_eq!(select(text, &messages), expected, "{text}");
     }
 }

@@ -10,7 +10,8 @@ use rand::RngExt;
 use super::Operator;
 use crate::{
     clock::ms,
-    node::{Disk, History, names},
+    node::{Disk, History},
+    wording::names,
 };
 
 impl Operator {

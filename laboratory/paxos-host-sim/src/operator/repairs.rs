@@ -11,13 +11,7 @@ use paxos_process::{NodeId, NodeSet};
 use paxos_sim::timed::Violation;
 
 use super::{Installation, Operator};
-use crate::{
-    clock::ms,
-    judge::Limit,
-    node::{Exit, names},
-    tools::Change,
-    users::User,
-};
+use crate::{clock::ms, judge::Limit, node::Exit, tools::Change, users::User, wording::names};
 
 impl Operator {
     pub(super) async fn finish(&mut self) {

@@ -4,7 +4,7 @@ use paxos_process::NodeSet;
 use rand::RngExt;
 
 use super::Operator;
-use crate::{clock::ms, links::LONGEST_SILENCE, node::names, tools::Overview, users::User};
+use crate::{clock::ms, links::LONGEST_SILENCE, tools::Overview, users::User, wording::names};
 
 impl Operator {
     /// All other faults last during the trial.
