@@ -51,7 +51,7 @@ impl fmt::Display for DecodeError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::TooLong { length } => write!(f, "the payload is {length} bytes long, but the limit is {MAX_PAYLOAD}"),
-            Self::Truncated => write!(f, "the payload ends before the value is complete"),
+            Self::Truncated => write!(f, "the data is shorter than expected"),
             Self::ClaimsTooMuch => write!(f, "the payload contains a length above the limit of {MAX_PAYLOAD} bytes"),
             Self::Trailing { unread: 1 } => write!(f, "the payload has 1 extra byte after the value"),
             Self::Trailing { unread } => write!(f, "the payload has {unread} extra bytes after the value"),
@@ -95,7 +95,7 @@ impl fmt::Display for FrameError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::NotAFrame => {
-                write!(f, "the data received is not a frame, so the other side may be using another protocol")
+                f.write_str("the data received has an unknown format, so the other side may be using another protocol")
             }
             Self::Version { found } => write!(f, "unsupported frame format version {found}"),
             Self::HeaderChecksum => write!(f, "a frame's header does not match its checksum"),

@@ -34,9 +34,10 @@ struct Compactor {
 
 /// Runs until the node stops.
 pub(crate) async fn run(node: Node, retention: Retention) {
-    let pause = match retention {
-        Retention::Time(time) => (time / 10).clamp(TICK, LONGEST_PAUSE),
-        Retention::Revisions(_) => TICK,
+    let (pause, kept) = match retention {
+        Retention::Time(time) => ((time / 10).clamp(TICK, LONGEST_PAUSE), format!("the last {time:?} of history")),
+        Retention::Revisions(1) => (TICK, "the last revision".to_owned()),
+        Retention::Revisions(count) => (TICK, format!("the last {count} revisions")),
         _ => return,
     };
     let mut compactor = Compactor::new(retention);
@@ -44,7 +45,7 @@ pub(crate) async fn run(node: Node, retention: Retention) {
     let start = Instant::now();
     let mut compacted = 1;
     info!(
-        target: "paxos::node", node = %id, ?retention,
+        target: "paxos::node", node = %id, retention = kept,
         "automatic compaction is enabled, and runs whenever this node is the leader"
     );
     loop {

@@ -19,6 +19,9 @@ use crate::output::{self, Reported, invalid, tell};
 /// A client of a node that decides a [`Decree`].
 pub(crate) type Asker = paxos_node::Client<Request<Decree>, Output<Decree>>;
 
+/// Every refusal that concerns the key contains these words.
+const CLUSTER_KEY: &str = "cluster key";
+
 /// Propose a value to a `node basic` cluster and print the chosen value
 ///
 /// The cluster chooses exactly one value, which never changes. It may be your value or one that another client
@@ -144,7 +147,10 @@ impl Asking {
         let key = self.key.as_ref().map(Key::read).transpose().map_err(|error| failed(error.to_string(), false))?;
         let key = self.tls.added_to(key).map_err(|error| failed(error.to_string(), false))?;
         let deadline = Instant::now() + self.timeout;
-        let store = format!("\nhelp: if this node belongs to a key-value store, use `{} kv`", output::called());
+        let store = format!(
+            "\nnote: this command works only with `{0} node basic`. For a key-value store, use `{0} kv`",
+            output::called()
+        );
         let connected =
             node.reach(deadline, |address, until| Asker::connect(address, &self.cluster, key.as_ref(), until));
         let mut client = connected.map_err(|error| {
@@ -157,9 +163,20 @@ impl Asking {
                 _ if error.mismatch() == Some(Mismatch::Name) => {
                     format!("\nhelp: specify the cluster's name with --name{store}")
                 }
+                ClientError::Refused(reason) if reason.contains(CLUSTER_KEY) => match self.key {
+                    Some(_) => "\nhelp: pass --key with the node's key file, or omit it if the node has none".into(),
+                    None => format!("\nhelp: pass --key with the node's key file{store}"),
+                },
                 _ => store.clone(),
             };
-            failed(format!("the request was not sent to {node}: {error}{help}"), false)
+            let why = match &error {
+                ClientError::Refused(reason) if reason.contains(CLUSTER_KEY) && self.key.is_none() => {
+                    "the node requires a cluster key".into()
+                }
+                ClientError::Refused(reason) => format!("the handshake failed: {reason}"),
+                _ => error.to_string(),
+            };
+            failed(format!("the request was not sent to {node}: {why}{help}"), false)
         })?;
         let id = client.node();
         client.ask(request, deadline).map_err(|error| match error {

@@ -87,7 +87,13 @@ pub(crate) fn summary(now: &Configuration, overview: &Overview) -> String {
     if overview.leader.is_none() {
         text = format!("Voters: {}. They can't accept writes without a leader", names(voters));
     } else if count < at_best {
-        _ = write!(text, " now, and {at_best} once all of them can vote");
+        let left = if count == 0 { "another failure".into() } else { format!("more than {failures} on top of that") };
+        text = format!(
+            "Voters: {}. Not all of them can vote right now, and the cluster can't tolerate {left}. With every voter \
+             available, it tolerates {}",
+            names(voters),
+            counted(at_best, "failure")
+        );
     }
     match quorums.rule() {
         Rule::Majority if voters.len() % 2 == 0 && overview.leader.is_some() => {

@@ -346,7 +346,8 @@ impl Nemesis {
         let (mut leaders, mut snapshots) = (0, 0);
         for node in self.nodes().into_iter().chain(self.removed.clone()) {
             let log = self.logged(node);
-            leaders += log.lines().filter(|line| line.contains(r#""message":"leads""#)).count();
+            let elected = [r#""message":"leads""#, "now leads the cluster"]; // released versions log the first form
+            leaders += log.lines().filter(|line| elected.iter().any(|words| line.contains(words))).count();
             // Before a process follows a leader, it installs the snapshot on its own disk.
             let following = log.split(r#""message":"ready""#).filter_map(|process| process.split_once("follows"));
             snapshots += following.map(|(_, log)| log.matches("has installed a snapshot").count()).sum::<usize>();

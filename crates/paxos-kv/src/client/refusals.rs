@@ -68,33 +68,35 @@ impl Refusals {
 
     /// What has happened at each of the `nodes`, on one line. Nodes with the same result share a clause.
     pub(super) fn explain(&self, nodes: NodeSet) -> String {
-        let all = nodes.union(self.last.keys().copied().collect());
+        let tried: NodeSet = self.last.keys().copied().collect();
         let mut clauses = Vec::new();
         if !self.reached.is_empty() {
             clauses.push(format!("{} may have received the request", list(self.reached)));
         }
-        for node in all {
+        for node in tried {
             let result = self.result(node, false);
-            let same: NodeSet = all.iter().filter(|other| self.result(*other, false) == result).collect();
+            let same: NodeSet = tried.iter().filter(|other| self.result(*other, false) == result).collect();
             if same.iter().next() == Some(node) {
                 clauses.push(list(same) + &self.result(node, 1 < same.len()));
             }
+        }
+        let untried = nodes.difference(tried);
+        if !untried.is_empty() {
+            clauses.push(format!("the deadline left no time to try {}", list(untried)));
         }
         clauses.join("; ")
     }
 
     /// The rest of a clause that starts with `node`, or with several nodes that have the same result.
     fn result(&self, node: NodeId, is_plural: bool) -> String {
-        let (is, was, it_follows) =
-            if is_plural { ("are", "were", "they follow") } else { ("is", "was", "it follows") };
-        match self.last.get(&node) {
-            None => format!(" {was} not tried before the deadline"),
-            Some((Cause::ConnectionRefused, _)) => format!(" {is} unreachable (connection refused)"),
-            Some((Cause::TimedOut, _)) => " did not respond in time".into(),
-            Some((Cause::NotLeader(None), _)) => format!(" {is} not the leader"),
-            Some((Cause::NotLeader(Some(leader)), _)) if *leader == node => format!(" {is} not ready to lead yet"),
-            Some((Cause::NotLeader(Some(leader)), _)) => format!(" {is} not the leader ({it_follows} {leader})"),
-            Some((Cause::Tls | Cause::Unreachable | Cause::Other, why)) => format!(": {why}"),
+        let (is, it_follows) = if is_plural { ("are", "they follow") } else { ("is", "it follows") };
+        match &self.last[&node] {
+            (Cause::ConnectionRefused, _) => format!(" {is} unreachable (connection refused)"),
+            (Cause::TimedOut, _) => " did not respond in time".into(),
+            (Cause::NotLeader(None), _) => format!(" {is} not the leader"),
+            (Cause::NotLeader(Some(leader)), _) if *leader == node => format!(" {is} not ready to lead yet"),
+            (Cause::NotLeader(Some(leader)), _) => format!(" {is} not the leader ({it_follows} {leader})"),
+            (Cause::Tls | Cause::Unreachable | Cause::Other, why) => format!(": {why}"),
         }
     }
 }
@@ -112,8 +114,8 @@ mod tests {
         }
         assert_eq!(
             refusals.explain(NodeSet::first(4)),
-            "n1 and n3 are unreachable (connection refused); n2 is not the leader; n4 was not tried before the \
-             deadline"
+            "n1 and n3 are unreachable (connection refused); n2 is not the leader; the deadline left no time to \
+             try n4"
         );
     }
 

@@ -149,9 +149,16 @@ impl<Q: DeserializeOwned, R: Serialize> Serving<'_, Q, R> {
         let most = if self.is_operator { OPERATOR_REQUESTS } else { OPEN_REQUESTS };
         let Self { channel, writer, requests, .. } = self;
         let mut total = 0;
-        channel.inbound.values(|(id, request), bytes| {
+        let read = channel.inbound.values(|(id, request), bytes| {
             total += bytes;
             requests.push(ClientRequest { id, request, bytes });
+        });
+        // Released `backup` clients look for the decoder's words, so the reason must still contain them.
+        read.map_err(|error| match error {
+            ReadError::Wrong(why) => ReadError::Wrong(format!(
+                "cannot read the client's request, which may be meant for another kind or version of node ({why})"
+            )),
+            other => other,
         })?;
         let mut refused = Vec::new();
         requests.retain(|&ClientRequest { id, bytes, .. }| {

@@ -103,7 +103,8 @@ impl Link {
                 Ok((channel, knows_joined)) => {
                     let since = Instant::now();
                     logged = Logged::default();
-                    info!(target: "paxos::link", node = %id, to = %peer, tls = channel.stream.is_encrypted.then_some(true), "connected");
+                    let tls = channel.stream.is_encrypted.then_some(true);
+                    info!(target: "paxos::link", node = %id, to = %peer, tls, "connected to a peer");
                     queue.knows_joined.store(knows_joined, Relaxed);
                     self.own.stats.peer(peer, |counts| {
                         (counts.connected, counts.encrypted) = (true, channel.stream.is_encrypted);
@@ -121,7 +122,7 @@ impl Link {
                     queue.connected(false);
                     queue.knows_joined.store(false, Relaxed); // it can return with an earlier version
                     self.own.stats.peer(peer, |counts| counts.connected = false);
-                    info!(target: "paxos::link", node = %id, to = %peer, %error, "disconnected");
+                    info!(target: "paxos::link", node = %id, to = %peer, %error, "disconnected from a peer");
                     // A peer that closes a connection at once will probably do it again, so the next attempt must wait.
                     if since.elapsed() > STEADY {
                         backoff.reset();
@@ -140,7 +141,10 @@ impl Link {
                     );
                 }
                 Err(error) if logged.is_first_failure() => {
-                    info!(target: "paxos::link", node = %id, to = %peer, %address, %error, "not connected yet");
+                    info!(
+                        target: "paxos::link", node = %id, to = %peer, %address, %error,
+                        "cannot reach a peer and will keep trying"
+                    );
                 }
                 Err(error) => {
                     debug!(target: "paxos::link", node = %id, to = %peer, %error, "still not connected");

@@ -1,6 +1,10 @@
 //! Why the log of a node cannot be opened or written.
 
-use std::{error::Error, fmt, path::PathBuf};
+use std::{
+    error::Error,
+    fmt,
+    path::{Path, PathBuf},
+};
 
 use paxos_codec::{DecodeError, EncodeError};
 use paxos_wal::WalError;
@@ -45,19 +49,7 @@ impl fmt::Display for StoreError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Wal(error) => error.fmt(f),
-            Self::Foreign { file, found, expected } => {
-                write!(f, "{} belongs to {found}, but this node is {expected}. ", file.display())?;
-                f.write_str(if found.protocol != expected.protocol {
-                    "Each protocol has its own data format, so start the node with the protocol that wrote this data, \
-                     or use another directory"
-                } else if found.node == expected.node && found.cluster == expected.cluster {
-                    "A cluster's initial members and quorums never change, so start the node with the same ones as \
-                     before. To change the membership of a running Multi-Paxos or Raft cluster, see `paxos members \
-                     --help`"
-                } else {
-                    "A node must never start with another node's data, so give each node its own directory"
-                })
-            }
+            Self::Foreign { file, found, expected } => f.write_str(&difference(file, found, expected)),
             Self::Nameless { file } => write!(
                 f,
                 "{} was written by an older version that didn't record its protocol, and only that version can use it. \
@@ -69,6 +61,85 @@ impl fmt::Display for StoreError {
             }
             Self::Unwritable(error) => write!(f, "cannot encode a record: {error}"),
         }
+    }
+}
+
+/// Names the part of the identity that differs, and gives the advice for it.
+fn difference(file: &Path, found: &Identity, expected: &Identity) -> String {
+    let (file, Identity { node, cluster, protocol, .. }) = (file.display(), found);
+    let own_directory = "give this node its own directory with --data. It must never start with another node's data";
+    if *protocol != expected.protocol {
+        return format!(
+            "{file} was written with protocol {protocol:?}, but this node uses protocol {:?}\n\
+             help: start the node with the protocol that wrote this data, or use another directory",
+            expected.protocol
+        );
+    }
+    match (*node == expected.node, *cluster == expected.cluster) {
+        (true, true) => format!("{file} belongs to a cluster {}", other_membership(found, expected)),
+        (true, false) => format!(
+            "{file} belongs to the cluster named {cluster:?}, but this node was started with the name {:?}\n\
+             help: if this is the right directory, set --name to {cluster:?}, because a cluster can't be renamed\n\
+             help: if you meant to run a different cluster, use another directory for --data",
+            expected.cluster
+        ),
+        (false, true) => format!(
+            "{file} belongs to {node}, but this node was started as {}\n\
+             help: if you meant to start {node}, set --id to {}\n\
+             help: otherwise, {own_directory}",
+            expected.node, node.0
+        ),
+        (false, false) => format!(
+            "{file} belongs to {node} of cluster {cluster:?}, but this node is {} of cluster {:?}\n\
+             help: {own_directory}",
+            expected.node, expected.cluster
+        ),
+    }
+}
+
+/// Continues the words "a cluster" for two identities that differ only in their members or quorums.
+fn other_membership(found: &Identity, expected: &Identity) -> String {
+    let (difference, option) = match (parts(&found.membership), parts(&expected.membership)) {
+        (Some((old, _)), Some((new, _))) if old != new => {
+            (format!("the members {}, but this node was started with {}", listed(old), listed(new)), "nodes in --peers")
+        }
+        (Some((_, old)), Some((_, new))) => (
+            format!("{}, but this node was started with {}", quorums(old), quorums(new)),
+            "--quorums setting (the default is a majority)",
+        ),
+        _ => (
+            format!("the members {:?}, but this node was started with {:?}", found.membership, expected.membership),
+            "members and quorums",
+        ),
+    };
+    format!(
+        "that was created with {difference}\n\
+         help: start the node with the original {option}\n\
+         note: the initial members and quorums identify a cluster and never change. To reconfigure a running \
+         Multi-Paxos or Raft cluster, see `paxos members --help`"
+    )
+}
+
+/// Splits `{n1,n2,n3} 2 of 3` into the members and the quorums. A library user's text may have another form.
+fn parts(membership: &str) -> Option<(&str, &str)> {
+    membership.strip_prefix('{')?.split_once("} ")
+}
+
+/// Turns `n1,n2,n3` into `n1, n2 and n3`.
+fn listed(members: &str) -> String {
+    match members.rsplit_once(',') {
+        Some((others, last)) => format!("{} and {last}", others.replace(',', ", ")),
+        None => members.to_owned(),
+    }
+}
+
+/// Puts the stored form of majority and flexible quorums into words, and quotes any other form.
+fn quorums(stored: &str) -> String {
+    let counts = stored.split_once(" of ").filter(|(_, all)| all.parse::<u8>().is_ok());
+    let Some((sizes, all)) = counts else { return format!("the quorums {stored:?}") };
+    match sizes.strip_prefix("phase 1: ").and_then(|sizes| sizes.split_once(", phase 2: ")) {
+        Some((first, second)) => format!("quorums of {first} in phase 1 and {second} in phase 2"),
+        None => format!("quorums of {sizes} out of {all}"),
     }
 }
 

@@ -128,7 +128,7 @@ fn a_node_refuses_invalid_connections_with_the_reason() {
     let refused = || cluster.nodes[&NodeId(1)].handle().stats().counts().strangers_refused;
     let before = refused();
     let peer = |id| hello("test", false, id, 1, MEMBERSHIP);
-    refuses(address, b"GET / HTTP/1.1\r\nHost: localhost\r\n\r\n", "the data received is not a frame");
+    refuses(address, b"GET / HTTP/1.1\r\nHost: localhost\r\n\r\n", "the data received has an unknown format");
     refuses(address, &frame(&(2_u16, "test", 0_u32, 2_u8, 1_u8, MEMBERSHIP)), "version 2 of the protocol");
     refuses(address, &hello("other", false, 2, 1, MEMBERSHIP), "cluster \"other\"");
     refuses(address, &hello("test", true, 2, 1, MEMBERSHIP), "the caller has a cluster key, but this node has none");

@@ -122,6 +122,13 @@ impl LoadCommand {
                 "p99.9_ms": p999, "max_ms": longest, "trouble": seen.trouble, "optimised": IS_OPTIMISED,
             }));
         }
+        if seen.answered == 0 {
+            let (seconds, Seen { failed, unknown, .. }) = (seen.took.as_secs_f64(), seen);
+            say(format_args!(
+                "No operation completed in {seconds:.1} s: {failed} not executed, {unknown} with unknown outcome"
+            ));
+            return seen.trouble.iter().for_each(|trouble| say(format_args!("last error: {trouble}")));
+        }
         say(format_args!(
             "{} completed in {:.1} s ({:.0} per second), including {}; {} not executed, {} with unknown outcome",
             counted(seen.answered, "operation"),

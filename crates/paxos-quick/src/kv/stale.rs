@@ -8,7 +8,7 @@ use paxos_process::NodeSet;
 use paxos_server::{overview::readiness, readiness::Readiness, survey::bind, tools::target::each_node};
 
 use super::{Purpose, Target};
-use crate::{knowledge::backup, output::Reported, voters::clause};
+use crate::{knowledge::backup, output::Reported, voters::names};
 
 /// Selects the node for a stale read: the first one that answers. Returns a configuration with only this node.
 pub(super) fn one_node(target: &Target) -> Result<(Config, Readiness), Reported> {
@@ -38,7 +38,7 @@ pub(super) fn one_node(target: &Target) -> Result<(Config, Readiness), Reported>
         if deadline <= Instant::now() + 2 * PAUSE {
             let mut each = each_node(&errors.iter().map(|(node, error)| (*node, Some(error))).collect::<Vec<_>>());
             if !untried.is_empty() {
-                each = format!("{each}; {} not tried before the deadline", clause(untried, "was", "were"));
+                each = format!("{each}; the deadline left no time to try {}", names(untried));
             }
             let mismatch = errors.values().find_map(ClientError::mismatch);
             return Err(target.unavailable(

@@ -122,7 +122,7 @@ impl StatusCommand {
             let is_news =
                 |now: &&Configuration| 0 < now.members.number || overview.can_vote(now.nodes()) != now.nodes();
             members.iter().filter(is_news).for_each(|now| say(voters::summary(now, &overview)));
-            show_obstacles(&overview);
+            show_obstacles(&overview, &warnings);
             versions::summary(inspected.keys().copied().collect(), &versions).into_iter().for_each(say);
             behind.iter().for_each(|behind| say(format_args!("{behind}.")));
         }
@@ -149,6 +149,12 @@ fn name_silent_nodes(named: &mut Named, inspected: &mut Inspected) {
 
 fn show(named: &Named, inspected: &Inspected, states: &Comparison, leader: Option<NodeId>, warnings: &[Warning]) {
     table(named, inspected, states, leader).into_iter().for_each(say);
+    if inspected.values().any(Result::is_ok) {
+        let has_slots = inspected.values().flatten().any(|found| !found.status.leaderless);
+        let slots = if has_slots { "chosen, applied: number of log slots; " } else { "" };
+        say(format_args!("({slots}queue: waiting commands + batches in flight + waiting reads;"));
+        say(" sync: average / longest fsync; log: size on disk; digest: hash of the node's state)");
+    }
     match leader {
         Some(leader) => say(format_args!("{leader} is the leader.")),
         None if inspected.values().all(Result::is_err) => say("No node reported its status."),
@@ -165,9 +171,14 @@ fn show(named: &Named, inspected: &Inspected, states: &Comparison, leader: Optio
 }
 
 /// Names the running nodes that cannot vote. Without a leader, also says how old their lines in the table may be.
-fn show_obstacles(overview: &Overview) {
+fn show_obstacles(overview: &Overview, warnings: &[Warning]) {
     for (node, knows) in &overview.nodes {
+        let has_lost_data = warnings.iter().any(|warning| !warning.is_alarm && warning.nodes.contains(node));
         match overview.obstacle(*node) {
+            // A warning has already said why this node can't vote.
+            Some(_) if has_lost_data => {
+                say(format_args!("{node}'s row shows what it has received since the loss, which may be out of date."));
+            }
             Some(_) if overview.leader.is_none() => say(knows),
             Some(obstacle) => say(format_args!("{node} cannot vote now because it {obstacle}.")),
             None => {}

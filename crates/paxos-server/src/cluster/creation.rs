@@ -406,11 +406,11 @@ mod tests {
         };
         let third = cluster.members[&NodeId(3)];
         check(&str::to_owned, "");
-        check(&|text| text.to_owned() + "4 = \"127.0.0.1:1\"\n", "members {n1,n2,n3,n4} 3 of 4");
+        check(&|text| text.to_owned() + "4 = \"127.0.0.1:1\"\n", "quorums \"{n1,n2,n3,n4} 3 of 4");
         check(&|text| text.replace(&format!("3 = \"{third}\"\n"), ""), "{n1,n2}");
         check(&|text| text.replace("\"majority\"", "\"flexible:3,1\""), "never change");
         check(&|text| text.replace("\"multi\"", "\"raft\""), "protocol \"raft-log/1\"");
-        check(&|text| text.replace("\"local-", "\"my-"), "of cluster \"my-");
+        check(&|text| text.replace("\"local-", "\"my-"), "cluster name \"my-");
         check(&|text| text.replace("\n3 = ", "\nn3 = "), "");
         check(&|text| text.to_owned() + &format!("4 = \"{third}\"\n"), "n3 and n4 have the same");
         // A node without data has no earlier members to compare with. So its missing data is not an error here.

@@ -262,8 +262,17 @@ impl LocalCluster {
             } else {
                 String::new()
             };
+            let [new, old] = if found.node != expected.node {
+                [&expected, &found].map(|it| format!("the node ID {}", it.node.0))
+            } else if found.protocol != expected.protocol {
+                [&expected, &found].map(|it| format!("the protocol {:?}", it.protocol))
+            } else if found.cluster != expected.cluster {
+                [&expected, &found].map(|it| format!("the cluster name {:?}", it.cluster))
+            } else {
+                [&expected, &found].map(|it| format!("the members and quorums {:?}", it.membership))
+            };
             bail!(
-                "{file} was changed: it describes {expected}, but the data in {data} belongs to {found}\n\
+                "{file} was changed: it specifies {new}, but the data in {data} was written with {old}\n\
                  help: restore the old values in {file}. A cluster's name, protocol, initial members and quorums \
                  never change{members}",
                 file = file.display(),

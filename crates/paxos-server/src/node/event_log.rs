@@ -19,7 +19,7 @@ use std::time::{Duration, Instant};
 
 use paxos_catalogue::StoreNode;
 use paxos_kv::{Failure, Outcome, Output, Reply, Request};
-use paxos_messages::{Ballot, Slot};
+use paxos_messages::Ballot;
 use paxos_node::Observer;
 use paxos_process::{Event, NodeId, NodeSet};
 use tracing::{Level, Span, debug, debug_span, enabled, field::display, info, info_span, trace, warn};
@@ -47,20 +47,22 @@ impl EventLog {
 
     fn log_output(&self, output: &Output) {
         let node = self.node;
-        let span = |ballot: Option<Ballot>, slot: Option<Slot>, phase: &'static str| {
-            let (ballot, slot) = (ballot.map(display), slot.map(display));
-            info_span!(target: "paxos", "told", %node, phase, ballot, slot)
+        let leadership = |ballot: Option<Ballot>| {
+            let ballot = ballot.map(display);
+            info_span!(target: "paxos", "leadership", %node, phase = "elect", ballot)
         };
         match output {
-            Output::Leads { ballot } => {
-                span(Some(*ballot), None, "elect").in_scope(|| info!(target: "paxos::output", "leads"));
-            }
-            Output::Follows { leader } => span(None, None, "elect").in_scope(|| match leader {
-                Some(leader) => info!(target: "paxos::output", "follows {leader}"),
-                None => info!(target: "paxos::output", "doesn't know of a leader"),
+            Output::Leads { ballot } => leadership(Some(*ballot))
+                .in_scope(|| info!(target: "paxos::output", "{node} was elected and now leads the cluster")),
+            Output::Follows { leader } => leadership(None).in_scope(|| match leader {
+                Some(leader) => info!(target: "paxos::output", "{node} now follows the leader {leader}"),
+                None => info!(target: "paxos::output", "{node} doesn't know of a leader at the moment"),
             }),
-            Output::Restored { upto } => span(None, Some(*upto), "learn")
-                .in_scope(|| info!(target: "paxos::output", "has installed a snapshot of all slots below {upto}")),
+            Output::Restored { upto } => {
+                let span = info_span!(target: "paxos", "snapshot", %node, phase = "learn", slot = %upto);
+                let _entered = span.enter();
+                info!(target: "paxos::output", "{node} has installed a snapshot of all slots below {upto}");
+            }
             Output::Applied { .. } | Output::Answer { .. } => trace!(target: "paxos::output", %node, "{output}"),
         }
     }

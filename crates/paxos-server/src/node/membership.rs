@@ -20,7 +20,32 @@ use crate::{
     data::members_file::{MEMBERS, update_members},
     node::{owner::Owner, reachability::Reachability, settings::Settings},
     options::identity::words_with,
+    tools::target::names,
 };
+
+/// A configuration in words. Its `Display` is a storage format.
+fn described(now: &Configuration) -> String {
+    let Members { number, quorums, learners, addresses, .. } = &now.members;
+    let voters = names(now.members.voters());
+    let mut sentences = vec![format!("membership change {number} applies from slot {}. Voters: {voters}", now.since.0)];
+    if quorums.rule() != paxos_quorums::Rule::Majority {
+        sentences.push(format!("Quorums: {}", quorums.rule()));
+    }
+    for (label, nodes) in [("Learners", *learners), ("Removed", now.removed)] {
+        if !nodes.is_empty() {
+            sentences.push(format!("{label}: {}", names(nodes)));
+        }
+    }
+    if let Some(old) = now.old {
+        sentences.push(format!("The old voters ({}) are needed until the change is complete", names(old.members())));
+    }
+    let current = addresses.iter().filter(|(node, _)| now.nodes().contains(**node));
+    let addresses: Vec<_> = current.map(|(node, address)| format!("{node} at {address}")).collect();
+    if !addresses.is_empty() {
+        sentences.push(format!("Addresses: {}", addresses.join(", ")));
+    }
+    sentences.join(". ")
+}
 
 /// The members of a running node. Clones share them.
 #[derive(Clone)]
@@ -79,7 +104,7 @@ impl Membership {
             self.known.iter().for_each(KnownNodes::members_have_changed);
         }
         let Some(mut now) = store else { return };
-        info!(target: "paxos::node", node = %self.node, "{now}");
+        info!(target: "paxos::node", node = %self.node, "{}", described(&now));
         let first = self.state().first().quorums;
         if let Err(error) = update_members(&self.file, &first, &now) {
             warn!(target: "paxos::node", node = %self.node, "{error:#}"); // the log has them too

@@ -34,6 +34,7 @@ impl Advice<'_> {
             }
             StoreError::Foreign { found, expected, .. }
                 if self.protocol.has_leader()
+                    && found.membership.split(' ').next() != expected.membership.split(' ').next() // not just quorums
                     && **found == (Identity { membership: found.membership.clone(), ..*expected.clone() }) =>
             {
                 NodeError::ForeignData(format!(
@@ -56,8 +57,12 @@ impl Advice<'_> {
                 let mut others = Protocol::ALL.into_iter().filter(|other| *other != self.protocol);
                 match others.find(|other| other.words() == found.protocol) {
                     Some(other) => NodeError::ForeignData(format!(
-                        "{error}\nnote: the data was written with --protocol {}",
-                        other.name()
+                        "the data in {directory} was written with --protocol {old}, but this node was started with \
+                         --protocol {new}\n\
+                         help: each protocol has its own data format, so start the node with --protocol {old}",
+                        directory = self.directory.display(),
+                        old = other.name(),
+                        new = self.protocol.name()
                     )),
                     None => NodeError::of_store(&error),
                 }
@@ -276,7 +281,7 @@ mod tests {
         let words = ["protocol \"paxos-log/1\", but this", "protocol \"basic-paxos/1\"", "another directory"];
         check(opened.map(drop).unwrap_err(), Protocol::Multi, &words);
         let opened = Store::<paxos_raft::Record<Batch>>::open(&directory, of(Protocol::Raft.words()));
-        let words = ["protocol \"raft-log/1\"", "the data was written with --protocol multi"];
+        let words = ["started with --protocol raft", "was written with --protocol multi"];
         check(opened.map(drop).unwrap_err(), Protocol::Raft, &words);
         let open = |words| Store::<()>::open(directory.path().join("etcd"), of(words)).map(drop);
         open("paxos-log/1 etcd/1").unwrap();

@@ -96,8 +96,8 @@ impl Host {
         let peers = roster.clone().map_or_else(|| Peers::at(settings.peers.clone()), Peers::changing);
         let peers = peers.known(known.clone()).leases(leases).keep_file_limit(!self.owner.is_whole_process());
         let faults = settings.config.disk_faults.unwrap_or_default(); // by default, no fault ever happens
-        if let Some(faults) = settings.config.disk_faults {
-            warn!(target: "paxos::node", node = %id, ?faults, "injecting disk faults, as requested");
+        if let Some(faults) = settings.config.disk_faults.map(described) {
+            warn!(target: "paxos::node", node = %id, faults, "injecting disk faults, as requested");
         }
         let node = Node::start_among(peers, config, process, records, Faulty::new(store, faults), observer)
             .map_err(|error| self.cannot_listen(listen, &error))?;
@@ -117,8 +117,34 @@ impl Host {
             error => error,
         })?;
         drop(server?);
-        info!(target: "paxos::node", node = %id, dropped = handle.dropped(), "stopped");
+        log_stop(id, handle.dropped());
         let is_removed = roster.is_some_and(|roster| roster.is_removed());
         Ok(End { is_removed, lost: known.and_then(|known| known.lost()), contradiction: None })
+    }
+}
+
+/// The faults that can happen, with their probabilities.
+fn described(faults: paxos_node::DiskFaults) -> String {
+    let all = [
+        (faults.fsync, "a sync fails"),
+        (faults.full, "the disk is full"),
+        (faults.short, "a write is cut short"),
+        (faults.slow, "a sync is slow"),
+        (faults.lie, "a sync reports success without writing"),
+    ];
+    let possible = all.iter().filter(|(chance, _)| 0.0 < *chance);
+    let mut parts: Vec<_> = possible.map(|(chance, fault)| format!("{fault} with probability {chance}")).collect();
+    parts.push(format!("the random seed is {}", faults.seed));
+    parts.join("; ")
+}
+
+fn log_stop(node: paxos_process::NodeId, dropped: u64) {
+    if dropped == 0 {
+        info!(target: "paxos::node", %node, "this node stopped");
+    } else {
+        info!(
+            target: "paxos::node", %node, dropped,
+            "this node stopped. While running, it dropped some network messages, which the protocol tolerates"
+        );
     }
 }

@@ -79,17 +79,17 @@ fn three_nodes_decide_only_once_and_keep_their_members_and_quorums() {
         assert_eq!(cluster.node(node).exit_code(), Some(0), "SIG{signal}");
     }
     let [one, two, three] = [0, 1, 2].map(|node| &cluster.addresses[node]);
-    let refused = |arguments: &str, asked: &str| {
-        let found = "belongs to n1 of cluster \"paxos\" with members {n1,n2,n3} 2 of 3";
-        let asked = format!("this node is n1 of cluster \"paxos\" with members {asked}");
+    let refused = |arguments: &str, found: &str, asked: &str| {
+        let difference = format!("created with {found}, but this node was started with {asked}\n");
         let mut node = paxos(&format!("node basic --id 1 {arguments} --data"));
-        ends_with(node.arg(cluster.data(1)), 4, &[found, &asked, "never change"]);
+        ends_with(node.arg(cluster.data(1)), 4, &[&difference, "never change"]);
     };
-    refused(&format!("--peers 1={one}"), "{n1} 1 of 1");
-    refused(&format!("--peers 1={one},2={two}"), "{n1,n2} 2 of 2");
+    refused(&format!("--peers 1={one}"), "the members n1, n2 and n3", "n1");
+    refused(&format!("--peers 1={one},2={two}"), "the members n1, n2 and n3", "n1 and n2");
     refused(
         &format!("--peers 1={one},2={two},3={three} --quorums flexible:3,1"),
-        "{n1,n2,n3} phase 1: 3, phase 2: 1 of 3",
+        "quorums of 2 out of 3",
+        "quorums of 3 in phase 1 and 1 in phase 2",
     );
     // The addresses of nodes may change.
     cluster.addresses = Cluster::new().addresses;

@@ -184,16 +184,18 @@ fn a_log_is_opened_only_by_its_owner() {
     let open = |identity| Store::<String>::open(&directory, identity).map(|_| ()).map_err(|error| error.to_string());
     assert!(open(identity(1)).unwrap_err().contains("in use"));
     drop(first);
-    let belongs =
-        "belongs to n1 of cluster \"test\" with members {n1,n2} 2 of 2 and protocol \"words/1\", but this node is";
+    let with = |membership: &str| Identity { membership: membership.into(), ..identity(1) };
     for (other, differs, advice) in [
-        (identity(2), "is n2 of", "another node's data"),
-        (Identity { cluster: "other".into(), ..identity(1) }, "cluster \"other\"", "another node's data"),
-        (Identity { membership: "{n1} 1 of 1".into(), ..identity(1) }, "members {n1} 1 of 1 and", "never change"),
+        (identity(2), "belongs to n1, but this node was started as n2", "another node's data"),
+        (Identity { cluster: "other".into(), ..identity(1) }, "with the name \"other\"", "set --name to \"test\""),
+        (Identity { cluster: "other".into(), ..identity(2) }, "is n2 of cluster \"other\"", "another node's data"),
+        (with("{n1} 1 of 1"), "members n1 and n2, but this node was started with n1\n", "original nodes in --peers"),
+        (with("{n1,n2} phase 1: 2, phase 2: 1 of 2"), "2 in phase 1 and 1 in phase 2", "original --quorums"),
+        (with("any text"), "started with \"any text\"", "never change"),
         (Identity { protocol: "numbers/1".into(), ..identity(1) }, "protocol \"numbers/1\"", "another directory"),
     ] {
         let error = open(other).unwrap_err();
-        for words in [belongs, differs, advice] {
+        for words in [differs, advice] {
             assert!(error.contains(words), "{words:?} in {error}");
         }
     }

@@ -87,8 +87,8 @@ impl Tally {
         match (text("target"), text("message")) {
             ("paxos::node" | "paxos::link" | "paxos::output", _) if !is_current => {}
             ("paxos::node", "ready") => drop(progress.ready.insert(node, line["records"].as_u64().unwrap_or(0))),
-            ("paxos::link", "connected") => drop(progress.links.insert((node, text("to").to_owned()))),
-            ("paxos::link", "disconnected") => drop(progress.links.remove(&(node, text("to").to_owned()))),
+            ("paxos::link", "connected to a peer") => drop(progress.links.insert((node, text("to").to_owned()))),
+            ("paxos::link", "disconnected from a peer") => drop(progress.links.remove(&(node, text("to").to_owned()))),
             ("paxos::output", output) if output.starts_with("learned ") => {
                 *progress.reports.entry(node).or_default() += 1;
             }

@@ -43,6 +43,7 @@ fn word(word: &str) -> String {
     let item = match name.as_str() {
         "new_cluster" => "Start::NewCluster".into(),
         "join" => "Start::Join".into(),
+        "name" => "Config::cluster".into(),
         _ if is_in(CONFIG) => format!("Config::{name}"),
         _ if is_in(TLS) => format!("TlsOptions::{name}"),
         _ => return word.into(),

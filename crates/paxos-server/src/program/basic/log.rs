@@ -50,7 +50,7 @@ impl<P: Decision<Decree>> Observer<P> for Log {
                 debug!(target: "paxos::received", %node, %from, phase = %message.phase(), "{message}");
             }
             Event::Timeout(timer) => info!(target: "paxos::timer", %node, "{timer}: no decision yet, retrying"),
-            Event::Request(request) => info!(target: "paxos::request", %node, "{request}"),
+            Event::Request(request) => info!(target: "paxos::request", %node, "received the request `{request}`"),
             Event::Start => {}
         }
     }
