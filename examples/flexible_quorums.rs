@@ -37,13 +37,13 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     println!("\nFlexible quorums: {flexible_tale}\nMajority quorums: {majority_tale}");
 
     // ANCHOR: messages
-    println!(
-        "\nMessages needed to get {COMMANDS} commands chosen + further messages until every node has learned them:"
-    );
+    println!("\nMessages sent for {COMMANDS} commands (a thrifty leader asks only one quorum to vote):");
     for (choose, quorums) in [(3, majority), (2, flexible)] {
-        for (thrifty, asked) in [(false, "leader asks all nodes"), (true, "thrifty leader")] {
+        for (thrifty, asked) in [(false, "leader asks all nodes:"), (true, "thrifty leader:")] {
             let (at_once, later) = messages(quorums, thrifty);
-            println!("    {choose} of 5 choose, {asked:<21} {at_once:>3} + {later}");
+            println!(
+                "    quorum of {choose}, {asked:<22} {at_once:>3} until chosen, {later:>3} more until all have learned"
+            );
         }
     }
     // ANCHOR_END: messages

@@ -43,8 +43,12 @@ pub fn main() {
     println!("With {drawn} of the 6 fixes applied, this is the shortest run in which the sketch chooses two values:\n");
     println!("{}", draw_two_values(Rules::repaired(drawn)));
 
-    println!("These invariants still fail after each fix. The number after each name is the length of the shortest");
-    println!("run that violates it, in choices (steps such as a request, the arrival of a message or a crash):\n");
+    println!(
+        "The fixes are now applied one by one, each on top of the earlier ones. For each scenario, the list shows"
+    );
+    println!(
+        "which invariants fail, and the earliest step (such as a request or a delivery) at which each can fail:\n"
+    );
     for repairs in 0..=Rule::ALL.len() {
         report(repairs);
     }
@@ -55,7 +59,7 @@ pub fn main() {
     for rule in Rule::ALL {
         let (trial, (invariant, choices)) = without(rule);
         let rule = format!("\"{}\":", rule.name());
-        println!("    without {rule:<32} {invariant} fails after {choices} choices with {}", trial.name());
+        println!("    without {rule:<32} {invariant} fails after {choices} steps with {}", trial.name());
     }
 }
 
@@ -142,13 +146,17 @@ fn draw_two_values(rules: Rules) -> String {
 /// Searches increasingly large trials until two values are chosen, and prints the invariants that fail.
 fn report(repairs: usize) {
     let rules = Rules::repaired(repairs);
-    let name = repairs.checked_sub(1).map_or("the article's sketch", |last| Rule::ALL[last].name());
-    println!("{repairs} {} {name}", if repairs == 0 { ' ' } else { '+' });
+    match repairs.checked_sub(1) {
+        Some(last) => println!("After fix {repairs}, \"{}\":", Rule::ALL[last].name()),
+        None => println!("The article's sketch, without any fixes:"),
+    }
     for trial in Trial::ALL {
         let (failed, end) = failures(trial, rules);
 
-        let failed: Vec<String> = failed.iter().map(|(invariant, choices)| format!("{invariant} {choices}")).collect();
-        println!("    {:<16} {}{end}", trial.name(), failed.join(", "));
+        let failed: Vec<String> =
+            failed.iter().map(|(invariant, choices)| format!("{invariant} fails at step {choices}")).collect();
+        let scenario = format!("{}:", trial.name());
+        println!("    {scenario:<17} {}{end}", failed.join(", "));
         if end.is_empty() {
             return;
         }
@@ -172,7 +180,7 @@ fn failures(trial: Trial, rules: Rules) -> (Vec<(Invariant, usize)>, String) {
             }
             Verdict::Holds => return (failed, format!("{rest} in every run ({} states)", progress.states)),
             Verdict::NotExhaustive => {
-                return (failed, format!("{rest} in every run of up to {} choices", progress.depth));
+                return (failed, format!("{rest} in every run of up to {} steps", progress.depth));
             }
         }
     }

@@ -70,7 +70,8 @@ impl fmt::Display for Explanation {
         let Self { key, prefix, value, misfit } = self;
         write!(f, "the history of key {key:?} is not linearizable.")?;
         if !prefix.is_empty() {
-            write!(f, " It starts with {} in this valid order:", counted(prefix.len(), "operation"))?;
+            let operations = counted(prefix.len(), "operation");
+            write!(f, " It starts with {operations} in this valid order (start and end times are in brackets):")?;
         }
         writeln!(f)?;
         let left_out = prefix.len().saturating_sub(SHOWN);

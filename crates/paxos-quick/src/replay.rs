@@ -26,7 +26,7 @@ pub struct Run {
     pub file: PathBuf,
     /// Replay a mutant's script with the correct protocol
     ///
-    /// Choices that are impossible in the correct protocol are skipped. At the end, all messages are delivered.
+    /// Steps that are impossible in the correct protocol are skipped. At the end, all messages are delivered.
     #[arg(long)]
     pub correct: bool,
     /// Print only the lines of the script, without the diagram

@@ -84,11 +84,8 @@ pub fn the_same_seed_is_the_same_run<S: System<Process: Observed<Decree: Display
     for seed in seeds {
         let (one, two) = (traced(seed), traced(seed));
         let same = one.0.iter().zip(&two.0).take_while(|(one, two)| one == two).count();
-        assert!(one.0 == two.0, "seed {seed}: two runs with this seed diverge at choice {}", same + 1);
-        assert!(
-            one.1 == two.1,
-            "seed {seed}: two runs with this seed make the same choices but write different traces"
-        );
+        assert!(one.0 == two.0, "seed {seed}: two runs with this seed diverge at step {}", same + 1);
+        assert!(one.1 == two.1, "seed {seed}: two runs with this seed take the same steps but write different traces");
     }
 }
 

@@ -52,7 +52,11 @@ impl Setting {
                 place.as_object_mut().ok_or_else(|| format!("invalid key {key:?}: unknown setting {part:?}"))?;
             let known = fields.keys().cloned().collect::<Vec<_>>().join(", ");
             let short: Vec<_> = SHORT_NAMES.iter().map(|(name, ..)| *name).collect();
-            let known = if key == part { format!("{}, or one of {known}", short.join(", ")) } else { known };
+            let known = if key == part {
+                format!("a shorthand ({}) or a full setting ({known})", short.join(", "))
+            } else {
+                known
+            };
             place = fields.get_mut(part).ok_or_else(|| format!("unknown setting {part:?}: expected {known}"))?;
         }
         let value = typed(unit_of(key.trim()), value.trim()).map_err(explain)?;

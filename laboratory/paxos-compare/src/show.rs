@@ -8,12 +8,18 @@ use serde_json::Value;
 
 use super::output::Baseline;
 
+/// Explains the columns that every table has.
+const LEGEND: &str = "Columns: median, p90 and p99 are latencies. messages/op and syncs/op count the messages between \
+                      nodes and the disk syncs per operation. gap is the longest time in which clients were waiting \
+                      and none got a reply.";
+
 /// Prints the results of a scenario in a few lines.
 pub(super) fn show(experiment: &Experiment) {
     say(format!("{}: {}", experiment.scenario.name, experiment.scenario.title));
     // If the user has changed a scenario, it has no expected results. So its numbers are printed instead.
     if experiment.shown.claims.is_empty() {
         say(experiment.table(false));
+        say(LEGEND);
         return;
     }
     experiment.scenario.paper().into_iter().for_each(|paper| say(format!("  {paper}")));

@@ -10,7 +10,7 @@ pub struct Wrong {
     pub lab: &'static str,
     /// The name in scripts, such as `takeover-hole`.
     pub name: &'static str,
-    /// What a node does wrong.
+    /// What a node does wrong, as a clause that starts with "it".
     pub does: &'static str,
     /// The rules of such a node.
     pub rules: fn() -> Rules,
@@ -52,10 +52,10 @@ fn new<T: Default>() -> T {
 /// All wrong versions, in the order of the labs.
 pub static WRONG: &[Wrong] = wrong! {
     7 slots {
-        "used", "its promise covers only slots it has used": new(), slots_starter::prepare, slots_starter::accept;
+        "used", "it applies a promise only to used slots": new(), slots_starter::prepare, slots_starter::accept;
         "one-vote", "it reports only one vote": new(), slots_wrong::one_vote, slots::accept;
         "clears", "it forgets its votes when it promises": new(), slots_wrong::clears, slots::accept;
-        "no-raise", "voting does not raise its promise": new(), slots::prepare, slots_wrong::no_raise;
+        "no-raise", "it does not raise its promise when it votes": new(), slots::prepare, slots_wrong::no_raise;
         "idle", "it refuses everything": (), |(), _, _| None, |(), _, _| false;
     }
     8 takeover {
@@ -71,22 +71,22 @@ pub static WRONG: &[Wrong] = wrong! {
     9 deliver {
         "hole", "it executes past a hole": deliver::on_mark, deliver_starter::next_command;
         "old-vote", "it trusts a vote from a different ballot": deliver_wrong::old_vote, deliver::next_command;
-        "mark", "it treats the slot named in the mark as chosen too": deliver_wrong::mark, deliver::next_command;
+        "mark", "it treats the slot named in `chosen below` as chosen too": deliver_wrong::mark, deliver::next_command;
         "no-op", "it treats a no-op as a hole": deliver::on_mark, deliver_wrong::no_op;
         "no-fetch", "it never fetches missing values": deliver_wrong::no_fetch, deliver::next_command;
     }
     10 once {
         "no-table", "it does not remember any commands": new(), once_starter::apply, once_starter::snapshot;
-        "leader", "only the leader remembers commands": new(), once_wrong::leader, once::snapshot;
+        "leader", "it remembers commands only on the leader": new(), once_wrong::leader, once::snapshot;
         "equal", "it only recognises duplicates of the latest command": new(), once_wrong::equal, once::snapshot;
-        "counter", "it shares one counter between all clients": new(), once_wrong::counter, once::snapshot;
+        "counter", "it shares one command counter between all clients": new(), once_wrong::counter, once::snapshot;
         "present", "it replies to a duplicate with the current text": new(), once_wrong::present, once::snapshot;
-        "snapshot", "its snapshot omits the table": new(), once::apply, once_wrong::snapshot;
+        "snapshot", "it omits the client table from its snapshot": new(), once::apply, once_wrong::snapshot;
     }
     11 read {
         "at-once", "it serves every read immediately": new(), read_starter::on_read, read_starter::on_confirm;
         "unrecovered", "it does not wait for its takeover to finish": new(), read_wrong::unrecovered, read::on_confirm;
-        "earlier", "it counts replies to an earlier question": new(), read::on_read, read_wrong::earlier;
+        "earlier", "it counts replies to an earlier check": new(), read::on_read, read_wrong::earlier;
         "twice", "it counts replies instead of nodes": new(), read::on_read, read_wrong::twice;
         "refuses", "it refuses every read": new(), |_, _, _| Step::Refuse, read::on_confirm;
         "forgets", "it forgets a read while another one is waiting": new(), read_wrong::forgets, read::on_confirm;

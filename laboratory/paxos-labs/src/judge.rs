@@ -78,7 +78,7 @@ pub fn judge(lab: &Lab, rules: &'static Rules, most: usize) -> Verdict {
     let consequence = shown.as_ref().map_or_else(no_run, |shown| shown.consequence.clone());
     let twin = shown.as_ref().filter(|shown| shown.is_equal).and_then(|shown| shown.same_as);
     let does = twin.map_or("", |twin| twin.does);
-    let mistake = Some(if does.is_empty() { text } else { format!("{text}: {does}") });
+    let mistake = Some(if does.is_empty() { text } else { diagnosed(&text, does) });
     Verdict { mistake, consequence, chapter, shown, states }
 }
 
@@ -99,6 +99,11 @@ fn random(lab: &Lab, rules: &'static Rules, Cases { fault, state, .. }: Cases, m
     let mistake = fault
         .map_or_else(|| "your function gave two different results for the same input".to_owned(), |fault| fault.text);
     Verdict::without_run(&mistake, &format!("{} {RANDOM}", happens(&state)))
+}
+
+/// Adds a sentence about the student's code to what a node did. `does` describes a known bug and starts with "it".
+pub(crate) fn diagnosed(text: &str, does: &str) -> String {
+    format!("{text}. Your code {}", does.strip_prefix("it ").unwrap_or(does))
 }
 
 /// Names the input that shows a mistake, in a sentence.

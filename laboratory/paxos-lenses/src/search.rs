@@ -156,6 +156,11 @@ pub(crate) fn say_how_to_play(script: &str, file: &str) {
     }
 }
 
+/// A duration in milliseconds if it is short, and in seconds otherwise.
+pub(crate) fn time(seconds: f64) -> String {
+    if seconds < 1.0 { format!("{:.0} ms", (seconds * 1e3).ceil()) } else { format!("{seconds:.1} s") }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

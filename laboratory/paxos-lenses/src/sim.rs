@@ -199,7 +199,7 @@ impl<Q: Value + Display + FromStr<Err: Display>> Simulation<'_, Q> {
             None if (*runs as u64) < wanted => {
                 ("stopped", UNDECIDED, format!("stopped after {runs} of {wanted} runs: no violation was found"))
             }
-            None => ("held", 0, "held: every invariant was satisfied after every choice".to_owned()),
+            None => ("held", 0, "held: every invariant was satisfied after every step".to_owned()),
         };
         if json {
             let violated = failed.map(
@@ -225,10 +225,11 @@ impl<Q: Value + Display + FromStr<Err: Display>> Simulation<'_, Q> {
             ),
         };
         let (runs, learned) = (counted(runs, "run"), counted(learned, "run"));
-        say(format_args!("{runs} from seed {seed}: a value was learned in {learned}{more}"));
+        let learned = if learned == runs { "every run".to_owned() } else { learned };
+        say(format_args!("simulated {runs} from seed {seed}: the nodes learned a value in {learned}{more}"));
         say(format_args!(
             "{}: {} delivered, {dropped} lost, {duplicated} duplicated, {}, {}{cuts}",
-            counted(steps, "choice"),
+            counted(steps, "step"),
             counted(delivered, "message"),
             counted(fired, timer),
             counted(crashes, "crash")

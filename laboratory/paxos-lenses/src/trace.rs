@@ -70,8 +70,8 @@ pub(crate) fn run(flags: &TraceCommand) -> anyhow::Result<ExitCode> {
     if made.violated.is_empty() {
         match made.choices {
             Some(choices) => {
-                let choices = counted(choices, "choice");
-                on_stderr(format_args!("held: every invariant was satisfied in a run of {choices}"));
+                let steps = counted(choices, "step");
+                on_stderr(format_args!("held: every invariant was satisfied in a run of {steps}"));
             }
             None => on_stderr(HELD),
         }
@@ -102,7 +102,7 @@ pub(crate) fn judge_nodes(runs: Vec<PathBuf>, directory: &Path) -> anyhow::Resul
     let form = if has_traces(&header.protocol) { Form::Tla } else { Form::Nothing };
     let make = Make { form, header: &header, source, about: String::new(), first: usize::MAX, correct: false };
     let Made { text, choices, violated } = enter(&header, false, make).map_err(anyhow::Error::msg)??;
-    let choices = choices.context("a recorded run consists of choices")?;
+    let choices = choices.context("a recorded run consists of steps")?;
     if form == Form::Tla {
         let trace = directory.join(TRACE);
         fs::write(&trace, &text).with_context(|| format!("cannot write {}", trace.display()))?;
@@ -111,7 +111,7 @@ pub(crate) fn judge_nodes(runs: Vec<PathBuf>, directory: &Path) -> anyhow::Resul
         let names: Vec<_> = violated.iter().map(ToString::to_string).collect();
         bail!("the replay violates {}", names.join(", "));
     }
-    let size = format!("{} MiB, {choices} choices", bytes >> 20);
+    let size = format!("{} MiB, {choices} steps", bytes >> 20);
     if form == Form::Nothing {
         return Ok(size);
     }

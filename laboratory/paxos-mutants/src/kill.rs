@@ -112,8 +112,7 @@ impl Visitor<char> for Searching<'_> {
         let violated = match verdict {
             Verdict::Violated { invariant, path } => {
                 let about = mutant.map(|mutant| mutant.about() + "\n\n").unwrap_or_default();
-                let about =
-                    format!("{about}A shortest run that violates {invariant}. Every choice in it is necessary.");
+                let about = format!("{about}A shortest run that violates {invariant}. Every step in it is necessary.");
                 let script = write_path(&scenario.header(mutant), &about, world, &path);
                 Some((invariant, Shown { choices: path.len(), script }))
             }

@@ -54,7 +54,10 @@ pub fn run(flags: &Problems) -> anyhow::Result<ExitCode> {
     tell(
         flags.json,
         &json!({"seed": flags.seed, "problems": problems, "answers": answers, "scripts": scripts}),
-        format_args!("for the students: {problems}\nfor the teacher:  {answers} and {} scripts", scripts.len()),
+        format_args!(
+            "Wrote {problems} for the students.\nWrote {answers} and {} scripts for the teacher.",
+            scripts.len()
+        ),
     );
     Ok(ExitCode::SUCCESS)
 }

@@ -82,24 +82,24 @@ impl Combination {
             .flatten();
         let (Written { text, size: (_, steps), is_least }, combination) =
             other.filter(|other| other.0.size < shrunk.0.size).unwrap_or(shrunk);
-        let choices = if steps == 1 { "choice" } else { "choices" };
+        let noun = if steps == 1 { "step" } else { "steps" };
         let result = match (violation, is_least) {
-            (_, Some(true)) => format!("The run was reduced to {steps} {choices}, none of which can be removed."),
+            (_, Some(true)) => format!("The run was reduced to {steps} {noun}, none of which can be removed."),
             (_, Some(false)) => {
-                format!(
-                    "The run was reduced to {steps} {choices}. Shrinking stopped early, so some may be unnecessary."
-                )
+                format!("The run was reduced to {steps} {noun}. Shrinking stopped early, so some may be unnecessary.")
             }
             (Violation::Invariant(_), None) => {
-                "No choices were removed, because the leases depend on the timing of every choice.".to_owned()
+                "No steps were removed, because the leases depend on the timing of every step.".to_owned()
             }
             (_, None) => "Replaying this script won't report the failure, because a replay checks only invariants. \
                           The script ends where the run ended."
                 .to_owned(),
         };
+        let fails = if matches!(violation, Violation::Invariant(_)) { "violates the invariant" } else { "fails with" };
         let about = format!(
-            "Seed {} fails with {violation}. {result}\nCombination: {combination}.\n\
-             To reproduce the failure in the simulator: {again}",
+            "The run with seed {} {fails} {violation}. {result}\nSetup of this run: {combination}.\n\
+             To reproduce the failure in the simulator: {again}\n\
+             That command leaves out what the failure doesn't need. --failing sets how long faults are injected.",
             self.seed
         );
         Some(about.lines().map(|line| format!("# {line}\n")).chain([text]).collect())

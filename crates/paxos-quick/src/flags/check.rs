@@ -75,7 +75,7 @@ Examples:
   cargo paxos check multi                           one node leads, one command: every run
   cargo paxos check multi --commands 2              two commands, in two slots
   cargo paxos check multi --leaders 2 --steps 12    two nodes try to lead: every run of up to 12
-                                                    choices, so the exit code is 3
+                                                    steps, so the exit code is 3
   cargo paxos check multi --leaders 2 --crashes 1 --max-states 2000000
   cargo paxos check multi --leaders 2 --mutant L4 --own at-once
                                                     the shortest run that exposes this bug";
@@ -84,13 +84,13 @@ const SMALL_EXAMPLES: &str = "\
 Examples:
   cargo paxos check small --commands 2              one node leads, two commands: every run
   cargo paxos check small --leaders 2 --crashes 1 --own at-once --steps 18
-                                                    two leaders and a crash, up to 18 choices";
+                                                    two leaders and a crash, up to 18 steps";
 
 const RAFT_EXAMPLES: &str = "\
 Examples:
   cargo paxos check raft --commands 0               one node leads: every run
   cargo paxos check raft --leaders 2 --steps 12     two nodes try to lead: every run of up to 12
-                                                    choices, so the exit code is 3
+                                                    steps, so the exit code is 3
   cargo paxos check raft --crashes 1 --own at-once  one crash of any node, at any moment
   cargo paxos check raft --leaders 2 --mutant R2 --own at-once
                                                     the shortest run that exposes this bug";
@@ -228,7 +228,7 @@ pub struct Search {
     /// Check only this invariant. You can repeat this option
     #[arg(long = "invariant", value_name = "NAME", value_parser = invariant)]
     pub invariants: Vec<Invariant>,
-    /// Search only runs of at most this many choices (steps)
+    /// Search only runs of at most this many steps
     #[arg(long = "steps", alias = "depth", value_name = "STEPS")]
     pub depth: Option<usize>,
     /// Stop after this many states

@@ -111,7 +111,7 @@ pub struct Options {
     /// Number of nodes
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u8).range(1..=26))]
     pub nodes: u8,
-    /// Maximum number of choices (steps) in a run [default: 400 for a single-decree protocol, 3000 for a log]
+    /// Maximum number of steps in a run [default: 400 for a single-decree protocol, 3000 for a log]
     #[arg(long, value_parser = clap::value_parser!(u32).range(1..))]
     pub steps: Option<u32>,
     /// Write all promises, proposals, votes and learned values to this file, in the paxos-trace/1 format

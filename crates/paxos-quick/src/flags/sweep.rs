@@ -48,7 +48,7 @@ end, all faults stop, and the whole cluster must make progress again within a ti
 
 The sweep stops at the first violation and prints the combination that the seed selected. It then shrinks the failure \
 by looking for a smaller run with the same violation, first with fewer features and kinds of fault, then with fewer \
-choices. It saves that run, and the last lines of output show how to reproduce it. You can also interrupt the \
+steps. It saves that run, and the last lines of output show how to reproduce it. You can also interrupt the \
 shrinking with Ctrl-C, which saves the smallest run found so far.
 
 Exit code: 0 all checks passed in every run; 1 a check failed; 2 invalid arguments; 3 undecided: stopped before the \

@@ -55,7 +55,7 @@ pub struct TraceCommand {
     /// Output file [default: standard output]
     #[arg(short, long = "out", alias = "output", value_name = "FILE")]
     pub output: Option<PathBuf>,
-    /// Replay only this many choices (steps) from the start of the run
+    /// Replay only this many steps from the start of the run
     #[arg(long = "steps", alias = "first", value_name = "STEPS", value_parser = clap::value_parser!(u32).range(1..))]
     pub first: Option<u32>,
 }

@@ -48,7 +48,11 @@ impl Script {
             lines.push(if line.command.as_ref().is_none_or(&mut *is_carried_out) {
                 line.clone()
             } else {
-                Line { text: format!("# not possible: {}", line.text), command: None, ..*line }
+                Line {
+                    text: format!("# Skipped, because this step is not possible: {}", line.text),
+                    command: None,
+                    ..*line
+                }
             });
         }
         let number = self.lines.last().map_or(1, |line| line.number + 1);

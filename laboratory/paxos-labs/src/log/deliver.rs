@@ -44,8 +44,9 @@ fn watch(rules: Rules, remarks: Remarks) -> Rules {
                 let missing =
                     (0..below.0).map(Slot).find(|slot| !log.chosen().contains_key(slot) && !fetch.contains(slot))?;
                 // The leader sends all values from the first requested slot on.
-                let text =
-                    format!("neither learned nor fetched {missing} after receiving the mark `chosen below {below}`");
+                let text = format!(
+                    "neither learned nor fetched {missing} after the leader reported the slots below {below} as chosen"
+                );
                 fetch.iter().all(|slot| missing < *slot).then_some((Idle, text))
             });
             fetch
@@ -54,7 +55,7 @@ fn watch(rules: Rules, remarks: Remarks) -> Rules {
             let (before, known) = (log.next, log.chosen().len());
             let next = next_command(log);
             let learned = (known < log.chosen().len())
-                .then(|| (Unsafe, "learned a value in `next_command`, without a mark".to_owned()));
+                .then(|| (Unsafe, "learned a value in `next_command` instead of `on_mark`".to_owned()));
             also.judge(|| learned.or_else(|| judge_next(before, log, next)));
             next
         },
@@ -64,9 +65,12 @@ fn watch(rules: Rules, remarks: Remarks) -> Rules {
 fn guessed(before: &Log, log: &Log, leader: Ballot, below: Slot) -> Finding {
     log.chosen().iter().filter(|(slot, _)| !before.chosen().contains_key(slot)).find_map(|(slot, value)| {
         let why = match log.votes().get(slot).filter(|vote| vote.value == *value) {
-            _ if below <= *slot => format!(", which the mark `chosen below {below}` doesn't cover"),
+            _ if below <= *slot => format!(", although the leader reported only the slots below {below} as chosen"),
             Some(vote) if vote.ballot == leader => return None,
-            Some(vote) => format!(" from its vote in {}, although the mark came from ballot {leader}", vote.ballot),
+            Some(vote) => format!(
+                " from its vote in {}, although it was the leader of {leader} that reported {slot} as chosen",
+                vote.ballot
+            ),
             None => ", although it had not voted for this value".to_owned(),
         };
         Some((Unsafe, format!("learned {} in {slot}{why}", quoted(value))))
@@ -82,7 +86,7 @@ fn after_no_ops(from: Slot, log: &Log) -> Slot {
 fn moved(from: Slot, log: &Log) -> Finding {
     let due = after_no_ops(from, log);
     if log.next < from {
-        let harm = "As a result, it executes the same slot again.".to_owned();
+        let harm = "As a result, the node executes the same slot again.".to_owned();
         return Some((Harmful(harm), format!("left `log.next` at {}, a slot that it had already executed", log.next)));
     }
     (due < log.next).then(|| (Unsafe, format!("moved `log.next` past {due}, which it had not executed")))

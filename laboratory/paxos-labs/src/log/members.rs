@@ -113,7 +113,7 @@ fn judge_voters(slot: Slot, log: &Log<'_>, alpha: u64, named: Option<NodeSet>) -
     let end = (slot.0 + 1).saturating_sub(alpha);
     let Some(named) = named else {
         let text =
-            format!("did not know the voters for {slot}, although with α = {alpha} no open slot can change them");
+            format!("did not know the voters for {slot}, although no unlearned slot could change them (α = {alpha})");
         return (end <= log.first_hole.0).then_some((Idle, text));
     };
     let last = (0..end).rev().map(Slot).find(|at| log.chosen.get(at).is_none_or(|value| new_voters(value).is_some()));
@@ -121,14 +121,16 @@ fn judge_voters(slot: Slot, log: &Log<'_>, alpha: u64, named: Option<NodeSet>) -
     let early = log.chosen.range(Slot(end)..).find(|(_, value)| names_them(value));
     let why = match (last.map(|at| (at, log.chosen.get(&at).and_then(new_voters))), early) {
         (Some((at, None)), _) if log.votes.get(&at).is_some_and(|vote| names_them(&vote.value)) => {
-            format!("it had only voted for this change in {at} and had not learned it")
+            format!("it had only voted for that membership change in {at} and had not learned it")
         }
-        (Some((at, None)), _) => format!("it had not learned {at}, which could change them with α = {alpha}"),
+        (Some((at, None)), _) => format!("it had not yet learned {at}, which might change those voters (α = {alpha})"),
         (Some((_, Some(right))), _) if right == named => return None,
         (None, _) if log.first_voters == named => return None,
-        (_, Some((at, _))) => format!("with α = {alpha} the change in {at} only takes effect at s{}", at.0 + alpha),
+        (_, Some((at, _))) => {
+            format!("the membership change in {at} only takes effect at s{} (α = {alpha})", at.0 + alpha)
+        }
         (Some((at, Some(right))), None) => {
-            format!("the change in {at} makes them {} from s{} on", names(right), at.0 + alpha)
+            format!("the membership change in {at} makes {} the voters from s{} on", names(right), at.0 + alpha)
         }
         (None, None) => format!("no chosen change has replaced {}", names(log.first_voters)),
     };

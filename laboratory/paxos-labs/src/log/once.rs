@@ -53,7 +53,7 @@ fn watch(rules: Rules, remarks: Remarks) -> Rules {
             restore(&mut table, &mut restored);
             also.judge(|| {
                 (restored != text)
-                    .then(|| (differs(&restored, text), "saved a different text in its snapshot".to_owned()))
+                    .then(|| (Harmful(differs(&restored, text)), "saved a different text in its snapshot".to_owned()))
             });
             let done = done.iter().map(|done| Done { when: ", after resuming from a snapshot", ..done.clone() });
             ((table, done.collect()), restored)
@@ -61,8 +61,14 @@ fn watch(rules: Rules, remarks: Remarks) -> Rules {
     )
 }
 
-fn differs(text: &str, right: &str) -> super::remarks::Kind {
-    Harmful(format!("As a result, its text is {text:?} instead of {right:?}."))
+fn differs(text: &str, right: &str) -> String {
+    format!("As a result, the node's state is the text {text:?} instead of {right:?}.")
+}
+
+/// Explains the notation of a command.
+fn legend(command: Numbered) -> String {
+    let Numbered { client, number, letter } = command;
+    format!("(`{command}` is client {client}'s command number {number}, which appends `{letter}` to the text.)")
 }
 
 /// A call of `apply`.
@@ -92,7 +98,7 @@ impl Call<'_> {
             Some(later) => format!("executed a delayed duplicate of `{command}` after `{later}`"),
             None => format!("executed `{command}` a second time{when}"),
         };
-        Some((differs(text, right), did))
+        Some((Harmful(format!("{} {}", differs(text, right), legend(*command))), did))
     }
 
     fn judge_answer(&self, answer: Option<&String>) -> Finding {
@@ -102,12 +108,13 @@ impl Call<'_> {
             _ if answer == Some(right) || self.later().is_some() => None,
             Some(answer) => Some((
                 Harmful(format!(
-                    "The text right after this command was {right:?}, so client {client} gets the wrong reply."
+                    "The text right after this command was {right:?}, so client {client} gets the wrong reply. {}",
+                    legend(*command)
                 )),
                 format!("replied to {copy}`{command}` with {answer:?}"),
             )),
             None => Some((
-                Harmful(format!("As a result, client {client} may never get a reply.")),
+                Harmful(format!("As a result, client {client} may never get a reply. {}", legend(*command))),
                 format!("did not reply to {copy}`{command}`"),
             )),
         }

@@ -152,7 +152,7 @@ impl Play {
         }
         let refused = told.iter().find_map(|(_, output)| match output {
             Output::Log(Told::Refused { value, why: Refusal::Busy }) => {
-                Some(format!("As a result, it rejects `{value}` although it has room for another slot in flight."))
+                Some(format!("As a result, the leader rejects `{value}` although it could use another slot."))
             }
             Output::Log(Told::Unreadable { why: Refusal::Busy, .. }) => {
                 Some("As a result, the client's read fails.".to_owned())
@@ -197,7 +197,7 @@ impl Play {
             (LogsArePrefixes, Output::Log(Told::Chosen { .. })) => {
                 let text = self.world.process(*node).text();
                 Some(format!(
-                    "As a result, {node}'s text is {text:?}, which skips a slot that other nodes execute first."
+                    "As a result, {node}'s state is {text:?}, which skips a slot that other nodes execute first."
                 ))
             }
             (FreshReads, Output::Read { read, text }) => {

@@ -112,18 +112,21 @@ impl Waiting {
     /// Judges the answer to a read. The last argument describes the confirmation that has caused it.
     fn early(&self, leader: &Leader, read: ReadId, (from, question, is_repeated): (NodeId, u64, bool)) -> Finding {
         let when = if leader.executed < leader.taken_over {
-            format!("before it had executed {}, which it had taken over", leader.executed)
+            format!("before it had executed {}, which it had taken over from an earlier leader", leader.executed)
         } else if leader.is_quorum(self.confirmed.with(leader.id)) {
             return None;
         } else if question < self.question {
-            format!("when {from} confirmed q{question}, a question sent before this read started")
+            format!("when {from} replied to q{question}, a leadership check sent before this read started")
         } else if is_repeated {
             format!(
                 "when {from} confirmed a second time, still without a majority (confirmed by {})",
                 names(self.confirmed)
             )
         } else {
-            format!("when only {} had confirmed a question sent since this read started", names(self.confirmed))
+            format!(
+                "when only {} had replied to a leadership check sent since this read started",
+                names(self.confirmed)
+            )
         };
         Some((Unsafe, format!("served read {read} {when}")))
     }

@@ -73,7 +73,7 @@ fn lost_vote(promises: &[Promise], values: &BTreeMap<Slot, Entry>) -> Finding {
         let did = match (values.get(slot), moved) {
             (Some(value), _) if *value == highest.value => return None,
             (_, Some((to, value))) => format!("proposed {} in {to} instead of {slot}", quoted(value)),
-            (None, None) => format!("left {slot} out of its takeover"),
+            (None, None) => format!("proposed nothing in {slot} when it became the leader"),
             (Some(value), None) => match reports().find(|(_, vote)| vote.value == *value) {
                 Some((_, lower)) => format!("picked {} from {} for {slot}", quoted(value), lower.ballot),
                 None => format!("proposed {} in {slot}", quoted(value)),
@@ -86,7 +86,7 @@ fn lost_vote(promises: &[Promise], values: &BTreeMap<Slot, Entry>) -> Finding {
 fn invented(from: Slot, promises: &[Promise], values: &BTreeMap<Slot, Entry>) -> Finding {
     values.iter().find_map(|(slot, value)| {
         let why = match value {
-            _ if *slot < from => format!("although its takeover starts at {from}"),
+            _ if *slot < from => format!("although it should only take over the slots from {from} on"),
             Entry::Command(_) if !has_vote(*slot, promises) => {
                 "although no promise reported a vote in that slot".to_owned()
             }

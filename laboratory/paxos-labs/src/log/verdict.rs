@@ -15,7 +15,7 @@ use super::{
 };
 use crate::{
     Shown, Verdict,
-    judge::{RANDOM, happens},
+    judge::{RANDOM, diagnosed, happens},
     search::without_header,
 };
 
@@ -50,7 +50,7 @@ pub fn judge_log(name: &str, rules: &Rules) -> Verdict {
         return Verdict { states, ..verdict.unwrap_or_default() };
     };
     let text = play.cause().map_or("your code fails in this run", |remark| &remark.text);
-    let mistake = twin.map_or_else(|| text.to_owned(), |twin| format!("{text}: {}", twin.does));
+    let mistake = twin.map_or_else(|| text.to_owned(), |twin| diagnosed(text, twin.does));
     let plays_alike = |wrong: &&Wrong| {
         let other = Hunt::new(lab, &(wrong.rules)()).harmful(&play.header, &play.commands);
         other.is_some_and(|other| other.commands == play.commands && other.cause() == play.cause())

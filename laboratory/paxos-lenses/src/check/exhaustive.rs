@@ -91,7 +91,7 @@ impl<Q: Value + Display + FromStr<Err: Display> + Send + Sync> Searching<'_, Q> 
                 let (options, expect) =
                     (self.from.as_ref().map(|from| from.header.options.clone()).unwrap_or_default(), Some(*invariant));
                 let header = Header { protocol, quorums, disk, loopback, mutant, options, expect };
-                let about = format!("A shortest run that violates {invariant}: {}.", counted(path.len(), "choice"));
+                let about = format!("A shortest run that violates {invariant}: {}.", counted(path.len(), "step"));
                 // The commands of the first script come between the head and the choices that were found.
                 let first = self.from.iter().flat_map(|from| from.texts().1).map(|command| format!("{command}\n"));
                 let text = write_path(&header, &about, world, path).replacen(
@@ -117,8 +117,8 @@ impl<Q: Value + Display + FromStr<Err: Display> + Send + Sync> Searching<'_, Q> 
         let own = if self.setting.loopback == Loopback::AtOnce { Own::AtOnce } else { Own::InFlight };
         let (verdict, invariant, length, text) = match &report.verdict {
             Verdict::Violated { invariant, path } => {
-                let choices = counted(path.len(), "choice");
-                let text = format!("violated: {invariant}, after {choices}\n{}", note_on(*invariant));
+                let steps = counted(path.len(), "step");
+                let text = format!("violated: {invariant}, after {steps}\n{}", note_on(*invariant));
                 ("violated", Some(invariant.name()), Some(path.len()), text)
             }
             Verdict::Holds => {
@@ -155,11 +155,12 @@ impl<Q: Value + Display + FromStr<Err: Display> + Send + Sync> Searching<'_, Q> 
             say(script);
         }
         say(format_args!(
-            "{} states, {} choices, depth {}, {:.1} s, {} states/s, {}, collision chance {:.0e}",
+            "search statistics: {} states, {} transitions, depth {}, {}, {} states/s, {}; the chance that a hash \
+             collision hid a state is at most {:.0e}",
             grouped(progress.states),
             grouped(progress.choices),
             progress.depth,
-            progress.elapsed.as_secs_f64(),
+            search::time(progress.elapsed.as_secs_f64()),
             grouped(progress.states_per_second() as usize),
             search::memory(progress),
             progress.collision_chance()

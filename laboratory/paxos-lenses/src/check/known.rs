@@ -69,13 +69,15 @@ pub(super) fn members(flags: &Members) -> ExitCode {
         "states": states, "depth": depth, "holds": holds, "run": run,
     });
     let searched = format!(
-        "{servers} nodes, {terms} terms, logs of up to {length} entries: {} states, depth {depth}",
+        "searched {} states to depth {depth}, with {servers} nodes, {terms} terms and logs of up to {length} entries",
         grouped(states)
     );
     let verdict = if holds {
         "holds: no committed entry is ever replaced"
     } else {
-        "lost: a leader commits entries that another leader can replace"
+        "lost: committed entries can be lost, because in the run above a leader commits entries that another leader \
+         can replace\nnote: --without-the-rule lets a new leader continue a membership change before it has committed \
+         an entry from its own term"
     };
     tell(flags.json, &fields, [&run[..], &[searched, verdict.to_owned()]].concat().join("\n"));
     ExitCode::from(u8::from(!holds))
@@ -144,7 +146,7 @@ fn heading(flags: &Claims) {
 fn row(flags: &Claims, claim: &Claim, progress: &Progress, kept: Option<bool>) -> serde_json::Value {
     let verdict = match (kept, claim.depth) {
         (Some(true), None) => "holds".to_owned(),
-        (Some(true), Some(depth)) => format!("holds in runs of up to {depth} choices"),
+        (Some(true), Some(depth)) => format!("holds in runs of up to {depth} steps"),
         (Some(false), _) => format!("NOT as claimed: expected {} states and no violation", grouped(claim.states)),
         (None, _) => "undecided: the search was interrupted or reached a limit".to_owned(),
     };

@@ -57,7 +57,7 @@ fn report(flags: &Kv, total: &Total) -> u8 {
             ("undecided", UNDECIDED, text)
         }
         None => {
-            let text = "held: every invariant was satisfied after every choice, every cluster recovered, and every \
+            let text = "held: every invariant was satisfied after every step, every cluster recovered, and every \
                         client history is linearizable";
             ("held", 0, text.to_owned())
         }
@@ -75,8 +75,8 @@ fn report(flags: &Kv, total: &Total) -> u8 {
         return code;
     }
     say(format_args!(
-        "{} from seed {seed}: {} completed, {refused} rejected, {unknown} with an unknown outcome; {} retried, {} \
-         duplicated in the log, {} expired",
+        "simulated {} from seed {seed}: {} completed, {refused} rejected, {unknown} with an unknown outcome; {} \
+         retried, {} duplicated in the log, {} expired",
         counted(runs, "run"),
         counted(answered, "operation"),
         counted(asked_again, "request"),
@@ -85,7 +85,7 @@ fn report(flags: &Kv, total: &Total) -> u8 {
     ));
     say(format_args!(
         "{}: {} delivered, {lost} lost, {copied} duplicated, {}, {} replaced, {} installed",
-        counted(counts.choices, "choice"),
+        counted(counts.choices, "step"),
         counted(counts.delivered, "message"),
         counted(crashed, "crash"),
         counted(replaced, "disk"),

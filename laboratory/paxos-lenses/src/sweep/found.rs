@@ -39,7 +39,7 @@ pub(super) fn save(
     let (violation, again) =
         (outcome.violation.as_ref().unwrap_or(violation), format!("{} sweep {}", called(), shrunk.flags()));
     let text = shrunk.script(whole, violation, &again, &mut |left| {
-        line.say(format!("choices remaining: {left}"));
+        line.say(format!("steps remaining: {left}"));
         !stop.load(Relaxed)
     });
     panic::set_hook(hook);

@@ -14,7 +14,7 @@ use paxos_text::{MAX_TEXT, json_value, read_file};
 use serde::{Deserialize, Serialize};
 
 use super::labels;
-use crate::search::say_how_to_play;
+use crate::search::{say_how_to_play, time};
 
 /// The results of the seeds that were run.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -126,22 +126,26 @@ impl Report {
         let subject = match (&self.mutant, self.protocol.as_str()) {
             (Some(mutant), _) => format!("mutant {mutant}"),
             (None, "all") => "random protocols".to_owned(),
-            (None, protocol) => protocol.to_owned(),
+            (None, protocol) => format!("protocol {protocol}"),
         };
         say(format_args!(
-            "{subject} with {}{}, seeds {}: {}, {}, {} s simulated in {:.1} s ({:.0} seeds/s)",
-            if self.drawn.iter().any(|flag| flag == "nodes") { "at least " } else { "" },
+            "swept {subject} with {}{}, seeds {}: {} with {} in total, covering {} of simulated time in {} ({:.0} \
+             seeds/s)",
             counted(self.nodes, "node"),
+            if self.drawn.iter().any(|flag| flag == "nodes") { " or more (depending on the seed)" } else { "" },
             ranges.join(", "),
             counted(runs, "run"),
-            counted(self.choices, "choice"),
-            self.simulated_ms / 1_000,
-            self.seconds,
+            counted(self.choices, "step"),
+            time(self.simulated_ms as f64 / 1e3),
+            time(self.seconds),
             runs as f64 / self.seconds.max(1e-9),
         ));
+        let shown = self.counts.iter().filter(|(_, count)| 0 < **count);
+        say(format_args!("events in these runs: {}", labels::listed(shown)));
         // A run of the host counts only its own events, so a 0 would mislead.
-        let shown = self.counts.iter().filter(|(_, count)| 0 < **count || !self.protocol.starts_with("host"));
-        say(format_args!("happened: {}", labels::listed(shown)));
+        if !self.protocol.starts_with("host") && self.counts.values().any(|count| *count == 0) {
+            say("note: faults that aren't listed never happened, so they weren't tested (--json shows all counts)");
+        }
         self.print_verdict();
         Ok(())
     }
@@ -159,9 +163,9 @@ impl Report {
                 say(violated(&broken.violation, broken.seed));
                 let paxos = called();
                 if !broken.combination.is_empty() {
-                    say(format_args!("this seed's combination: {}", broken.combination));
+                    say(format_args!("this seed's original setup: {}", broken.combination));
                 }
-                say(format_args!("to reproduce the failure: {}", broken.again));
+                say(format_args!("to reproduce the failure: {}\n{REDUCED}", broken.again));
                 if let Some(history) = &broken.history {
                     say(format_args!("to check the client history: {paxos} judge {}", quoted(history)));
                 }
@@ -175,7 +179,7 @@ impl Report {
                     }
                     // The replay of a script checks only invariants, so it does not show this violation.
                     (Some(script), Err(_)) => say(format_args!(
-                        "to see the run's choices (a script can't reproduce this kind of violation): {paxos} run {}",
+                        "to see the run's steps (a script can't reproduce this kind of violation): {paxos} run {}",
                         quoted(script)
                     )),
                     (None, _) => {}
@@ -188,7 +192,7 @@ impl Report {
                 say(format_args!("undecided: every run ended early {PAST_A_LIMIT}\nhelp: run more seeds"));
             }
             None if self.is_complete() => {
-                say("held: every invariant was satisfied after every choice, and every cluster recovered");
+                say("held: every invariant was satisfied after every step, and every cluster recovered");
                 if let Some(count @ 1..) = self.counts.get(paxos_sweep::BEYOND_A_LIMIT) {
                     say(format_args!(
                         "note: {count} of the {runs} runs skipped the final checks and ended early {PAST_A_LIMIT}"
@@ -218,6 +222,10 @@ fn violated(violation: &str, seed: u64) -> String {
     format!("violated: {name}, with seed {seed}{explanation}")
 }
 
+/// Why the command that reproduces a failure differs from the seed's setup.
+const REDUCED: &str = "note: this command runs a reduced version of the failing run. It leaves out nodes, features and \
+                       faults that the failure doesn't need, and may use --failing to stop injecting faults earlier";
+
 /// Why a run of the host ends before its final checks.
 const PAST_A_LIMIT: &str = "because the simulated operator exceeded a documented limit (see docs/src/lost-disk.md)";
 
@@ -231,9 +239,12 @@ pub(crate) fn run_merge(flags: &Merge) -> anyhow::Result<ExitCode> {
     }
     whole.print(flags.json)?;
     if !flags.json {
-        let missing = |(first, end)| say(format_args!("missing: seeds {first}..{end}"));
+        let missing =
+            |(first, end)| say(format_args!("missing: seeds {first}..{end} are not in any of the merged files"));
         gaps(&whole).into_iter().for_each(missing);
-        let is_twice = |(first, end)| say(format_args!("run twice and counted twice: seeds {first}..{end}"));
+        let is_twice = |(first, end)| {
+            say(format_args!("note: seeds {first}..{end} are in more than one file, so they were counted twice"))
+        };
         twice.into_iter().for_each(is_twice);
     }
     Ok(whole.exit_code())

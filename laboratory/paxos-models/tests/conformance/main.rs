@@ -209,7 +209,7 @@ fn each_mistake_is_noticed() {
         let told = panic_message(&*panic);
         assert!(told.contains(expected), "{told:?} instead of {expected:?}");
     };
-    check(Fault::LosesMessages, the_same_seed_is_the_same_run, "two runs with this seed diverge at choice");
+    check(Fault::LosesMessages, the_same_seed_is_the_same_run, "two runs with this seed diverge at step");
     check(Fault::LosesMessages, every_step_is_deterministic, "is not deterministic");
     check(Fault::LeavesOutVotes, a_checkpoint_keeps_promises_and_votes, "'s checkpoint restores");
     check(Fault::SkipsVotes, a_checkpoint_keeps_promises_and_votes, "'s checkpoint restores");
