@@ -111,7 +111,7 @@ impl Listener {
                 Err(error) => {
                     // Most likely, no file descriptors are left. Another attempt at once would fail too.
                     if let Some(untold) = self.log_limit.next(Instant::now()) {
-                        let (untold, more) = unlogged(untold);
+                        let more = unlogged(untold);
                         warn!(node = %self.own.identity.node, %error, untold, "cannot accept a connection{more}");
                     }
                     sleep(PAUSE).await;
@@ -160,8 +160,11 @@ impl Listener {
                 } else {
                     self.log_limit.next(now)
                 };
-                match untold.map(unlogged) {
-                    Some((untold, more)) => warn!(%node, %from, %error, untold, "closed an incoming connection{more}"),
+                match untold {
+                    Some(untold) => {
+                        let more = unlogged(untold);
+                        warn!(%node, %from, %error, untold, "closed an incoming connection{more}");
+                    }
                     None => debug!(%node, %from, %error, "closed an incoming connection"),
                 }
             }
@@ -328,12 +331,9 @@ const HANDSHAKE: Duration = Duration::from_secs(5);
 /// The delay after a failed attempt to accept a connection.
 const PAUSE: Duration = Duration::from_millis(20);
 
-/// The `untold` field of a rate-limited warning and the words that explain it. Both are omitted if the count is zero.
-const fn unlogged(count: u64) -> (Option<u64>, &'static str) {
-    if count == 0 {
-        return (None, "");
-    }
-    (Some(count), " (`untold` counts the earlier warnings that were suppressed)")
+/// The words that explain the `untold` field of a rate-limited warning, unless its count is zero.
+const fn unlogged(count: u64) -> &'static str {
+    if count == 0 { "" } else { " (`untold` counts the earlier warnings that were suppressed)" }
 }
 
 #[cfg(test)]

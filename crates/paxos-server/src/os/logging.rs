@@ -2,11 +2,20 @@
 
 use std::{
     env,
+    error::Error,
+    fmt,
     io::{self, IsTerminal},
     process,
 };
 
-use tracing_subscriber::{filter::Targets, layer::SubscriberExt as _, util::SubscriberInitExt as _};
+use tracing::field::{Field, Visit};
+use tracing_subscriber::{
+    field::{RecordFields, VisitOutput as _},
+    filter::Targets,
+    fmt::format::{DefaultVisitor, FormatFields, Writer},
+    layer::SubscriberExt as _,
+    util::SubscriberInitExt as _,
+};
 
 use crate::os::lines::{Log, on_stderr, set_json};
 
@@ -39,10 +48,44 @@ pub fn start(format: LogFormat) -> Result<(), String> {
     let log = tracing_subscriber::fmt::layer().with_writer(|| Log).with_ansi(colours(&io::stderr()));
     let log = log.log_internal_errors(false); // it would print them with `eprintln!`, which can panic
     let _ = match format {
-        LogFormat::Text => tracing_subscriber::registry().with(log).with(wanted).try_init(),
+        LogFormat::Text => tracing_subscriber::registry().with(log.fmt_fields(TextFields)).with(wanted).try_init(),
         LogFormat::Json => tracing_subscriber::registry().with(log.json().flatten_event(true)).with(wanted).try_init(),
     };
     Ok(())
+}
+
+/// Formats the fields of a text log as usual, but leaves out counts of exceptional events that are zero. A JSON log
+/// always has these fields, because programs read it.
+struct TextFields;
+
+impl<'a> FormatFields<'a> for TextFields {
+    fn format_fields<R: RecordFields>(&self, writer: Writer<'a>, fields: R) -> fmt::Result {
+        let mut visitor = SkipZeroCounts(DefaultVisitor::new(writer, true));
+        fields.record(&mut visitor);
+        visitor.0.finish()
+    }
+}
+
+struct SkipZeroCounts<'a>(DefaultVisitor<'a>);
+
+impl Visit for SkipZeroCounts<'_> {
+    fn record_u64(&mut self, field: &Field, value: u64) {
+        if value != 0 || !matches!(field.name(), "untold" | "dropped") {
+            self.0.record_u64(field, value);
+        }
+    }
+
+    fn record_str(&mut self, field: &Field, value: &str) {
+        self.0.record_str(field, value);
+    }
+
+    fn record_error(&mut self, field: &Field, value: &(dyn Error + 'static)) {
+        self.0.record_error(field, value);
+    }
+
+    fn record_debug(&mut self, field: &Field, value: &dyn fmt::Debug) {
+        self.0.record_debug(field, value);
+    }
 }
 
 /// Reports an invalid command line and ends the process, or prints the help that the user has asked for. If the process
@@ -100,6 +143,22 @@ mod tests {
     use tracing::Level;
 
     use super::*;
+
+    #[test]
+    fn a_text_log_leaves_out_only_the_zero_counts_of_exceptional_events() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        let log = tracing_subscriber::fmt().with_ansi(false).fmt_fields(TextFields).with_writer(file.reopen().unwrap());
+        tracing::subscriber::with_default(log.finish(), || {
+            tracing::info!(untold = 0_u64, dropped = 0_u64, records = 0_u64, "first");
+            tracing::info!(untold = 1_u64, dropped = 2_u64, name = "a", "second");
+        });
+
+        let text = std::fs::read_to_string(file.path()).unwrap();
+        assert!(
+            text.contains("first records=0\n") && text.contains("second untold=1 dropped=2 name=\"a\"\n"),
+            "{text}"
+        );
+    }
 
     #[test]
     fn levels_are_set_for_all_and_for_some_targets() {

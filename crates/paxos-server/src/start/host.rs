@@ -140,7 +140,7 @@ fn described(faults: paxos_node::DiskFaults) -> String {
 
 fn log_stop(node: paxos_process::NodeId, dropped: u64) {
     if dropped == 0 {
-        info!(target: "paxos::node", %node, "this node stopped");
+        info!(target: "paxos::node", %node, dropped, "this node stopped");
     } else {
         info!(
             target: "paxos::node", %node, dropped,
