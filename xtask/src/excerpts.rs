@@ -10,6 +10,9 @@
 //! This command replaces everything between them with the passage and a link to its file. The passage is between the
 //! comments `ANCHOR: routing` and `ANCHOR_END: routing`. Without `:routing`, it is the whole file. `cargo xtask tidy`
 //! fails if this command would change a page.
+//!
+//! A script records the effects of each command in indented lines. `PATH without effects` leaves those lines out, for
+//! pages that show the run in a figure instead.
 
 use std::fs;
 use std::path::Path;
@@ -64,12 +67,21 @@ pub(crate) fn without_excerpts(page: &str) -> String {
     page.split(BEGIN).map(|part| part.split_once(END).map_or(part, |(_, rest)| rest)).collect()
 }
 
-/// The Markdown for `PATH` or `PATH:ANCHOR`.
+/// The Markdown for `PATH`, `PATH:ANCHOR` or `PATH without effects`.
 fn excerpt(source: &str, files: &[TextFile]) -> Result<String> {
+    let hides_effects = source.ends_with(WITHOUT_EFFECTS);
+    let source = source.trim_end_matches(WITHOUT_EFFECTS);
     let (path, anchor) = source.split_once(':').map_or((source, None), |(path, anchor)| (path, Some(anchor)));
     let file = find(files, path)
         .with_context(|| format!("cannot find {path}. An excerpt's path is relative to the workspace root"))?;
-    let passage = passage(file, anchor)?;
+
+    let mut passage = passage(file, anchor)?;
+    if hides_effects {
+        ensure!(path.ends_with(".script"), "{path} is not a script, so it has no effects to leave out");
+        let commands: Vec<&str> = passage.lines().filter(|line| !line.starts_with("    ")).collect();
+        passage = commands.join("\n");
+    }
+
     let link = format!("<sub>From [{path}](../../{path})</sub>");
     let language = match path.rsplit('.').next() {
         Some("md") => return Ok(format!("{}\n\n{link}", passage.trim())),
@@ -99,4 +111,5 @@ fn anchor_after<'a>(mark: &str, line: &'a str) -> Option<&'a str> {
 
 const BEGIN: &str = "<!-- excerpt: ";
 const END: &str = "<!-- end of excerpt -->";
+const WITHOUT_EFFECTS: &str = " without effects";
 const MARKS: [&str; 2] = ["ANCHOR:", "ANCHOR_END:"];

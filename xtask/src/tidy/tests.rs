@@ -133,6 +133,19 @@ fn an_excerpt_fails_if_it_is_outdated_or_cannot_be_refreshed() {
 }
 
 #[test]
+fn only_a_script_can_be_shown_without_its_effects() {
+    let script = "# A comment.\nsync n1\n    disk     n1 syncs\ncrash n1\n";
+    let check = |path: &str, shown: &str| {
+        let shown = format!("```text\n{shown}```\n\n<sub>From [{path}](../../{path})</sub>");
+        let page = excerpt(&format!("{path} without effects"), &shown);
+        book_links::excerpts(&[file("docs/src/all.md", &page), file(path, script)])
+    };
+    expect(check("a.script", "# A comment.\nsync n1\ncrash n1\n"), &[]);
+    expect(check("a.script", script), &["no longer matches its source file"]);
+    expect(check("a.txt", script), &["a.txt is not a script"]);
+}
+
+#[test]
 fn an_assertion_that_no_test_runs_fails() {
     let check = |code, table| {
         let manifest = format!("\n[{table}]\nsim = {{ opt-level = 1, debug-assertions = true }}\n");

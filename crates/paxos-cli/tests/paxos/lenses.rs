@@ -114,6 +114,7 @@ fn the_runs_of_the_book_are_drawn() {
         let text = fs::read_to_string(&page).expect("a page");
         let between = |from, to| text.split(from).skip(1).filter_map(move |rest| Some(rest.split_once(to)?.0));
         let included = between("<!-- excerpt: ", " -->")
+            .map(|source| source.trim_end_matches(" without effects"))
             .filter(|path| path.ends_with(".script"))
             .map(|path| book.join("../..").join(path));
         let mutants = between("(figures/runs/", ".svg)").map(|name| mutants.join(name).with_extension("script"));
