@@ -182,6 +182,24 @@ fn the_certificate_of_a_client_does_not_make_a_peer() {
 
 #[needs("openssl")]
 #[test]
+fn a_certificate_without_extended_key_usage_makes_a_peer_but_client_auth_alone_does_not() {
+    let files = Authority::new();
+    let address = "subjectAltName=IP:127.0.0.1";
+    files.issue("restricted", "ca", &format!("{address}\n{CLIENT}"), VALID);
+    files.issue("unrestricted", "ca", address, VALID);
+    let mut cluster = Cluster::store("multi");
+    start(&mut cluster, 1, files.using("node", "--new-cluster"));
+    start(&mut cluster, 2, files.using("restricted", "--new-cluster"));
+    logs(&cluster, 1, "has a client certificate, so it cannot connect as a peer");
+    assert!(!cluster.log(1).contains("a peer has connected"));
+    cluster.kill(2);
+    // The write needs the vote of n3.
+    start(&mut cluster, 3, files.using("unrestricted", "--new-cluster"));
+    works(files.using("client", "")(cluster.kv("put colour blue")));
+}
+
+#[needs("openssl")]
+#[test]
 fn a_refused_peer_is_no_client_unless_the_authority_of_clients_has_signed_it() {
     let files = Authority::new();
     files.issue("clients", "clients", CA, VALID);

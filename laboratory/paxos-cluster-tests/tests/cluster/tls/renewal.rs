@@ -1,16 +1,20 @@
 //! A running node gets new files, and reports when those in use end.
 
-use std::{fs, time::UNIX_EPOCH};
+use std::{
+    fs,
+    time::{Instant, UNIX_EPOCH},
+};
 
-use paxos_node::HttpTls;
+use paxos_kv::{Ask, Reply};
+use paxos_node::{Client, HttpTls, Key};
 use paxos_server::{Tls, TlsOptions};
-use paxos_testbed::{needs, reserve_address};
+use paxos_testbed::{WAIT_LIMIT, needs, reserve_address};
 
 use super::{
     authority::{Authority, CA, CLIENT, NAMED, NODE, VALID},
     has_metric, logs, single, works,
 };
-use crate::support::paxos;
+use crate::support::{ends_with, paxos};
 
 const REFUSED: &str = "paxos_certificate_renewal_refused";
 const EXPIRY: &str = "paxos_certificate_expiry_timestamp_seconds";
@@ -184,6 +188,32 @@ fn a_certificate_is_taken_when_its_validity_begins() {
     );
     replace(&files, "node.pem", &["new.pem"]);
     has_metric(&metrics, &format!("{EXPIRY} {IN_2100}"));
+}
+
+#[needs("openssl")]
+#[test]
+fn an_expired_certificate_fails_new_connections_but_not_open_ones() {
+    let files = Authority::new();
+    let options = TlsOptions::new(files.path("client.pem"), files.path("client.key"), files.path("ca.pem"));
+    let key = Key::from(Tls::read(options).unwrap());
+    // On a slow machine, the certificate can expire before the client connects. The next attempt then gets more time.
+    let mut seconds = 2;
+    let (cluster, mut open) = loop {
+        let end = time_of_openssl(UNIX_EPOCH.elapsed().unwrap().as_secs() + seconds);
+        files.sign_between("node", "ca", NODE, ["20200101000000Z", &end]);
+        let cluster = single(files.using("node", "--new-cluster"));
+        let address = cluster.addresses[0].parse().unwrap();
+        match Client::<Ask, Reply>::connect(address, "paxos", Some(&key), Instant::now() + WAIT_LIMIT) {
+            Ok(open) => break (cluster, open),
+            Err(error) => assert!(seconds < 32, "cannot connect with a certificate that lasts {seconds} s: {error}"),
+        }
+        seconds *= 2;
+    };
+    logs(&cluster, 1, "node.pem expired at");
+    ends_with(&mut files.using("client", "")(cluster.kv("put a b")), 4, &["the node's certificate expired at"]);
+    // Unlike the store's client, this one never reconnects.
+    let reply = open.ask(&Ask::Status, Instant::now() + WAIT_LIMIT);
+    assert!(matches!(reply, Ok(Reply::Status(_))), "{reply:?}");
 }
 
 /// `YYYYMMDDhhmmssZ` for these seconds since 1970, until the year 2100.
