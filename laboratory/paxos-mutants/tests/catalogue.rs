@@ -54,14 +54,12 @@ fn entry(mutant: Mutant, about: &str) -> String {
     let (rule, story) = about.split_once("\n\n").expect("a rule and its explanation");
     let rule = rule.split_once(": ").expect("a name, a colon and a rule").1;
     let (first, rest) = rule.split_at(1);
-    let mut text = format!("\n### {mutant}\n\n**{}{rest}**\n{story}\n\n", first.to_uppercase());
-    text += &format!("To see the run, use `cargo paxos mutants {mutant}`.");
+    let mut text = format!("\n### {mutant}\n\n**{}{rest}**\n{story}\n", first.to_uppercase());
     if let Home::World(_, invariant) = mutant.home() {
         let (_, commands) = mutant.script().split_once("\n\n").expect("a header and commands");
         let choices = commands.lines().filter(|line| !line.starts_with(' ')).count();
-        text += &format!(" It violates `{invariant}` after {choices} choices.");
+        text += &format!("\nThe run violates `{invariant}` after {choices} choices.\n");
     }
-    text += "\n";
     if path(&format!("docs/src/figures/runs/{mutant}.svg")).exists() {
         text += &RUN.replace("NAME", mutant.name());
     }
