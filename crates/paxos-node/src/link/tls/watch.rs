@@ -40,7 +40,7 @@ impl Tls {
         async move { _ = join!(self.watch_files(node, look), self.watch_connections(node, &stats)) }
     }
 
-    /// Open connections outlive their certificates, so an expiry would otherwise be noticed only at the next restart.
+    /// New connections fail as soon as a certificate expires. Open ones keep working, so the node still looks healthy.
     async fn watch_files(&self, node: NodeId, look: impl Fn()) {
         let mut logged = None;
         loop {
