@@ -58,7 +58,6 @@ fn main() {
     println!("After {} messages, all three nodes have learned blue.", cluster.delivered);
 }
 
-// ANCHOR: cluster
 /// Three replicas and the messages in flight, each with its sender and receiver.
 struct Cluster {
     nodes: Vec<Replica<&'static str>>,
@@ -111,4 +110,3 @@ impl Cluster {
         self.step(to, Event::Receive { from, message });
     }
 }
-// ANCHOR_END: cluster

@@ -53,7 +53,6 @@ fn main() {
     println!("All three nodes have learned blue.");
 }
 
-// ANCHOR: node
 /// The three roles and the disk that they share.
 struct Node {
     proposer: Proposer<Colour>,
@@ -96,7 +95,6 @@ impl Node {
         }
     }
 }
-// ANCHOR_END: node
 
 /// The driver: passes an event to node `at` and delivers all the resulting messages. Messages to nodes that aren't
 /// `reachable` are lost.

@@ -28,14 +28,12 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     cluster.ask(1, change("append d")?).settle();
     println!("The first change took {first} messages, and the second took only {}.", cluster.travelled - first);
 
-    // ANCHOR: stale
     println!("\nn2 changes x while n1 is cut off. n1's next proposal is based on its outdated cache, so the other");
     println!("nodes refuse it, and n1 retries with a higher ballot.");
     cluster.isolate(1);
     cluster.ask(2, change("swap redd reddish")?).settle();
     cluster.heal();
     cluster.ask(1, change("append !")?).settle();
-    // ANCHOR_END: stale
 
     println!(
         "\nn3 deletes the value of x. It then has the register itself removed, which requires a reply from every node."

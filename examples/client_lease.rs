@@ -210,7 +210,6 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     println!("Only n1 has voted for bob's Take in s5 and for the End of ann's lease in s6.");
     cluster.isolate(1);
 
-    // ANCHOR: late
     println!("\nn2 is elected and records its ballot in the log. ann then renews her lease with n2 (request 7).");
     cluster.fire(3, election).settle();
     cluster.fire(2, election).settle();
@@ -224,7 +223,6 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     cluster.fire(3, election).settle();
     assert_eq!(holder(&cluster, 3).as_deref(), Some("ann"));
     println!("\nThe old End is now chosen, but it has no effect because it carries n1's ballot. ann keeps the lock.");
-    // ANCHOR_END: late
     Ok(())
 }
 

@@ -60,7 +60,6 @@ pub fn main() {
     println!("    all invariants hold in all {} states", report.progress.states);
 }
 
-// ANCHOR: careful
 /// Runs the `paxos-basic` replica from a script. In the output, the indented lines show each command's effects.
 fn careful_replica_forgets_nothing_it_said() {
     let script = "\
@@ -88,9 +87,7 @@ sync n3
     let from_n3 = replayed.world.network().iter().filter(|packet| packet.from == NodeId(3));
     assert!(!from_n3.map(|packet| &packet.message).any(promised_low), "a promise is sent only once it is on disk");
 }
-// ANCHOR_END: careful
 
-// ANCHOR: hasty
 /// A replica that doesn't wait for its disk. This is the only bug in the example.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct Hasty(Replica<char>);
@@ -106,7 +103,6 @@ impl Process for Hasty {
         self.0.step(event, out);
         out.sends.append(&mut out.sends_after_sync);
     }
-    // ANCHOR_END: hasty
 
     fn replay(&mut self, record: Record<char>) {
         self.0.replay(record);
@@ -126,7 +122,6 @@ impl Wrapper for Hasty {
     }
 }
 
-// ANCHOR: shortest
 /// The bounds of the search: n1 proposes a, n2 proposes b, and n3 may crash at any moment.
 fn bounds() -> Bounds<Request<char>> {
     let requests = vec![(NodeId(1), Request::Propose('a')), (NodeId(2), Request::Propose('b'))];
@@ -141,7 +136,6 @@ fn shortest(invariant: Invariant) -> Vec<ChoiceOf<Hasty>> {
         verdict => panic!("{invariant} should fail: {verdict:?}"),
     }
 }
-// ANCHOR_END: shortest
 
 /// Converts a run of `Hasty` into a script, which you can also try on the correct replica.
 fn script(expect: Invariant, path: &[ChoiceOf<Hasty>]) -> Script {

@@ -60,7 +60,6 @@ fn main() {
     println!("The random delays are needed only for progress. Safety doesn't depend on them.");
 }
 
-// ANCHOR: waits
 /// How long a proposer waits before starting another ballot: `RETRY_TICKS` ticks plus a random delay of up to `spread`
 /// ticks.
 struct Waits {
@@ -73,7 +72,6 @@ impl Waits {
         RETRY_TICKS + self.rng.random_range(0..=self.spread)
     }
 }
-// ANCHOR_END: waits
 
 /// Runs two proposers until a value is chosen or they have started `most` ballots.
 fn run(seed: u64, spread: u32, most: usize, tell: bool) -> Clock {
@@ -104,7 +102,6 @@ impl Clock {
         !self.world.history().learned().is_empty()
     }
 
-    // ANCHOR: tick
     /// Runs one tick. All messages that are due arrive first, and then each proposer that has waited long enough starts
     /// a ballot.
     fn tick(&mut self, tell: bool) {
@@ -126,7 +123,6 @@ impl Clock {
         }
         self.now += 1;
     }
-    // ANCHOR_END: tick
 
     /// Executes `choice` and schedules the arrival of each message that it sends.
     fn apply(&mut self, choice: &ChoiceOf<Replica<char>>, tell: bool) {

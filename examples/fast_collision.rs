@@ -38,21 +38,15 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     let (alone, both) = ([(2, "red")], [(2, "red"), (3, "blue")]);
 
     println!("Fast Paxos with one proposer: n2 proposes red.");
-    // ANCHOR: alone
     assert_eq!((fast(&alone, None), basic(&alone, None)), (Some(2), Some(4)));
-    // ANCHOR_END: alone
     println!("n2 learns the result after 2 message delays. Basic Paxos takes 4.");
 
     println!("\nA collision: n2 proposes red and n3 proposes blue at the same time.");
-    // ANCHOR: both
     assert_eq!((fast(&both, None), basic(&both, None)), (Some(4), Some(5)));
-    // ANCHOR_END: both
     println!("n2 learns the result after 4 message delays. Basic Paxos takes 5.");
 
     println!("\nA failed node: n2 proposes red while n3 is down.");
-    // ANCHOR: down
     assert_eq!((fast(&alone, Some(3)), basic(&alone, Some(3))), (None, Some(4)));
-    // ANCHOR_END: down
     println!("Two votes aren't a fast quorum, so n2 has to wait for its timer and then ask for promises.");
     println!("Basic Paxos is unaffected and still takes 4 message delays.");
     Ok(())

@@ -36,7 +36,6 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     let majority_tale = who_may_be_away(majority);
     println!("\nFlexible quorums: {flexible_tale}\nMajority quorums: {majority_tale}");
 
-    // ANCHOR: messages
     println!("\nMessages sent for {COMMANDS} commands (a thrifty leader asks only one quorum to vote):");
     for (choose, quorums) in [(3, majority), (2, flexible)] {
         for (thrifty, asked) in [(false, "leader asks all nodes:"), (true, "thrifty leader:")] {
@@ -46,7 +45,6 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
             );
         }
     }
-    // ANCHOR_END: messages
     Ok(())
 }
 
@@ -57,7 +55,6 @@ fn who_may_be_away(quorums: Quorums) -> String {
     cluster.quiet.extend(["Prepare", "Promise"]);
     cluster.ask(1, Request::Campaign).settle();
 
-    // ANCHOR: away
     println!("n3, n4 and n5 become unreachable, and n1 proposes blue.");
     (3..=5).for_each(|node| cluster.isolate(node));
     cluster.ask(1, Request::Propose("blue")).settle();
@@ -72,7 +69,6 @@ fn who_may_be_away(quorums: Quorums) -> String {
     (1..=2).for_each(|node| cluster.crash(node));
     cluster.ask(3, Request::Campaign).settle();
     let elected = cluster.node(3).serves();
-    // ANCHOR_END: away
 
     if !elected {
         println!("Three nodes aren't enough for an election. n2 restarts, and n3 tries again.");

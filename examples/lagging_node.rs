@@ -35,15 +35,12 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     let learned = |cluster: &Cluster<Replica<_>>, node| cluster.node(node).learner().learned();
     assert_eq!((learned(&cluster, 1), learned(&cluster, 3)), (Slot(3), Slot(0)));
 
-    // ANCHOR: fetch
     println!("\nn3 reconnects. The next heartbeat tells it that three slots are chosen, so it fetches them.");
     cluster.heal();
     cluster.quiet.retain(|word| *word != "Heartbeat");
     cluster.fire(1, Timer::Heartbeat).settle();
     assert_eq!(learned(&cluster, 3), Slot(3));
-    // ANCHOR_END: fetch
 
-    // ANCHOR: compact
     println!("\nn3 is cut off again while three more commands are chosen. n1 and n2 then take snapshots.");
     cluster.isolate(3);
     for command in ["cyan", "pink", "gold"] {
@@ -56,7 +53,6 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
         let first = cluster.node(node).learner().first();
         println!("    n{node} has discarded the slots below {first}");
     }
-    // ANCHOR_END: compact
 
     println!("\nn3 reconnects and asks for slots that the others have discarded, so it receives a snapshot instead.");
     cluster.heal();

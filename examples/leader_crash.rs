@@ -31,7 +31,6 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     cluster.fire(1, Timer::Election).settle();
     cluster.ask(1, Request::Propose("red")).settle();
 
-    // ANCHOR: hole
     println!("\nn1 proposes green and blue at once. Both messages for green are lost, and blue reaches only n2.");
     cluster.ask(1, Request::Propose("green"));
     cluster.ask(1, Request::Propose("blue"));
@@ -41,9 +40,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     cluster.lose(1, 3, "Accept b1.1 s2");
     println!("n1 and n2 have voted for blue, so it is chosen in s2, which leaves a hole in s1. Then n1 crashes.");
     cluster.crash(1);
-    // ANCHOR_END: hole
 
-    // ANCHOR: recover
     println!("\nWithout heartbeats from n1, n2's election timer expires, followed by n3's.");
     println!("n3 hasn't seen either command. It asks n2 for a promise and is elected.");
     cluster.fire(2, Timer::Election).settle();
@@ -55,9 +52,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     while cluster.node(3).leads().is_none() {
         cluster.deliver(2, 3, "Promise");
     }
-    // ANCHOR_END: recover
 
-    // ANCHOR: serve
     println!("\nn3 can't serve clients yet, because commands that may already be chosen must come first.");
     assert!(!cluster.node(3).serves());
     cluster.ask(3, Request::Propose("pink"));
@@ -66,7 +61,6 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     assert!(cluster.node(3).serves());
     println!("\nNow n3 can serve clients, and the client retries pink.");
     cluster.ask(3, Request::Propose("pink")).settle();
-    // ANCHOR_END: serve
 
     println!("\nn1 restarts and still has its vote for green in s1. It replaces that with a vote for the no-op in");
     println!("n3's higher ballot, and learns from n3 that the no-op is chosen.");

@@ -74,7 +74,6 @@ fn main() {
     println!("All nodes have the same log: red, no-op, blue, green.");
 }
 
-// ANCHOR: node
 /// The three Multi-Paxos roles.
 pub(crate) struct Node {
     proposer: Proposer<Colour>,
@@ -203,7 +202,6 @@ impl Node {
         }
     }
 }
-// ANCHOR_END: node
 
 /// The driver: passes an event to node `at` and delivers all the resulting messages. Messages to nodes that aren't
 /// `reachable` are lost.

@@ -72,7 +72,6 @@ fn main() {
     println!("    disk     {}", list(&again.checkpoint()));
 }
 
-// ANCHOR: ask
 /// Sends a message to the acceptor, writes its records to `log`, and returns its reply.
 fn ask(
     acceptor: &mut Acceptor<&'static str>,
@@ -94,7 +93,6 @@ fn ask(
     show_state(acceptor);
     answer.message
 }
-// ANCHOR_END: ask
 
 fn show_state(acceptor: &Acceptor<&'static str>) {
     let promised = acceptor.promised().map_or_else(|| "nothing".to_owned(), |ballot| ballot.to_string());

@@ -32,13 +32,11 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     println!("\nRaft");
     let mut raft = Cluster::new(paxos_raft::Replica::shipped)?;
     until_n3_asks(&mut raft);
-    // ANCHOR: raft
     assert_eq!(raft.node(3).leads(), None, "its log is too short");
     println!("n2 doesn't vote for n3, whose log is missing b. n2 then starts an election of its own.");
     raft.ask(2, Request::Campaign).settle();
     let (leader, other) = (raft.node(2), raft.node(3));
     assert!(leader.serves() && other.log().last() == leader.log().last(), "n3 has the same log as the leader");
-    // ANCHOR_END: raft
     println!("n2 is the leader and has replicated b to n3.");
     Ok(())
 }

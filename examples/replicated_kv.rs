@@ -28,25 +28,21 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     cluster.fire(1, Timer::Election).settle();
     cluster.ask(1, Request::client(1, Ask::Execute(Command::Open { nonce: 7 }))).settle();
 
-    // ANCHOR: crash
     println!("\nThe client appends x to the key `colors`. n2 and n3 vote for it, but n1 crashes before responding.");
     cluster.ask(1, Request::client(2, Ask::Execute(append(0))));
     cluster.deliver(1, 2, "Accept");
     cluster.deliver(1, 3, "Accept");
     cluster.crash(1);
-    // ANCHOR_END: crash
 
     println!("\nn2 is elected and finds the votes for the command. It may already be chosen, so n2 proposes it again.");
     cluster.fire(3, Timer::Election).settle();
     cluster.fire(2, Timer::Election).settle();
 
-    // ANCHOR: again
     println!("\nThe client retries the command at n2, with the same session and sequence number.");
     cluster.ask(2, Request::client(3, Ask::Execute(append(0)))).settle();
     println!("\nThen the client reads the value.");
     let get = Query::Get { key: b"colors"[..].into() };
     cluster.ask(2, Request::client(4, Ask::Read(get.clone()))).settle();
-    // ANCHOR_END: again
 
     println!("\nn1 restarts and catches up. All nodes then have the same state, as their digests show:");
     cluster.restart(1);

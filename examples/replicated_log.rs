@@ -26,15 +26,12 @@ const COMMANDS: [&str; 5] = ["red", "green", "blue", "cyan", "pink"];
 fn main() -> Result<(), Box<dyn std::error::Error>> {
     let mut cluster = Cluster::new(Replica::shipped)?;
 
-    // ANCHOR: elect
     println!("n1's election timer expires. It first checks that the others have no leader either (pre-vote),");
     println!("and then asks them for promises that cover all slots.");
     cluster.quiet.clear();
     cluster.fire(1, Timer::Election).settle();
     println!("n1 is now the leader. This one election covers every slot.\n");
-    // ANCHOR_END: elect
 
-    // ANCHOR: commands
     for (slot, command) in COMMANDS.iter().enumerate() {
         let before = cluster.travelled;
         println!("n1 receives the command {command}.");
@@ -42,7 +39,6 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
         assert_eq!(cluster.travelled - before, 4, "2(N-1): an Accept and a vote for each other node");
         assert_eq!(cluster.node(1).learner().learned(), Slot(slot as u64 + 1));
     }
-    // ANCHOR_END: commands
 
     println!("\nn1 knows that all five commands are chosen. The others learn about the fifth from the next heartbeat.");
     assert_eq!(cluster.node(2).learner().learned(), Slot(4));
@@ -65,7 +61,6 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     Ok(())
 }
 
-// ANCHOR: same
 /// Checks that all nodes have the same commands in the same slots.
 fn same_everywhere(cluster: &Cluster<Replica<&'static str>>) {
     for node in [1, 2, 3] {
@@ -75,4 +70,3 @@ fn same_everywhere(cluster: &Cluster<Replica<&'static str>>) {
         }
     }
 }
-// ANCHOR_END: same

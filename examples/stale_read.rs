@@ -35,7 +35,6 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     cluster.fire(2, Timer::Election).settle();
     cluster.ask(2, Request::client(3, Ask::Execute(put(1, "blue")))).settle();
 
-    // ANCHOR: read
     println!("\nA client sends a read (request 4) to n1, which still believes that it is the leader. n1 asks the");
     println!("others to confirm this, but gets no reply, so the read waits.");
     assert!(cluster.node(1).status().leads);
@@ -52,7 +51,6 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     cluster.fire(1, Timer::Election).settle();
     assert!(!cluster.node(1).status().leads);
     assert_eq!(cluster.node(1).status().reads, 0, "the read was rejected");
-    // ANCHOR_END: read
 
     println!("\nThe first client retries at n2 (request 6), which responds once n3 has confirmed its leadership.");
     cluster.ask(2, Request::client(6, Ask::Read(color()))).settle();

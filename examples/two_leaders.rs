@@ -29,7 +29,6 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     cluster.fire(3, Timer::Election).settle();
     cluster.fire(2, Timer::Election).settle();
 
-    // ANCHOR: two
     let leads = |node| cluster.node(node).leads();
     let (old, new) = (leads(1).expect("n1 leads"), leads(2).expect("n2 leads"));
     println!("\nNow two nodes believe that they are the leader: n1 in ballot {old} and n2 in ballot {new}.");
@@ -38,7 +37,6 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     cluster.ask(2, Request::Propose("blue")).settle();
     let learned = |node| cluster.node(node).learner().learned();
     assert_eq!((learned(1), learned(2)), (Slot(0), Slot(1)), "only one of them has a quorum");
-    // ANCHOR_END: two
 
     println!("\nThe partition heals, and both leaders send heartbeats. n1 learns of the higher ballot and steps down.");
     cluster.heal();

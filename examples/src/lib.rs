@@ -16,7 +16,6 @@ use paxos_sim::{Choice, ChoiceOf, Disk, Happening, Invariant, Loopback, Packet, 
 
 pub use self::{network::Network, store::show_store_output};
 
-// ANCHOR: cluster
 /// A simulated cluster, made up of nodes and the network between them. The example decides what happens next, and the
 /// cluster prints the effects.
 ///
@@ -37,7 +36,6 @@ pub struct Cluster<P: Observed> {
     /// How an output is printed. The default is its `Display` text.
     pub show_output: fn(&P::Output) -> String,
 }
-// ANCHOR_END: cluster
 
 /// The failure detector's messages. Most examples hide them to focus on other messages.
 pub const BACKGROUND: [&str; 4] = ["Probe", "Willing", "Heartbeat", "Alive"];

@@ -48,7 +48,6 @@ pub use self::pages::PAGE;
 /// - **Detecting a stale copy of a disk**: [`own_past`](Self::own_past), [`past_of`](Self::past_of).
 /// - **Inspection**: [`promised`](Self::promised), [`accepted`](Self::accepted), [`memory`](Self::memory),
 ///   [`memory_of`](Self::memory_of).
-// ANCHOR: acceptor
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize))]
 pub struct Acceptor<V> {
@@ -65,7 +64,6 @@ pub struct Acceptor<V> {
     /// reply could break a promise that it no longer remembers.
     mute: bool,
 }
-// ANCHOR_END: acceptor
 
 impl<V: Value> Acceptor<V> {
     /// Creates an acceptor that hasn't promised or voted. After a restart, replay its records before using it.
@@ -134,7 +132,6 @@ impl<V: Value> Acceptor<V> {
         self.check_invariants();
     }
 
-    // ANCHOR: recall
     /// Completes the recovery of an acceptor that has lost its data. `promised` must be at least as high as every
     /// ballot in which a lost promise may count towards a quorum. Every slot in which a lost vote may count towards a
     /// quorum must be below `from`, and this node must know the chosen values of all slots below `from`.
@@ -144,9 +141,7 @@ impl<V: Value> Acceptor<V> {
             self.replay(Record::Recalled(promised, from));
         }
     }
-    // ANCHOR_END: recall
 
-    // ANCHOR: prepare
     /// Phase 1b, for every slot from `first` onwards. In *Paxos Made Simple*, §3, a new leader "executes phase 1 for
     /// infinitely many instances", and an acceptor replies with "a single reasonably short message".
     fn prepare(&mut self, from: NodeId, ballot: Ballot, first: Slot, out: &mut Effects<V>) {
@@ -165,9 +160,7 @@ impl<V: Value> Acceptor<V> {
         // A resent promise must also wait for the disk, because the original's record may not be synced yet.
         pages::send(&self.votes, self.from, (NodeSet::only(from), ballot, first), out);
     }
-    // ANCHOR_END: prepare
 
-    // ANCHOR: accept
     /// Phase 2b for one slot. Returns true if the acceptor votes for this value or resends its vote for it.
     pub fn accept(&mut self, from: NodeId, slot: Slot, ballot: Ballot, value: &Entry<V>, out: &mut Effects<V>) -> bool {
         if self.mute || slot < self.from || slot == Slot::END {
@@ -193,7 +186,6 @@ impl<V: Value> Acceptor<V> {
         out.send_after_sync(NodeSet::only(from), Message::Accepted { ballot, slot });
         true
     }
-    // ANCHOR_END: accept
 
     /// Restores the fact that this acceptor voted in `ballot`.
     fn has_voted(&mut self, ballot: Ballot) {

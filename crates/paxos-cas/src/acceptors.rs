@@ -60,7 +60,6 @@ impl<K: Value, R: Value> Acceptors<K, R> {
         self.of.get(key).map_or(self.forgotten, Acceptor::promised)
     }
 
-    // ANCHOR: ask
     /// Passes a `Prepare` or an `Accept` to the acceptor of a register, and translates its answer into messages with a
     /// key. With its vote, the acceptor also promises the ballot `next`.
     pub(crate) fn receive<T, O>(
@@ -107,7 +106,6 @@ impl<K: Value, R: Value> Acceptors<K, R> {
             self.of.insert(key, acceptor);
         }
     }
-    // ANCHOR_END: ask
 
     /// Translates an answer of Basic Paxos. A vote does not contain the value, because the proposer knows it.
     fn translate(&self, key: &K, answer: single::Message<R>) -> Option<Message<K, R>> {

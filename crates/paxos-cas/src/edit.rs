@@ -5,7 +5,6 @@ use core::{fmt, str::FromStr};
 
 use crate::Change;
 
-// ANCHOR: edit
 /// A change of a register that contains a text.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
@@ -36,7 +35,6 @@ impl Change for Edit {
         }
     }
 }
-// ANCHOR_END: edit
 
 /// Shown as `get`, `put red`, `swap red blue`, `append x`, `delete`. A text that is not one word is in quotes.
 impl fmt::Display for Edit {

@@ -18,7 +18,6 @@ use paxos_process::NodeSet;
 
 use crate::Change;
 
-// ANCHOR: message
 /// A message between the nodes about the register `key`. `R` is the content of a register.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
@@ -98,7 +97,6 @@ pub enum Message<K, R> {
         members: NodeSet,
     },
 }
-// ANCHOR_END: message
 
 impl<K, R> Message<K, R> {
     /// The phase of this message.

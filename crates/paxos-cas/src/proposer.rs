@@ -27,7 +27,6 @@ pub(crate) struct Proposer<K, C: Change, H> {
     rewriting: Option<K>,
 }
 
-// ANCHOR: cached
 /// The register after the last change of this node, and the acceptors that have promised the next ballot with their
 /// votes. So phase 1 of the next change is already done.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -37,7 +36,6 @@ struct Cached<R> {
     voted_by: NodeSet,
     offer: Offer<R>,
 }
-// ANCHOR_END: cached
 
 impl<K: Value, C: Change, H: Lineage<C>> Proposer<K, C, H> {
     pub(crate) const fn new(id: NodeId, quorums: Quorums) -> Self {
@@ -66,7 +64,6 @@ impl<K: Value, C: Change, H: Lineage<C>> Proposer<K, C, H> {
         }
     }
 
-    // ANCHOR: begin
     /// Starts the first job of a register. It starts with phase 2 if the acceptors have promised the next ballot with
     /// their last votes, and if the acceptor of this node has promised no higher ballot since then.
     fn begin(&mut self, key: &K, acceptors: &AcceptorsOf<K, C, H>, out: &mut Effects<K, C, H>) {
@@ -88,7 +85,6 @@ impl<K: Value, C: Change, H: Lineage<C>> Proposer<K, C, H> {
             self.finish(key, acceptors, out);
         }
     }
-    // ANCHOR_END: begin
 
     /// The first job of a register is finished. If the acceptors were also asked for a promise of the next ballot, the
     /// result is kept for the next job. The next job starts at once if there is one.
@@ -220,7 +216,6 @@ impl<K: Value, C: Change, H: Lineage<C>> Proposer<K, C, H> {
         self.rewriting.is_some()
     }
 
-    // ANCHOR: members
     /// The acceptors have changed, and this is on disk. The proposer asks the new acceptors for promises, and writes
     /// each of its registers again without a change. Then a quorum of the new acceptors has all registers, and every
     /// proposal that depends on the old acceptors is too late (§2.3). A node that is no longer an acceptor gives up all
@@ -247,7 +242,6 @@ impl<K: Value, C: Change, H: Lineage<C>> Proposer<K, C, H> {
             None => out.emit(Output::Members(self.quorums.members())),
         }
     }
-    // ANCHOR_END: members
 }
 
 /// Reports that a job is not done. A node that is not an acceptor cannot propose, because it needs its own promise.

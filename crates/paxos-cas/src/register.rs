@@ -18,7 +18,6 @@ pub trait Change: Value {
 }
 // ANCHOR_END: change
 
-// ANCHOR: register
 /// The content of a register: its value, and the information that prevents a change from being made twice.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
@@ -34,7 +33,6 @@ pub struct Register<S, H = ()> {
     /// All changes that led to the value, for checkers: see [`Lineage`].
     pub lineage: H,
 }
-// ANCHOR_END: register
 
 impl<S: Value, H: Value + Default> Register<S, H> {
     /// Creates an empty register. `since` is the ballot up to which it may have been removed before.

@@ -57,7 +57,6 @@ impl<K: Value, C: Change, H: Lineage<C>> Process for Replica<K, C, H> {
     type Request = Request<K, C>;
     type Output = Output<K, C, C::State, RegisterOf<C, H>>;
 
-    // ANCHOR: routing
     fn step(&mut self, event: Event<K, C, H>, out: &mut Effects<K, C, H>) {
         let Self { id, proposer, acceptors, recorded } = self;
         match event {
@@ -115,7 +114,6 @@ impl<K: Value, C: Change, H: Lineage<C>> Process for Replica<K, C, H> {
             },
         }
     }
-    // ANCHOR_END: routing
 
     fn replay(&mut self, record: Self::Record) {
         if let Record::Members(members) = record {

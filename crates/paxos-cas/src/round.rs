@@ -106,7 +106,6 @@ impl<C: Change, H: Lineage<C>> Round<C, H> {
         }
     }
 
-    // ANCHOR: open
     /// Phase 1a, in a ballot that is higher than all known ones.
     ///
     /// The message leaves at once, although there is no record of the ballot yet. The proposer uses the ballot only
@@ -121,9 +120,7 @@ impl<C: Change, H: Lineage<C>> Round<C, H> {
         self.stage = Stage::Electing { promised_by: NodeSet::EMPTY, highest: None, forgotten: None };
         out.send(here.quorums.members(), Message::Prepare { key: here.key.clone(), ballot });
     }
-    // ANCHOR_END: open
 
-    // ANCHOR: promise
     /// Collects the answers to phase 1. Returns whether the job is finished.
     pub(crate) fn promise<K: Value>(
         &mut self,
@@ -147,9 +144,7 @@ impl<C: Change, H: Lineage<C>> Round<C, H> {
         let found = highest.take().map_or_else(|| RegisterOf::<C, H>::empty(forgotten), |vote| vote.value);
         self.propose(here, elected_by, found, out)
     }
-    // ANCHOR_END: promise
 
-    // ANCHOR: propose
     /// Phase 2a: proposes the value that was found, with the change applied. Returns whether the job is finished,
     /// because nothing has to be proposed.
     pub(crate) fn propose<K: Value>(
@@ -197,7 +192,6 @@ impl<C: Change, H: Lineage<C>> Round<C, H> {
         out.send(here.quorums.members(), message);
         false
     }
-    // ANCHOR_END: propose
 
     /// Counts a vote. Returns whether the job is finished, because the proposal is chosen.
     pub(crate) fn accepted<K: Value>(&mut self, here: &Here<'_, K>, from: NodeId, out: &mut Effects<K, C, H>) -> bool {
@@ -223,7 +217,6 @@ impl<C: Change, H: Lineage<C>> Round<C, H> {
         }
     }
 
-    // ANCHOR: refused
     /// An acceptor has promised a higher ballot. This ballot continues while a quorum of the others can still answer.
     /// If this is no longer possible, a new ballot starts at once, but only one until the timer fires. Otherwise two
     /// proposers could refuse each other again and again. Returns false, because a refusal never finishes the job.
@@ -253,7 +246,6 @@ impl<C: Change, H: Lineage<C>> Round<C, H> {
         self.open(here, out);
         false
     }
-    // ANCHOR_END: refused
 
     /// The timer has fired. Returns whether a new ballot must start. A round that began after the timer was set may
     /// still succeed. After each timeout, the next ballot also gets more time: see `retry`.

@@ -123,7 +123,6 @@ impl History {
         self.counts.get(&lease).copied().unwrap_or_default()
     }
 
-    // ANCHOR: free
     /// Removes about `count` of the changes before `revision`, and the versions that are not needed from then on. The
     /// changes *at* this revision stay, also deletions: a watch may begin there.
     pub(crate) fn free(&mut self, revision: i64, count: usize) {
@@ -139,7 +138,6 @@ impl History {
             self.last = (0, 0); // as after a snapshot
         }
     }
-    // ANCHOR_END: free
 
     /// Removes the versions of `key` that are older than `revision`. None of them is the current one.
     fn remove_before(&mut self, key: &Bytes, revision: i64) {

@@ -9,7 +9,6 @@ use paxos_process::{NodeId, Value};
 
 pub use keys::{Cell, Highest, Keys, Numbers};
 
-// ANCHOR: command
 /// A command of the application. All functions must give the same result on every node.
 pub trait Command: Value {
     /// The name of a part of the state.
@@ -60,7 +59,6 @@ impl<K: PartialEq> Access<K> {
         let is_shared = self.key().zip(other.key()).is_none_or(|(one, other)| one == other);
         is_shared && (self.writes() || other.writes())
     }
-    // ANCHOR_END: command
 
     /// The key, or `None` for all keys.
     #[must_use]

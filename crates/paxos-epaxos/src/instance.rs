@@ -11,7 +11,6 @@ use paxos_process::{NodeId, Process as _};
 
 use crate::{Access, Command, Content, Deps, Record};
 
-// ANCHOR: instance
 /// A command that this node has not executed yet.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct Instance<C> {
@@ -23,7 +22,6 @@ pub(crate) struct Instance<C> {
     pub(crate) acceptor: Acceptor<Content<C>>,
     pub(crate) committed: Option<Content<C>>,
 }
-// ANCHOR_END: instance
 
 impl<C: Command> Instance<C> {
     const NEW: Self = Self { first: None, answered: None, acceptor: Acceptor::new(), committed: None };

@@ -29,7 +29,6 @@ pub type Effects<C> = paxos_process::Effects<Message<C>, Record<C>, Timer, Outpu
 )]
 #[expect(missing_docs, reason = "the text of each variant explains its fields")]
 pub enum Message<C: Command> {
-    // ANCHOR: message
     /// The owner proposes a command, with the conflicts that it knows. These are its *first* dependencies.
     PreAccept { id: CommandId, command: C, deps: Deps },
     /// The first dependencies, and the conflicts that the sender knows.
@@ -51,7 +50,6 @@ pub enum Message<C: Command> {
     ValidateOk { id: CommandId, ballot: Ballot, is_refuted: bool, doubts: Vec<CommandId> },
     /// A recovery waits for other commands. It has found this many nodes that added nothing to the first dependencies.
     Waiting { id: CommandId, matching: u8 },
-    // ANCHOR_END: message
     /// The sender has promised a higher ballot.
     Refused { id: CommandId, promised: Ballot },
     /// The sender runs. It has heard of the commands in `known`, and all those in `committed` are committed there.

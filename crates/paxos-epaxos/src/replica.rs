@@ -127,7 +127,6 @@ impl<C: Command> Replica<C> {
         self.quorums.members().without(self.id)
     }
 
-    // ANCHOR: routing
     fn receive(&mut self, from: NodeId, message: Message<C>, out: &mut Effects<C>) {
         match message {
             // A committed command is final, so its promises and votes no longer matter.
@@ -163,7 +162,6 @@ impl<C: Command> Replica<C> {
             Message::Page(page) => self.receive_page(from, *page, out),
         }
     }
-    // ANCHOR_END: routing
 
     /// Learns the chosen content (lines 37–42). It counts in any ballot, because messages can be lost here.
     pub(crate) fn commit(&mut self, id: CommandId, content: Content<C>, out: &mut Effects<C>) {

@@ -103,7 +103,6 @@ pub(crate) async fn observe(node: &Node, request: Candidate, responses: &Respons
     }
 }
 
-// ANCHOR: wait
 /// Waits until there is no older key. Each client watches only the key before its own, so a deletion wakes one client.
 ///
 /// This call has `written` its key at this revision. Returns `None` if the key is gone after another call with the same
@@ -133,7 +132,6 @@ async fn wait(node: &Node, place: &Place, written: i64) -> Result<Option<Header>
         is_shared |= responses.iter().flat_map(|response| &response.events).any(|it| it.kind == event::PUT);
     }
 }
-// ANCHOR_END: wait
 
 /// The next responses, unless the node is not ready, or had no room for a watch.
 async fn next(watches: &Watches) -> Result<Vec<WatchResponse>, Status> {

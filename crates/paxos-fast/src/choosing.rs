@@ -6,7 +6,6 @@ use paxos_messages::{Ballot, Vote};
 use paxos_process::{NodeId, NodeSet, Value};
 use paxos_quorums::Quorums;
 
-// ANCHOR: reports
 /// The answers that a proposer collects before it proposes a value: which acceptors have answered, and their votes in
 /// the highest reported ballot.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -20,7 +19,6 @@ pub struct Reports<V> {
     /// values.
     voters: BTreeMap<V, NodeSet>,
 }
-// ANCHOR_END: reports
 
 impl<V: Value> Reports<V> {
     /// Creates an empty collection of answers.

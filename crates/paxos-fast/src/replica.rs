@@ -62,7 +62,6 @@ impl<V: Value> Replica<V> {
         &self.learner
     }
 
-    // ANCHOR: vote
     /// In the fast ballot, this acceptor votes for the first value that arrives (§3.1). An acceptor of Basic Paxos does
     /// the same in every ballot, and sends its vote to the node that has proposed the value, because that node waits
     /// for the decision. Here the coordinator gets the vote too, because it must see the votes for all values (§3.2).
@@ -76,7 +75,6 @@ impl<V: Value> Replica<V> {
             vote.to.insert(self.proposer.coordinator());
         }
     }
-    // ANCHOR_END: vote
 
     /// Passes a vote to the learner. When a value has enough votes, the proposer stops. Until then, the proposer gets
     /// each vote too, because the coordinator must see whether the votes are for different values.
@@ -101,7 +99,6 @@ impl<V: Value> Process for Replica<V> {
     type Request = Request<V>;
     type Output = Output<V>;
 
-    // ANCHOR: routing
     fn step(&mut self, event: Event<V>, out: &mut Effects<V>) {
         match &event {
             Event::Start => {}
@@ -120,7 +117,6 @@ impl<V: Value> Process for Replica<V> {
             },
         }
     }
-    // ANCHOR_END: routing
 
     fn replay(&mut self, record: Record<V>) {
         match record {

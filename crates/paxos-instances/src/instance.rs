@@ -7,7 +7,6 @@ use paxos_messages::{
 use paxos_process::{NodeId, NodeSet, Process, TimerOp, Value};
 use paxos_quorums::Quorums;
 
-// ANCHOR: decision
 /// A protocol that decides one value, and can be used for one slot of a log.
 pub trait Decision<V: Value>:
     Observed<
@@ -63,7 +62,6 @@ impl<V: Value> Decision<V> for paxos_fast::Replica<V> {
         }
     }
 }
-// ANCHOR_END: decision
 
 /// The protocol that decides one slot, and its timer.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]

@@ -87,7 +87,6 @@ impl<V: Value, D: Decision<Entry<V>>> Replica<D, V> {
         }
     }
 
-    // ANCHOR: remind
     /// Another node has sent a message for a slot that is already learned here. If it asks for a promise or a vote, it
     /// gets the chosen value. If this node no longer stores this value, it sends `Learned` instead. The other node can
     /// then fetch a snapshot.
@@ -100,9 +99,7 @@ impl<V: Value, D: Decision<Entry<V>>> Replica<D, V> {
             out.send(NodeSet::only(from), answer);
         }
     }
-    // ANCHOR_END: remind
 
-    // ANCHOR: catch_up
     /// Another node has learned all slots below `upto`. If an earlier report already included slots that this node
     /// still has not learned, it has missed their messages. Then it fetches the values. Otherwise the messages may
     /// still arrive. It asks only one node, unless that node has probably stopped: two would send the same values.
@@ -116,7 +113,6 @@ impl<V: Value, D: Decision<Entry<V>>> Replica<D, V> {
             self.learn(out, |learner, out| learner.fetch_again(NodeSet::only(from), out));
         }
     }
-    // ANCHOR_END: catch_up
 
     pub(crate) fn replay_instance(&mut self, slot: Slot, record: single::Record<Entry<V>>) {
         assert!(self.learned() <= slot, "the log contains a record for {slot} after its value was learned");

@@ -9,7 +9,6 @@ use paxos_messages::{
 };
 use paxos_process::{BulkId, NodeId};
 
-// ANCHOR: message
 /// A message between the nodes of this log.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
@@ -50,7 +49,6 @@ pub enum Message<V> {
     /// A part of a snapshot. The whole snapshot replaces all slots below its `upto`.
     Snapshot(SnapshotPart),
 }
-// ANCHOR_END: message
 
 impl<V> Message<V> {
     /// The phase of this message. Messages that do not belong to one decision are part of learning.
@@ -91,7 +89,6 @@ impl<V> Heartbeat for Message<V> {
     }
 }
 
-// ANCHOR: record
 /// Records that must survive a crash.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
@@ -109,7 +106,6 @@ pub enum Record<V> {
     /// The number of the current start. It is recorded when this node sends its first `Ask` after the start.
     Life(u64),
 }
-// ANCHOR_END: record
 
 /// An event for a replica.
 pub type Event<V> = paxos_process::Event<Message<V>, Timer, Request<V>>;

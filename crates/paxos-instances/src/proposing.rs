@@ -9,7 +9,6 @@ use paxos_process::Value;
 use crate::{Decision, Effects, Message, Record, Replica, instance::Instance};
 
 impl<V: Value, D: Decision<Entry<V>>> Replica<D, V> {
-    // ANCHOR: propose
     /// Proposes a command in the first slot that is free, as far as this node knows. Other nodes can propose in the
     /// same slot at the same time. `lost` is the number of slots that this command has already lost to other commands.
     pub(crate) fn propose(&mut self, command: V, lost: u64, out: &mut Effects<V>) {
@@ -38,7 +37,6 @@ impl<V: Value, D: Decision<Entry<V>>> Replica<D, V> {
             self.propose(command, lost + 1, out);
         }
     }
-    // ANCHOR_END: propose
 
     /// Returns the instance of a slot, and creates it if there is none.
     pub(crate) fn instance(&mut self, slot: Slot, lost: u64) -> &mut Instance<D> {
@@ -46,7 +44,6 @@ impl<V: Value, D: Decision<Entry<V>>> Replica<D, V> {
         self.instances.get_or_insert_with(slot, || Instance::new(D::begin(self.id, self.quorums, slot, lost)))
     }
 
-    // ANCHOR: decide
     /// The instance of this slot handles an event. Its messages are sent together with the slot.
     pub(crate) fn decide(&mut self, slot: Slot, event: single::Event<Entry<V>>, out: &mut Effects<V>) {
         if Slot::END <= slot {
@@ -72,7 +69,6 @@ impl<V: Value, D: Decision<Entry<V>>> Replica<D, V> {
             }
         }
     }
-    // ANCHOR_END: decide
 
     /// The timer has fired. Returns the first slot that this node should help to decide.
     ///
@@ -95,7 +91,6 @@ impl<V: Value, D: Decision<Entry<V>>> Replica<D, V> {
         }
     }
 
-    // ANCHOR: holes
     /// Proposes a no-op in the unfinished slots if this node has learned nothing since the last timeout. The nodes that
     /// started these slots may have stopped. The result in each slot is the value that may already be chosen there, or
     /// the no-op.
@@ -107,7 +102,6 @@ impl<V: Value, D: Decision<Entry<V>>> Replica<D, V> {
             }
         }
     }
-    // ANCHOR_END: holes
 }
 
 /// After this many timeouts without progress, the nodes that have learned more have probably stopped.

@@ -41,7 +41,6 @@ impl Reads {
         Self { life: 0, asked: 0, waiting: Vec::new() }
     }
 
-    // ANCHOR: reads
     /// Starts a read at this node, which is `node`. `upto` is the first slot after all slots for which it has received
     /// messages.
     pub(crate) fn ask<V>(&mut self, number: u64, node: NodeId, upto: Slot, members: NodeSet, out: &mut Effects<V>) {
@@ -74,7 +73,6 @@ impl Reads {
             !readable
         });
     }
-    // ANCHOR_END: reads
 
     /// Sends the questions again to the nodes that have not answered.
     pub(crate) fn ask_again<V>(&self, members: NodeSet, out: &mut Effects<V>) {

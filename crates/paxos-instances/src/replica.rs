@@ -104,7 +104,6 @@ impl<V: Value, D: Decision<Entry<V>>> Replica<D, V> {
         out.emit(Output::Leads { ballot: Ballot { round: 1, node: self.id } });
     }
 
-    // ANCHOR: routing
     fn receive(&mut self, from: NodeId, message: Message<V>, out: &mut Effects<V>) {
         match message {
             Message::Instance(slot, message) if slot < self.learned() => self.remind(from, slot, &message, out),
@@ -136,7 +135,6 @@ impl<V: Value, D: Decision<Entry<V>>> Replica<D, V> {
             }
         }
     }
-    // ANCHOR_END: routing
 
     fn request(&mut self, request: Request<V>, out: &mut Effects<V>) {
         match request {

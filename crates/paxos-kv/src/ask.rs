@@ -9,7 +9,6 @@ use paxos_process::NodeId;
 
 use crate::{Batch, Command, Failure, Found, Inspection, Outcome, Query, Status};
 
-// ANCHOR: ask
 /// A request of a client to a node.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
@@ -96,7 +95,6 @@ pub enum Reply {
         protocol: String,
     },
 }
-// ANCHOR_END: ask
 
 /// A request of the application to the service on its node.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]

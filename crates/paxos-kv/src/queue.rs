@@ -92,7 +92,6 @@ impl Queue {
         Some(batch)
     }
 
-    // ANCHOR: settle
     /// Removes a batch that was chosen, or that the log has refused. Returns the tokens of the clients that wait for
     /// its commands, in the order of the commands. The result is empty if no client of this node waits for the batch.
     ///
@@ -117,7 +116,6 @@ impl Queue {
         self.led -= usize::from(settled.patience.is_none());
         settled.tokens
     }
-    // ANCHOR_END: settle
 
     /// This node no longer leads. Returns the tokens of the commands that it has not proposed, and will not propose.
     pub(crate) fn stop_leading(&mut self, patience: u8) -> impl Iterator<Item = u64> {

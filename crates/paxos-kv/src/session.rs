@@ -136,7 +136,6 @@ impl Session {
         Self { used, acknowledged, answers: VecDeque::new(), bytes: 0 }
     }
 
-    // ANCHOR: once
     /// Executes an operation or, if it has already been executed, returns the stored response.
     fn once(&mut self, sequence: u64, acknowledged: u64, is_read: bool, run: impl FnOnce() -> Outcome) -> Outcome {
         self.acknowledge(acknowledged);
@@ -162,7 +161,6 @@ impl Session {
         }
         outcome
     }
-    // ANCHOR_END: once
 
     fn acknowledge(&mut self, below: u64) {
         let Some(more) = below.checked_sub(self.acknowledged) else { return };

@@ -143,7 +143,6 @@ impl Detector {
         self.leader.filter(|leader| *leader != self.id)
     }
 
-    // ANCHOR: awaited
     /// Whose messages `timer` is waiting for: see [`Process::awaited`](paxos_process::Process::awaited). With leases,
     /// the timers must not be shortened, because the leader may still be running and serving reads.
     #[must_use]
@@ -151,7 +150,6 @@ impl Detector {
         let leader = self.leader.filter(|_| !self.leased && matches!(timer, Timer::Election | Timer::Suspicion))?;
         Some(if leader == self.id { Awaited::Others } else { Awaited::Node(leader) })
     }
-    // ANCHOR_END: awaited
 
     /// What must happen before `timer` fires: see [`Process::wait`](paxos_process::Process::wait). The two timers that
     /// leases depend on keep their configured lengths.
@@ -167,7 +165,6 @@ impl Detector {
         }
     }
 
-    // ANCHOR: suspicion
     /// Whether this node would help to elect another leader. A leader never would, and a follower refuses for the
     /// minimum election timeout after each message from its leader (Ongaro's dissertation, 2014, §4.2.3 and §9.6).
     ///
@@ -213,9 +210,7 @@ impl Detector {
         self.eager = !self.may_vote();
         !self.eager
     }
-    // ANCHOR_END: suspicion
 
-    // ANCHOR: silence
     /// Call this when the election timer fires, meaning that no leader has been heard from since it was set. Starts a
     /// new round in which this node asks the others whether they have a leader. Returns true if this node is a quorum
     /// by itself and so can start an election immediately.
@@ -244,7 +239,6 @@ impl Detector {
         }
         false
     }
-    // ANCHOR_END: silence
 
     /// Whether `nodes` form a quorum both for an election and for the votes that follow it.
     #[must_use]
@@ -307,7 +301,6 @@ impl Detector {
         out.set_timer(Timer::Election);
     }
 
-    // ANCHOR: alive
     /// Records that another node has replied to this leader's heartbeat.
     pub fn alive(&mut self, from: NodeId) {
         self.alive.insert(from);
@@ -326,5 +319,4 @@ impl Detector {
         out.set_timer(Timer::Election);
         self.quorums.is_phase2(alive)
     }
-    // ANCHOR_END: alive
 }

@@ -42,7 +42,6 @@ impl Lease {
         self.held.is_some()
     }
 
-    // ANCHOR: lease
     /// Call this before each regular heartbeat. Returns true if the heartbeat requests a new lease, in which case it
     /// needs a new `round`.
     ///
@@ -75,7 +74,6 @@ impl Lease {
         self.asked.take_if(|asked| asked.lease == lease);
         self.held.take_if(|held| *held == lease);
     }
-    // ANCHOR_END: lease
 
     /// Drops all leases when this node stops leading. Timers that are still running are harmless, because lease numbers
     /// are never reused.

@@ -31,7 +31,6 @@ impl Overlap {
         self.0.is_some()
     }
 
-    // ANCHOR: reads
     /// Starts the next `round` for this read if rounds overlap, and returns whether they do.
     pub(crate) fn ask(&mut self, read: u64, round: &mut u64) -> bool {
         let Some(asked) = &mut self.0 else { return false };
@@ -56,7 +55,6 @@ impl Overlap {
             asked.pop_front().map(|oldest| oldest.read)
         })
     }
-    // ANCHOR_END: reads
 }
 
 /// Hashes nothing if rounds don't overlap, because saved searches contain hashes of such replicas.

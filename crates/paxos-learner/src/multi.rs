@@ -237,7 +237,6 @@ impl<V: Value> Learner<V> {
         debug_assert!(self.open.first().is_none_or(|slot| learned <= slot), "a slot below {learned} is still open");
     }
 
-    // ANCHOR: compact
     /// Replaces all slots below `upto` with `state`. Some are kept for nodes that are behind: see `Log::truncate`.
     fn compact(&mut self, upto: Slot, state: Bytes) {
         if upto <= self.learned() {
@@ -249,7 +248,6 @@ impl<V: Value> Learner<V> {
     pub fn learned_by_all(&mut self, slot: Slot) {
         self.log.everywhere(slot);
     }
-    // ANCHOR_END: compact
 }
 
 impl<V: Value> Process for Learner<V> {

@@ -73,7 +73,6 @@ impl Configuration {
         Self { members, since: Slot(0), old: None, removed: NodeSet::EMPTY }
     }
 
-    // ANCHOR: after
     /// The configuration after `change` in `slot`. Returns `None` if the change has no effect.
     #[must_use]
     pub fn after(&self, slot: Slot, change: &Change) -> Option<Self> {
@@ -123,7 +122,6 @@ impl Configuration {
     pub fn voters(&self, slot: Slot) -> Quorums {
         self.old.filter(|_| Some(slot) < self.switch()).unwrap_or(self.members.quorums)
     }
-    // ANCHOR_END: after
 
     /// Whether an application may propose `change` now. It must have an effect, and the window of this node.
     #[must_use]

@@ -22,13 +22,11 @@ pub struct Ballot {
 // ANCHOR_END: ballot
 
 impl Ballot {
-    // ANCHOR: fast
     /// The fast ballot of Fast Paxos, which is lower than all other ballots and doesn't belong to any proposer. Every
     /// acceptor takes part in it from the start and votes for the first value it receives in this ballot. Several
     /// values can therefore receive votes, and a value needs more votes to be chosen than in other ballots. Only Fast
     /// Paxos casts votes in this ballot.
     pub const FAST: Self = Self { round: 0, node: NodeId(0) };
-    // ANCHOR_END: fast
 
     /// The lowest ballot of `node` that is higher than `seen`. A proposer calls this function for each new ballot.
     ///

@@ -38,7 +38,6 @@ pub use self::{
 };
 use crate::{Ballot, Bytes, Phase, Slot, Vote};
 
-// ANCHOR: entry
 /// The content of a slot.
 ///
 /// A membership change is also a command: see `paxos-members`.
@@ -51,9 +50,7 @@ pub enum Entry<V> {
     /// A command for the application.
     Command(V),
 }
-// ANCHOR_END: entry
 
-// ANCHOR: message
 /// A message between the nodes of a replicated log.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
@@ -197,7 +194,6 @@ pub enum Message<V> {
     /// A part of a snapshot that covers membership changes, along with the resulting membership: see `paxos-members`.
     SnapshotAndMembers(SnapshotPart, Bytes),
 }
-// ANCHOR_END: message
 
 /// The former name of [`Heartbeat`].
 #[doc(hidden)]
@@ -250,7 +246,6 @@ impl<V> Message<V> {
     }
 }
 
-// ANCHOR: record
 /// Records that must survive a crash.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
@@ -282,9 +277,7 @@ pub enum Record<V> {
     /// node writes this record before voting to let the old voters stop.
     Settled(Slot),
 }
-// ANCHOR_END: record
 
-// ANCHOR: timer
 /// The timers of a replicated log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
@@ -302,9 +295,7 @@ pub enum Timer {
     /// than two nodes' clocks can drift apart in that time.
     Lease(u64),
 }
-// ANCHOR_END: timer
 
-// ANCHOR: request
 /// A request from the application to its node.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
@@ -344,9 +335,7 @@ pub enum Request<V> {
     /// another 16 election timeouts or has followed that node: see [`backs_off`](crate::Tuning::backs_off).
     Transfer(NodeId),
 }
-// ANCHOR_END: request
 
-// ANCHOR: output
 /// A notification from a node to its application.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
@@ -394,7 +383,6 @@ pub enum Output<V> {
         why: Refusal,
     },
 }
-// ANCHOR_END: output
 
 /// An event for a role or replica of a replicated log.
 pub type Event<V> = paxos_process::Event<Message<V>, Timer, Request<V>>;

@@ -94,7 +94,6 @@ impl<V: Value> Replica<V> {
         }
     }
 
-    // ANCHOR: heartbeat
     /// A follower replies to each regular heartbeat from its leader.
     pub(crate) fn on_heartbeat(
         &mut self,
@@ -139,7 +138,6 @@ impl<V: Value> Replica<V> {
         }
         true
     }
-    // ANCHOR_END: heartbeat
 
     /// Handles an [`early_heartbeat`](Self::early_heartbeat) as `step` would, but doesn't reply with `Alive`, because
     /// the leader doesn't expect a reply. Ignores all other messages.

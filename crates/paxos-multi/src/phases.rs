@@ -71,7 +71,6 @@ impl<V: Value> Replica<V> {
         }
     }
 
-    // ANCHOR: elected
     /// Once a quorum has promised, the proposer leads and finishes the work of earlier leaders (§3). For each open
     /// slot, it sends `Accept` with the value from the highest reported ballot, because that value may already be
     /// chosen. It fills the gaps between these slots with no-ops.
@@ -103,7 +102,6 @@ impl<V: Value> Replica<V> {
         self.send_heartbeat(self.others(), out);
         self.close_slots(self.learner.learned(), out); // if no slot is open, the leader can serve immediately
     }
-    // ANCHOR_END: elected
 
     /// Another acceptor has promised a higher ballot. This is how a leader finds out that it has been replaced, and its
     /// proposer then stops.

@@ -140,7 +140,6 @@ impl<V: Value> Replica<V> {
         self.proposer.leads()
     }
 
-    // ANCHOR: routing
     /// A node also sends messages to itself, and handles them like messages from any other node.
     fn receive(&mut self, from: NodeId, message: Message<V>, out: &mut Effects<V>) {
         match message {
@@ -169,7 +168,6 @@ impl<V: Value> Replica<V> {
             Message::Remind { life, highest } => self.on_remind(from, life, highest, out),
         }
     }
-    // ANCHOR_END: routing
 
     fn request(&mut self, request: Request<V>, out: &mut Effects<V>) {
         match request {

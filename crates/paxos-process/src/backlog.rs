@@ -61,7 +61,6 @@ impl<M> Backlog<M> {
         Self { present: Lane::new(), bulk: Lane::new(), is_connected: false, may_pass: None, turn: 0 }
     }
 
-    // ANCHOR: backlog
     /// Queues a message, calling `drop` with each message that has to be discarded. If the same data is already queued,
     /// the message is returned instead, because the peer will receive that data anyway.
     pub fn push(&mut self, waiting: Waiting<M>, mut drop: impl FnMut(M)) -> Option<M> {
@@ -132,7 +131,6 @@ impl<M> Backlog<M> {
             drop(waiting.message);
         }
     }
-    // ANCHOR_END: backlog
 
     /// Whether only bulk messages, if any, are queued, so that they will be transmitted next.
     #[must_use]

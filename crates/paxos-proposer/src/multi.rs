@@ -151,7 +151,6 @@ impl<V: Value> Proposer<V> {
         if let Stage::Leading(lead) = &self.stage { lead.chosen } else { self.chosen }
     }
 
-    // ANCHOR: open
     /// Opens a ballot higher than any known one, and requests the votes in all slots that aren't known to be chosen. To
     /// be elected, the proposer needs a quorum that includes every node in `needed`. That set is empty except when a
     /// node is recovering from a lost disk.
@@ -164,7 +163,6 @@ impl<V: Value> Proposer<V> {
         out.persist(Record::Round(ballot));
         out.send_after_sync(self.voters.quorums.members(), Message::Prepare { ballot, from: self.chosen });
     }
-    // ANCHOR_END: open
 
     /// Resends `Prepare` to each acceptor whose reply is incomplete, starting at the first slot missing from that
     /// reply. Does nothing unless an election is in progress. Call this at regular intervals, because pages can be
@@ -188,7 +186,6 @@ impl<V: Value> Proposer<V> {
         self.stage = Stage::Idle;
     }
 
-    // ANCHOR: elected
     /// Handles a phase 1b message. The proposer is elected once it has complete replies from a quorum.
     fn promise(&mut self, from: NodeId, message: Message<V>, out: &mut Effects<V>) {
         let (Stage::Electing(election), Some(ballot)) = (&mut self.stage, self.opened) else {
@@ -204,7 +201,6 @@ impl<V: Value> Proposer<V> {
             self.learned(self.chosen, |_| None, out); // there are no proposals to compare yet
         }
     }
-    // ANCHOR_END: elected
 
     /// Handles a refusal from an acceptor that has promised a higher ballot. An election continues, because the other
     /// acceptors may still form a quorum. A leader steps down, because its rival has asked the other acceptors too and

@@ -85,7 +85,6 @@ enum Family {
 }
 
 impl Quorums {
-    // ANCHOR: majority
     /// Majority quorums: both phases require more than half of `members`. For n members that is ⌊n/2⌋ + 1, whether n is
     /// odd or even.
     ///
@@ -96,7 +95,6 @@ impl Quorums {
         let count = (members.len() / 2 + 1) as u8;
         Self::flexible(members, count, count)
     }
-    // ANCHOR_END: majority
 
     // ANCHOR: flexible
     /// Any `phase1` members can elect a proposer, and any `phase2` members can choose a value (Flexible Paxos, §4.2).
@@ -141,7 +139,6 @@ impl Quorums {
         Ok(Self { members, family: Family::Grid { columns } })
     }
 
-    // ANCHOR: weighted
     /// Weighted quorums: a set of members can elect a proposer if its total weight is at least `phase1`, and can choose
     /// a value if its total weight is at least `phase2`.
     ///
@@ -168,9 +165,7 @@ impl Quorums {
         }
         Ok(Self { members, family: Family::Weighted { weights, phase1, phase2 } })
     }
-    // ANCHOR_END: weighted
 
-    // ANCHOR: fast
     /// Majorities for classic ballots, and the smallest possible quorums for fast ballots: 3 of 3, 4 of 5, or 6 of 7.
     ///
     /// # Errors
@@ -209,7 +204,6 @@ impl Quorums {
         }
         Ok(Self { members, family: Family::Fast { classic, fast } })
     }
-    // ANCHOR_END: fast
 
     /// The members: all acceptors of the cluster.
     #[must_use]

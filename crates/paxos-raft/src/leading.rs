@@ -27,7 +27,6 @@ impl<V: Value> Replica<V> {
         }
     }
 
-    // ANCHOR: before
     /// Another node receives no messages from a leader, and asks whether this node would vote for it (dissertation,
     /// §9.6). This node answers only if it would. So a node that cannot win does not start an election: it does not
     /// raise the term of the others, and does not interrupt a working leader.
@@ -37,7 +36,6 @@ impl<V: Value> Replica<V> {
         }
         self.add_follower(from, out); // the sender may have missed its removal
     }
-    // ANCHOR_END: before
 
     /// The election begins when a quorum has answered the pre-vote.
     pub(crate) fn on_willing(&mut self, from: NodeId, round: u64, term: Term, out: &mut Effects<V>) {
@@ -64,7 +62,6 @@ impl<V: Value> Replica<V> {
 
 /// Heartbeats.
 impl<V: Value> Replica<V> {
-    // ANCHOR: tick
     /// The leader sends a heartbeat, and repeats the messages that may have been lost.
     pub(crate) fn on_heartbeat_timeout(&mut self, out: &mut Effects<V>) {
         let Some(overdue) = self.find_lost_messages(out) else { return };
@@ -88,7 +85,6 @@ impl<V: Value> Replica<V> {
             out.send(nodes, self.entries(before, false));
         }
     }
-    // ANCHOR_END: tick
 }
 
 /// Stepping down.

@@ -82,7 +82,6 @@ impl<V: Value> Log<V> {
         Some(Position { term: *term, end })
     }
 
-    // ANCHOR: meet
     /// Up to which slot this log and a log with the position `there` can be equal. This is the longest prefix that ends
     /// neither in a higher term nor after `there`. So one message is enough to skip all entries of a term that the
     /// other log cannot have (§5.3). The result can be before the first stored slot. Then the other node needs a
@@ -95,7 +94,6 @@ impl<V: Value> Log<V> {
         }
         end
     }
-    // ANCHOR_END: meet
 
     /// Writes an entry into `slot`, and removes the old entry there and all entries after it.
     ///
@@ -133,7 +131,6 @@ impl<V: Value> Log<V> {
         self.snapshots.covered()
     }
 
-    // ANCHOR: compact
     /// Stores `state`, the application's state after all slots below `upto`. These slots must be chosen.
     pub fn compact(&mut self, upto: Slot, state: Bytes) {
         if let (true, Some(position)) = (self.covered() < upto && Incoming::may_travel(&state), self.position(upto)) {
@@ -163,7 +160,6 @@ impl<V: Value> Log<V> {
             self.before = before;
         }
     }
-    // ANCHOR_END: compact
 
     /// The earlier name of [`learned_by_all`](Self::learned_by_all).
     #[deprecated(note = "renamed to `learned_by_all`")]
@@ -240,7 +236,6 @@ impl<V: Value> Log<V> {
         self.incoming.take(part)
     }
 
-    // ANCHOR: install
     /// If all parts of a snapshot have arrived, replaces everything before its slot. The entries after it are kept only
     /// if this log contains the last entry that the snapshot covers (Figure 13, step 6). Returns the first slot that is
     /// not in the snapshot.
@@ -257,7 +252,6 @@ impl<V: Value> Log<V> {
         }
         Some(upto)
     }
-    // ANCHOR_END: install
 
     /// The records that restore this log, without the slots that the snapshot covers. They include the received parts
     /// of a new snapshot.

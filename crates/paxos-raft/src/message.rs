@@ -39,7 +39,6 @@ use paxos_process::{BulkId, NodeId};
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Term(pub u64);
 
-// ANCHOR: position
 /// A position in a log: the slot `end`, and the term of the entry before it.
 ///
 /// Two logs with the same position have the same entries before it (§5.3, Log Matching). Positions are ordered by term,
@@ -52,7 +51,6 @@ pub struct Position {
     /// The first slot after that entry.
     pub end: Slot,
 }
-// ANCHOR_END: position
 
 impl From<Position> for Slot {
     fn from(position: Position) -> Self {
@@ -65,7 +63,6 @@ impl Position {
     pub const ORIGIN: Self = Self { term: Term(0), end: Slot(0) };
 }
 
-// ANCHOR: message
 /// A message between the nodes of Raft.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
@@ -199,7 +196,6 @@ pub enum Message<V> {
         members: Bytes,
     },
 }
-// ANCHOR_END: message
 
 impl<V> Message<V> {
     /// The phase of this message.
@@ -262,7 +258,6 @@ impl<V> Heartbeat for Message<V> {
     }
 }
 
-// ANCHOR: record
 /// Records that must survive a crash: the current term, the vote in it, and the log (Figure 2, *persistent state*).
 /// There is no record of how far the log is chosen. After a restart, the node gets this information from the leader, or
 /// finds it out as the leader.
@@ -283,7 +278,6 @@ pub enum Record<V> {
     /// `Snapshot` for a snapshot that replaces changes of members, with the result of these changes.
     SnapshotAndMembers(Term, SnapshotPart, Bytes),
 }
-// ANCHOR_END: record
 
 /// An event for a replica of Raft.
 pub type Event<V> = paxos_process::Event<Message<V>, Timer, Request<V>>;

@@ -36,7 +36,6 @@ impl<V: Value> Observed for Replica<V> {
 
     const GIVES_UP_VOTES: bool = true;
 
-    // ANCHOR: facts
     fn said(&self, message: &Message<V>) -> Option<Fact<Entry<V>>> {
         match message {
             Message::RequestVote { term, .. } => Some(Fact::Opened { ballot: ballot(*term) }),
@@ -63,7 +62,6 @@ impl<V: Value> Observed for Replica<V> {
             _ => message.parts().map(|parts| Fact::All(parts.filter_map(|part| self.said(&part)).collect())),
         }
     }
-    // ANCHOR_END: facts
 
     fn told(&self, output: &Output<V>) -> Option<Fact<Entry<V>>> {
         output.fact()

@@ -33,7 +33,6 @@ impl<V: Value> Replica<V> {
         }
     }
 
-    // ANCHOR: campaign
     /// Starts a new term, and votes for this node in it. The vote is on disk before any other node receives the term.
     /// So this node never asks for votes twice in the same term, with two different logs.
     pub(crate) fn campaign(&mut self, out: &mut Effects<V>) {
@@ -49,9 +48,7 @@ impl<V: Value> Replica<V> {
         out.send_after_sync(NodeSet::only(self.id), Message::Vote { term });
         self.detector.election_goes_on(out);
     }
-    // ANCHOR_END: campaign
 
-    // ANCHOR: vote
     /// A candidate asks for a vote in this term. This node votes for the first candidate whose log is at least as
     /// up-to-date as the log of this node (§5.4.1). Every chosen entry is in the logs of a quorum, and every leader
     /// needs the vote of at least one of these nodes. So a leader has all chosen entries, and votes need not report
@@ -85,7 +82,6 @@ impl<V: Value> Replica<V> {
             self.begin_to_lead(out);
         }
     }
-    // ANCHOR_END: vote
 
     /// Starts the term with an entry of its own (§8). When this entry is chosen, all entries before it are chosen too.
     fn begin_to_lead(&mut self, out: &mut Effects<V>) {
@@ -112,7 +108,6 @@ impl<V: Value> Replica<V> {
         }
     }
 
-    // ANCHOR: rise
     /// There is a higher term (Figure 2, *Rules for Servers*), so this node gives up its role in the lower one.
     pub(crate) fn enter_term(&mut self, term: Term, out: &mut Effects<V>) {
         (self.term, self.voted) = (term, None);
@@ -136,7 +131,6 @@ impl<V: Value> Replica<V> {
             out.send(NodeSet::only(from), Message::Refused { term: self.term, phase });
         }
     }
-    // ANCHOR_END: rise
 }
 
 /// Propose: the leader appends each command to its log (§5.3).
@@ -195,7 +189,6 @@ impl<V: Value> Replica<V> {
 
 /// Decide: the followers store the entries, and the leader counts their answers (§5.3).
 impl<V: Value> Replica<V> {
-    // ANCHOR: append
     /// A follower stores the entry and answers, if its log is equal to the leader's log before the entry.
     #[inline(always)]
     pub(crate) fn on_append_entries(&mut self, from: NodeId, message: Message<V>, out: &mut Effects<V>) {
@@ -261,9 +254,7 @@ impl<V: Value> Replica<V> {
         }
         slot.next()
     }
-    // ANCHOR_END: append
 
-    // ANCHOR: appended
     /// A node has stored all slots below `matched`. If it is a follower, the leader sends it the next entries. Then the
     /// leader checks which entries are chosen now.
     pub(crate) fn on_appended(&mut self, from: NodeId, matched: Slot, round: u64, out: &mut Effects<V>) {
@@ -277,9 +268,7 @@ impl<V: Value> Replica<V> {
         self.notify_counted(out);
         self.notify_answer(from, round, out);
     }
-    // ANCHOR_END: appended
 
-    // ANCHOR: behind
     /// A follower has a different entry before slot `refused`, or none. The leader goes back to the last position where
     /// both logs may be equal. One step skips all entries that the follower does not have, or a whole term.
     pub(crate) fn on_behind(&mut self, from: NodeId, refused: Slot, hint: Position, round: u64, out: &mut Effects<V>) {
@@ -290,9 +279,7 @@ impl<V: Value> Replica<V> {
         self.gaps().on_behind(from, refused, hint);
         self.notify_answer(from, round, out);
     }
-    // ANCHOR_END: behind
 
-    // ANCHOR: count
     /// The entries that a quorum has stored are chosen, if the last of them belongs to the current term (§5.4.2). An
     /// entry of an earlier term can be on a majority of disks and still be overwritten (Figure 8). Here, n1 leads in
     /// t4:
@@ -320,7 +307,6 @@ impl<V: Value> Replica<V> {
         }
         self.log.learned_by_all(self.known_everywhere());
     }
-    // ANCHOR_END: count
 }
 
 /// Learn: every node delivers the chosen entries in slot order.
@@ -334,7 +320,6 @@ impl<V: Value> Replica<V> {
         self.learn(chosen.min(matched), out);
     }
 
-    // ANCHOR: learn
     /// All slots below `upto` are chosen, and in this log. Delivers their entries to the application in order. A new
     /// leader also reports that it accepts requests, as soon as an entry of its own term is chosen.
     fn learn(&mut self, upto: Slot, out: &mut Effects<V>) {
@@ -351,5 +336,4 @@ impl<V: Value> Replica<V> {
             out.emit(Output::Leads { ballot });
         }
     }
-    // ANCHOR_END: learn
 }

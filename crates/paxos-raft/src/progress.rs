@@ -256,7 +256,6 @@ impl<V: Value> Replica<V> {
         ready
     }
 
-    // ANCHOR: supply
     /// Sends the next entries to a follower. If the leader no longer stores them, it sends parts of the snapshot.
     pub(crate) fn supply(&mut self, node: NodeId, out: &mut Effects<V>) {
         let (first, end) = (self.log.first(), self.log.end());
@@ -292,7 +291,6 @@ impl<V: Value> Replica<V> {
             leading.followers.insert(node, it);
         }
     }
-    // ANCHOR_END: supply
 }
 
 /// A leader may send a follower this many entries without an answer, even if its window is smaller.

@@ -153,7 +153,6 @@ impl<V: Value> Replica<V> {
         if let Role::Leader(leading) = &mut self.role { Some(leading) } else { None }
     }
 
-    // ANCHOR: routing
     /// A node also sends messages to itself, and handles them like those of other nodes.
     pub(crate) fn receive(&mut self, from: NodeId, message: Message<V>, out: &mut Effects<V>) {
         if let Message::RequestVote { term, last } = message
@@ -191,7 +190,6 @@ impl<V: Value> Replica<V> {
             Message::AppendAll { .. } => self.on_append_all(from, message, out),
         }
     }
-    // ANCHOR_END: routing
 
     fn request(&mut self, request: Request<V>, out: &mut Effects<V>) {
         match request {

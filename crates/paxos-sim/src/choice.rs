@@ -2,7 +2,6 @@
 
 use paxos_process::{NodeId, Process};
 
-// ANCHOR: choice
 /// One thing that can happen next in a world. A message is given by its position in the sorted
 /// [network](crate::World::network).
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -33,7 +32,6 @@ pub enum Choice<T, Q> {
     /// write can reach the disk before its sync returns.
     CrashKeeping(NodeId, usize),
 }
-// ANCHOR_END: choice
 
 impl<T, Q> Choice<T, Q> {
     /// The position of the message that the choice concerns, if it concerns one.

@@ -108,7 +108,6 @@ impl<P: Observed + Clone> Node<P> {
         }
     }
 
-    // ANCHOR: crash
     /// A crash destroys everything that is not on the disk.
     pub(crate) fn crash(&mut self) {
         self.up = false;
@@ -118,7 +117,6 @@ impl<P: Observed + Clone> Node<P> {
         self.timers.clear();
         self.delivered = Delivered::NOTHING;
     }
-    // ANCHOR_END: crash
 
     /// The same as [`crash`](Self::crash), but the first `kept` of the unsynced records are on disk.
     pub(crate) fn crash_keeping(&mut self, kept: usize) {

@@ -240,7 +240,6 @@ impl<P: Observed + Clone + Hash> World<P> {
         sync.or_else(|| self.network.iter().position(|packet| self.arrives(packet)).map(Choice::Deliver))
     }
 
-    // ANCHOR: choices
     /// Appends the choices that are possible next within `bounds` to `choices`. `CrashKeeping` is never one of them.
     ///
     /// If no more crashes are possible, a node with unsynced records must sync first. This loses nothing, because a
@@ -290,7 +289,6 @@ impl<P: Observed + Clone + Hash> World<P> {
         }
         self.link_choices(bounds, choices);
     }
-    // ANCHOR_END: choices
 
     /// The same as [`apply`](Self::apply), but also counts the choice against `bounds`, so that each request is made
     /// only once.

@@ -85,7 +85,6 @@ impl ReadBack {
         Self { pieces: Vec::new(), end: 0, torn: None, next_sequence }
     }
 
-    // ANCHOR: check_length
     /// Checks that the log contains all records that the note covers.
     pub(crate) fn check_length(&self, noted: u64, path: &Path) -> Result<(), WalError> {
         if noted <= self.next_sequence {
@@ -94,7 +93,6 @@ impl ReadBack {
         let damage = Damage::CutShort { expected: noted, found: self.next_sequence };
         Err(WalError::Corrupt { file: PathBuf::from(path), offset: self.end, damage })
     }
-    // ANCHOR_END: check_length
 
     /// The position of the record with this number, and all bytes from there to the end of the last record.
     pub(crate) fn from(&self, sequence: u64) -> (u64, impl Iterator<Item = &[u8]>) {

@@ -45,7 +45,6 @@ fn main() -> Result<(), Box<dyn Error>> {
     let path = std::env::temp_dir().join(format!("import_one_role-{}", std::process::id()));
     println!("This program runs one acceptor and talks to it over a socket, as a client in any language could.");
     println!("Each line shows a request and its reply. `1 2` is the ballot of node 2 in round 1.\n");
-    // ANCHOR: conversation
     talk(
         &path,
         &[
@@ -56,7 +55,6 @@ fn main() -> Result<(), Box<dyn Error>> {
     )?;
     println!("\nThe acceptor stops and restarts with nothing but its file:\n");
     talk(&path, &[("accept 1 1 green", "refused 1 1 for 1 2"), ("prepare 2 1", "promise 2 1 blue of 1 2")])?;
-    // ANCHOR_END: conversation
     std::fs::remove_file(&path)?;
     println!("\nEvery promise and vote was on disk before it was sent, so the acceptor still remembers them.");
     Ok(())
@@ -82,7 +80,6 @@ fn talk(path: &Path, lines: &[(&str, &str)]) -> Result<(), Box<dyn Error>> {
     })
 }
 
-// ANCHOR: driver
 /// The driver. Each line from the client is an event, each record is a line in the file, and each message is a line to
 /// the client.
 fn serve(stream: &TcpStream, path: &Path) -> io::Result<()> {
@@ -119,7 +116,6 @@ fn answer(
     }
     Ok(())
 }
-// ANCHOR_END: driver
 
 fn question(line: &str) -> Option<Message<String>> {
     match *line.split(' ').collect::<Vec<_>>() {

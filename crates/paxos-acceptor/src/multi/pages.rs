@@ -6,7 +6,6 @@ use paxos_messages::{
 };
 use paxos_process::{NodeSet, Value};
 
-// ANCHOR: pages
 /// Sends the votes from slot `first` onwards, one per page. If there is no vote in the first slots, an extra page at
 /// the start covers them. The reply stops after [`PAGE`] votes, and the proposer must ask for the rest.
 pub(super) fn send<V: Value>(
@@ -30,7 +29,6 @@ pub(super) fn send<V: Value>(
     }
     page(from, Until::End, accepted);
 }
-// ANCHOR_END: pages
 
 /// The maximum number of votes in one reply to a `Prepare`. Each vote is sent as a separate page. The limit is low so
 /// that a reply with large values still fits in a connection's queue.

@@ -68,7 +68,6 @@ impl Stream {
         !self.behind.is_empty() || self.unfinished.is_some()
     }
 
-    // ANCHOR: responses
     /// Takes the next responses, and returns the work for them, which is about `share`. The watch that is furthest
     /// behind comes first. `idle` gets each watch that has sent all its events.
     pub(super) fn responses(
@@ -102,7 +101,6 @@ impl Stream {
         }
         (responses, work)
     }
-    // ANCHOR_END: responses
 
     /// Tells the client how far the store is, so that it can continue after a compaction. It continues after the
     /// reported revision, so only idle watches get a report. Returns the work.

@@ -107,7 +107,6 @@ impl<C: Command> Keys<C> {
         self.cells.range(range).filter(|(_, cell)| 0 < cell.version).map(|(key, cell)| (key, &cell.state))
     }
 
-    // ANCHOR: conflicts
     /// The commands that conflict with `access`, among those that `which` selects.
     pub(crate) fn conflicts(&self, access: &Access<C::Key>, which: fn(&Numbers) -> &Highest) -> Deps {
         let Some(key) = access.key() else { return which(&self.all).writes.clone() };
@@ -120,7 +119,6 @@ impl<C: Command> Keys<C> {
         }
         deps
     }
-    // ANCHOR_END: conflicts
 
     /// Adds a command to those that `which` selects.
     pub(crate) fn add(&mut self, id: CommandId, access: &Access<C::Key>, which: fn(&mut Numbers) -> &mut Highest) {

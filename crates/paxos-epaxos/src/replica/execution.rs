@@ -85,7 +85,6 @@ impl<C: Command> Replica<C> {
         }
     }
 
-    // ANCHOR: edges
     /// The commands that `id` points to, without those that are executed. The search takes the last one first. This is
     /// the oldest, so its path stays short.
     fn edges(&self, id: CommandId) -> Result<Vec<CommandId>, Need> {
@@ -98,7 +97,6 @@ impl<C: Command> Replica<C> {
             None => Ok(self.instances.conflicts(id, &command.access(), deps).into_iter().rev().collect()),
         }
     }
-    // ANCHOR_END: edges
 
     /// Executes the components that `start` can reach, until one of them must wait. This is the path-based depth-first
     /// search (Gabow, 2000), without recursion: a node that catches up can have a very long path.

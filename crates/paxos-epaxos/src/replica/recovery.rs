@@ -29,7 +29,6 @@ impl<C: Command> Replica<C> {
         self.enter(id, ballot, Stage::Recovering([].into()));
     }
 
-    // ANCHOR: reported
     /// Chooses what to propose, when a majority has reported (lines 50–60).
     pub(crate) fn reported(
         &mut self,
@@ -75,14 +74,12 @@ impl<C: Command> Replica<C> {
             (None, _) => self.accept(id, ballot, Content::Noop, out),
         }
     }
-    // ANCHOR_END: reported
 
     /// How many of these nodes must be in every fast quorum.
     const fn fewest_witnesses(&self, reporters: NodeSet) -> u8 {
         (reporters.len() as u8).saturating_sub(self.quorums.outside_fast())
     }
 
-    // ANCHOR: validated
     /// Chooses what to propose, when all reporters have validated the command (lines 61–68).
     pub(crate) fn validated(
         &mut self,
@@ -117,7 +114,6 @@ impl<C: Command> Replica<C> {
             out.send(self.quorums.members(), Message::Waiting { id, matching });
         }
     }
-    // ANCHOR_END: validated
 
     fn accept_first(&mut self, id: CommandId, ballot: Ballot, out: &mut Effects<C>) {
         if let Some((command, first)) = self.instances.open[&id].first.clone() {

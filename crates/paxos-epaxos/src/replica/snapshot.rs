@@ -138,7 +138,6 @@ impl<C: Command> Replica<C> {
         pages.for_each(|page| self.write(Record::Page(Box::new(page)), out));
     }
 
-    // ANCHOR: merge
     /// Merges a snapshot into the state when its last page is there. A crash can leave the first pages alone in the
     /// log.
     pub(crate) fn apply_page(&mut self, mut page: PageOf<C>, out: &mut Effects<C>) {
@@ -161,7 +160,6 @@ impl<C: Command> Replica<C> {
                 });
             }
         }
-        // ANCHOR_END: merge
         let instances = &mut self.instances;
         gapless.iter().chain(executed.iter().copied()).for_each(|id| instances.known.add(id));
         instances.gapless.merge(&gapless);

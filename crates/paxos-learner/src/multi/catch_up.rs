@@ -32,7 +32,6 @@ impl<V: Value> Learner<V> {
         self.goal = self.goal.max(goal);
     }
 
-    // ANCHOR: fetch
     /// If this node is behind, asks the nodes in `whom` for the next missing values.
     ///
     /// The node may already know some later values, for example from proposals that it has received since it came back.
@@ -96,7 +95,6 @@ impl<V: Value> Learner<V> {
             self.fetch(whom, out);
         }
     }
-    // ANCHOR_END: fetch
 
     /// Asks `from` for the next page before the earlier ones have fully arrived, so that the link is never idle. Ends
     /// the transfer once no values are missing.

@@ -110,7 +110,6 @@ impl<V: Value> Log<V> {
         }
     }
 
-    // ANCHOR: truncate
     /// Removes slots that the newest snapshot covers, once all members have learned them or they are no longer kept for
     /// slow members.
     fn truncate(&mut self) {
@@ -121,7 +120,6 @@ impl<V: Value> Log<V> {
         self.values.forget_below(self.first);
         self.check_invariants();
     }
-    // ANCHOR_END: truncate
 
     /// Every function that adds or removes a value ends with this check that the values extend from `first` to `end`
     /// and that the snapshot covers all earlier slots.
@@ -132,7 +130,6 @@ impl<V: Value> Log<V> {
         debug_assert!(self.first <= self.covered(), "a slot below {} was removed without a snapshot", self.first);
     }
 
-    // ANCHOR: page
     /// Replies to a `Fetch` with values, or with parts of a snapshot if the log starts after the requested slot.
     /// Replies are limited in size, so the other node must ask again for the rest. `message` wraps a snapshot part.
     pub(super) fn page(
@@ -160,7 +157,6 @@ impl<V: Value> Log<V> {
             }
         }
     }
-    // ANCHOR_END: page
 
     /// The slot after the page of values that starts at `from`.
     pub(super) fn page_end(&self, from: Slot, partial: Option<(Slot, u64)>) -> Slot {

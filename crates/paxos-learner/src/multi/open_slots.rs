@@ -24,7 +24,6 @@ impl OpenSlots {
         Self { tallies: Slots::new(), mark: None }
     }
 
-    // ANCHOR: mark
     /// Handles a report from the leader of `ballot` that all slots below `upto` are chosen. If that leader proposed a
     /// value in one of these slots, it must be the chosen value, because the leader would otherwise have stepped down.
     ///
@@ -50,7 +49,6 @@ impl OpenSlots {
             Some(_) | None => Slot(0),
         }
     }
-    // ANCHOR_END: mark
 
     /// Applies the mark to all tallies.
     fn confirm(&mut self) {
@@ -78,7 +76,6 @@ impl OpenSlots {
         });
     }
 
-    // ANCHOR: vote
     /// Counts an acceptor's votes for the values proposed in this ballot. Calls `forget` for slots where no such value
     /// is known, because they may still hold a value from a lower ballot.
     pub(super) fn votes(
@@ -96,7 +93,6 @@ impl OpenSlots {
             tally.on_accepted(from, ballot, quorums);
         });
     }
-    // ANCHOR_END: vote
 
     /// The acceptors that have voted in this slot and ballot.
     pub(super) fn voters(&self, slot: Slot, ballot: Option<Ballot>) -> NodeSet {

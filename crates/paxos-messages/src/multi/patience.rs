@@ -1,6 +1,5 @@
 //! When to retry a request that has not been answered.
 
-// ANCHOR: patience
 /// Decides when a node asks again for data that it has missed.
 ///
 /// A protocol has no clock, so the node calls [`is_over`](Self::is_over) at regular intervals, for example on each
@@ -42,7 +41,6 @@ impl Patience {
         is_over
     }
 }
-// ANCHOR_END: patience
 
 impl Patience {
     pub(super) const NEW: Self = Self { silent: 0, limit: 0, is_repeated: false };

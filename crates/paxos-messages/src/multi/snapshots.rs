@@ -60,7 +60,6 @@ impl<P: Copy + Into<Slot>> Snapshots<P> {
         self.newest.as_ref().map_or(Slot(0), |(position, _)| (*position).into())
     }
 
-    // ANCHOR: reader
     /// Adds a snapshot that the application has taken.
     pub fn add(&mut self, position: P, state: Bytes) {
         let covered = self.covered();
@@ -107,7 +106,6 @@ impl<P: Copy + Into<Slot>> Snapshots<P> {
             self.reader.get_or_insert(new).goes_on = true;
         }
     }
-    // ANCHOR_END: reader
 
     /// Records that all members have learned every slot below `slot`. If the newest snapshot doesn't go beyond that
     /// point, no node needs an older one.

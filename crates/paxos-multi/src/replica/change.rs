@@ -155,7 +155,6 @@ impl<V: Value> Replica<V> {
         }
     }
 
-    // ANCHOR: voters
     /// Applies the changes in the newly learned slots, starting at `before`. Returns whether they specify different
     /// voters.
     pub(crate) fn apply_changes(&mut self, before: Slot) -> bool {
@@ -190,9 +189,7 @@ impl<V: Value> Replica<V> {
     pub(crate) fn counts_below(&self) -> Slot {
         if self.members.can_change() { self.proposer.known_voters() } else { Slot::END }
     }
-    // ANCHOR_END: voters
 
-    // ANCHOR: ballot
     /// Rule 2. The promises this node collected, its lease and its recovery all depend on the old voters, so it starts
     /// over.
     fn voters_changed(&mut self, out: &mut Effects<V>) {
@@ -230,9 +227,7 @@ impl<V: Value> Replica<V> {
             self.proposer.step(Event::Request(Request::Propose(members.command(&Change::Settle(switch)))), out);
         }
     }
-    // ANCHOR_END: ballot
 
-    // ANCHOR: settle
     /// Rule 4 on an acceptor. Returns whether it may vote for the values in a message. A vote for `Settle` also waits
     /// for the record written here to be synced. Without that record, a restarted node would have its votes but
     /// wouldn't know that their values are chosen.
@@ -253,7 +248,6 @@ impl<V: Value> Replica<V> {
         }
         true
     }
-    // ANCHOR_END: settle
 
     /// [`Record::Settled`] assumes that the latest vote in each slot holds the chosen value. But while a slot waits
     /// behind a gap, the acceptor can vote in a higher ballot for a different value that is never chosen. In that case,

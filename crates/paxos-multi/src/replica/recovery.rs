@@ -94,7 +94,6 @@ impl Recovery {
         }
     }
 
-    // ANCHOR: recall
     /// Returns the highest ballot that the other nodes have promised or opened, once all of them have replied. The
     /// result is `Some(None)` if they know of no ballot, and `None` if a reply is missing or this node can't recover
     /// with these quorums.
@@ -122,7 +121,6 @@ impl Recovery {
     pub fn outcome(&self, learned: Slot) -> Option<Ballot> {
         self.goal.filter(|(_, until)| *until <= learned).map(|(ballot, _)| ballot)
     }
-    // ANCHOR_END: recall
 
     /// Called when the election timer fires during this node's election. Returns whether to keep waiting for promises
     /// from `missing`. The node keeps waiting, up to a limit, if all of them have replied to a `Recall` since the last

@@ -96,7 +96,6 @@ impl<V: Value> Election<V> {
         self.answers.iter().filter(|(_, answer)| answer.gap.is_none()).map(|(acceptor, _)| *acceptor).collect()
     }
 
-    // ANCHOR: outcome
     /// Returns the values that must be re-proposed, and the first slot that needs a proposal.
     ///
     /// Each slot gets "the value of the highest-numbered proposal among the responses" (*Paxos Made Simple*, §2.2). The
@@ -125,5 +124,4 @@ impl<V: Value> Election<V> {
         highest.into_iter().for_each(|(slot, vote)| values.insert(slot, vote.value.clone()));
         (values, first)
     }
-    // ANCHOR_END: outcome
 }

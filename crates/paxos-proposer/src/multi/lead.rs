@@ -76,7 +76,6 @@ impl<V: Value> Lead<V> {
         }
     }
 
-    // ANCHOR: overtaken
     /// Checks this leader's proposals below `slot`, where all slots are known to be chosen. Returns false if the chosen
     /// value for any of them is different or unknown, which means that a leader with a higher ballot has taken over.
     fn stands<'a>(&self, slot: Slot, chosen: impl Fn(Slot) -> Option<&'a Entry<V>>) -> bool
@@ -86,7 +85,6 @@ impl<V: Value> Lead<V> {
         let mut below = self.proposed.iter().take_while(|(proposed, _)| *proposed < slot);
         below.all(|(slot, vote)| chosen(slot) == Some(&vote.value))
     }
-    // ANCHOR_END: overtaken
 
     /// Notes that all slots below `slot` are chosen, with the values that this leader proposed for them. Returns
     /// whether the leader is still recovering.
@@ -98,7 +96,6 @@ impl<V: Value> Lead<V> {
         self.next < self.serves_from
     }
 
-    // ANCHOR: recovered
     /// Re-proposes the values that may already be chosen, as far as the window allows. Slots without a reported vote
     /// are filled with no-ops (*Paxos Made Simple*, §3), because a gap would block the delivery of all later values.
     fn recover(&mut self, terms: &Terms, out: &mut Effects<V>) {
@@ -109,7 +106,6 @@ impl<V: Value> Lead<V> {
             self.propose(value.map_or(Entry::Noop, |(_, value)| value), terms, out);
         }
     }
-    // ANCHOR_END: recovered
 
     /// The number of slots in which this leader can propose values now.
     fn room(&self, terms: &Terms) -> u64 {
@@ -122,7 +118,6 @@ impl<V: Value> Lead<V> {
         self.serves_from <= terms.chosen && 0 < self.room(terms)
     }
 
-    // ANCHOR: propose
     /// Phase 2a for the next slot.
     fn propose(&mut self, value: Entry<V>, terms: &Terms, out: &mut Effects<V>) {
         let (slot, Terms { ballot, chosen, to, .. }) = (self.next, *terms);
@@ -131,7 +126,6 @@ impl<V: Value> Lead<V> {
         out.send(to.difference(self.spared), Message::Accept { ballot, slot, value, chosen });
         self.check_invariants();
     }
-    // ANCHOR_END: propose
 
     /// Phase 2a for a batch of slots, using a single message.
     fn propose_all(&mut self, values: impl Iterator<Item = Entry<V>>, terms: &Terms, out: &mut Effects<V>) {
@@ -150,7 +144,6 @@ impl<V: Value> Lead<V> {
         debug_assert!(self.proposed.end() <= next && is_recovered(), "OneValuePerBallot: {next} gets two proposals");
     }
 
-    // ANCHOR: silence
     /// A thrifty leader sends its proposals to only some of the acceptors. If a proposal has been waiting for votes
     /// since before the last heartbeat, one of those acceptors isn't responding. The leader then goes back to sending
     /// all proposals to all acceptors, including the proposals already in flight.
@@ -162,9 +155,7 @@ impl<V: Value> Lead<V> {
         }
         Repeat::Overdue
     }
-    // ANCHOR_END: silence
 
-    // ANCHOR: again
     /// Retransmits the proposals that have been waiting since before the last heartbeat, unless their votes may still
     /// be on the way (see [`Patience`]). Each proposal goes only to the acceptors that haven't voted for it.
     fn again(&mut self, repeat: Repeat, voted: impl Fn(Slot) -> NodeSet, terms: &Terms, out: &mut Effects<V>) {
@@ -187,7 +178,6 @@ impl<V: Value> Lead<V> {
         }
         self.stale = self.next;
     }
-    // ANCHOR_END: again
 
     /// Retransmits the proposals that still lack a quorum and appear to be lost (see [`Outstanding`]). An acceptor that
     /// has missed a chosen value fetches it later.
@@ -232,7 +222,6 @@ impl<V: Value> Lead<V> {
 
 /// The methods for phase 2.
 impl<V: Value> Proposer<V> {
-    // ANCHOR: learned
     /// Call this when all slots below `slot` are known to be chosen, to free up room in the window. The `chosen`
     /// closure returns a slot's chosen value, or `None` if a snapshot has replaced it.
     ///
@@ -250,7 +239,6 @@ impl<V: Value> Proposer<V> {
         }
         self.learned_own(slot, out);
     }
-    // ANCHOR_END: learned
 
     /// Like [`learned`](Self::learned), for the case where all of this leader's proposals below `slot` were chosen in
     /// its own ballot. A ballot has only one value per slot, so there is nothing to compare.

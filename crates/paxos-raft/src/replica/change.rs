@@ -92,7 +92,6 @@ impl<V: Value> Replica<V> {
         !self.members.are_fixed() || self.quorums.members().contains(node)
     }
 
-    // ANCHOR: voters
     /// The voters that decide elections, entries and reads.
     pub(crate) fn voters(&self) -> Joint {
         match self.configuration() {
@@ -115,9 +114,7 @@ impl<V: Value> Replica<V> {
         }
         self.detector.set_voters(self.voters());
     }
-    // ANCHOR_END: voters
 
-    // ANCHOR: change
     /// Rule 2. Whether this leader may append a change. After an election, it first needs a chosen entry of its own
     /// term. Only then does it know which changes are chosen.
     fn may_change(&self) -> bool {
@@ -153,7 +150,6 @@ impl<V: Value> Replica<V> {
     pub(crate) fn may_lead(&self) -> bool {
         self.is_voter(self.id) || self.last_chosen().is_some_and(|chosen| chosen.all_voters().contains(self.id))
     }
-    // ANCHOR_END: change
 
     /// Whether the leader of this node has reported that its own removal is chosen. It has stepped down in the same
     /// step, so this node need not wait for its lease.

@@ -51,7 +51,6 @@ pub fn small() -> Vec<Claim> {
 #[must_use]
 pub fn multi() -> Vec<Claim> {
     let flexible = Quorums::flexible(NodeSet::first(4), 3, 2).expect("3 + 2 > 4");
-    // ANCHOR: log_claims
     let (three, crash) = (short(majority(3)), short_crash(majority(3)));
     let alone = asks(&[(1, Campaign)]);
     let one = asks(&[(1, Campaign), (1, Propose('a'))]);
@@ -107,7 +106,6 @@ pub fn multi() -> Vec<Claim> {
             .about("3-node log: 2 leaders, 1 command each, no heartbeats")
             .large(),
     ]
-    // ANCHOR_END: log_claims
 }
 
 /// The claims of logs without a leader, in which each slot is a separate decision. Other claims already cover the

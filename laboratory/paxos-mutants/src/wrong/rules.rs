@@ -174,7 +174,6 @@ pub(super) enum Barrier {
     Nothing,
 }
 
-// ANCHOR: barrier
 /// What a promise or a vote waits for. Correct: every record so far, from this step and from earlier ones.
 pub(super) const fn barrier(wrong: Option<Mutant>) -> Barrier {
     match wrong {
@@ -183,4 +182,3 @@ pub(super) const fn barrier(wrong: Option<Mutant>) -> Barrier {
         _ => Barrier::EveryRecord,
     }
 }
-// ANCHOR_END: barrier

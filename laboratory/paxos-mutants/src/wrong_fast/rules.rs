@@ -56,7 +56,6 @@ impl<V: Value> Rules<Replica<V>> for WrongFast<V> {
         }
     }
 
-    // ANCHOR: any_vote
     /// Changes the messages in `out` before they leave the node.
     fn says(&mut self, out: &mut Effects<V>) {
         // In this list, the only `Accept` messages are those that the coordinator sends after a collision.
@@ -68,11 +67,9 @@ impl<V: Value> Rules<Replica<V>> for WrongFast<V> {
             }
         }
     }
-    // ANCHOR_END: any_vote
 }
 
 impl<V: Value> WrongFast<V> {
-    // ANCHOR: rounds_down
     /// F1: three quarters of the votes, rounded down, are enough. The real replica needs one vote more, so the mutant
     /// adds it.
     fn rounds_down(&mut self, from: NodeId, value: &V) -> Option<NodeId> {
@@ -82,5 +79,4 @@ impl<V: Value> WrongFast<V> {
         let enough = members.len() * 3 / 4 <= voters.len();
         members.iter().find(|id| enough && !voters.contains(*id))
     }
-    // ANCHOR_END: rounds_down
 }
