@@ -26,7 +26,7 @@ use crate::{
 pub(super) struct Warning {
     /// Whether nodes have different states, which must never happen. Otherwise, nodes have lost their data.
     pub(super) is_alarm: bool,
-    nodes: BTreeSet<NodeId>,
+    pub(super) nodes: BTreeSet<NodeId>,
     /// What is wrong, and what to do.
     pub(super) text: String,
 }
