@@ -19,8 +19,8 @@ use tracing::{info, warn};
 use crate::{
     data::members_file::{MEMBERS, update_members},
     node::{owner::Owner, reachability::Reachability, settings::Settings},
+    operator::wording::names,
     options::identity::words_with,
-    tools::target::names,
 };
 
 /// A configuration in words. Its `Display` is a storage format.

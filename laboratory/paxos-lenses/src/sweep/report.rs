@@ -243,7 +243,7 @@ pub(crate) fn run_merge(flags: &Merge) -> anyhow::Result<ExitCode> {
             |(first, end)| say(format_args!("missing: seeds {first}..{end} are not in any of the merged files"));
         gaps(&whole).into_iter().for_each(missing);
         let is_twice = |(first, end)| {
-            say(format_args!("note: seeds {first}..{end} are in more than one file, so they were counted twice"))
+            say(format_args!("note: seeds {first}..{end} are in more than one file, so they were counted twice"));
         };
         twice.into_iter().for_each(is_twice);
     }
