@@ -94,7 +94,7 @@ impl StatusCommand {
         // A silent node can use up a deadline. The others would then seem silent too, so each round gets its own.
         let deadline = self.target.deadline();
         let ((overview, mut warnings), (states, versions)) = both(
-            || both(|| Overview::of(config, &inspected), || warnings(&named, &inspected, deadline)),
+            || both(|| Overview::of(config, &inspected), || warnings(&named, &inspected, members.as_ref(), deadline)),
             || both(|| compare(config, &inspected, deadline), || versions(config, running, deadline)),
         );
         let members = members.map(|chosen| voters::in_use(chosen, &overview));

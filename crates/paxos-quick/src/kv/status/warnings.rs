@@ -6,9 +6,10 @@ use std::{
     time::Instant,
 };
 
-use paxos_kv::{Ask, Reply};
+use paxos_kv::{Ask, Reply, members::Configuration};
 use paxos_messages::Slot;
-use paxos_process::NodeId;
+use paxos_process::{NodeId, NodeSet};
+use paxos_quorums::Quorums;
 use paxos_server::{
     cluster::{Cause, LocalCluster},
     inspect::{Inspected, ask_all},
@@ -40,14 +41,20 @@ impl Warning {
 }
 
 /// The warnings about lost data, from the answers of the nodes and from the logs in the directory of the cluster.
-pub(super) fn warnings(named: &Named, inspected: &Inspected, deadline: Instant) -> Vec<Warning> {
+pub(super) fn warnings(
+    named: &Named,
+    inspected: &Inspected,
+    members: Option<&Configuration>,
+    deadline: Instant,
+) -> Vec<Warning> {
     let missing = |node: NodeId| {
         let peers = inspected[&node].as_ref().map_or(&[][..], |found| &found.peers);
         peers.iter().filter(|peer| !peer.connected).map(|peer| peer.node).collect()
     };
+    let is_used = inspected.values().flatten().any(|found| 0 < found.status.applied.0);
     let recovering = match &recovering(named, inspected, deadline) {
-        nodes if 1 < nodes.len() => Some(wait_for_each_other(nodes)),
-        nodes => nodes.first().map(|node| recovers(*node, &missing(*node))),
+        nodes if 1 < nodes.len() => Some(wait_for_each_other(nodes, is_used)),
+        nodes => nodes.first().map(|node| recovers(*node, &missing(*node), members.map(|now| now.members.quorums))),
     };
     let silent = inspected.iter().filter(|(_, found)| found.is_err()).map(|(node, _)| *node);
     let gone = silent.filter_map(|node| is_gone(named.local.as_ref()?, node));
@@ -113,7 +120,16 @@ fn recovering(named: &Named, inspected: &Inspected, deadline: Instant) -> BTreeS
 
 /// The warning about a node that has lost its data and does not vote yet. `missing` contains the nodes to which it has
 /// no connection.
-fn recovers(node: NodeId, missing: &BTreeSet<NodeId>) -> Warning {
+fn recovers(node: NodeId, missing: &BTreeSet<NodeId>, quorums: Option<Quorums>) -> Warning {
+    if quorums.is_some_and(|quorums| !can_recover(node, &quorums)) {
+        let text = format!(
+            "{node} has lost its data and can't recover it, because with these quorums the other nodes can't stand in \
+             for it. Restore a backup as a new cluster (see `{} restore --help`)",
+            called()
+        );
+        return Warning { is_alarm: false, nodes: [node].into(), text };
+    }
+
     let advice = match missing.len() {
         0 => "This should take only a moment".into(),
         _ => format!("Start {}", names(missing)),
@@ -122,14 +138,26 @@ fn recovers(node: NodeId, missing: &BTreeSet<NodeId>) -> Warning {
     Warning { is_alarm: false, nodes: [node].into(), text }
 }
 
+/// Whether these quorums allow `node` to recover from a lost disk. `Recovery` in `paxos-multi` explains the limits.
+fn can_recover(node: NodeId, quorums: &Quorums) -> bool {
+    let others = quorums.members().difference(NodeSet::only(node));
+    quorums.is_phase1(others) && quorums.is_phase2(others) && !quorums.is_phase1(NodeSet::only(node))
+}
+
 /// The warning about several nodes without data. None of them can vote again, because each needs the answers of all
-/// other nodes. None has voted since its start, so data that comes back is still complete.
-fn wait_for_each_other(nodes: &BTreeSet<NodeId>) -> Warning {
+/// other nodes. None has voted since its start, so data that comes back is still complete. `is_used` says whether
+/// any node has applied a slot, in which case the cluster isn't new.
+fn wait_for_each_other(nodes: &BTreeSet<NodeId>, is_used: bool) -> Warning {
     let names = names(nodes);
+    let otherwise = if is_used {
+        "If the data is lost, replace these nodes if the others form a quorum, and otherwise restore a backup as a new \
+         cluster"
+    } else {
+        "If this is a new cluster, stop all nodes and start them with --new-cluster"
+    };
     let text = format!(
-        "{names} have no data. They cannot vote because each is waiting for the others to reply. If this is a new \
-         cluster, stop all nodes and start them with --new-cluster. If the data is on disks that aren't mounted, stop \
-         these nodes, mount the disks and start the nodes again"
+        "{names} have no data. They cannot vote because each is waiting for the others to reply. If the data is on \
+         disks that aren't mounted, stop these nodes, mount the disks and start the nodes again. {otherwise}"
     );
     Warning { is_alarm: false, nodes: nodes.clone(), text }
 }
@@ -175,6 +203,19 @@ fn names(nodes: &BTreeSet<NodeId>) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_advice_about_lost_data_can_work() {
+        let (all, two) = (NodeSet::first(3), BTreeSet::from([NodeId(2), NodeId(3)]));
+        let advice = |quorums| recovers(NodeId(3), &BTreeSet::new(), Some(quorums)).text;
+        assert!(advice(Quorums::majority(all).unwrap()).contains("only a moment"));
+        for (phase1, phase2) in [(3, 1), (1, 3)] {
+            assert!(advice(Quorums::flexible(all, phase1, phase2).unwrap()).contains("can't recover"));
+        }
+
+        assert!(wait_for_each_other(&two, false).text.contains("--new-cluster"));
+        assert!(!wait_for_each_other(&two, true).text.contains("--new-cluster"));
+    }
 
     #[test]
     fn different_states_after_the_same_slots_are_an_alarm() {
