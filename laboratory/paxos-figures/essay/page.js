@@ -104,22 +104,26 @@ function followAddress() {
   scene = Math.max(scenes.findIndex(({ id }) => location.hash === `#${id}`), 0);
   if (location.href !== address()) optional(() => history.replaceState(null, "", address()));
   restart(scene);
+  isFromAddress = true;
 }
 
-// The tab stores the reader's place for a reload, and the browser stores it for the next visit.
+// The tab stores each screen for a reload. The browser saves a place for the next visit, but only when the reader goes on:
+// looking back, or opening a bookmark, must not replace it.
 
 /** A screen, and the progress on each screen of its scene. @typedef {{ scene: number, position: number, progresses: Progress[] }} Place */
 
 const PLACE_KEY = `invent-paxos-${labels.language}`;
-/** Where the last visit ended, if the title screen offers to resume there. @type {Place | undefined} */
-let lastVisit;
+/** Whether a link, a bookmark or the browser's history has opened this screen, and the reader hasn't used a control since. */
+let isFromAddress = false;
 
-function storePlace() {
+function placeAsText() {
   const { id, screens } = scenes[scene];
   const stored = screens.map((it) => ({ ...progress(it), done: [...progress(it).done] }));
-  const text = JSON.stringify({ id, position, stored });
-  optional(() => sessionStorage.setItem(PLACE_KEY, text));
-  if (scene + position > 0) optional(() => localStorage.setItem(PLACE_KEY, text));
+  return JSON.stringify({ id, position, stored });
+}
+
+function savePlace() {
+  if (scene + position > 0) optional(() => localStorage.setItem(PLACE_KEY, placeAsText()));
 }
 
 /** The stored place, unless it doesn't fit: another version of the essay may have written it.
@@ -147,7 +151,6 @@ function returnTo(place) {
   enter(place.scene);
   position = place.position;
   scenes[scene].screens.forEach((it, at) => progresses.set(it, place.progresses[at]));
-  lastVisit = undefined;
 }
 
 function forward() {
@@ -202,9 +205,14 @@ const SHOW_ME = labelled("show-me", showMe);
 /** @returns {View} */
 function prose() {
   const isLast = scene + 1 === scenes.length && position + 1 === scenes[scene].screens.length;
-  const place = scene + position === 0 ? lastVisit : undefined;
-  const moves = place ? [{ name: `${labels.resume} ${scenes[place.scene].title}`, kind: "resume", action: () => returnTo(place) }] : [];
-  return { html: screen().text, moves, controls: isLast ? [] : [next()] };
+  return { html: screen().text, moves: [], controls: isLast ? [] : [next()] };
+}
+
+/** The title screen, and a screen that an address has opened, offer the saved place if it is another one. @returns {Control[]} */
+function resume() {
+  if (scene + position > 0 && !isFromAddress) return [];
+  const place = optional(() => (localStorage.getItem(PLACE_KEY) === placeAsText() ? undefined : storedPlace(localStorage)));
+  return place ? [{ name: `${labels.resume} ${scenes[place.scene].title}`, kind: "resume", action: () => returnTo(place) }] : [];
 }
 
 /** @param {Run} run @returns {View} */
@@ -357,9 +365,10 @@ function button({ name, key = "", action, kind = "", target = "" }) {
   Object.assign(control.dataset, { key, target });
   control.addEventListener("click", () => {
     const [hadFocus, before, moves] = [control === document.activeElement, screen(), progress().path.length];
-    extra = null;
+    [extra, isFromAddress] = [null, false];
     action();
     draw(before === screen() && moves < progress().path.length);
+    if (action !== back) savePlace();
     if (before !== screen() || !target) scrollTo(0, 0);
     // The keyboard stays at the same control, or else goes to the most likely one.
     const controls = [...element("actions").querySelectorAll("button")];
@@ -410,7 +419,8 @@ function draw(isAfterMove = false) {
   });
 
   const run = openRun();
-  const { html, moves, controls } = screen().repairs.length > 0 ? choice() : run ? task(run) : prose();
+  const { html, moves: ownMoves, controls } = screen().repairs.length > 0 ? choice() : run ? task(run) : prose();
+  const moves = [...ownMoves, ...resume()];
   element("text").innerHTML = html;
   for (const link of element("text").querySelectorAll("a")) {
     const chapter = link.dataset.chapter ?? "";
@@ -421,7 +431,7 @@ function draw(isAfterMove = false) {
   fill("controls", [...(scene + position ? [labelled("back", back)] : []), ...controls].map(button));
   drawPicture(isAfterMove, moves);
   offerShapes();
-  storePlace();
+  optional(() => sessionStorage.setItem(PLACE_KEY, placeAsText()));
   if (!element("edition").hidden) element("edition").setAttribute("href", `${element("edition").dataset.file}#${id}`);
 }
 
@@ -433,9 +443,10 @@ fill("scenes", scenes.map(({ id, title }, at) => {
   link.addEventListener("click", (event) => {
     if (event.altKey || event.ctrlKey || event.metaKey || event.shiftKey) return;
     event.preventDefault();
-    extra = null;
+    [extra, isFromAddress] = [null, false];
     restart(at);
     draw();
+    savePlace();
   });
   return link;
 }));
@@ -484,7 +495,6 @@ const reloaded = optional(() => storedPlace(sessionStorage));
 const isReload = reloaded && location.hash === `#${scenes[reloaded.scene].id}`;
 followAddress();
 if (isReload) returnTo(reloaded);
-if (scene + position === 0) lastVisit = optional(() => storedPlace(localStorage));
 
 element("preview").remove();
 element("stage").hidden = false;

@@ -171,6 +171,7 @@ test("the released link of each scene opens it, and an unknown one opens the tit
 
 const PHONE = { width: 390, height: 844, still: true };
 const RIGHT = `document.body.dispatchEvent(new KeyboardEvent("keydown", { key: "ArrowRight", bubbles: true }))`;
+const SCREEN = `[${TITLE}, ${TEXT}, ${PICTURE}, ${BUTTONS}, location.hash]`;
 const LAST_SCENE = `document.querySelector("#scenes :last-child").hasAttribute("aria-current")`;
 
 for (const file of ["invent.html", "invent.zh.html"]) {
@@ -228,15 +229,58 @@ for (const file of ["invent.html", "invent.zh.html"]) {
   }));
 
   test(`a reload of ${file} keeps the screen, and a later visit offers to resume`, () => read(`${file}#5-ask-first`, PHONE, async (page) => {
-    const SCREEN = `[${TITLE}, ${TEXT}, ${PICTURE}, ${BUTTONS}, location.hash]`;
     for (let press = 0; press < 3; press += 1) await page.value(RIGHT);
     const before = await page.value(SCREEN);
     await page.leave("location.reload()");
     assert.deepEqual(await page.value(SCREEN), before);
-    for (let visit = 0; visit < 2; visit += 1) await page.leave(`sessionStorage.clear(); location.href = "${file}"`);
+    for (let time = 0; time < 2; time += 1) await page.leave(`sessionStorage.clear(); location.href = "${file}"`);
     assert.equal(await page.value(TITLE), scenes[0].title);
     await page.click(`${labels.resume} ${before[0]}`);
     assert.deepEqual(await page.value(SCREEN), before);
+  }));
+
+  /** Opens the essay as in a new tab. @param {Awaited<ReturnType<typeof open>>} page @param {string} hash */
+  const visit = (page, hash) => page.leave(`sessionStorage.clear(); history.pushState(null, "", "${file}${hash}"); location.reload()`);
+  const RESUME = `${BUTTONS}.filter((it) => it.startsWith("${labels.resume}"))`;
+
+  test(`going back in ${file} keeps the saved place`, () => read(`${file}#4-vote-again`, PHONE, async (page) => {
+    for (let press = 0; press < 60 && await page.value(TITLE) !== scenes[5].title; press += 1) await page.value(RIGHT);
+    for (let press = 0; press < 3; press += 1) await page.value(RIGHT);
+    const before = await page.value(SCREEN);
+    const withBrowser = async () => {
+      await page.value("history.back()");
+      await page.until(`${TITLE} === "${scenes[4].title}"`);
+    };
+    const withButton = async () => {
+      for (let press = 0; press < 5; press += 1) await page.click(labels.back);
+      assert.equal(await page.value(TITLE), scenes[4].title);
+    };
+    for (const goBack of [withBrowser, withButton]) {
+      await goBack();
+      await visit(page, "");
+      assert.deepEqual(await page.value(RESUME), [`${labels.resume} ${before[0]}`], goBack.name);
+      await page.click(`${labels.resume} ${before[0]}`);
+      assert.deepEqual(await page.value(SCREEN), before, goBack.name);
+    }
+  }));
+
+  test(`a bookmark of ${file} offers the saved place, and keeps it until the reader plays`, () => read(`${file}#5-ask-first`, PHONE, async (page) => {
+    for (let press = 0; press < 3; press += 1) await page.value(RIGHT);
+    const before = await page.value(SCREEN);
+    // These scenes begin with prose, a task, the saved scene's own first screen, the card of rules, and the playground.
+    for (const { id, title } of [2, 3, 5, 8, 11].map((at) => scenes[at])) {
+      await visit(page, `#${id}`);
+      assert.deepEqual(await page.value(`[${TITLE}, ${RESUME}, (${problems})(false)]`), [title, [`${labels.resume} ${before[0]}`], []]);
+    }
+    await page.leave("location.reload()");
+    await page.click(`${labels.resume} ${before[0]}`);
+    assert.deepEqual(await page.value(SCREEN), before);
+
+    await visit(page, "#2-copies");
+    await page.value(RIGHT);
+    assert.deepEqual(await page.value(RESUME), []);
+    await visit(page, "");
+    assert.deepEqual(await page.value(RESUME), [`${labels.resume} ${scenes[2].title}`]);
   }));
 }
 

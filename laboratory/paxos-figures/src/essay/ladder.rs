@@ -80,6 +80,7 @@ pub(super) fn ladder(stage: Stage, words: &Words) -> Run {
                 (votes(row, attempt, words))
             } @else if row == CHOSEN + 1 || Stage::NextBallot <= stage {
                 (reports(row, attempt, stage, words))
+                @if row < known { (votes_after_reports(row, attempt, words)) }
             }
         }
         (label(BALLOTS, top(last) + 21, "strong", "…"))
@@ -97,13 +98,13 @@ pub(super) fn ladder(stage: Stage, words: &Words) -> Run {
         @match stage {
             Stage::Witness => (between(column(N2), "label-in-both", words)),
             Stage::Report => {
-                (down(column(N2), CHOSEN, value.name()))
+                (down(column(N2), bottom(CHOSEN), CHOSEN + 1, value.name()))
                 (between(column(N3) + 6, "label-vote-came-first", words))
             },
             Stage::Highest => (between(column(N2), "label-nothing-between", words)),
-            Stage::NextBallot => {},
+            Stage::NextBallot => (down(column(N1), bottom(CHOSEN + 1), CHOSEN + 2, value.name())),
             Stage::AllBallots => {
-                @for row in CHOSEN..last { (down(PROPOSALS, row, value.name())) }
+                @for row in CHOSEN..last { (down(PROPOSALS, top(row) + CELL, row + 1, value.name())) }
                 (label(column(N2), top(last) + 21, "strong", &say!(words, "label-all-higher")))
             },
         }
@@ -160,6 +161,17 @@ fn reports(row: usize, attempt: &Attempt, stage: Stage, words: &Words) -> Markup
     }
 }
 
+/// The votes of a ballot whose cells are taken by its reports. The next ballot's reports refer to them.
+fn votes_after_reports(row: usize, attempt: &Attempt, words: &Words) -> Markup {
+    let value = attempt.proposal.value;
+    html! {
+        @for node in &attempt.voters {
+            @let area = around(column(*node), bottom(row) - VOTE, 76, VOTE);
+            g class="small" { (boxed(area, colour(value.name()), &[say!(words, "label-has-voted", value)])) }
+        }
+    }
+}
+
 fn cell(node: NodeId, row: usize, class: &str, lines: &[String]) -> Markup {
     html! { g class="small" { (boxed(around(column(node), top(row), 70, CELL), class, lines)) } }
 }
@@ -175,9 +187,9 @@ fn between(x: i32, key: &str, words: &Words) -> Markup {
     label(x, top(CHOSEN) + CELL + 18, "small strong", &say!(words, key))
 }
 
-/// An arrow from a cell to the one below it.
-fn down(x: i32, row: usize, value: &str) -> Markup {
-    let path = format!("M{x} {}V{}l-4 -6m4 6l4 -6", top(row) + CELL, top(row + 1) - 1);
+/// An arrow from the height `y` down to a cell of this row.
+fn down(x: i32, y: i32, row: usize, value: &str) -> Markup {
+    let path = format!("M{x} {y}V{}l-4 -6m4 6l4 -6", top(row) - 1);
     html! { g class={ "arrow " (colour(value)) } { path d=(path) {} } }
 }
 
@@ -186,7 +198,12 @@ const fn column(node: NodeId) -> i32 {
 }
 
 const fn top(row: usize) -> i32 {
-    28 + 62 * row as i32
+    28 + 62 * row as i32 + VOTE * row.saturating_sub(CHOSEN + 1) as i32
+}
+
+/// A row with reports has its votes below them.
+const fn bottom(row: usize) -> i32 {
+    top(row) + CELL + if CHOSEN < row { 8 + VOTE } else { 0 }
 }
 
 /// The row of the ballot that chooses a value.
@@ -195,3 +212,5 @@ const CHOSEN: usize = 1;
 const BALLOTS: i32 = 22;
 const PROPOSALS: i32 = 319;
 const CELL: i32 = 34;
+/// The height of a vote below a report.
+const VOTE: i32 = 18;

@@ -10,7 +10,8 @@ use paxos_process::NodeId;
 use super::{
     cluster::{N1, N2, N3, NODES},
     picture::{
-        BACK, BAND, CARDS, NAME, OUT, ROW, Shapes, around, arrow, boxed, card, gap, time_lines, words as label, x,
+        BACK, BAND, CARDS, NAME, OUT, ROW, Shapes, around, arrow, boxed, card, gap, inwards, time_lines,
+        words as label, x,
     },
     tree::{Play, Step, Verdict},
     words::{Words, say},
@@ -34,6 +35,8 @@ struct Node {
     /// One promise covers all slots.
     promise: Ballot,
     votes: Votes,
+    /// It has learned the values of all lower slots.
+    learned_below: usize,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -70,10 +73,11 @@ pub(super) fn script(name: &str) -> Option<(&'static [Move], usize, usize)> {
 }
 
 impl Takeover {
-    /// n1 leads, and all nodes have voted for its first write.
+    /// n1 leads, and all nodes have voted for its first write and learned it.
     pub(super) fn new() -> Self {
         let ballot = Ballot { round: 1, node: N1 };
-        let node = Node { is_down: false, promise: ballot, votes: [Some(Vote { ballot, value: "w" }), None, None] };
+        let votes = [Some(Vote { ballot, value: "w" }), None, None];
+        let node = Node { is_down: false, promise: ballot, votes, learned_below: OPEN };
         Self { ballot, nodes: [node; 3], reported: [None; SLOTS], chosen: [vec!["w"], Vec::new(), Vec::new()] }
     }
 
@@ -92,7 +96,7 @@ impl Takeover {
         self.chosen[slot].first().copied().filter(|_| n3.votes[slot].is_some())
     }
 
-    fn write(&mut self, slot: usize, value: &'static str, words: &Words) -> (String, Markup) {
+    fn write(&mut self, slot: usize, value: &'static str, words: &Words) -> (String, Shapes) {
         let (ballot, node) = (self.ballot, self.ballot.node);
         for id in [node, N2] {
             self.node(id).votes[slot] = Some(Vote { ballot, value });
@@ -108,20 +112,23 @@ impl Takeover {
         sentences.extend(self.lost().map(|value| say!(words, "takeover-lost", value)));
         let class = colour(value);
         let shapes = html! {
-            (arrow(node, N2, OUT, class, &say!(words, "label-accept-in", value, slot)))
-            (arrow(N2, node, BACK, &format!("back {class}"), &say!(words, "label-accepted-in", ballot)))
+            g class={ "arrow " (class) } {
+                (label(gap(node, N2) + 5 * inwards(node), OUT - 4, "small", &say!(words, "label-accept-in", ballot)))
+            }
+            (arrow(node, N2, OUT + SECOND_LINE, class, &say!(words, "label-slot-value", slot, value)))
+            (arrow(N2, node, BACK + SECOND_LINE, &format!("back {class}"), &say!(words, "label-accepted-in", ballot)))
             @if node == N1 {
                 g class={ "arrow " (class) } {
-                    path class="waiting" d={ "M" (x(N1)) " 50H" (gap(N2, N3)) } {}
-                    path class="lost-tip" d={ "M" (gap(N2, N3) + 2) " 46l8 8m0 -8l-8 8" } {}
+                    path class="waiting" d={ "M" (x(N1)) " 62H" (gap(N2, N3)) } {}
+                    path class="lost-tip" d={ "M" (gap(N2, N3) + 2) " 58l8 8m0 -8l-8 8" } {}
                 }
-                (label(gap(N2, N3) + 4, 40, "bad small", &say!(words, "label-lost")))
+                (label(gap(N2, N3) + 4, 52, "bad small", &say!(words, "label-lost")))
             }
         };
-        (words.paragraph(sentences), shapes)
+        (words.paragraph(sentences), band(&shapes, if node == N1 { BAND + SECOND_LINE } else { BAND }))
     }
 
-    fn elect(&mut self, words: &Words) -> (String, Markup) {
+    fn elect(&mut self, words: &Words) -> (String, Shapes) {
         let ballot = Ballot::above(Some(self.ballot), N3).expect("a run has few ballots");
         self.ballot = ballot;
         for id in [N3, N2] {
@@ -131,14 +138,17 @@ impl Takeover {
         for (slot, reported) in self.reported.iter_mut().enumerate() {
             *reported = replies.iter().filter_map(|votes| votes[slot]).max_by_key(|vote| vote.ballot);
         }
-        let vote = self.reported[OPEN].expect("n2 has voted");
-        let report = describe(OPEN, vote, words);
+        let votes = [0, OPEN].map(|slot| (slot, self.node(N2).votes[slot].expect("n2 has voted")));
+        let [one, other] = votes.map(|(slot, vote)| describe(slot, vote, words));
         let shapes = html! {
             (arrow(N3, N2, OUT, "", &say!(words, "label-prepare", ballot)))
             (arrow(N2, N3, BACK, "back", &say!(words, "label-promise", ballot)))
-            g class={ "arrow back " (colour(vote.value)) } { (label(gap(N3, N2), BACK + 14, "small strong", &report)) }
+            @for ((slot, vote), y) in votes.into_iter().zip([BACK + 14, BACK + 14 + SECOND_LINE]) {
+                @let class = if slot == OPEN { "small strong" } else { "small" };
+                g class={ "arrow back " (colour(vote.value)) } { (label(gap(N3, N2), y, class, &describe(slot, vote, words))) }
+            }
         };
-        (say!(words, "takeover-election", ballot, report), shapes)
+        (say!(words, "takeover-election", ballot, one, other), band(&shapes, BAND + SECOND_LINE))
     }
 
     /// The class and the words of each row of a card.
@@ -147,12 +157,19 @@ impl Takeover {
         let mut rows = vec![("open".to_owned(), say!(words, "label-promised", ballot))];
         for (slot, vote) in node.votes.into_iter().enumerate() {
             rows.push(match vote {
+                Some(vote) if slot < node.learned_below => {
+                    (format!("learned {}", colour(vote.value)), describe(slot, vote, words))
+                }
                 Some(vote) => (colour(vote.value).to_owned(), describe(slot, vote, words)),
                 None => ("empty".to_owned(), say!(words, "label-slot-no-vote", slot)),
             });
         }
         rows
     }
+}
+
+fn band(shapes: &Markup, height: i32) -> Shapes {
+    Shapes { svg: html! { (time_lines(height)) (shapes) }.into_string(), height }
 }
 
 fn describe(slot: usize, Vote { ballot, value }: Vote, words: &Words) -> String {
@@ -173,7 +190,7 @@ impl Play for Takeover {
     }
 
     fn make(&mut self, chosen: Move, words: &Words) -> Step {
-        let (story, shapes) = match chosen {
+        let (story, band) = match chosen {
             Move::Write(slot, value) => self.write(slot, value, words),
             Move::Finish(slot) => self.write(slot, self.reported[slot].expect("a vote was reported").value, words),
             Move::Elect => self.elect(words),
@@ -181,10 +198,9 @@ impl Play for Takeover {
                 let node = self.ballot.node;
                 self.node(node).is_down = true;
                 let crash = boxed(around(x(node), 12, 76, 32), "bad", &[say!(words, "label-crashes")]);
-                (say!(words, "is-down", node), crash)
+                (say!(words, "is-down", node), band(&crash, BAND))
             }
         };
-        let band = Shapes { svg: html! { (time_lines(BAND)) (shapes) }.into_string(), height: BAND };
         Step { button: String::new(), story, band, target: String::new() }
     }
 
@@ -227,6 +243,9 @@ impl Play for Takeover {
         for (node, state) in NODES.into_iter().zip(&self.nodes) {
             let ballot = state.promise;
             sentences.push(say!(words, if state.is_down { "about-down" } else { "about-promise" }, node, ballot));
+            for &Vote { value, .. } in state.votes[..state.learned_below].iter().flatten().filter(|_| !state.is_down) {
+                sentences.push(say!(words, "about-learned", node, value));
+            }
             if let Some(Vote { ballot, value }) = state.votes[OPEN].filter(|_| !state.is_down) {
                 sentences.push(say!(words, "about-vote-in", node, value, ballot));
             }
@@ -241,3 +260,5 @@ impl Play for Takeover {
 const SLOTS: usize = 3;
 /// The slot of the partial write.
 const OPEN: usize = 1;
+/// The extra height of a label with two lines.
+const SECOND_LINE: i32 = 12;

@@ -1,5 +1,6 @@
 //! Each wrong design breaks and Paxos holds, both editions are complete, and the stored files are current.
 
+mod drawn;
 mod real;
 
 use std::{
@@ -133,9 +134,14 @@ fn the_real_log_is_taken_over_as_the_essay_shows() {
     let script = "request n1 campaign; stabilize; request n1 propose w; stabilize; fire n1 Heartbeat; stabilize; \
         cut n1 n3; request n1 propose x; stabilize; crash n1; \
         request n3 campaign; stabilize; request n3 propose y; stabilize";
+    let mut proposed = BTreeSet::new();
     for command in script.split("; ") {
         board.apply(command).unwrap_or_else(|why| panic!("{command}: {why}"));
+        let moved = board.glance().moved;
+        let accepts = moved.iter().filter_map(|message| message.text.strip_prefix("Accept b1.3 "));
+        proposed.extend(accepts.map(|rest| rest.split(' ').next().unwrap().to_owned()));
     }
+    assert_eq!(Vec::from_iter(proposed), ["s1", "s2"], "n3 has learned s0, and skips it");
     let slots = board.view().table.unwrap().columns;
     let learned: Vec<_> = slots.iter().filter_map(|slot| slot.cells[2].learned.as_deref()).collect();
     assert_eq!(learned, ["w", "x", "y"]);
