@@ -250,14 +250,14 @@ mod tests {
 
     #[test]
     fn several_nodes_without_data_cannot_recover() {
-        let warning = wait_for_each_other(&[1, 2, 3].map(NodeId).into());
+        let warning = wait_for_each_other(&[1, 2, 3].map(NodeId).into(), false);
         assert!(warning.text.starts_with("n1, n2 and n3 have no data") && warning.text.contains("--new-cluster"));
     }
 
     #[test]
     fn a_node_that_recovers_waits_for_those_that_are_missing() {
         let check = |missing: &[u8], expected: &str| {
-            let text = recovers(NodeId(2), &missing.iter().copied().map(NodeId).collect()).text;
+            let text = recovers(NodeId(2), &missing.iter().copied().map(NodeId).collect(), None).text;
             assert!(text.starts_with("n2 has lost its data.") && text.ends_with(expected), "{text}");
         };
         check(&[1, 3], "Start n1 and n3");
