@@ -288,7 +288,7 @@ mod tests {
         assert!(refused("length").contains("KEY=VALUE"));
         assert!(refused("lenght=1s").contains("length"), "the error lists the known keys");
         assert!(refused("length=long").contains("a whole number or a time such as 10ms"));
-        assert!(refused("writes=5").contains("expected nodes, clients, rate"));
+        assert!(refused("writes=5").contains("expected a shorthand (nodes, clients, rate"));
         assert!(refused("leader=4").contains("one of the nodes"));
         assert!(refused("nodes=[0,1,2]").contains("regions"));
         assert!(refused("workload.clients=0").contains("clients"));

@@ -78,9 +78,9 @@ fn difference(file: &Path, found: &Identity, expected: &Identity) -> String {
     match (*node == expected.node, *cluster == expected.cluster) {
         (true, true) => format!("{file} belongs to a cluster {}", other_membership(found, expected)),
         (true, false) => format!(
-            "{file} belongs to the cluster named {cluster:?}, but this node was started with the name {:?}\n\
+            "{file} belongs to the cluster named {cluster:?}, but this node was started with the name {0:?}\n\
              help: if this is the right directory, set --name to {cluster:?}, because a cluster can't be renamed\n\
-             help: if you meant to run a different cluster, use another directory for --data",
+             help: if the node belongs in {0:?} and has never run under that name, use a new directory for --data",
             expected.cluster
         ),
         (false, true) => format!(

@@ -141,7 +141,9 @@ fn name_silent_nodes(named: &mut Named, inspected: &mut Inspected) {
         let address = named.config.nodes[node];
         for name in [address.to_string(), Address::behind(address).to_string()] {
             if let (Some(first), Err(ClientError::Refused(why))) = (named.silent.remove(&name), &mut *found) {
-                *why = first;
+                // `first` is a displayed error, and displaying `why` adds the same prefix again.
+                let prefix = ClientError::Refused(String::new()).to_string();
+                *why = first.strip_prefix(&prefix).unwrap_or(&first).to_owned();
             }
         }
     }

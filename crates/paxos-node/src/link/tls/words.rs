@@ -93,7 +93,7 @@ pub(super) const PURPOSE: &str =
     "has the wrong extendedKeyUsage: a client needs clientAuth, and a node needs both serverAuth and clientAuth";
 pub(super) const VERSION: &str = "is not an X.509 version 3 certificate. openssl creates a version 1 certificate \
     unless you add an extension, such as subjectAltName or extendedKeyUsage";
-pub(super) const KEYS: &str = "The supported key types are RSA (2048 to 4096 bits), P-256, P-384 and Ed25519";
+pub(super) const KEYS: &str = "The supported key types are RSA (2048, 3072 or 4096 bits), P-256, P-384 and Ed25519";
 const OTHERS: [(&str, &str); 8] = [
     ("UnsupportedCertVersion", VERSION),
     ("EmptyEkuExtension", PURPOSE),
