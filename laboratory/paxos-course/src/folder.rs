@@ -75,8 +75,9 @@ impl Folder {
     /// The folder with this path, if no other program uses it.
     fn unused(path: PathBuf) -> Result<Self, String> {
         if !is_empty(&path) && !is_own(&path) {
+            let why = if path.is_file() { "it is a file, not a folder" } else { "it already contains other files" };
             return Err(format!(
-                "cannot use {} for the labs: it already contains other files\n\
+                "cannot use {} for the labs: {why}\n\
                  help: use --dir to choose a new or empty folder",
                 path.display()
             ));

@@ -143,7 +143,8 @@ fn named(name: &str) -> anyhow::Result<&'static Course> {
     all.iter().find(|course| course.name.eq_ignore_ascii_case(name) || name == course.number.to_string()).ok_or_else(
         || {
             let names: Vec<&str> = all.iter().map(|course| course.name).collect();
-            invalid(format_args!("unknown lab `{name}`: expected a lab number or one of {}", names.join(", "))).into()
+            let (last, names) = (all.len(), names.join(", "));
+            invalid(format_args!("unknown lab `{name}`: expected a number from 1 to {last} or one of {names}")).into()
         },
     )
 }

@@ -55,7 +55,8 @@ pub static WRONG: &[Wrong] = wrong! {
         "used", "it applies a promise only to used slots": new(), slots_starter::prepare, slots_starter::accept;
         "one-vote", "it reports only one vote": new(), slots_wrong::one_vote, slots::accept;
         "clears", "it forgets its votes when it promises": new(), slots_wrong::clears, slots::accept;
-        "no-raise", "it does not raise its promise when it votes": new(), slots::prepare, slots_wrong::no_raise;
+        "no-raise", "it lets a lower ballot overwrite a vote, because voting does not raise its promise":
+            new(), slots::prepare, slots_wrong::no_raise;
         "idle", "it refuses everything": (), |(), _, _| None, |(), _, _| false;
     }
     8 takeover {
@@ -63,7 +64,7 @@ pub static WRONG: &[Wrong] = wrong! {
         "hole", "it proposes only in slots with a vote": takeover_wrong::hole;
         "own", "it uses only its own votes": takeover_starter::take_over;
         "moves", "it moves later values down into a hole": takeover_wrong::moves;
-        "longest", "it copies the longest log": takeover_wrong::longest;
+        "longest", "it copies the longest log instead of comparing votes slot by slot": takeover_wrong::longest;
         "stops", "it stops at the first hole": takeover_wrong::stops;
         "first", "it takes the vote that was reported first": takeover_wrong::first;
         "last", "it takes the vote that was reported last": takeover_wrong::last;
@@ -71,7 +72,7 @@ pub static WRONG: &[Wrong] = wrong! {
     9 deliver {
         "hole", "it executes past a hole": deliver::on_mark, deliver_starter::next_command;
         "old-vote", "it trusts a vote from a different ballot": deliver_wrong::old_vote, deliver::next_command;
-        "mark", "it treats the slot named in `chosen below` as chosen too": deliver_wrong::mark, deliver::next_command;
+        "mark", "it treats `chosen below` as inclusive": deliver_wrong::mark, deliver::next_command;
         "no-op", "it treats a no-op as a hole": deliver::on_mark, deliver_wrong::no_op;
         "no-fetch", "it never fetches missing values": deliver_wrong::no_fetch, deliver::next_command;
     }
@@ -89,13 +90,13 @@ pub static WRONG: &[Wrong] = wrong! {
         "earlier", "it counts replies to an earlier check": new(), read::on_read, read_wrong::earlier;
         "twice", "it counts replies instead of nodes": new(), read::on_read, read_wrong::twice;
         "refuses", "it refuses every read": new(), |_, _, _| Step::Refuse, read::on_confirm;
-        "forgets", "it forgets a read while another one is waiting": new(), read_wrong::forgets, read::on_confirm;
+        "forgets", "it keeps track of only one waiting read": new(), read_wrong::forgets, read::on_confirm;
     }
     12 members {
         "proposed", "it applies a change that has only been proposed": members_wrong::proposed, members::may_propose;
         "newest", "it uses the newest voters for all slots": members_wrong::newest, members::may_propose;
         "never-waits", "it never waits for an earlier slot": members_wrong::never_waits, members::may_propose;
-        "bold", "it allows α + 1 slots in flight": members_wrong::bold, members::may_propose;
+        "bold", "it allows α + 1 slots in flight instead of α": members_wrong::bold, members::may_propose;
         "old-promises", "it counts promises from non-voters too": members::voters, members_starter::may_propose;
         "waits", "it always waits for the previous slot": members_wrong::waits, members::may_propose;
     }

@@ -45,7 +45,7 @@ fn watch(rules: Rules, remarks: Remarks) -> Rules {
                     (0..below.0).map(Slot).find(|slot| !log.chosen().contains_key(slot) && !fetch.contains(slot))?;
                 // The leader sends all values from the first requested slot on.
                 let text = format!(
-                    "neither learned nor fetched {missing} after the leader reported the slots below {below} as chosen"
+                    "was told that {missing} is chosen (`chosen below {below}`), but did not learn or fetch its value"
                 );
                 fetch.iter().all(|slot| missing < *slot).then_some((Idle, text))
             });
@@ -65,10 +65,10 @@ fn watch(rules: Rules, remarks: Remarks) -> Rules {
 fn guessed(before: &Log, log: &Log, leader: Ballot, below: Slot) -> Finding {
     log.chosen().iter().filter(|(slot, _)| !before.chosen().contains_key(slot)).find_map(|(slot, value)| {
         let why = match log.votes().get(slot).filter(|vote| vote.value == *value) {
-            _ if below <= *slot => format!(", although the leader reported only the slots below {below} as chosen"),
+            _ if below <= *slot => format!(", although the leader's `chosen below {below}` does not cover {slot}"),
             Some(vote) if vote.ballot == leader => return None,
             Some(vote) => format!(
-                " from its vote in {}, although it was the leader of {leader} that reported {slot} as chosen",
+                " from its vote in {}, although the `chosen below {below}` came from a different ballot, {leader}",
                 vote.ballot
             ),
             None => ", although it had not voted for this value".to_owned(),
@@ -101,7 +101,7 @@ fn judge_next(before: Slot, log: &Log, next: Option<(Slot, Command)>) -> Finding
     };
     let (kind, why) = match log.chosen().get(&due) {
         _ if log.chosen().get(&slot) != Some(&Entry::Command(command)) => {
-            (Unsafe, "without having learned it in that slot".to_owned())
+            (Unsafe, "although `log.chosen()` does not have it there".to_owned())
         }
         _ if slot == due => return moved(slot.next(), log),
         _ if slot < due => {

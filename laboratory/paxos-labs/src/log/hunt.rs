@@ -225,8 +225,8 @@ impl<'a> Hunt<'a> {
     }
 }
 
-const DELAY: &str = "This is safe but slow. By the end of this run, the reference solution has executed every command \
-                     on every node and served every read, whereas your code needs more heartbeats to finish.";
+const DELAY: &str = "This is safe, but too slow to pass: your code needs more heartbeats than the reference solution \
+                     to finish this run.";
 
 fn rank(play: &Play) -> (bool, usize) {
     (play.harm.as_ref().is_none_or(|harm| harm.is_waiting), play.commands.len())

@@ -92,13 +92,18 @@ fn watch(rules: Rules, remarks: Remarks) -> Rules {
             also.judge(|| match 2 * voters.intersection(promised).len() {
                 twice if may && twice < voters.len() => Some((
                     Unsafe,
-                    format!("treated promises from {} as enough for the voters {}", names(promised), names(voters)),
+                    format!(
+                        "treated promises from {} as a quorum, although they cover only {} of the voters ({})",
+                        names(promised),
+                        twice / 2,
+                        names(voters)
+                    ),
                 )),
                 twice if !may && voters.len() < twice => {
                     let [promised, voters] = [promised, voters].map(names);
                     Some((
                         Idle,
-                        format!("kept waiting, although promises from {promised} are enough for the voters {voters}"),
+                        format!("kept waiting, although promises from {promised} are a quorum of the voters {voters}"),
                     ))
                 }
                 _ => None,
@@ -113,7 +118,7 @@ fn judge_voters(slot: Slot, log: &Log<'_>, alpha: u64, named: Option<NodeSet>) -
     let end = (slot.0 + 1).saturating_sub(alpha);
     let Some(named) = named else {
         let text =
-            format!("did not know the voters for {slot}, although no unlearned slot could change them (α = {alpha})");
+            format!("returned no voters for {slot}, although it had learned enough to know them (window α = {alpha})");
         return (end <= log.first_hole.0).then_some((Idle, text));
     };
     let last = (0..end).rev().map(Slot).find(|at| log.chosen.get(at).is_none_or(|value| new_voters(value).is_some()));
@@ -123,11 +128,13 @@ fn judge_voters(slot: Slot, log: &Log<'_>, alpha: u64, named: Option<NodeSet>) -
         (Some((at, None)), _) if log.votes.get(&at).is_some_and(|vote| names_them(&vote.value)) => {
             format!("it had only voted for that membership change in {at} and had not learned it")
         }
-        (Some((at, None)), _) => format!("it had not yet learned {at}, which might change those voters (α = {alpha})"),
+        (Some((at, None)), _) => {
+            format!("it had not yet learned {at}, where a membership change would apply to {slot} (window α = {alpha})")
+        }
         (Some((_, Some(right))), _) if right == named => return None,
         (None, _) if log.first_voters == named => return None,
         (_, Some((at, _))) => {
-            format!("the membership change in {at} only takes effect at s{} (α = {alpha})", at.0 + alpha)
+            format!("the membership change in {at} only takes effect at s{} (window α = {alpha})", at.0 + alpha)
         }
         (Some((at, Some(right))), None) => {
             format!("the membership change in {at} makes {} the voters from s{} on", names(right), at.0 + alpha)

@@ -197,16 +197,15 @@ impl Play {
             (LogsArePrefixes, Output::Log(Told::Chosen { .. })) => {
                 let text = self.world.process(*node).text();
                 Some(format!(
-                    "As a result, {node}'s state is {text:?}, which skips a slot that other nodes execute first."
+                    "As a result, {node} executes the log in a different order from other nodes. Its state is {text:?}."
                 ))
             }
             (FreshReads, Output::Read { read, text }) => {
                 let next = self.world.process(*node).delivered();
                 let missed = self.reads.get(&(*node, *read))?.iter().filter(|(slot, _)| next <= *slot);
                 let (slot, value) = missed.min_by_key(|(_, value)| *value == Entry::Noop)?;
-                let missed =
-                    format!("{} in {slot}, which another node had executed before the read started", quoted(value));
-                Some(format!("As a result, read {read} returns {text:?} and misses {missed}."))
+                let missed = format!("{slot}, where another node had executed {} before the read", quoted(value));
+                Some(format!("As a result, read {read} returns the stale state {text:?}. It misses {missed}."))
             }
             _ => None,
         })
@@ -265,12 +264,13 @@ impl Play {
     fn complaint(&self) -> Option<String> {
         let Some(leader) = self.leader() else {
             let ballot = self.running().filter_map(|node| self.world.process(node).memory().promised).max()?;
-            let text = format!("As a result, {} is never elected, although its messages arrive.", ballot.node);
+            let text = format!("As a result, {} never becomes the leader, even with no more faults.", ballot.node);
             return self.world.is_up(ballot.node).then_some(text);
         };
         if let Some((_, read)) = self.reads.keys().next() {
-            let although = format!("although {leader} is the leader and its messages arrive");
-            return Some(format!("As a result, read {read} is never served, {although}."));
+            return Some(format!(
+                "As a result, the client waits forever for read {read}, although {leader} is the leader."
+            ));
         }
         let ballot = self.world.process(leader).leads()?;
         let proposed = self.world.history().proposals().iter().filter(|(_, own, _)| *own == ballot);

@@ -119,7 +119,7 @@ impl Waiting {
             format!("when {from} replied to q{question}, a leadership check sent before this read started")
         } else if is_repeated {
             format!(
-                "when {from} confirmed a second time, still without a majority (confirmed by {})",
+                "after a second reply from {from}, although only {} had replied to its leadership check",
                 names(self.confirmed)
             )
         } else {
@@ -134,7 +134,8 @@ impl Waiting {
     fn late(&self, leader: &Leader, read: ReadId) -> Finding {
         let is_due = leader.taken_over <= leader.executed && leader.is_quorum(self.confirmed);
         is_due.then(|| {
-            (Late, format!("did not serve read {read}, although a majority ({}) had confirmed", names(self.confirmed)))
+            let majority = names(self.confirmed);
+            (Late, format!("did not serve read {read}, although a majority ({majority}) had confirmed its leadership"))
         })
     }
 }

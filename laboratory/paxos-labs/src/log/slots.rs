@@ -90,11 +90,11 @@ impl Said {
             let text = match highest_in(*slot, report) {
                 Some(vote) if vote == cast => return None,
                 Some(vote) => {
-                    format!("reported {} for {slot} instead of its higher vote for {}", named(vote), named(cast))
+                    format!("reported {} as its vote in {slot}, but its highest vote was {}", named(vote), named(cast))
                 }
                 None => {
-                    let again = if position < self.before_promise { ", cast before its previous promise" } else { "" };
-                    format!("promised {ballot} without reporting its vote in {slot} for {}{again}", named(cast))
+                    let again = if position < self.before_promise { ", which predates an earlier promise" } else { "" };
+                    format!("promised {ballot} without reporting its vote in {slot} ({}){again}", named(cast))
                 }
             };
             Some((Unsafe, text))

@@ -79,14 +79,15 @@ fn lost_vote(promises: &[Promise], values: &BTreeMap<Slot, Entry>) -> Finding {
                 None => format!("proposed {} in {slot}", quoted(value)),
             },
         };
-        Some((Unsafe, format!("{did}, although {node} had reported a vote in {slot} for {}", named(highest))))
+        let highest = named(highest);
+        Some((Unsafe, format!("{did}, although the highest vote reported for {slot} was {highest} ({node}'s promise)")))
     })
 }
 
 fn invented(from: Slot, promises: &[Promise], values: &BTreeMap<Slot, Entry>) -> Finding {
     values.iter().find_map(|(slot, value)| {
         let why = match value {
-            _ if *slot < from => format!("although it should only take over the slots from {from} on"),
+            _ if *slot < from => format!("although the promises only report votes from {from} on"),
             Entry::Command(_) if !has_vote(*slot, promises) => {
                 "although no promise reported a vote in that slot".to_owned()
             }
@@ -103,8 +104,8 @@ fn hole(from: Slot, values: &BTreeMap<Slot, Entry>) -> Finding {
 
 fn waste(promises: &[Promise], values: &BTreeMap<Slot, Entry>) -> Finding {
     let unneeded = values.keys().rev().take_while(|slot| !has_vote(**slot, promises)).count();
-    let harm = || Harmful("As a result, every election fills slots that no command is waiting on.".to_owned());
-    (8 < unneeded).then(|| (harm(), format!("proposed in {unneeded} slots after the last reported vote")))
+    let harm = || Harmful("As a result, every election wastes slots. Stop at the last reported vote.".to_owned());
+    (8 < unneeded).then(|| (harm(), format!("filled {unneeded} slots beyond the last slot with a reported vote")))
 }
 
 fn has_vote(slot: Slot, promises: &[Promise]) -> bool {
