@@ -36,7 +36,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     cluster.ask(1, change("append !")?).settle();
 
     println!(
-        "\nn3 deletes the value of x. It then has the register itself removed, which requires a reply from every node."
+        "\nn3 deletes x, which leaves an empty register on each node. Removing those needs a reply from every node."
     );
     cluster.ask(3, change("delete")?).settle();
     cluster.ask(3, Request::Collect(JUDGED)).settle();

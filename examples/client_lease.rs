@@ -207,7 +207,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     cluster.ask(1, command(5, "ann")?).settle();
     cluster.fire(1, tick).fire(1, tick).ask(1, command(6, "bob")?);
     cluster.fire(1, tick);
-    println!("Only n1 has voted for bob's Take in s5 and for the End of ann's lease in s6.");
+    println!("No other node receives bob's request for the lock (s5) or n1's command to end the lease (s6).");
     cluster.isolate(1);
 
     println!("\nn2 is elected and records its ballot in the log. ann then renews her lease with n2 (request 7).");
@@ -215,14 +215,14 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     cluster.fire(2, election).settle();
     cluster.ask(2, renew(7)?).settle();
 
-    println!("\nn1 reconnects and n2 crashes. n3 is elected, finds n1's vote for the End, and must propose it again.");
+    println!("\nn1 reconnects and n2 crashes. n3 is elected and must propose n1's old command to end the lease.");
     cluster.heal();
     cluster.fire(2, heartbeat).settle();
     cluster.crash(2);
     cluster.fire(1, election).settle();
     cluster.fire(3, election).settle();
     assert_eq!(holder(&cluster, 3).as_deref(), Some("ann"));
-    println!("\nThe old End is now chosen, but it has no effect because it carries n1's ballot. ann keeps the lock.");
+    println!("\nThat command is now chosen, but it has no effect because its ballot is outdated. ann keeps the lock.");
     Ok(())
 }
 

@@ -36,13 +36,13 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     let majority_tale = who_may_be_away(majority);
     println!("\nFlexible quorums: {flexible_tale}\nMajority quorums: {majority_tale}");
 
-    println!("\nMessages sent for {COMMANDS} commands (a thrifty leader asks only one quorum to vote):");
+    println!(
+        "\nMessages for {COMMANDS} commands, excluding heartbeats (a thrifty leader asks only one quorum to vote):"
+    );
     for (choose, quorums) in [(3, majority), (2, flexible)] {
         for (thrifty, asked) in [(false, "leader asks all nodes:"), (true, "thrifty leader:")] {
             let (at_once, later) = messages(quorums, thrifty);
-            println!(
-                "    quorum of {choose}, {asked:<22} {at_once:>3} until chosen, {later:>3} more until all have learned"
-            );
+            println!("    quorum of {choose}, {asked:<22} {at_once:>3} for voting, {later:>3} for catching up");
         }
     }
     Ok(())

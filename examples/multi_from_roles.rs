@@ -44,7 +44,7 @@ fn main() {
     run(&mut nodes, n1, Event::Request(Request::Campaign), &[n1, n2]);
     run(&mut nodes, n1, propose("red"), &[n1, n2]);
 
-    println!("Only n1 knows that red is chosen. After its next heartbeat, n2 delivers red and n3 fetches it.");
+    println!("Only n1 knows that red is chosen. n2 learns it from the next heartbeat, and n3 has to fetch it.");
     run(&mut nodes, n1, Event::Timeout(Timer::Heartbeat), &all);
     assert!(nodes.values().all(|node| node.learner.learned() == Slot(1)));
 

@@ -61,7 +61,7 @@ fn main() {
     show_state(&again);
     assert_eq!(again, acceptor);
 
-    println!("It still keeps its promise, so it refuses b1.2 even though it has already voted for that value.");
+    println!("It remembers promising b1.3, so it now refuses the same Accept for b1.2 that it voted for earlier.");
     let answer = ask(&mut again, &mut log, Message::Accept { ballot: SECOND, value: "blue" });
     assert!(matches!(answer, Message::Refused { promised: THIRD, .. }));
 

@@ -27,7 +27,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     let leader = paxos.node(3);
     assert!(leader.serves(), "any node that has asked a quorum may lead");
     assert_eq!(leader.learner().chosen(Slot(1)), Some(&Entry::Command("b")));
-    println!("n3 becomes the leader even though it had missed b, because n2's promise reported that vote.");
+    println!("n3 is elected even though it missed b. It recovers b from the vote reported in n2's promise.");
 
     println!("\nRaft");
     let mut raft = Cluster::new(paxos_raft::Replica::shipped)?;

@@ -52,7 +52,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     assert!(!cluster.node(1).status().leads);
     assert_eq!(cluster.node(1).status().reads, 0, "the read was rejected");
 
-    println!("\nThe first client retries at n2 (request 6), which responds once n3 has confirmed its leadership.");
+    println!("\nThe first client retries at n2 (request 6). n2 responds once n3 confirms that n2 is still the leader.");
     cluster.ask(2, Request::client(6, Ask::Read(color()))).settle();
     assert_eq!(cluster.node(2).machine().read(&color()), Ok(value("blue")));
     println!("\nOnly the client that allowed a stale value received red.");

@@ -43,12 +43,8 @@ pub fn main() {
     println!("With {drawn} of the 6 fixes applied, this is the shortest run in which the sketch chooses two values:\n");
     println!("{}", draw_two_values(Rules::repaired(drawn)));
 
-    println!(
-        "The fixes are now applied one by one, each on top of the earlier ones. For each scenario, the list shows"
-    );
-    println!(
-        "which invariants fail, and the earliest step (such as a request or a delivery) at which each can fail:\n"
-    );
+    println!("The fixes are now added one by one. After each fix, the model checker tries up to three scenarios");
+    println!("and reports the earliest step at which each invariant fails:\n");
     for repairs in 0..=Rule::ALL.len() {
         report(repairs);
     }

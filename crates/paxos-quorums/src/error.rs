@@ -68,19 +68,16 @@ impl fmt::Display for QuorumError {
             ),
             Self::OutOfReach { phase1, phase2, total } => write!(
                 f,
-                "invalid quorum sizes {phase1} and {phase2}: each must be between 1 and {total}, which is the number \
-                 of members or, with weighted quorums, their total weight"
+                "invalid quorum sizes {phase1} and {phase2}: each must be between 1 and {total}, the total number of \
+                 votes in the cluster"
             ),
             Self::RaggedGrid { columns, members } => {
-                write!(
-                    f,
-                    "invalid grid: the number of nodes ({members}) must be a multiple of the number of \
-                     columns ({columns})"
-                )
+                write!(f, "a grid with {columns} columns needs a multiple of {columns} nodes, not {members}")
             }
-            Self::Weights => {
-                f.write_str("invalid weights: expected one weight from 1 to 15 for each member, and at most 16 members")
-            }
+            Self::Weights => f.write_str(
+                "each member needs exactly one weight, as in weighted:2,2:1,1,1 for three members. Weights range from \
+                 1 to 15, and there can be at most 16 members",
+            ),
         }
     }
 }

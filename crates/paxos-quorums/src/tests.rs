@@ -194,14 +194,14 @@ fn errors_contain_an_example_and_a_remedy() {
     check(
         "flexible:4,0",
         3,
-        "invalid quorum sizes 4 and 0: each must be between 1 and 3, which is the number of members or, with weighted \
-         quorums, their total weight",
+        "invalid quorum sizes 4 and 0: each must be between 1 and 3, the total number of votes in the cluster",
     );
-    check("grid:2", 5, "invalid grid: the number of nodes (5) must be a multiple of the number of columns (2)");
+    check("grid:2", 5, "a grid with 2 columns needs a multiple of 2 nodes, not 5");
     check(
         "weighted:1,1:1",
         2,
-        "invalid weights: expected one weight from 1 to 15 for each member, and at most 16 members",
+        "each member needs exactly one weight, as in weighted:2,2:1,1,1 for three members. Weights range from 1 to 15, \
+         and there can be at most 16 members",
     );
 }
 

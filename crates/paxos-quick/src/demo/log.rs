@@ -6,9 +6,11 @@
 //! kv load`.
 
 use std::{
+    fmt::Display,
     io::{self, Read},
     path::PathBuf,
     process::ExitCode,
+    str::FromStr,
 };
 
 use paxos_server::{
@@ -30,6 +32,12 @@ mod verdict;
 use story::Story;
 use verdict::Verdict;
 
+/// Parses a number within these limits. The error of clap's own parser would show them in Rust syntax.
+fn between<T: Copy + Display + FromStr + PartialOrd>(text: &str, least: T, most: T) -> Result<T, String> {
+    let number = text.parse::<T>().ok().filter(|number| (least..=most).contains(number));
+    number.ok_or_else(|| format!("expected a number from {least} to {most}"))
+}
+
 /// The options of the demonstration.
 #[derive(clap::Args)]
 pub(super) struct Log {
@@ -39,13 +47,13 @@ pub(super) struct Log {
     #[arg(value_name = "FILE")]
     commands: Option<PathBuf>,
     /// Number of nodes
-    #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u8).range(3..=9))]
+    #[arg(long, default_value_t = 3, value_parser = |text: &str| between(text, 3_u8, 9))]
     nodes: u8,
     /// Number of times to kill the leader
-    #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u8).range(0..=20))]
+    #[arg(long, default_value_t = 1, value_parser = |text: &str| between(text, 0_u8, 20))]
     kills: u8,
     /// Number of clients that read and write concurrently
-    #[arg(long, default_value_t = 8, value_parser = clap::value_parser!(u64).range(1..=64))]
+    #[arg(long, default_value_t = 8, value_parser = |text: &str| between(text, 1_u64, 64))]
     clients: u64,
     /// Keep the nodes' data and the client history afterwards and print their location
     #[arg(long)]

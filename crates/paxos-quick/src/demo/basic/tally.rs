@@ -136,17 +136,19 @@ impl Tally {
         let mut checks = Checks::default();
         checks.add(
             chosen.as_ref().is_some_and(|chosen| proposed.contains(chosen)),
-            "Validity: the chosen value was proposed by a client",
+            "the chosen value was proposed by a client (Validity)",
         );
         checks.add(
             decided.len() == 1 && decided.first().copied() == chosen.as_ref().map(Decree::as_str),
             format!(
-                "Agreement: a majority voted for this value in one ballot{}, and for no other value",
+                "a majority voted for this value in one ballot{}, and for no other value (Agreement)",
                 first.unwrap_or_default()
             ),
         );
-        checks
-            .add(self.proposed.values().all(|values| values.len() == 1), "OneValuePerBallot: no ballot had two values");
+        checks.add(
+            self.proposed.values().all(|values| values.len() == 1),
+            "no ballot had two values (OneValuePerBallot)",
+        );
         checks.add(ballots.len() == self.opened.len(), "no node reused a ballot after a restart");
         checks.add(
             answers.len() == proposed.len() && answers.values().all(agreed),
@@ -155,7 +157,7 @@ impl Tally {
         checks.add(told(learned), "all three nodes know this value, including the one that was killed");
         checks.add(
             told(relearned),
-            "ChosenStaysChosen: all three nodes report the same value after restarting from disk",
+            "all three nodes report the same value after restarting from disk (ChosenStaysChosen)",
         );
         Verdict {
             chosen,
@@ -227,7 +229,7 @@ mod tests {
         let learned = vec![chosen.clone(); NODES.len()];
         let verdict = tally.judge(&[chosen], &learned, &learned);
         let failed = verdict.checks.to_json().into_iter().take(3).filter(|check| check["held"] == false);
-        failed.map(|check| check["check"].as_str().unwrap().split(':').next().unwrap().to_owned()).collect()
+        failed.map(|check| check["check"].as_str().unwrap().rsplit('(').next().unwrap().replace(')', "")).collect()
     }
 
     #[test]

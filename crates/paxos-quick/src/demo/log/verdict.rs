@@ -113,12 +113,13 @@ impl Verdict {
         for (kill, window) in facts.kills.iter().zip(&self.windows) {
             let (Kill { victim, leader, ballot, .. }, ms) = (kill, window.as_secs_f64() * 1e3);
             screen.line(&format!(
-                "  Failover from {victim} to {leader} (ballot {ballot}): {ms:.0} ms without an acknowledged write."
+                "  Failover from {victim} to {leader} (ballot {ballot}): writes paused for {ms:.0} ms."
             ))?;
         }
         let seen = &facts.seen;
         screen.line(&format!(
-            "  {} acknowledged, {} served, {} with an unknown outcome. Total time: {:.1} s.",
+            "  Before the final restart: {} acknowledged, {} served, {} with an unknown outcome.\n  \
+             Total time: {:.1} s.",
             counted(seen.acknowledged, "write"),
             counted(seen.answered - seen.acknowledged, "read"),
             counted(seen.unknown, "operation"),
