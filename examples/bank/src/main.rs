@@ -17,8 +17,13 @@
 //! serde = { version = "1", features = ["derive"] }
 //! ```
 
-use std::{collections::BTreeMap, path::PathBuf, process::ExitCode};
+use std::{
+    collections::BTreeMap,
+    path::{Path, PathBuf},
+    process::ExitCode,
+};
 
+use anyhow::Context;
 use clap::Parser;
 use paxos_server::{Node, StateMachine, client::blocking::Client, cluster};
 use serde::{Deserialize, Serialize};
@@ -99,15 +104,19 @@ enum Program {
     },
 }
 
+fn open(dir: &Path) -> anyhow::Result<Client> {
+    Client::open(dir).with_context(|| format!("cannot open the cluster in the directory `{}`", dir.display()))
+}
+
 fn main() -> anyhow::Result<ExitCode> {
     let answer = match Program::parse() {
         Program::Cluster { dir } => return cluster::run::<Bank>(&dir).map(|()| ExitCode::SUCCESS),
         Program::Node(node) => return node.run_with::<Bank>(),
-        Program::Deposit { dir, to, amount } => Client::open(dir)?.apply::<Bank>(&Command::Deposit { to, amount })?,
+        Program::Deposit { dir, to, amount } => open(&dir)?.apply::<Bank>(&Command::Deposit { to, amount })?,
         Program::Transfer { dir, from, to, amount } => {
-            Client::open(dir)?.apply::<Bank>(&Command::Transfer { from, to, amount })?
+            open(&dir)?.apply::<Bank>(&Command::Transfer { from, to, amount })?
         }
-        Program::Balance { dir, account } => Client::open(dir)?.ask::<Bank>(&account)?,
+        Program::Balance { dir, account } => open(&dir)?.ask::<Bank>(&account)?,
     };
     match answer {
         Ok(balance) => println!("{balance}"),
