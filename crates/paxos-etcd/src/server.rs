@@ -85,7 +85,10 @@ pub(crate) fn start(running: Running, port: Port) -> anyhow::Result<Box<dyn Any>
     if let Some(retention) = shared.port.retention() {
         runtime.spawn(compactor::run(Node::new(Arc::clone(&shared), false), retention));
     }
-    info!(target: "paxos::node", node = %id, %address, connections, tls = tls.is_some(), "listening for etcd clients");
+    info!(
+        target: "paxos::node", node = %id, %address, connections, tls = tls.is_some(),
+        "listening for etcd clients, with a limit of {connections} connections"
+    );
     let before_stop = shared.port.before_stop();
     let monitor = Monitor::new(Arc::clone(&shared), runtime.handle().clone());
     runtime.spawn(stages::follow_space(Arc::clone(&shared)));

@@ -70,7 +70,7 @@ pub(crate) async fn open(shared: Arc<Shared>) {
             Some(obstacle) => {
                 warn!(
                     target: "paxos::node", %node,
-                    "rejecting requests that require a leader (hasleader) because this node {obstacle}"
+                    "rejecting requests from clients that asked not to wait for a leader, because this node {obstacle}"
                 );
             }
             None => info!(target: "paxos::node", %node, "accepting all client requests again"),

@@ -114,7 +114,7 @@ impl Leases {
         let wait_ms = end.saturating_duration_since(Instant::now()).as_millis() as u64;
         info!(
             target: "paxos::node", %node, wait_ms,
-            "waiting for any leases that this node confirmed before its restart to expire"
+            "waiting before connecting, in case a lease from before the restart is still valid"
         );
         tokio::time::sleep_until((*end).into()).await;
         if let Err(error) = store(file, self.0.wait) {
@@ -157,12 +157,12 @@ fn read(file: &Path) -> io::Result<Option<Duration>> {
     let problem = match fs::read_to_string(file).map(|text| duration(text.trim_end())) {
         Ok(Ok(stored)) => return Ok(Some(stored)),
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
-        Ok(Err(problem)) => problem,
-        Err(error) => error.to_string(),
+        Err(error) if error.kind() != io::ErrorKind::InvalidData => error.to_string(),
+        Ok(Err(_)) | Err(_) => "the file is damaged".to_owned(),
     };
     let text = format!(
-        "cannot read {}: {problem}. This file records how long the node promised to respect a lease. Keep the node \
-         stopped for the longest --election timeout that it has ever used, then remove only this file",
+        "cannot read {}: {problem}. It records how long the node promised to respect a lease. Keep the node stopped \
+         for longer than any --election timeout that it has used, then remove only this file",
         file.display()
     );
     Err(io::Error::new(io::ErrorKind::InvalidData, text))

@@ -45,7 +45,7 @@ impl Pacing {
             let needed = if 1 < failed_ballots { *length.start() } else { delay.timeout() };
             self.warn(wait, delay, failed_ballots, needed, now);
         } else if std::mem::take(&mut self.is_slow) {
-            info!(target: "paxos::timer", node = %self.node, "the timeouts are back to their configured values");
+            info!(target: "paxos::timer", node = %self.node, "this node no longer needs to increase its timeouts");
         }
         length
     }
@@ -64,8 +64,8 @@ impl Pacing {
         let (round_trip_ms, sync_ms) = (delay.round_trip.as_millis() as u64, delay.sync.as_millis() as u64);
         warn!(
             target: "paxos::timer", node = %self.node, round_trip_ms, sync_ms, failed_ballots,
-            "the {timeout} is too short for a quorum's network and disk latency, so this node is waiting longer. If \
-             the latency is always this high, start all nodes with {option}"
+            "the {timeout} is too short for the current network and disk latency, so this node has increased it for \
+             now. If this keeps happening, use {option} on all nodes"
         );
     }
 }

@@ -200,9 +200,9 @@ impl Cluster {
         let first = cluster.quorums().map_or(size, |first| first.members().len());
         let change = if cluster.machine.as_deref() != self.machine() {
             let start = match cluster.machine.as_deref() {
-                None => format!("is a key-value store\nhelp: start it with `{} cluster`", called()),
+                None => format!("is a key-value store\nhelp: start it with `{} cluster` if it is stopped", called()),
                 Some(paxos_server::etcd::MACHINE) => {
-                    format!("serves the etcd API\nhelp: start it with `{} etcd`", called())
+                    format!("serves the etcd API\nhelp: start it with `{} etcd` if it is stopped", called())
                 }
                 Some(machine) => format!("runs the state machine {machine}\nhelp: start it with its own program"),
             };
@@ -235,8 +235,10 @@ impl Cluster {
         let status = || format!("{} kv status --cluster {}", called(), quoted(&directory));
         let next = self.etcd.as_ref().map_or_else(status, |etcd| etcd.first_command(cluster));
         let (count, title) = (counted(addresses.len(), "node"), protocol.title());
-        let text =
-            format!("Starting {kind} of {count} in {directory}, using {title}. Press Ctrl-C to stop it.\nTry: {next}");
+        let text = format!(
+            "Starting {kind} of {count} in the directory {directory}, using {title}. \
+             Press Ctrl-C to stop it.\nTry: {next}"
+        );
         let fields = json!({
             "directory": directory, "new": is_new, "protocol": protocol.name(), "addresses": addresses,
         });
@@ -248,8 +250,11 @@ impl Cluster {
         match event {
             NodeEvent::Ready { node, records, metrics } => {
                 let (address, pid) = (cluster.members[node], supervisor.pid(*node).unwrap_or(0));
-                let replayed =
-                    if *records == 0 { "no records yet".into() } else { counted(records, "record") + " replayed" };
+                let replayed = if *records == 0 {
+                    "empty write-ahead log".into()
+                } else {
+                    counted(records, "record") + " replayed"
+                };
                 let counters = metrics.map(|at| format!(", metrics at http://{at}/metrics")).unwrap_or_default();
                 let mut fields = json!({
                     "node": node.to_string(), "address": address, "pid": pid, "records": records, "metrics": metrics,

@@ -26,6 +26,7 @@ pub fn create_directory(path: &Path) -> io::Result<()> {
     let created = above.map_or(Ok(()), fs::create_dir_all).and_then(|()| private.create(path));
     created.map_err(|error| match dangling_link(path) {
         Some(explanation) => io::Error::new(error.kind(), explanation),
+        None if path.is_file() => io::Error::new(error.kind(), "this path must be a directory, but it is a file"),
         None => error,
     })
 }

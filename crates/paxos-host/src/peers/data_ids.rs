@@ -126,8 +126,8 @@ impl DataIds {
             Some(Knowledge::Known(data)) if data != self.own && !self.is_changed_for(id) => {
                 return Err(if self.is_new() {
                     Rejection::Lost(format!(
-                        "{own} was started as a member of a new cluster, but {id} remembers that it used to have \
-                         data, so {own} has lost its data"
+                        "{own} was started as a member of a new cluster, but {id} remembers it from an earlier run, so \
+                         {own} has lost its data"
                     ))
                 } else if self.origin == Origin::Lost {
                     // The peer can have begun its call before it has stored the new ID.
@@ -137,8 +137,9 @@ impl DataIds {
                     ))
                 } else {
                     Rejection::Wrong(format!(
-                        "{id} remembers a different data ID for {own}, so one of the two nodes is using another \
-                         cluster's data directory or an old copy. Start that node with its own data directory"
+                        "{id} remembers a different data ID for {own}. Either one of the two nodes is using another \
+                         cluster's data directory or an old copy, or {own}'s `known-nodes` file was deleted. Check \
+                         both directories, and see {id}'s log"
                     ))
                 });
             }
@@ -182,19 +183,18 @@ impl DataIds {
 /// The handshake does not know what each protocol can do, so the text must be true for all of them.
 fn started_as_new(node: NodeId) -> String {
     format!(
-        "{node} {OTHER_DATA}: it was started as a new member. If it has lost its disk, it will notice and either \
-         recover (Multi-Paxos only) or exit. If this continues for a minute, {node} belongs to another cluster, so \
-         check its data directory and the addresses"
+        "{node} {OTHER_DATA}: it was started as a new member, so it has probably lost its disk. It will notice this \
+         and either recover (Multi-Paxos only) or exit. If this continues for a minute, {node} belongs to another \
+         cluster, so check its data directory and the addresses"
     )
 }
 
 /// Why a node with other data than before is refused, if it has never reported a loss.
 fn other_data(node: NodeId) -> String {
     format!(
-        "{node} {OTHER_DATA}: it is using another cluster's data directory or an old copy. Start it with its own \
-         data directory. Only if {node} has never used a different directory and just its `known-nodes` file was \
-         deleted, remove the line for {node} from `known-nodes` on each other node and restart that node, one node \
-         at a time"
+        "{node} {OTHER_DATA}. If it is using another cluster's data directory or an old copy, start it with its own \
+         directory. If only its `known-nodes` file was deleted, and it has never used a different directory, remove \
+         the line for {node} from `known-nodes` on each other node and restart those nodes one at a time"
     )
 }
 

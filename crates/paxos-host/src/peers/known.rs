@@ -199,7 +199,7 @@ impl<D: Directory> Known<D> {
         let may_be_second = knows_other_data && !contact.can_be_called && self.ids.is_new();
         if may_be_second && self.founds_alone {
             self.note_loss(format!(
-                "{} has created a new cluster, but {peer} remembers that it used to have data",
+                "{} has created a new cluster, but {peer} remembers it from an earlier run",
                 self.node
             ));
             return None;

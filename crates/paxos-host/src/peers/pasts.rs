@@ -171,7 +171,10 @@ impl Pasts {
         let other = if has_met {
             format!("{node} may have voted with this copy, so no other directory is complete either")
         } else {
-            format!("If {node} has never voted with this copy, start it with the complete directory that it used last")
+            format!(
+                "If {node} has never connected to a peer with this copy, start it with the complete directory that it \
+                 used before"
+            )
         };
         self.old_copy.get_or_insert(format!(
             "{node} {OLD_COPY}: {witness} knows that {node} has stored {missing}, but the copy doesn't contain it. \

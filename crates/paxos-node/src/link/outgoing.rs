@@ -296,7 +296,7 @@ impl Link {
             () = self.until_tls_works(), if lacks_tls => Err(ReadError::Wrong("reconnecting to switch to TLS".into())),
             end = self.receive_heartbeats(&mut reader, inbound, &pings) => end,
             never = pings.run(|| queue.wake()) => match never {},
-            () = self.own.parted(self.peer) => Err(ReadError::Wrong("the cluster's membership has changed".into())),
+            () = self.own.parted(self.peer) => Err(ReadError::Wrong("expected after a membership change".into())),
         }
     }
 

@@ -117,25 +117,28 @@ fn log(node: NodeId, notice: Notice) {
     match notice {
         Notice::CallerWaits(peer) => info!(
             target: "paxos::link", %node, from = %peer,
-            "a caller has to wait until this new node has reached one of its own peers, which is normal at first. If \
-             it can't because they have all been replaced, list a current member in --peers and restart this node with \
-             --join and an empty directory (with Raft, do this only if the node has never had any data)"
+            "this new node won't accept the connection until it has reached a node in --peers, which is normal during \
+             startup. If all of those nodes have been replaced, list a current member in --peers and restart this node \
+             with --join and an empty directory (with Raft, only if it has never had any data)"
         ),
         Notice::MayBeSecondCluster(peer) => warn!(
             target: "paxos::link", %node, from = %peer,
-            "this node created a new cluster, but a caller remembers that it used to have other data. If it lost its \
-             disk, it may now be running a second cluster, so stop it. With Multi-Paxos, move the whole directory out \
-             of the way, add a current member to --peers, and start it with --join and without --new-cluster. With \
-             Raft, replace it with a node that has a new ID"
+            "this node created a new cluster, but a peer remembers it from an earlier run. If this node lost its disk, \
+             it may now be running a second cluster, so stop it. With Multi-Paxos, move the whole directory out of the \
+             way, add a current member to --peers, and start it with --join and without --new-cluster. With Raft, \
+             replace it with a node that has a new ID"
         ),
         Notice::PeerHasLostData(peer) => {
             info!(
                 target: "paxos_node::store::known", %node, %peer,
-                "the peer has lost its data and now has a new data ID"
+                "the peer has lost its data and restarted without it. See the peer's log for its recovery"
             );
         }
         Notice::PeerHasOldCopy(peer, missing) => {
-            warn!(target: "paxos::link", %node, %peer, %missing, "the peer has an old copy of its data and must stop");
+            warn!(
+                target: "paxos::link", %node, %peer, %missing,
+                "the peer has an old copy of its data, so it will stop by itself. Its log explains what to do"
+            );
         }
     }
 }

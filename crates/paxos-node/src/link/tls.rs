@@ -207,8 +207,8 @@ impl Last {
         if logged != Some(&why) {
             warn!(
                 target: "paxos::link", error = %why,
-                "rejected the changed TLS files and kept the old ones in use. Fix the new files before restarting, \
-                 because a restart loads them as they are"
+                "rejected the changed TLS files and kept the old ones in use. Fix the new files before you restart the \
+                 node"
             );
         }
         self.refused = Some(Refused { why, sessions, at: Instant::now() });

@@ -115,8 +115,8 @@ fn other_membership(found: &Identity, expected: &Identity) -> String {
     format!(
         "that was created with {difference}\n\
          help: start the node with the original {option}\n\
-         note: the initial members and quorums identify a cluster and never change. To reconfigure a running \
-         Multi-Paxos or Raft cluster, see `paxos members --help`"
+         note: restarting a node can never change the members or quorums. To reconfigure a running Multi-Paxos or Raft \
+         cluster, see `paxos members --help`"
     )
 }
 

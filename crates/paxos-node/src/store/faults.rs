@@ -45,6 +45,8 @@ pub struct DiskFaults {
     pub seed: u64,
 }
 
+const FORM: &str = "FAULT:PROBABILITY, such as slow:0.1, where FAULT is fsync, full, short, slow or lie";
+
 impl FromStr for DiskFaults {
     type Err = String;
 
@@ -52,7 +54,7 @@ impl FromStr for DiskFaults {
         let mut faults = Self::default();
         for part in text.trim().trim_end_matches(',').split(',').map(str::trim) {
             let (name, value) =
-                part.split_once(':').ok_or_else(|| format!("invalid fault {part:?}: expected FAULT:PROBABILITY"))?;
+                part.split_once(':').ok_or_else(|| format!("invalid fault {part:?}: expected {FORM}"))?;
             if name == "seed" {
                 faults.seed = value.parse().map_err(|_| format!("invalid seed {value:?}: expected a whole number"))?;
                 continue;

@@ -194,7 +194,7 @@ fn check(directory: &Path) -> anyhow::Result<()> {
         let is_mark = name == UNFINISHED && fs::read_to_string(entry.path()).is_ok_and(|text| MARK.starts_with(&text));
         if !is_lock && !is_mark {
             bail!(
-                "{} doesn't contain a cluster, but isn't empty either: it contains {name:?}\n\
+                "the directory {} has no cluster in it, but isn't empty: it contains {name:?}\n\
                  help: use a new or empty directory",
                 directory.display()
             );
@@ -262,7 +262,9 @@ fn addresses(nodes: u8, port: Option<u16>) -> anyhow::Result<BTreeMap<NodeId, So
     let nodes = NodeSet::first(nodes);
     let Some(first) = port else { return Ok(free_addresses(nodes)?) };
     let address = |id: NodeId| {
-        let port = first.checked_add(u16::from(id.0 - 1)).context("--port is too high for this many nodes")?;
+        let port = first.checked_add(u16::from(id.0 - 1)).with_context(|| {
+            format!("--port is too high: the nodes use consecutive ports, so {id} would need one above 65535")
+        })?;
         let free = TcpListener::bind((Ipv4Addr::LOCALHOST, port)).map_err(|error| {
             anyhow!("cannot use port {port}: {error}\nhelp: choose another --port, or omit it to use free ports")
         })?;

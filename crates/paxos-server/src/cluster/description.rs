@@ -379,6 +379,7 @@ fn read(directory: &Path) -> anyhow::Result<(PathBuf, Description)> {
         Err(error) if error.kind() == io::ErrorKind::NotFound => {
             bail!(
                 "there is no cluster in {0}, because {DESCRIPTION} is missing\n\
+                 help: if your cluster is in another directory, specify that directory\n\
                  help: to create one, run `{1} cluster --cluster {0}`",
                 directory.display(),
                 called()

@@ -104,7 +104,7 @@ impl<R: StoreNode> Observer<R> for EventLog {
             info!(
                 target: "paxos::output",
                 node = %self.node,
-                "all other nodes have reported what this node may have promised, so it votes again"
+                "this node has recovered from losing its data, and from now on it votes again"
             );
         }
         trace!(target: "paxos::record", node = %self.node, "{record}");

@@ -38,6 +38,8 @@ fn described(now: &Configuration) -> String {
     }
     if let Some(old) = now.old {
         sentences.push(format!("The old voters ({}) are needed until the change is complete", names(old.members())));
+    } else {
+        sentences.push("This change is complete".to_owned());
     }
     let current = addresses.iter().filter(|(node, _)| now.nodes().contains(**node));
     let addresses: Vec<_> = current.map(|(node, address)| format!("{node} at {address}")).collect();

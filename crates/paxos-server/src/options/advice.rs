@@ -77,8 +77,8 @@ impl Advice<'_> {
         match (self.protocol.recalls(), self.knows_peers) {
             (true, true) => format!(
                 "move the whole directory {directory} away and start the node without --new-cluster\n\
-                 note: with an empty directory, the node knows that it has lost its data. It votes again once all \
-                 other nodes have reported what it may have promised"
+                 note: with an empty directory, the node knows that it has lost its data. It votes again once it has \
+                 heard from all the other nodes"
             ),
             (true, false) => format!(
                 "the node can recover only from other members, but it doesn't know any\n\
@@ -141,8 +141,8 @@ impl Advice<'_> {
         }
         format!(
             "{outlook}\n\
-             help: to replace it with a node that has a new ID, run `paxos members replace {} NEW=HOST:PORT {}`. If \
-             too few members remain to form a quorum, restore a backup as a new cluster instead",
+             help: to replace it with a node that has a new ID, run `paxos members replace {} NEW=HOST:PORT {}`, where \
+             NEW is that ID. If too few members remain to form a quorum, restore a backup as a new cluster instead",
             self.node.0, self.target
         )
     }
@@ -212,7 +212,7 @@ pub(crate) const fn while_recovering(knows_peers: bool) -> &'static str {
 
 /// The advice for a node that finds no leader at the addresses that it has.
 pub(crate) const OLD_PEERS: &str = "If the other nodes have moved or been replaced, add a current member to --peers \
-                                    and restart this node. It will then catch up or learn that it was removed";
+                                    and restart this node";
 
 const ONLY_MEMBER: &str =
     "help: if it was the only member, restore a backup as a new cluster (see `paxos restore --help`)";

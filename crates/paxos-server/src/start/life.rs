@@ -177,8 +177,8 @@ impl Life {
         warn!(
             target: "paxos::node",
             node = %self.options.node, %why,
-            "restarting as a node that has lost its data. If the cluster is meant to be new, start all nodes with \
-             empty directories"
+            "this node has lost its data, so it is restarting to recover. To discard the existing cluster's data and \
+             create a new cluster instead, start all nodes with empty directories"
         );
         self.answers.note_loss();
     }

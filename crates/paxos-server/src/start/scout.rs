@@ -167,7 +167,7 @@ impl Scout {
                 self.node
             ),
             Warning::Peers { rejections, are_silent } => {
-                let start = if *are_silent && knows_peers { "Start the other nodes. " } else { "" };
+                let start = if *are_silent && knows_peers { "Start the other nodes, or wait for them. " } else { "" };
                 rejections.iter().map(cause).collect::<String>() + start + OLD_PEERS
             }
         }

@@ -9,7 +9,7 @@ fn an_old_copy_stops_also_if_it_has_used_the_number_again() {
     old.proves(Past::proposed(5));
     let why = old.meet(N2, Some(witness.testimony(N1)), SAME).unwrap_err();
     assert!(why.starts_with("n1 has an old copy of its data"), "released tools look for these words: {why}");
-    assert!(why.contains("n2 knows that n1 has stored its command number 5") && why.contains("used last"), "{why}");
+    assert!(why.contains("n2 knows that n1 has stored its command number 5") && why.contains("used before"), "{why}");
     assert_eq!(old.meet(N3, None, SAME), Err(why), "no other peer is accepted after this");
 }
 

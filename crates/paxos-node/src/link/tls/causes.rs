@@ -57,7 +57,7 @@ pub(super) fn explained_with_name(error: io::Error, own: &Files, other: &str, na
 /// What is wrong with the own certificate, if the alert is about it.
 fn refused(alert: AlertDescription, own: &Files, other: &str, name: Option<&str>) -> Option<String> {
     let defect = || own.defect(if other == CALLER { End::Server } else { End::Client });
-    let unknown = || format!("is signed by an unknown CA, not by one that {other} trusts. {CHAIN}");
+    let unknown = || format!("is signed by an unknown CA. Check {other}'s trusted CA file. {CHAIN}");
     Some(match alert {
         AlertDescription::CertificateExpired => own.untimely().unwrap_or_else(|| {
             format!("has expired or is not valid yet according to {other}'s clock. Check both clocks")

@@ -79,7 +79,7 @@ fn certificates(file: &Path) -> io::Result<Vec<CertificateDer<'static>>> {
     let (text, file) = (text(file)?, file.display());
     match CertificateDer::pem_slice_iter(text.as_bytes()).collect::<Result<Vec<_>, _>>() {
         Ok(all) if all.is_empty() => {
-            Err(about(&text, &format!("{file} contains no certificate: expected a line with BEGIN CERTIFICATE")))
+            Err(about(&text, &format!("the file {file} contains no certificate (no BEGIN CERTIFICATE line)")))
         }
         all => all.map_err(|_| about(&text, &format!("a certificate in {file} is incomplete or damaged"))),
     }

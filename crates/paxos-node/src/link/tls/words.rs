@@ -21,7 +21,7 @@ pub(super) fn invalid(error: &CertificateError, ca_file: &str) -> String {
              its CA has an RSA key shorter than 2048 bits"
         ),
         error if is_of_unknown_authority(error) => {
-            format!("is signed by an unknown CA, not by one in {ca_file}. {CHAIN}")
+            format!("is signed by an unknown CA. Check that {ca_file} contains the right CA. {CHAIN}")
         }
         CertificateError::UnsupportedSignatureAlgorithmForPublicKeyContext { public_key_algorithm_id: id, .. } => {
             let curves = [(alg_id::ECDSA_P521, "the curve P-521"), (alg_id::ECDSA_P256K1, "the curve secp256k1")];
@@ -88,7 +88,7 @@ pub(super) fn names(hosts: &[String]) -> String {
     }
 }
 
-pub(super) const CHAIN: &str = "Any intermediate certificates must follow it in the same file";
+pub(super) const CHAIN: &str = "Any intermediate certificates must follow the main one in the certificate file";
 pub(super) const PURPOSE: &str =
     "has the wrong extendedKeyUsage: a client needs clientAuth, and a node needs both serverAuth and clientAuth";
 pub(super) const VERSION: &str = "is not an X.509 version 3 certificate. openssl creates a version 1 certificate \

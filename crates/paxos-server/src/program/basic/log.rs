@@ -49,7 +49,7 @@ impl<P: Decision<Decree>> Observer<P> for Log {
             Event::Receive { from, message } => {
                 debug!(target: "paxos::received", %node, %from, phase = %message.phase(), "{message}");
             }
-            Event::Timeout(timer) => info!(target: "paxos::timer", %node, "{timer}: no decision yet, retrying"),
+            Event::Timeout(timer) => info!(target: "paxos::timer", %node, "no decision yet, retrying ({timer} timer)"),
             Event::Request(request) => info!(target: "paxos::request", %node, "received the request `{request}`"),
             Event::Start => {}
         }
