@@ -71,7 +71,7 @@ impl fmt::Display for Explanation {
         write!(f, "the history of key {key:?} is not linearizable.")?;
         if !prefix.is_empty() {
             let operations = counted(prefix.len(), "operation");
-            write!(f, " It starts with {operations} in this valid order (start and end times are in brackets):")?;
+            write!(f, " A valid order exists for {operations} (start and end times are in brackets):")?;
         }
         writeln!(f)?;
         let left_out = prefix.len().saturating_sub(SHOWN);

@@ -36,6 +36,11 @@ impl Judge {
         let file = File::open(&self.file).and_then(|file| as_utf8(BufReader::new(file)));
         let mut file = file.map_err(cannot_read)?;
         let (head, kind) = head(&mut file).map_err(cannot_read)?;
+        let help = if head.contains(&b'{') || json_value(&head).is_empty() {
+            String::new()
+        } else {
+            format!("\nhelp: the file must have one JSON object per line. To replay a script, use `{} run`", called())
+        };
         let whole = Cursor::new(head).chain(file);
         let (kind, judged) = match kind {
             Kind::Trace => ("paxos-trace/1", trace(judge_trace(whole))),
@@ -51,7 +56,7 @@ impl Judge {
             }
         };
         let (word, text, code) =
-            judged.map_err(|problem| invalid(format_args!("{name} is not a valid {kind} file: {problem}")))?;
+            judged.map_err(|problem| invalid(format_args!("{name} is not a valid {kind} file: {problem}{help}")))?;
         tell(self.json, &json!({ "verdict": word, "format": kind, "text": text }), &text);
         Ok(ExitCode::from(code))
     }

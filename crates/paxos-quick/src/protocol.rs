@@ -40,7 +40,9 @@ pub(crate) fn rearrange(program: &Command, words: &mut Vec<OsString>) {
             "" => Some((at..at + 2, &**lower.get(at + 1)?)),
             rest => Some((at..at + 1, rest.strip_prefix('=')?)),
         };
-        let short = subcommand(command, first).map(|_| (2..3, &**first));
+        // `paxos` is a natural guess. Treating it as a protocol makes the error list the valid ones.
+        let is_protocol = subcommand(command, first).is_some() || first == "paxos";
+        let short = is_protocol.then_some((2..3, &**first));
         let mut places = (2..lower.len()).take_while(|at| lower[*at] != "--");
         let Some((place, protocol)) = short.or_else(|| places.find_map(option)) else { return };
         words.drain(place);

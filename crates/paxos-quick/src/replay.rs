@@ -14,7 +14,7 @@ use serde_json::json;
 
 use crate::{
     Laboratory,
-    output::{invalid, on_stderr, say},
+    output::{called, invalid, on_stderr, quoted, say},
     worlds::{InWorld, Kind, enter},
 };
 
@@ -42,6 +42,11 @@ impl Run {
         let name = self.file.display();
         let text =
             read_file(&self.file, MAX_TEXT).map_err(|error| invalid(format_args!("cannot read {name}: {error}")))?;
+        if text.starts_with('{') && text.contains("\"paxos-run/1\"") {
+            let name = name.to_string();
+            let help = format!("help: replay it with `{} trace {}`", called(), quoted(&name));
+            return Err(invalid(format_args!("{name} is a recorded run, not a script\n{help}")).into());
+        }
         if is_about_a_disk(&text) {
             if self.correct {
                 let why = "it describes a single disk (`protocol store`), and --correct only applies to a cluster";

@@ -53,7 +53,7 @@ impl Setting {
             let known = fields.keys().cloned().collect::<Vec<_>>().join(", ");
             let short: Vec<_> = SHORT_NAMES.iter().map(|(name, ..)| *name).collect();
             let known = if key == part {
-                format!("a shorthand ({}) or a full setting ({known})", short.join(", "))
+                format!("one of {} or an advanced setting ({known}). See `bench list SCENARIO`", short.join(", "))
             } else {
                 known
             };
@@ -288,7 +288,7 @@ mod tests {
         assert!(refused("length").contains("KEY=VALUE"));
         assert!(refused("lenght=1s").contains("length"), "the error lists the known keys");
         assert!(refused("length=long").contains("a whole number or a time such as 10ms"));
-        assert!(refused("writes=5").contains("expected a shorthand (nodes, clients, rate"));
+        assert!(refused("writes=5").contains("expected one of nodes, clients, rate"));
         assert!(refused("leader=4").contains("one of the nodes"));
         assert!(refused("nodes=[0,1,2]").contains("regions"));
         assert!(refused("workload.clients=0").contains("clients"));

@@ -255,9 +255,12 @@ fn difference(there: &[u8], text: &str) -> String {
     };
     let differ = found.lines().zip(text.lines()).find(|(found, asked)| found != asked);
     let (found, asked) = differ.unwrap_or((found, text));
+    // These lines are long, so show only the first field that differs.
+    let field = found.split(", ").zip(asked.split(", ")).find(|(found, asked)| found != asked);
+    let (found, asked) = field.unwrap_or((found, asked));
     format!(
-        "belongs to a different search\nnote: the file was written for {found:?}, but this search has {asked:?}\n\
-         {START_AGAIN}"
+        "belongs to a different search\nhelp: to resume that search, use the options that you started it with\n\
+         {START_AGAIN}\nnote: the file has `{found}` where this search has `{asked}`"
     )
 }
 

@@ -44,6 +44,12 @@ pub fn run(bench: &Bench) -> anyhow::Result<ExitCode> {
 
 /// Draws a report again from its data.
 fn draw(directory: &Path, bare: bool) -> anyhow::Result<()> {
+    anyhow::ensure!(
+        !directory.is_file(),
+        "{} is not a directory\nhelp: specify the directory that `{} bench run` wrote its report to",
+        directory.display(),
+        called()
+    );
     let file = directory.join("report.json");
     let text = fs::read_to_string(&file).with_context(|| format!("cannot read {}", file.display()))?;
     let report: Report = serde_json::from_str(&text).map_err(|error| {

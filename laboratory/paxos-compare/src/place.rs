@@ -59,8 +59,7 @@ pub(super) fn run(flags: &Place) -> anyhow::Result<ExitCode> {
     } else {
         say(format!(
             "Write latency in ms for {} on {}, counting only network delays.\nEach row is a location for the leader. \
-             The columns show the latency for clients in each location,\nafter the mean and the slowest of those \
-             latencies.\n",
+             Each named column is a location for the clients.\n",
             contender.display_title(),
             counted(nodes.len(), "node")
         ));

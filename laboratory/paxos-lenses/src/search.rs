@@ -96,7 +96,7 @@ pub(crate) fn memory(progress: &Progress) -> String {
     let resident = progress.resident.map_or_else(String::new, |bytes| format!(" ({} MiB resident)", bytes >> 20));
     let file =
         progress.file_bytes.map_or_else(String::new, |bytes| format!(", {} MiB on disk", bytes.div_ceil(1 << 20)));
-    format!("{} MiB{resident}{file}", progress.bytes.div_ceil(1 << 20))
+    format!("{} MiB in memory{resident}{file}", progress.bytes.div_ceil(1 << 20))
 }
 
 /// The choices in `path` as a script, with the effects of each command.

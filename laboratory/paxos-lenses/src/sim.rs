@@ -224,9 +224,16 @@ impl<Q: Value + Display + FromStr<Err: Display>> Simulation<'_, Q> {
                 "timeout",
             ),
         };
-        let (runs, learned) = (counted(runs, "run"), counted(learned, "run"));
-        let learned = if learned == runs { "every run".to_owned() } else { learned };
-        say(format_args!("simulated {runs} from seed {seed}: the nodes learned a value in {learned}{more}"));
+        let is_early = failed.is_some() && (*runs as u64) < wanted;
+        let early = if is_early { ", stopping at the first violation" } else { "" };
+        let outcome = match (*runs, *learned) {
+            (_, 0) => "no decision".to_owned(),
+            (1, _) => "a decision".to_owned(),
+            _ if learned == runs => "a decision in every run".to_owned(),
+            _ => format!("a decision in {learned} of them"),
+        };
+        let runs = counted(runs, "run");
+        say(format_args!("simulated {runs} from seed {seed}{early}: the nodes reached {outcome}{more}"));
         say(format_args!(
             "{}: {} delivered, {dropped} lost, {duplicated} duplicated, {}, {}{cuts}",
             counted(steps, "step"),

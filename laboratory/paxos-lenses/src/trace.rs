@@ -136,7 +136,8 @@ fn source(flags: &TraceCommand) -> Result<Source, String> {
                     let help = format!("help: replay it with `{} run`", output::called());
                     said(&format!("cannot convert a script that describes a single disk (`protocol store`)\n{help}"))
                 } else {
-                    said(&format!("neither a recorded run nor a script: {error}"))
+                    let help = "help: to record a run, pass --record to `sim` or `cluster`";
+                    said(&format!("neither a recorded run nor a script: {error}\n{help}"))
                 }
             };
             let script = Script::parse(&text).map_err(mistake)?;

@@ -31,7 +31,7 @@ fn numbers(text: &str) -> Vec<u64> {
 fn seeds_run(details: &str) -> u64 {
     let first = *numbers(details).first().expect("a seed or a number of seeds");
     match details {
-        _ if details.contains("known seed") => 1,
+        _ if details.contains("a seed saved") => 1,
         _ if details.contains("with seed ") => first + 1, // a search starts at seed 0
         _ => first,
     }
@@ -41,9 +41,9 @@ fn seeds_run(details: &str) -> u64 {
 fn the_table_explains_each_result() {
     let output = mutants("M2");
     assert!(output.contains("\nlayer            result    details\n"), "{output}");
-    let script = "its own script violates Agreement at line 67; 0 of the 7 regular test scripts catch it";
+    let script = "the mutant's script violates Agreement at line 67; 0 of the 7 regular test scripts catch it";
     assert_eq!(row(&output, Layer::Script), ("caught", script));
-    let checker = "the model checker finds a violation after 11 steps (replayed the stored counterexample)";
+    let checker = "the model checker finds a violation after 11 steps (a counterexample saved from an earlier search)";
     assert_eq!(row(&output, Layer::Checker), ("caught", checker));
 
     let blind = "this layer can't see the bug: the invariants don't cover the responses to clients";
@@ -71,14 +71,14 @@ fn no_mutant_needs_a_long_search() {
         let output = mutants(mutant.name());
         if let Home::World(..) = mutant.home() {
             let (_, details) = row(&output, Layer::Checker);
-            assert!(details.contains("stored counterexample"), "{mutant}: {details}");
+            assert!(details.contains("a counterexample saved"), "{mutant}: {details}");
         }
 
         for layer in [Layer::Simulation, Layer::Linearizability] {
             let (verdict, details) = row(&output, layer);
             if mutant.must_die_by(layer) {
                 assert!(
-                    verdict == "caught" && details.contains("known seed"),
+                    verdict == "caught" && details.contains("a seed saved"),
                     "{mutant} {layer}: {details}\nhelp: to update seeds.txt, run \
                      `UPDATE_GOLDEN=1 cargo test --workspace --test matrix the_kill_matrix`"
                 );

@@ -119,7 +119,10 @@ fn check(runs: &[Run]) -> Result<(), ReplayError> {
         [first, ..] if runs.iter().any(|run| run.header != first.header) => {
             "cannot merge the runs: their protocols, nodes or options differ"
         }
-        [_, _, ..] if nodes.len() < runs.len() => "cannot merge the runs unless each comes from a different node",
+        [_, _, ..] if nodes.len() < runs.len() => {
+            "cannot show these files as one run\nhelp: pass a single file, or recordings of one cluster where each \
+             comes from a different node"
+        }
         _ => return Ok(()),
     };
     Err(ReplayError { node: None, line: 0, what: what.to_owned() })
@@ -203,13 +206,13 @@ impl<'a, P: Scriptable<Message: DeserializeOwned>> Source<'a, P> {
         let near = on_link.filter(|packet| P::phase(&packet.message) == P::phase(message));
         let near: Vec<String> = near.rev().take(3).map(|packet| format!("`{}`", packet.message)).collect();
         let near = if near.is_empty() {
-            "No message of that phase is in flight on that link".to_owned()
+            String::new()
         } else {
-            format!("Messages of that phase in flight on that link include {}", near.join(", "))
+            format!("\nnote: similar messages in flight include {}", near.join(", "))
         };
         format!(
-            "{to} receives `{message}` from {from}, but {from} has not sent this message yet. {near}. Check that no \
-             node's recording is missing and that this version of the program made the recordings"
+            "{to} receives `{message}` from {from}, but {from} has not sent this message yet{near}\n\
+             help: pass the recordings of all nodes together. They must come from this version of the program"
         )
     }
 

@@ -98,7 +98,9 @@ impl Run {
                 }
                 (false, Some(torn)) => return Err(torn),
                 (false, None) if run.is_none() => {
-                    return Err(wrong("expected a `meta` line at the start of the file".to_owned()));
+                    let what = "expected a `meta` line, which starts every recorded run\nhelp: if this file is a \
+                                client history, check it with the `judge` command";
+                    return Err(wrong(what.to_owned()));
                 }
                 (false, None) if line["ev"] == "syncing" => syncing = Some((inputs.len(), line["at_ns"].as_u64())),
                 (false, None) => {

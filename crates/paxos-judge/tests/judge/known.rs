@@ -24,7 +24,7 @@ fn a_stale_read_is_found() {
     assert_eq!(why.value.as_deref(), Some("new"));
     assert_eq!(
         why.to_string(),
-        "the history of key \"k\" is not linearizable. It starts with 2 operations in this valid order (start and end \
+        "the history of key \"k\" is not linearizable. A valid order exists for 2 operations (start and end \
          times are in brackets):\n  client 1 [1..2]: put \"old\"\n  client 1 [3..4]: put \"new\"\n\
          At that point the value is \"new\". No valid order \
          explains the response to this operation:\n  client 2 [5..6]: get = \"old\""

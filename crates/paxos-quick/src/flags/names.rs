@@ -87,7 +87,11 @@ fn find(kind: &str, text: &str) -> Result<(&'static str, &'static str), String> 
     let names = lines.map(|line| line.split_once(' ').unwrap_or((line, "")));
     names.clone().find(|(name, _)| name.eq_ignore_ascii_case(text.trim())).ok_or_else(|| {
         let listed: Vec<&str> = names.filter(|(_, more)| *more != "unlisted").map(|(name, _)| name).collect();
-        format!("expected one of {}", listed.join(", "))
+        let help = match kind {
+            "scenario" | "figure" => format!("\nhelp: `{} bench list` describes the scenarios", called()),
+            _ => String::new(),
+        };
+        format!("expected one of {}{help}", listed.join(", "))
     })
 }
 

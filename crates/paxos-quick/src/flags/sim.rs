@@ -217,6 +217,7 @@ last run, or a client history was too hard to check; 4 the command could not fin
 /// Simulate a store and its clients with slow links and failing disks, then check the client history
 #[derive(Args)]
 #[command(after_help = KV_EXAMPLES)]
+#[command(override_usage = "paxos sim kv [OPTIONS] --seed <SEED>\n       paxos sim cas [OPTIONS] --seed <SEED>")]
 pub struct Kv {
     /// Protocol that replicates the store
     #[arg(long, value_enum, value_name = "PROTOCOL", default_value_t)]

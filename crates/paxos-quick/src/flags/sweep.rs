@@ -133,8 +133,8 @@ impl Sweep {
         }
         if has_spare && !protocol.is_empty() && !has_leader(protocol) {
             return Err(format!(
-                "cannot use --spare with {protocol}: only leader-based logs support membership changes\n\
-                 help: use --protocol {}",
+                "cannot use --spare with {protocol}: spare nodes are for membership changes, which this protocol \
+                 doesn't support\nhelp: omit --spare, or use --protocol {}",
                 those(has_leader)
             ));
         }

@@ -172,10 +172,7 @@ fn command(words: &[&str], line: &str) -> Result<Command, String> {
 fn invalid_command(words: &[&str]) -> String {
     let help = match COMMANDS.iter().find(|syntax| syntax.split(' ').next() == words.first().copied()) {
         Some(syntax) => format!("the syntax is `{syntax}`"),
-        None => format!(
-            "the commands are `{}`. Parts in brackets are optional, and a message's number can replace `n1 n2 MESSAGE`",
-            COMMANDS.join("`, `")
-        ),
+        None => format!("the commands are (with optional parts in brackets):\n  {}", COMMANDS.join("\n  ")),
     };
     format!("invalid command `{}`\nhelp: {help}", words.join(" "))
 }
@@ -205,6 +202,9 @@ fn which(words: &[&str], line: &str) -> Result<Which, String> {
         "help: specify its sender, its receiver and the start of its text, such as `n1 n2 Prepare`, or its number";
     match words {
         [word] if word.starts_with(char::is_alphabetic) => Err(format!("`{word}` doesn't identify a message\n{help}")),
+        [_, to, ..] if to.starts_with(char::is_uppercase) && !to.starts_with('N') => {
+            Err(format!("expected the receiver before `{to}`\n{help}"))
+        }
         [index] => Ok(Which::Number(number(index)?)),
         // A value in the message can contain spaces, so the text of the message is used unchanged too.
         [from, to, ..] => Ok(Which::Like { from: node(from)?, to: node(to)?, text: rest(line, 3).to_owned() }),

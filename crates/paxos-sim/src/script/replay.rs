@@ -49,7 +49,7 @@ impl Script {
                 line.clone()
             } else {
                 Line {
-                    text: format!("# Skipped, because this step is not possible: {}", line.text),
+                    text: format!("# Skipped, because the correct protocol makes this step impossible: {}", line.text),
                     command: None,
                     ..*line
                 }

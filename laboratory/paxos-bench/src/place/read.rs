@@ -229,7 +229,8 @@ pub(super) fn loose(name: &str) -> String {
     exact(name).replace(|letter| is_combining_mark(letter) || " -_\u{200b}\u{2010}–".contains(letter), "")
 }
 
-const EXAMPLE: &str = "write a table with location names in its first row and column, or lines such as Oslo,Rome,42";
+const EXAMPLE: &str = "list round-trip times in milliseconds, as lines such as Oslo,Rome,42 or as a table with \
+                       location names in its first row and column";
 const OTHER_UNIT: &str = "If the times are in microseconds, put rtt_us in the top-left cell or above their column";
 /// No usual round trip on Earth is longer, in milliseconds.
 const FAR: f64 = 1_000.0;

@@ -130,7 +130,7 @@ impl<Q: Value + Display + FromStr<Err: Display> + Send + Sync> Searching<'_, Q> 
                     Own::AtOnce => format!("\n{AT_ONCE}\nhelp: use --own in-flight to search the other runs too"),
                 };
                 let which = if flags.invariants.is_empty() { "an invariant" } else { "an invariant that you selected" };
-                ("holds", None, None, format!("holds: no run within these bounds violates {which}{only}"))
+                ("holds", None, None, format!("holds: no run within the search bounds violates {which}{only}"))
             }
             Verdict::NotExhaustive => {
                 ("not exhaustive", None, None, not_exhaustive(progress, limits, flags.state_file.is_some()))
@@ -155,8 +155,8 @@ impl<Q: Value + Display + FromStr<Err: Display> + Send + Sync> Searching<'_, Q> 
             say(script);
         }
         say(format_args!(
-            "search statistics: {} states, {} transitions, depth {}, {}, {} states/s, {}; the chance that a hash \
-             collision hid a state is at most {:.0e}",
+            "search statistics: {} states, {} transitions, depth {}, {}, {} states/s, {}\n\
+             note: states are compared by hash, and the chance that a collision hid one is at most {:.0e}",
             grouped(progress.states),
             grouped(progress.choices),
             progress.depth,

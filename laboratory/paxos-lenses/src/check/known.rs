@@ -75,8 +75,8 @@ pub(super) fn members(flags: &Members) -> ExitCode {
     let verdict = if holds {
         "holds: no committed entry is ever replaced"
     } else {
-        "lost: committed entries can be lost, because in the run above a leader commits entries that another leader \
-         can replace\nnote: --without-the-rule lets a new leader continue a membership change before it has committed \
+        "violated: in the run above, a leader commits entries that another leader can \
+         overwrite\nnote: --without-the-rule lets a new leader continue a membership change before it has committed \
          an entry from its own term"
     };
     tell(flags.json, &fields, [&run[..], &[searched, verdict.to_owned()]].concat().join("\n"));

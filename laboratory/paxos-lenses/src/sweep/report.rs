@@ -79,7 +79,7 @@ impl Report {
     pub(super) fn read(file: &Path) -> anyhow::Result<Self> {
         let text = read_file(file, MAX_TEXT).with_context(|| format!("cannot read {}", file.display()))?;
         serde_json::from_slice(json_value(text.as_bytes()))
-            .with_context(|| format!("cannot read {} as a results file from `sweep --out`", file.display()))
+            .with_context(|| format!("cannot read {} as a JSON results file from `sweep --out`", file.display()))
     }
 
     pub(super) fn write(&self, file: &Path) -> anyhow::Result<()> {
@@ -123,16 +123,18 @@ impl Report {
         }
         let runs = self.runs();
         let ranges: Vec<String> = self.seeds.iter().map(|(first, end)| format!("{first}..{end}")).collect();
+        let is_early = self.broken.is_some() && !self.is_complete();
+        let early = if is_early { " (a sweep stops at its first violation)" } else { "" };
         let subject = match (&self.mutant, self.protocol.as_str()) {
             (Some(mutant), _) => format!("mutant {mutant}"),
             (None, "all") => "random protocols".to_owned(),
             (None, protocol) => format!("protocol {protocol}"),
         };
         say(format_args!(
-            "swept {subject} with {}{}, seeds {}: {} with {} in total, covering {} of simulated time in {} ({:.0} \
-             seeds/s)",
+            "tested {subject} with {}{}, seeds {}: {}{early}\n\
+             simulated {} ({} of cluster time) in {}, at {:.0} seeds/s",
             counted(self.nodes, "node"),
-            if self.drawn.iter().any(|flag| flag == "nodes") { " or more (depending on the seed)" } else { "" },
+            if self.drawn.iter().any(|flag| flag == "nodes") { " or more" } else { "" },
             ranges.join(", "),
             counted(runs, "run"),
             counted(self.choices, "step"),
@@ -163,7 +165,10 @@ impl Report {
                 say(violated(&broken.violation, broken.seed));
                 let paxos = called();
                 if !broken.combination.is_empty() {
-                    say(format_args!("this seed's original setup: {}", broken.combination));
+                    say(format_args!(
+                        "setup before shrinking (not every listed fault has to occur): {}",
+                        broken.combination
+                    ));
                 }
                 say(format_args!("to reproduce the failure: {}\n{REDUCED}", broken.again));
                 if let Some(history) = &broken.history {
@@ -223,8 +228,7 @@ fn violated(violation: &str, seed: u64) -> String {
 }
 
 /// Why the command that reproduces a failure differs from the seed's setup.
-const REDUCED: &str = "note: this command runs a reduced version of the failing run. It leaves out nodes, features and \
-                       faults that the failure doesn't need, and may use --failing to stop injecting faults earlier";
+const REDUCED: &str = "note: this command leaves out the nodes, features and faults that the failure doesn't need";
 
 /// Why a run of the host ends before its final checks.
 const PAST_A_LIMIT: &str = "because the simulated operator exceeded a documented limit (see docs/src/lost-disk.md)";

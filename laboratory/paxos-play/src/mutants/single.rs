@@ -59,8 +59,8 @@ pub(super) fn run(flags: &Mutants, mutant: Mutant) -> ExitCode {
             let verdict = if is_shortened && !outcome.is_dead() { "undecided" } else { words::verdict(&outcome) };
             let shortcut = match layer {
                 _ if !is_shortened || !mutant.must_die_by(layer) => "",
-                Layer::Checker => " (replayed the stored counterexample)",
-                _ => " (reran a known seed)",
+                Layer::Checker => " (a counterexample saved from an earlier search)",
+                _ => " (a seed saved from an earlier search)",
             };
             say(format_args!("{layer:<16} {verdict:<9} {}{shortcut}", words::details(mutant, layer, &outcome)));
         }

@@ -67,9 +67,9 @@ fn script(how: &str) -> String {
     let regular = how.strip_suffix(" stories").and_then(|rest| rest.rsplit_once("; "));
     let own = regular.map_or(how, |(own, _)| own);
     let own = if own.starts_with("violates ") {
-        format!("its own script {}", own.replace(", line ", " at line "))
+        format!("the mutant's script {}", own.replace(", line ", " at line "))
     } else {
-        format!("its own script fails: {own}")
+        format!("the mutant's script fails: {own}")
     };
     let Some((catching, all)) = regular.and_then(|(_, counts)| counts.split_once(" of ")) else { return own };
     let catch = if catching == "1" { "catches" } else { "catch" };
@@ -100,8 +100,8 @@ fn random_run(how: &str) -> Option<(&str, [String; 2])> {
 fn missed(layer: Layer, bound: &str) -> String {
     match layer {
         Layer::Unit => "all unit tests pass".to_owned(),
-        Layer::Script if bound == "its script" => "its own script doesn't expose the bug".to_owned(),
-        Layer::Script => format!("cannot replay its own script: {bound}"),
+        Layer::Script if bound == "its script" => "the mutant's script doesn't expose the bug".to_owned(),
+        Layer::Script => format!("cannot replay the mutant's script: {bound}"),
         Layer::Checker => match bound.strip_suffix(" choices") {
             Some(steps) => format!("the model checker finds no violation within {steps} steps"),
             None => "the model checker finds no violation".to_owned(),
@@ -138,9 +138,12 @@ mod tests {
     fn a_script_result_tells_the_own_script_from_the_regular_ones() {
         assert_eq!(
             caught(Layer::Script, "violates Agreement, line 67; 1 of 7 stories"),
-            "its own script violates Agreement at line 67; 1 of the 7 regular test scripts catches it"
+            "the mutant's script violates Agreement at line 67; 1 of the 7 regular test scripts catches it"
         );
-        assert_eq!(caught(Layer::Script, "violates DurableBeforeVote"), "its own script violates DurableBeforeVote");
+        assert_eq!(
+            caught(Layer::Script, "violates DurableBeforeVote"),
+            "the mutant's script violates DurableBeforeVote"
+        );
     }
 
     #[test]
