@@ -46,8 +46,8 @@ pub(crate) fn into_running(mut options: Options, cluster: &Path) -> anyhow::Resu
         let problem = match (error.downcast_ref(), error.downcast_ref::<Mismatch>()) {
             (Some(Error::NotEmpty), _) => {
                 format!(
-                    "cannot restore into the cluster in {name}: clients have written to it, a lease has expired in it, \
-                     or it holds another backup\nhelp: {NEW_CLUSTER}"
+                    "cannot restore into the cluster in {name}: it has already been used, or holds another \
+                     backup\nhelp: {NEW_CLUSTER}"
                 )
             }
             (Some(Error::NoSpace), _) => {
@@ -118,7 +118,7 @@ fn counted(count: usize, noun: &str) -> String {
     format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
 }
 
-const NEW_CLUSTER: &str = "restore the backup into a new cluster";
+const NEW_CLUSTER: &str = "restore the backup into a new cluster by passing a new directory to --cluster";
 const RESUME: &str = "if any keys were loaded, running this command again continues the restore";
 const DISARM: &str =
     "if `etcdctl alarm list` shows an alarm, clear it with `etcdctl alarm disarm`. Then run this command again";

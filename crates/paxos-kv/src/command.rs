@@ -350,9 +350,9 @@ impl fmt::Display for Failure {
             }
             Self::TooManyUnderWay => f.write_str("the session has too many operations in progress"),
             Self::Unreadable => f.write_str(
-                "the nodes don't recognise this request: the cluster may belong to another application or run an older \
-                 program. If the request is a query, it may have panicked, so check the node's log. Also check that \
-                 its type can be encoded and decoded without field names",
+                "the nodes don't recognise this request: they may run a different service (for the etcd API, use \
+                 etcdctl) or an older version. If it is a query for your own state machine, check the node's log for \
+                 a panic, and check that the query's type can be encoded and decoded without field names",
             ),
             Self::StoreFull => write!(f, "the store is full: the limit is {} MiB of keys and values", MAX_STORE >> 20),
             Self::NoRanges => f.write_str(

@@ -107,14 +107,14 @@ impl fmt::Display for Objection {
                 write!(f, "invalid address {text:?}: expected the HOST:PORT at which other nodes can reach the node")
             }
             Self::LastVoter(node) => write!(f, "{node} is the last voter. Add another one first"),
-            Self::Quorums(why) => write!(f, "the quorum system doesn't work for the new voters: {why}"),
+            Self::Quorums(why) => write!(f, "the quorum system would not fit the voters ({why})"),
             Self::Behind(node) => {
                 write!(f, "{node} has not caught up. Check that it is running, and give it more time")
             }
             Self::NoQuorum(nodes) => write!(
                 f,
-                "the new voters would have no quorum, because the leader can't count on {} (not responding or far \
-                 behind). Start or replace these nodes first, or wait until they have caught up",
+                "the cluster would have no quorum afterwards without {} (not responding or far behind). First start \
+                 or replace any node that is down, and wait for any that is catching up",
                 list(*nodes)
             ),
             Self::NoElection(nodes) => write!(

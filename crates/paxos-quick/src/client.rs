@@ -165,7 +165,11 @@ impl Asking {
                 }
                 ClientError::Refused(reason) if reason.contains(CLUSTER_KEY) => match self.key {
                     Some(_) => "\nhelp: pass --key with the node's key file, or omit it if the node has none".into(),
-                    None => format!("\nhelp: pass --key with the node's key file{store}"),
+                    None => format!(
+                        "\nhelp: if this is a key-value store, use `{0} kv` with --key instead\n\
+                         help: if the node runs `{0} node basic`, pass --key with its key file",
+                        output::called()
+                    ),
                 },
                 _ => store.clone(),
             };

@@ -10,7 +10,7 @@ use std::{
 use paxos_kv::{client::Config, members::Configuration};
 use paxos_process::{NodeId, NodeSet};
 use paxos_quorums::Rule;
-pub(crate) use paxos_server::tools::target::{clause, names};
+pub(crate) use paxos_server::tools::target::names;
 use paxos_server::{
     inspect::{Inspected, inspect_members, inspect_others, resolved, strays},
     overview::Overview,
@@ -97,9 +97,12 @@ pub(crate) fn summary(now: &Configuration, overview: &Overview) -> String {
     }
     match quorums.rule() {
         Rule::Majority if voters.len() % 2 == 0 && overview.leader.is_some() => {
-            _ = write!(text, ": an even number of voters tolerates no more failures than the odd number below it.");
+            text.push_str(", the same as with one voter fewer.");
         }
         Rule::Majority => text.push('.'),
+        Rule::Flexible(first, second) => {
+            _ = write!(text, ", with quorums of {first} in phase 1 and {second} in phase 2.");
+        }
         rule => _ = write!(text, ", with the quorum system `{rule}`."),
     }
     if !now.members.learners.is_empty() {

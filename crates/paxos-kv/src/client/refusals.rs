@@ -89,13 +89,13 @@ impl Refusals {
 
     /// The rest of a clause that starts with `node`, or with several nodes that have the same result.
     fn result(&self, node: NodeId, is_plural: bool) -> String {
-        let (is, it_follows) = if is_plural { ("are", "they follow") } else { ("is", "it follows") };
+        let (is, it_believes) = if is_plural { ("are", "they believe") } else { ("is", "it believes") };
         match &self.last[&node] {
             (Cause::ConnectionRefused, _) => format!(" {is} unreachable (connection refused)"),
             (Cause::TimedOut, _) => " did not respond in time".into(),
             (Cause::NotLeader(None), _) => format!(" {is} not the leader"),
             (Cause::NotLeader(Some(leader)), _) if *leader == node => format!(" {is} not ready to lead yet"),
-            (Cause::NotLeader(Some(leader)), _) => format!(" {is} not the leader ({it_follows} {leader})"),
+            (Cause::NotLeader(Some(leader)), _) => format!(" {is} not the leader ({it_believes} that {leader} is)"),
             (Cause::Tls | Cause::Unreachable | Cause::Other, why) => format!(": {why}"),
         }
     }

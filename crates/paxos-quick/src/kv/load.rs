@@ -125,7 +125,8 @@ impl LoadCommand {
         if seen.answered == 0 {
             let (seconds, Seen { failed, unknown, .. }) = (seen.took.as_secs_f64(), seen);
             say(format_args!(
-                "No operation completed in {seconds:.1} s: {failed} not executed, {unknown} with unknown outcome"
+                "No operation completed in {seconds:.1} s. Failed operations: {failed} not executed, {unknown} with \
+                 unknown outcome"
             ));
             return seen.trouble.iter().for_each(|trouble| say(format_args!("last error: {trouble}")));
         }

@@ -153,7 +153,8 @@ fn show(named: &Named, inspected: &Inspected, states: &Comparison, leader: Optio
     table(named, inspected, states, leader).into_iter().for_each(say);
     if inspected.values().any(Result::is_ok) {
         let has_slots = inspected.values().flatten().any(|found| !found.status.leaderless);
-        let slots = if has_slots { "chosen, applied: number of log slots; " } else { "" };
+        let slots =
+            if has_slots { "chosen, applied: number of log slots; " } else { "ballot, chosen, applied: not used; " };
         say(format_args!("({slots}queue: waiting commands + batches in flight + waiting reads;"));
         say(" sync: average / longest fsync; log: size on disk; digest: hash of the node's state)");
     }
@@ -179,7 +180,7 @@ fn show_obstacles(overview: &Overview, warnings: &[Warning]) {
         match overview.obstacle(*node) {
             // A warning has already said why this node can't vote.
             Some(_) if has_lost_data => {
-                say(format_args!("{node}'s row shows what it has received since the loss, which may be out of date."));
+                say(format_args!("{node}'s row may be out of date, because it is still recovering."));
             }
             Some(_) if overview.leader.is_none() => say(knows),
             Some(obstacle) => say(format_args!("{node} cannot vote now because it {obstacle}.")),

@@ -32,7 +32,7 @@ use super::{
 use crate::{
     kv::{Purpose, Target, client},
     output::{Reported, invalid, on_stderr, quoted, say},
-    voters::{after_change, clause, names, slots, summary, to_json},
+    voters::{after_change, names, slots, summary, to_json},
 };
 
 /// Reaches `goal`, with the node `new` as a member. With `is_member`, this node must be a member already.
@@ -229,7 +229,7 @@ impl Steps<'_> {
             let needed = if leaving.is_empty() {
                 String::new()
             } else {
-                format!(" {} still needed for now.", clause(leaving, "is", "are"))
+                format!(" Don't stop {} until the change is complete.", names(leaving))
             };
             self.tell(&format!("Changing the voters to {}.{needed}", names(now.members.voters())));
         }
@@ -264,7 +264,8 @@ impl Steps<'_> {
             (fields["changed"], fields["file_is_stale"]) = (is_changed.into(), is_stale.into());
             return say(fields);
         }
-        say(format_args!("{}{}", if is_changed { "Done. " } else { "Nothing to do. " }, summary(now, overview)));
+        let outcome = if is_changed { "Done." } else { "Nothing to do: the membership is already as requested." };
+        say(format_args!("{outcome} {}", summary(now, overview)));
         if let Some(node) = goal.leaves {
             say(format_args!("{node} is no longer needed. If it is running, it will stop by itself."));
         }
@@ -324,7 +325,7 @@ impl Steps<'_> {
     }
 }
 
-pub(super) const FIRST_CHANGE: &str = "note: after this first membership change, version 0.2.0 and earlier can no \
-                                       longer open the cluster's data";
+pub(super) const FIRST_CHANGE: &str = "note: now that the membership has changed, you can't downgrade the nodes to \
+                                       version 0.2.0 or earlier";
 /// The time between two lines about a learner that must catch up.
 const AGAIN: Duration = Duration::from_secs(5);

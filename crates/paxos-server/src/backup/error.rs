@@ -111,7 +111,7 @@ impl fmt::Display for BackupError {
             ),
             Self::InUse(path) => write!(
                 f,
-                "a node is running in {}\nhelp: stop it, or take the backup from the running node",
+                "a node is running in {}\nhelp: omit --data to back up the running cluster, or stop the node first",
                 path.display()
             ),
             Self::Log(StoreError::Wal(WalError::Corrupt { file, offset, damage })) => {
@@ -123,9 +123,9 @@ impl fmt::Display for BackupError {
                 "{node} has nothing to back up, perhaps because it has lost its data\nhelp: back up another node"
             ),
             Self::NoLeader(answers) => {
-                write!(f, "no backup was taken, because no leader confirmed that it would be complete: {answers}")
+                write!(f, "no backup was taken, because a complete backup needs a leader with a quorum ({answers})")
             }
-            Self::NoMember(node) => write!(f, "{node} is not among the nodes that were specified or discovered"),
+            Self::NoMember(node) => write!(f, "{node} is not a known member of the cluster\nhelp: check the node ID"),
             Self::Outdated(node) => write!(
                 f,
                 "{node} runs a version that is too old to send a backup\n\
@@ -139,10 +139,15 @@ impl fmt::Display for BackupError {
                 "the new cluster cannot be called {name:?}, because the backup comes from a cluster with that \
                  name\nhelp: choose another name, so that the new cluster rejects the old one's nodes and clients"
             ),
-            Self::Machine(name) => {
-                let machine = name.as_deref().unwrap_or("the key-value store");
-                write!(f, "this is a backup of {machine}\nhelp: use the program that runs {machine}")
-            }
+            Self::Machine(None) => f.write_str(
+                "this is a backup of the key-value store, but this command is for a different service\n\
+                 help: restore it with `paxos restore`",
+            ),
+            Self::Machine(Some(machine)) => write!(
+                f,
+                "this is a backup of {machine}, but this command is for a different service\n\
+                 help: restore it with the program that runs {machine}"
+            ),
         }
     }
 }

@@ -51,7 +51,7 @@ impl fmt::Display for Summary {
         if self.is_complete {
             return f.write_str("It includes every write that was acknowledged before the backup started.");
         }
-        write!(f, "Acknowledged writes may be missing, because it doesn't include anything chosen without {node}.")?;
+        write!(f, "Acknowledged writes may be missing, because {node} may not have received all of them.")?;
         if 0 < *unconfirmed {
             write!(
                 f,

@@ -72,6 +72,8 @@ pub fn transfer(config: &Config, node: NodeId, deadline: Instant) -> Result<Opti
             thread::sleep(BETWEEN_LOOKS);
         }
     }
+    // If the node doesn't respond to this command either, the error already says so.
+    let unable = unable.filter(|_| !matches!(inspected.get(&node), Some(Err(_))));
     let unable = unable.map(|why| format!(". {node} cannot vote now because it {why}")).unwrap_or_default();
     let open = asked
         .map(|from| {

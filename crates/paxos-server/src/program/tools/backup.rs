@@ -183,7 +183,8 @@ impl Save {
     fn age(&self) -> Option<(Value, String)> {
         if let Some(directory) = &self.data {
             let age = last_write(directory)?.elapsed().ok()?;
-            let text = format!("The log was last written {} ago. Its contents may be older than that.", roughly(age));
+            let text =
+                format!("The node last wrote to its log {} ago, so the backup has no later writes.", roughly(age));
             return Some((
                 json!({ "current": false, "age_seconds": null, "last_write_seconds": age.as_secs_f64() }),
                 text,

@@ -301,7 +301,11 @@ impl Target {
     pub fn config(&self) -> Result<Config, Reported> {
         let (Named { config, .. }, mismatch) = self.find_with_mismatch()?;
         if config.nodes.is_empty() {
-            let problem = "the request was not sent, because no node accepted a connection";
+            let problem = if self.0.context.found.get().is_some_and(|found| found.was_rejected) {
+                "the request was not sent, because the handshake failed"
+            } else {
+                "the request was not sent, because no node accepted a connection"
+            };
             return Err(self.unavailable(Purpose::Other, problem, mismatch));
         }
         Ok(config)

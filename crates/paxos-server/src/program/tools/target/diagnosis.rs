@@ -209,10 +209,19 @@ impl Diagnosis<'_> {
         }
         let mut lines = Vec::new();
         if !has_quorum {
-            lines.push(format!(
-                "note: only {}, which is not enough for a quorum",
-                clause(running, "is available", "are available")
-            ));
+            let recovering = self.stuck_in_recovery();
+            lines.push(if recovering.is_empty() {
+                format!(
+                    "note: only {}, which is not enough for a quorum",
+                    clause(running, "is available", "are available")
+                )
+            } else {
+                format!(
+                    "note: {} and can't vote until all other nodes are running. The remaining nodes are not enough \
+                     for a quorum",
+                    clause(recovering, "has lost its data", "have lost their data")
+                )
+            });
         }
         lines.extend(self.start(self.down()));
         if !has_quorum && self.members.is_some() && self.purpose != Purpose::Members {
@@ -291,6 +300,7 @@ impl Diagnosis<'_> {
         if reasons().chain(self.found.named.silent.values()).any(|reason| reason.contains(CLUSTER_KEY)) {
             lines.push(match self.target.description() {
                 Some(file) => format!("help: check the `key` setting and the addresses in {}", file.display()),
+                None if self.target.key().is_none() => "help: pass --key with the key file that the nodes use".into(),
                 None => "help: pass --key with the key file that the nodes use, or omit it if they use none".into(),
             });
         }
@@ -358,10 +368,24 @@ impl Diagnosis<'_> {
         !matches!(founding, Ok(Reply::Founding { protocol, .. }) if protocol.contains(' '))
     }
 
-    /// Whether enough nodes are running. A node that this command cannot reach counts if another node can.
+    /// The nodes that have lost their data, if there is no leader and their recovery has to wait for a node that is
+    /// down.
+    fn stuck_in_recovery(&self) -> NodeSet {
+        if self.is_leaderless() || leader(self.inspected).is_some() || self.down().is_empty() {
+            return NodeSet::EMPTY;
+        }
+        let deadline = Instant::now() + patience(self.config);
+        let is_recovering = |node: &NodeId| {
+            matches!(ask(self.config, *node, &Ask::Recovery, deadline), Ok(Reply::Recovery { goes_on: true }))
+        };
+        running(self.inspected).iter().filter(is_recovering).collect()
+    }
+
+    /// Whether enough nodes can vote. A node that this command cannot reach counts if another node can.
     fn has_quorum(&self) -> bool {
         let found = self.inspected.values().flatten();
         let alive = found.fold(running(self.inspected), |alive, found| alive.union(self.reached_by(found)));
+        let alive = alive.difference(self.stuck_in_recovery());
         match self.members {
             Some(now) => tolerated(now, alive).is_some(),
             None => self.nodes().len() < 2 * alive.len(),
