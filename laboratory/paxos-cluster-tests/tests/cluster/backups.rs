@@ -17,6 +17,6 @@ fn backups_are_taken_checked_and_restored() {
     cluster.follow("backup_pipes", &[]);
     cluster.stop_node("n2");
     let mut without_quorum = paxos("backup none --cluster cluster --deadline 300ms");
-    ends_with(without_quorum.current_dir(cluster.path()), 4, &["no leader confirmed"]);
+    ends_with(without_quorum.current_dir(cluster.path()), 4, &["needs a leader with a quorum"]);
     reports(&mut without_quorum, 4, &["`--node 1`"], &[]);
 }

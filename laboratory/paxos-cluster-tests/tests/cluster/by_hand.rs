@@ -36,7 +36,7 @@ fn peers_notice_a_lost_disk_also_with_new_cluster() {
     // answers.
     cluster.spawn(3, founding);
     eventually("n3 has lost its data", || cluster.log(3).contains("won't vote until all other nodes have replied"));
-    let why = "n1 remembers that it used to have data, so n3 has lost its data";
+    let why = "n1 remembers it from an earlier run, so n3 has lost its data";
     assert!(cluster.log(3).contains(why), "{}", cluster.log(3));
     cluster.kill(3);
     assert!(cluster.start_as(3, founding), "{}", cluster.log(3)); // like a service that is restarted

@@ -262,7 +262,7 @@ fn files_are_read_as_people_save_them() {
     for (command, cause) in [
         ("pkcs8 -topk8 -passout pass:test -in rsa.key", "own.key is encrypted"),
         ("ec -aes128 -passout pass:test -in client.key", "own.key is encrypted"),
-        ("pkey -in client.key", "does not match to the first certificate in own.pem"),
+        ("pkey -in client.key", "does not match the first certificate in own.pem"),
         ("pkey -outform DER -in rsa.key", "convert it to PEM"),
         ("x509 -in ca.pem", "no complete private key"),
     ] {

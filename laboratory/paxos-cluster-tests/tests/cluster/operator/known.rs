@@ -27,7 +27,7 @@ fn a_first_member_starts_with_the_peers_of_today() {
     site.grow("replace 3");
     site.machine(1).service = site.service_of_today(1);
     site.start(1);
-    site.prints(1, "removed n3"); // as a follower, or as the next leader
+    site.prints(1, "Removed: n3"); // as a follower, or as the next leader
     site.settle();
 
     site.erase(1);
