@@ -1,4 +1,4 @@
-//! From basic.script.
+//! Converted from basic.script.
 //! 
 //! Written by `paxos trace --format test`.
 #![cfg_attr(rustfmt, rustfmt_skip)]

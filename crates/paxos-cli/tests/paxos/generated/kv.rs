@@ -1,4 +1,4 @@
-//! From kv.script.
+//! Converted from kv.script.
 //! 
 //! Written by `paxos trace --format test`.
 #![cfg_attr(rustfmt, rustfmt_skip)]

@@ -1,4 +1,4 @@
-//! From multi.script.
+//! Converted from multi.script.
 //! 
 //! Written by `paxos trace --format test`.
 #![cfg_attr(rustfmt, rustfmt_skip)]

@@ -1,4 +1,4 @@
-//! From mutant_of_kv.script.
+//! Converted from mutant_of_kv.script.
 //! 
 //! Written by `paxos trace --format test`.
 #![cfg_attr(rustfmt, rustfmt_skip)]

@@ -1,4 +1,4 @@
-//! From raft.script.
+//! Converted from raft.script.
 //! 
 //! Written by `paxos trace --format test`.
 #![cfg_attr(rustfmt, rustfmt_skip)]
