@@ -258,7 +258,7 @@ pub fn silent_leader(inspected: &Inspected) -> Option<String> {
     let mut silent = followed.filter(|(_, leader)| inspected.get(leader).is_none_or(Result::is_err));
     let (follower, leader) = silent.next().filter(|_| leader(inspected).is_none())?;
     Some(format!(
-        "{follower} follows the leader {leader}, which does not answer this command. Check that you can reach \
+        "{follower} follows the leader {leader}, which did not respond to this command. Check that you can reach \
          {leader}. If it has just failed, try again in a moment"
     ))
 }

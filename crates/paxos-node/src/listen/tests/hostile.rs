@@ -71,7 +71,9 @@ async fn an_invalid_frame_ends_its_connection_and_no_other() {
     long[4..8].copy_from_slice(&(2 * MAX_PAYLOAD as u32).to_le_bytes());
     let checksum = crc32fast::hash(&long[..12]);
     long[12..FRAME_HEADER].copy_from_slice(&checksum.to_le_bytes());
-    for (bytes, reason) in [(&long[..], "the limit is"), (&[0x5a; 400], "frame"), (&[0; 70_000], "frame")] {
+    for (bytes, reason) in
+        [(&long[..], "the limit is"), (&[0x5a; 400], "unknown format"), (&[0; 70_000], "unknown format")]
+    {
         let answer = answer_to(&listener, &[&hello_of_client(), bytes].concat()).await;
         assert!(answer.contains(reason), "{answer:?}");
         taken.serves_a_client(&listener, None).await;
