@@ -335,7 +335,8 @@ test("in a clone, each edition links to the same scene of the other, and to no M
     assert.deepEqual(seen.flatMap((it) => it.problems), [], "a browser would show the source of a chapter");
     assert.deepEqual(page.errors, []);
     if (process.env.UPDATE_GOLDEN) {
-      await page.value(`location.hash = "start"`);
+      // Without a saved place, the opening screen has no "Resume" button.
+      await page.value(`localStorage.clear(); location.hash = "start"`);
       await page.until(`document.body.classList.contains("opening")`);
       const { data } = await page.send("Page.captureScreenshot");
       writeFileSync(docs("src/figures/invent/preview.png"), data, "base64");

@@ -99,7 +99,7 @@ impl Combination {
         let about = format!(
             "The run with seed {} {fails} {violation}. {result}\nSetup of this run: {combination}.\n\
              To reproduce the failure in the simulator: {again}\n\
-             That command leaves out the nodes, features and faults that the failure doesn't need.",
+             That command may leave out nodes, features and faults that the failure doesn't need.",
             self.seed
         );
         Some(about.lines().map(|line| format!("# {line}\n")).chain([text]).collect())

@@ -183,9 +183,9 @@ impl DataIds {
 /// The handshake does not know what each protocol can do, so the text must be true for all of them.
 fn started_as_new(node: NodeId) -> String {
     format!(
-        "{node} {OTHER_DATA}: it was started as a new member, so it has probably lost its disk. It will notice this \
-         and either recover (Multi-Paxos only) or exit. If this continues for a minute, {node} belongs to another \
-         cluster, so check its data directory and the addresses"
+        "{node} {OTHER_DATA}: it has probably lost its disk and been restarted with --new-cluster. It will notice this \
+         and either recover (Multi-Paxos only) or exit. Only if it does neither within a minute, check that its data \
+         directory and address don't belong to another cluster"
     )
 }
 

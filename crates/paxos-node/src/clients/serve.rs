@@ -156,8 +156,8 @@ impl<Q: DeserializeOwned, R: Serialize> Serving<'_, Q, R> {
         // Released `backup` clients look for the decoder's words, so the reason must still contain them.
         read.map_err(|error| match error {
             ReadError::Wrong(why) => ReadError::Wrong(format!(
-                "cannot read the client's request ({why}). The client probably expects another kind or version of \
-                 node. For example, a key-value client can't use a node that decides a single value"
+                "cannot read the client's request ({why}). This can happen if the client expects another kind or \
+                 version of node. For example, a key-value client can't use a node that decides a single value"
             )),
             other => other,
         })?;

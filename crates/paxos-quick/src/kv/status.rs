@@ -180,7 +180,7 @@ fn show_obstacles(overview: &Overview, warnings: &[Warning]) {
         match overview.obstacle(*node) {
             // A warning has already said why this node can't vote.
             Some(_) if has_lost_data => {
-                say(format_args!("{node}'s row may be out of date, because it is still recovering."));
+                say(format_args!("{node}'s row may be out of date, because it has lost its data."));
             }
             Some(_) if overview.leader.is_none() => say(knows),
             Some(obstacle) => say(format_args!("{node} cannot vote now because it {obstacle}.")),

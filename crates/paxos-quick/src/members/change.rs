@@ -48,7 +48,9 @@ pub(super) fn run(how: &How, goal: Goal, new: Option<New>, is_member: bool) -> a
         let advice =
             target.advice(format!("to remove {old} without replacing it, run `paxos members remove {}`", old.0));
         return Err(invalid(format_args!(
-            "{node} cannot replace {old}, because the new node needs a new ID\nhelp: {advice}"
+            "{node} cannot replace {old}, because the new node needs a new ID\n\
+             help: give the new node an ID that this cluster has never used\n\
+             help: {advice}"
         ))
         .into());
     }

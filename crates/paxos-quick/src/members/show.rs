@@ -141,8 +141,9 @@ fn advice(now: &Configuration, overview: &Overview, inspected: &Inspected, targe
         );
     } else if let Some(best) = overview.nodes.values().filter(|node| 0 < stored(node)).max_by_key(rank) {
         lines.push(format!(
-            "There is no leader. Restart enough voters for a quorum, at new addresses if necessary. If \
-             their data is gone, save what {} knows with {}, and restore that backup as a new cluster.",
+            "There is no leader. Restart enough voters for a quorum, at new addresses if necessary. Only if too few \
+             voters still have their data to form a quorum, save what {} knows with {}, and restore that backup as a \
+             new cluster.",
             best.node,
             target.advice(knowledge::backup(best))
         ));

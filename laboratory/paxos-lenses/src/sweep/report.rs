@@ -228,7 +228,7 @@ fn violated(violation: &str, seed: u64) -> String {
 }
 
 /// Why the command that reproduces a failure differs from the seed's setup.
-const REDUCED: &str = "note: this command leaves out the nodes, features and faults that the failure doesn't need";
+const REDUCED: &str = "note: this command may leave out nodes, features and faults that the failure doesn't need";
 
 /// Why a run of the host ends before its final checks.
 const PAST_A_LIMIT: &str = "because the simulated operator exceeded a documented limit (see docs/src/lost-disk.md)";

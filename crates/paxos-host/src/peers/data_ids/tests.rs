@@ -71,7 +71,9 @@ fn no_refusal_during_a_correct_recovery_tells_the_operator_to_start_a_node() {
     let (mut first, mut second) = (known(1, Origin::NewCluster), known(2, Origin::NewCluster));
     assert!(meet(&mut first, &mut second));
     let check = |result| match result {
-        Err(Rejection::Wrong(why)) => assert!(!why.contains("Start ") && why.len() < 400, "{why}"),
+        Err(Rejection::Wrong(why)) => {
+            assert!(!why.contains("Start ") && !why.contains("known-nodes") && why.len() < 400, "{why}");
+        }
         other => panic!("{other:?}"),
     };
     for loss in [3, 5] {

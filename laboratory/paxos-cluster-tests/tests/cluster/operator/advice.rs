@@ -31,7 +31,9 @@ impl Site {
                 line = site.with_true_addresses(&line);
                 site.follow(correction);
             }
-            output.lines().filter(|line| line.contains("these nodes first")).for_each(|line| site.start_named(line));
+            let names_stopped_nodes =
+                |line: &&str| line.contains("these nodes first") || line.contains("no quorum afterwards");
+            output.lines().filter(names_stopped_nodes).for_each(|line| site.start_named(line));
             None
         });
         self.read_members();
