@@ -38,7 +38,7 @@ use crate::counted;
 pub(crate) fn run(root: &Path) -> Result<()> {
     let workspace = Workspace::read(root)?;
 
-    println!("The longest source files, not counting tests and comments:");
+    println!("The longest source files, not counting tests, comments and blank lines:");
     for (lines, path) in length::longest(&workspace.files, 10) {
         println!("{lines:>6}  {path}");
     }

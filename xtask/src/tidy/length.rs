@@ -1,5 +1,5 @@
 //! A source file should be readable in one sitting, so its length is limited. Tests don't count, and neither do
-//! comments, so that a good explanation never forces a split.
+//! comments or blank lines, so that a good explanation or a clear layout never forces a split.
 
 use super::Failure;
 use super::workspace::TextFile;
@@ -8,7 +8,7 @@ pub(crate) fn check(files: &[TextFile]) -> Vec<Failure> {
     let mut failures = Vec::new();
     for (lines, path) in longest(files, usize::MAX) {
         if LIMIT < lines {
-            let problem = format!("the file has {lines} lines, not counting tests and comments. The limit is {LIMIT}");
+            let problem = format!("the file has {lines} lines of code outside its tests. The limit is {LIMIT}");
             failures.push(Failure::new(path, problem, "split it into modules by topic"));
         }
     }
@@ -18,11 +18,16 @@ pub(crate) fn check(files: &[TextFile]) -> Vec<Failure> {
 /// The longest source files and their lines, longest first.
 pub(crate) fn longest(files: &[TextFile], count: usize) -> Vec<(usize, &str)> {
     let sources = files.iter().filter(|file| file.is_rust() && !file.is_test());
-    let length = |text| lines_without_tests(text).filter(|line| !line.trim_start().starts_with("//")).count();
+    let length = |text| lines_without_tests(text).filter(|line| is_code(line)).count();
     let mut lengths: Vec<(usize, &str)> = sources.map(|file| (length(&file.text), file.path.as_str())).collect();
     lengths.sort_by(|a, b| b.cmp(a));
     lengths.truncate(count);
     lengths
+}
+
+fn is_code(line: &str) -> bool {
+    let line = line.trim_start();
+    !line.is_empty() && !line.starts_with("//")
 }
 
 /// The lines outside inline test modules. Such a module begins with `#[cfg(test)]` at the left edge and ends

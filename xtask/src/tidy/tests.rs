@@ -236,11 +236,12 @@ fn a_long_test_that_no_step_runs_fails() {
 }
 
 #[test]
-fn a_file_fails_one_line_above_its_limit_and_tests_and_comments_do_not_count() {
+fn a_file_fails_one_line_above_its_limit_and_tests_comments_and_blank_lines_do_not_count() {
     let check = |path, begin, lines| length::check(&[file(path, &format!("{begin}{}", "fn a() {}\n".repeat(lines)))]);
     let (path, limit) = ("crates/paxos-sim/src/world.rs", 400);
     expect(check(path, "#[cfg(test)]\nmod tests {\n    fn a() {\n    }\n}\n", limit), &[]);
     expect(check(path, "//! A file.\n    // A reason.\n", limit), &[]);
+    expect(check(path, "\n    \n", limit), &[]);
     expect(check(path, "#[cfg(test)]\nmod tests;\n", limit - 1), &[path]);
     expect(check(path, "#[cfg(test)]\nfn only_for_tests() {\n}\n", limit - 2), &[path]);
     expect(["src/single/tests.rs", "tests/scripts.rs", "book.md"].map(|path| check(path, "", 1000)).concat(), &[]);
