@@ -108,16 +108,17 @@ mod tests {
     }
 
     #[test]
-    fn above_is_the_lowest_higher_ballot_of_a_node() {
+    fn above_returns_the_nodes_lowest_higher_ballot() {
         for round in 1..4 {
-            for seen in 0..4 {
+            for seen_node in 0..4 {
                 for node in 0..4 {
-                    let above = Ballot::above(Some(ballot(round, seen)), NodeId(node)).unwrap();
-                    assert!(ballot(round, seen) < above && above.node == NodeId(node));
-                    assert!(ballot(above.round - 1, node) <= ballot(round, seen), "there is a lower ballot");
+                    let above = Ballot::above(Some(ballot(round, seen_node)), NodeId(node)).unwrap();
+                    assert!(ballot(round, seen_node) < above && above.node == NodeId(node));
+                    assert!(ballot(above.round - 1, node) <= ballot(round, seen_node), "there is a lower ballot");
                 }
             }
         }
+
         assert_eq!(Ballot::above(None, NodeId(7)), Some(ballot(1, 7)));
     }
 

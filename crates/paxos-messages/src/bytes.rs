@@ -12,15 +12,16 @@ use core::{
 /// The application's bytes. Clones share the same memory, so broadcasting them or adding them to the log doesn't copy
 /// them.
 #[derive(Clone)]
-pub struct Bytes(Memory);
+pub struct Bytes(Storage);
 
+/// Where the bytes are stored.
 #[derive(Clone)]
-enum Memory {
+enum Storage {
     /// The bytes have an allocation of their own.
     Whole(Arc<[u8]>),
     /// A range within a vector that several `Bytes` can share without copying, such as one value in a snapshot. The
     /// range may also span the whole vector.
-    Part { of: Arc<Vec<u8>>, start: u32, end: u32 },
+    Part { buffer: Arc<Vec<u8>>, start: u32, end: u32 },
 }
 
 impl Bytes {
@@ -29,8 +30,8 @@ impl Bytes {
     #[inline]
     pub fn as_slice(&self) -> &[u8] {
         match &self.0 {
-            Memory::Whole(bytes) => bytes,
-            Memory::Part { of, start, end } => &of[*start as usize..*end as usize],
+            Storage::Whole(bytes) => bytes,
+            Storage::Part { buffer: of, start, end } => &of[*start as usize..*end as usize],
         }
     }
 
@@ -44,10 +45,10 @@ impl Bytes {
     pub fn slice(&self, range: Range<usize>) -> Self {
         let part = &self.as_slice()[range.clone()];
         match &self.0 {
-            Memory::Whole(_) => part.into(),
-            Memory::Part { of, start, .. } => {
-                let [start, end] = [range.start, range.end].map(|at| start + at as u32);
-                Self(Memory::Part { of: of.clone(), start, end })
+            Storage::Whole(_) => part.into(),
+            Storage::Part { buffer: of, start, .. } => {
+                let [start, end] = [range.start, range.end].map(|offset| start + offset as u32);
+                Self(Storage::Part { buffer: of.clone(), start, end })
             }
         }
     }
@@ -71,8 +72,8 @@ impl Bytes {
 impl PartialEq for Bytes {
     #[inline]
     fn eq(&self, other: &Self) -> bool {
-        let (one, other) = (self.as_slice(), other.as_slice());
-        core::ptr::eq(one, other) || one == other
+        let (this, other) = (self.as_slice(), other.as_slice());
+        core::ptr::eq(this, other) || this == other
     }
 }
 
@@ -108,7 +109,7 @@ impl Borrow<[u8]> for Bytes {
 
 impl Default for Bytes {
     fn default() -> Self {
-        Self(Memory::Whole(Arc::from([])))
+        Self(Storage::Whole(Arc::from([])))
     }
 }
 
@@ -116,15 +117,17 @@ impl Default for Bytes {
 impl From<Vec<u8>> for Bytes {
     fn from(bytes: Vec<u8>) -> Self {
         match u32::try_from(bytes.len()) {
-            Ok(end) if LARGE <= bytes.len() => Self(Memory::Part { of: Arc::new(bytes), start: 0, end }),
-            _ => Self(Memory::Whole(bytes.into())),
+            Ok(end) if bytes.len() >= MIN_SHARED_BYTES => {
+                Self(Storage::Part { buffer: Arc::new(bytes), start: 0, end })
+            }
+            _ => Self(Storage::Whole(bytes.into())),
         }
     }
 }
 
 impl From<&[u8]> for Bytes {
     fn from(bytes: &[u8]) -> Self {
-        if LARGE <= bytes.len() { bytes.to_vec().into() } else { Self(Memory::Whole(bytes.into())) }
+        if bytes.len() >= MIN_SHARED_BYTES { bytes.to_vec().into() } else { Self(Storage::Whole(bytes.into())) }
     }
 }
 
@@ -156,17 +159,17 @@ impl fmt::Debug for Bytes {
 impl fmt::Display for Bytes {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match core::str::from_utf8(self.as_slice()) {
-            Ok(text) if text.len() <= SHOWN && !text.contains(char::is_control) => f.pad(text),
+            Ok(text) if text.len() <= MAX_DISPLAYED_BYTES && !text.contains(char::is_control) => f.pad(text),
             _ => write!(f, "<{} bytes>", self.len()),
         }
     }
 }
 
 /// The maximum length of text that is displayed as it is, in bytes.
-const SHOWN: usize = 24;
+const MAX_DISPLAYED_BYTES: usize = 24;
 /// The length (1 MiB) from which bytes share their memory with their parts instead of copying them. In the key-value
 /// store, only snapshots are this long, because a value written by a client is always shorter.
-const LARGE: usize = 1 << 20;
+const MIN_SHARED_BYTES: usize = 1 << 20;
 
 /// Serialises as a byte string rather than a sequence of numbers, so that a format can copy all the bytes at once. In a
 /// human-readable format such as JSON, text is written as a string.
@@ -215,6 +218,7 @@ impl<'de> serde::Deserialize<'de> for Bytes {
                 Ok(bytes.into())
             }
         }
+
         deserializer.deserialize_bytes(Visitor)
     }
 }
@@ -224,17 +228,19 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_part_has_the_bytes_of_a_slice() {
-        for length in [0, 9, LARGE] {
-            let text: Vec<u8> = (0..length).map(|at| at as u8).collect();
-            let bytes = Bytes::from(text.clone());
-            assert_eq!((bytes.as_slice(), &bytes), (text.as_slice(), &Bytes::from(text.as_slice())));
+    fn slices_have_the_right_bytes_and_share_large_buffers() {
+        for length in [0, 9, MIN_SHARED_BYTES] {
+            let expected: Vec<u8> = (0..length).map(|index| index as u8).collect();
+            let bytes = Bytes::from(expected.clone());
+            assert_eq!((bytes.as_slice(), &bytes), (expected.as_slice(), &Bytes::from(expected.as_slice())));
+
             for range in [0..length, length / 3..length / 2, length..length] {
                 let part = bytes.slice(range.clone());
-                assert_eq!((part.as_slice(), part.len()), (&text[range.clone()], range.len()));
+                assert_eq!((part.as_slice(), part.len()), (&expected[range.clone()], range.len()));
                 assert_eq!(part.slice(0..range.len() / 2).as_slice(), &part.as_slice()[..range.len() / 2]);
+
                 let is_shared = core::ptr::eq(part.as_slice().as_ptr(), bytes.as_slice()[range.clone()].as_ptr());
-                assert!(is_shared || length < LARGE, "{range:?} of {length} bytes is a copy");
+                assert!(is_shared || length < MIN_SHARED_BYTES, "{range:?} of {length} bytes is a copy");
             }
         }
     }

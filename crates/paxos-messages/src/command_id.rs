@@ -1,4 +1,4 @@
-//! The ID of a command in a protocol without a log.
+//! Command IDs for protocols that have no log.
 
 use alloc::{format, string::String};
 use core::{fmt, ops::RangeInclusive, str::FromStr};
@@ -18,19 +18,20 @@ pub struct CommandId {
 }
 
 impl CommandId {
-    /// The slot that represents the decision about this command to the checkers.
+    /// Encodes this ID as a slot number. The checkers identify every decision by its slot, including the decision about
+    /// this command.
     #[must_use]
     pub const fn slot(self) -> Slot {
         Slot(self.number.wrapping_mul(NodeId::LIMIT as u64).wrapping_add(self.owner.0 as u64))
     }
 
-    /// The command that this [`slot`](Self::slot) represents.
+    /// Decodes a slot number into a command ID. This is the inverse of [`slot`](Self::slot).
     #[must_use]
     pub const fn of(slot: Slot) -> Self {
         Self { owner: NodeId((slot.0 % NodeId::LIMIT as u64) as u8), number: slot.0 / NodeId::LIMIT as u64 }
     }
 
-    /// The commands of `owner` up to this number.
+    /// The range of `owner`'s command IDs up to and including `number`.
     #[must_use]
     pub const fn upto(owner: NodeId, number: u64) -> RangeInclusive<Self> {
         Self { owner, number: 0 }..=Self { owner, number }
@@ -47,11 +48,12 @@ impl FromStr for CommandId {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        let parse = |(number, owner): (&str, &str)| {
-            let number = number.parse::<u32>().ok().filter(|number| 0 < *number)?.into();
+        let parse_fields = |(number, owner): (&str, &str)| {
+            let number = number.parse::<u32>().ok().filter(|number| *number > 0)?.into();
             Some(Self { owner: NodeId::try_from(owner.parse::<u8>().ok()?).ok()?, number })
         };
-        let id = text.strip_prefix('c').and_then(|rest| rest.split_once('.')).and_then(parse);
+
+        let id = text.strip_prefix('c').and_then(|rest| rest.split_once('.')).and_then(parse_fields);
         id.ok_or_else(|| format!("invalid command ID {text:?}: expected an ID such as c3.1 (n1's command 3)"))
     }
 }

@@ -9,7 +9,8 @@ use paxos_process::{NodeSet, Process, Value};
 
 use crate::{Ballot, CommandId, Phase, Slot, Vote};
 
-/// What a node's message or output tells a checker. The phases are those of Lamport's specification.
+/// An event that matters for safety, derived from a node's message or output and passed to the checkers. The phases are
+/// those of Lamport's specification.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Fact<V> {
     /// Phase 1a: a proposer opens a ballot.
@@ -112,20 +113,21 @@ impl<V> Memory<V> {
     /// The highest ballot promised in `slot`.
     #[must_use]
     pub fn promised_in(&self, slot: Slot) -> Option<Ballot> {
-        self.promised.max(find(&self.promises, slot).copied())
+        self.promised.max(find_by_slot(&self.promises, slot).copied())
     }
 
     /// The highest vote in `slot`.
     #[must_use]
     pub fn vote_in(&self, slot: Slot) -> Option<&Vote<V>> {
-        find(&self.votes, slot)
+        find_by_slot(&self.votes, slot)
     }
 }
 
-/// Finds the item for a slot. The search is fast if the list is sorted by slot.
-fn find<T>(items: &[(Slot, T)], slot: Slot) -> Option<&T> {
-    let position = items.binary_search_by_key(&slot, |(at, _)| *at).ok();
-    let position = position.or_else(|| items.iter().position(|(at, _)| *at == slot))?;
+/// Finds the item for `slot`. It tries a binary search first and falls back to a linear scan, so `items` doesn't have
+/// to be sorted.
+fn find_by_slot<T>(items: &[(Slot, T)], slot: Slot) -> Option<&T> {
+    let position = items.binary_search_by_key(&slot, |(item_slot, _)| *item_slot).ok();
+    let position = position.or_else(|| items.iter().position(|(item_slot, _)| *item_slot == slot))?;
     Some(&items[position].1)
 }
 
@@ -151,11 +153,12 @@ pub trait Observed: Process {
     /// returned by [`memory_of`](Self::memory_of) must then indicate whether a slot is known to be chosen.
     const HAS_OWNERS: bool = false;
 
-    /// The fact that becomes true when `message` is sent, or `None` if there is none, as for a refusal. This is called
-    /// right after the step that creates the message, although the message may not be sent until after the sync.
+    /// Translates `message` into the fact that becomes true when it is sent. Returns `None` if there is no such fact,
+    /// as for a refusal. This is called right after the step that creates the message, although the message may not be
+    /// sent until after the sync.
     fn said(&self, message: &Self::Message) -> Option<Fact<Self::Decree>>;
 
-    /// The fact that `output` reports to the application, if there is one.
+    /// Translates `output` into the fact that it reports to the application, if there is one.
     fn told(&self, output: &Self::Output) -> Option<Fact<Self::Decree>>;
 
     /// The value that `request` proposes. `None` for requests that propose nothing, such as reads.
@@ -189,13 +192,13 @@ pub trait Observed: Process {
     }
 
     /// Creates the process that replaces this one after it loses its disk. The new process knows that its data is lost,
-    /// and `life` is the number of this start. Returns `None` if the protocol has no recovery procedure, in which case
-    /// the node must stay down.
-    fn without_memory(&self, life: u64) -> Option<Self>
+    /// and `incarnation` identifies this start of the node. Returns `None` if the protocol has no recovery procedure,
+    /// in which case the node must stay down.
+    fn without_memory(&self, incarnation: u64) -> Option<Self>
     where
         Self: Sized,
     {
-        let _ = life;
+        let _ = incarnation;
         None
     }
 
@@ -216,7 +219,7 @@ pub trait Observed: Process {
         false
     }
 
-    /// The acceptor state that a restart would restore if all of this process's records were stable.
+    /// The acceptor state that a restart would restore if all of this process's records were durable.
     fn memory(&self) -> Memory<Self::Decree>;
 
     /// The part of [`memory`](Self::memory) that concerns the slots from `first` to `last`. The result may include

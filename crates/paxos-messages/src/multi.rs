@@ -129,8 +129,8 @@ pub enum Message<V> {
         round: u64,
         /// The first slot that the leader does not know to be chosen.
         chosen: Slot,
-        /// All members have learned the slots below this one, so a snapshot may replace them. A node that lacks those
-        /// slots is sent the snapshot.
+        /// All members have learned the slots below this one, so a snapshot may replace them. A node that is missing
+        /// those slots is sent the snapshot.
         everywhere: Slot,
     },
     /// The reply to a `Heartbeat`: "I have not promised a higher ballot." It is also sent along with `Remind` to tell
@@ -165,12 +165,13 @@ pub enum Message<V> {
     Snapshot(SnapshotPart),
     /// From a node that has lost its disk, to all other nodes: "Which ballot might I have promised?"
     Recall {
-        /// Identifies the node's current start, which keeps replies meant for an earlier start from being counted.
+        /// The node's incarnation, a number that identifies its current start. It keeps replies meant for an earlier
+        /// incarnation from being counted.
         life: u64,
     },
     /// The reply to a `Recall`. A node that is itself recovering doesn't reply.
     Remind {
-        /// The `life` of the `Recall`.
+        /// The incarnation, copied from the `Recall`.
         life: u64,
         /// The highest ballot that this node has promised or opened.
         highest: Option<Ballot>,
@@ -263,8 +264,8 @@ pub enum Record<V> {
     Learned(Slot, Entry<V>),
     /// A part of a snapshot. After the last part, the snapshot replaces all slots below its `upto`.
     Snapshot(SnapshotPart),
-    /// This node has lost its data and must not vote until it has recovered. The number identifies this start of the
-    /// node.
+    /// This node has lost its data and must not vote until it has recovered. The number identifies the node's current
+    /// incarnation.
     Forgotten(u64),
     /// The node has recovered. Its acceptor promises this ballot and knows that all slots below this slot are chosen.
     /// In a checkpoint, this record replaces the votes in those slots, and the ballot is that of the highest vote.
@@ -369,7 +370,7 @@ pub enum Output<V> {
     Refused {
         /// The refused command.
         value: V,
-        /// The reason.
+        /// Why the command was refused.
         why: Refusal,
     },
     /// The read with this number may be served from the current state, which reflects every command that had been
@@ -379,7 +380,7 @@ pub enum Output<V> {
     Unreadable {
         /// The number of the read.
         read: u64,
-        /// The reason.
+        /// Why the read cannot be served.
         why: Refusal,
     },
 }

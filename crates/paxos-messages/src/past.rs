@@ -1,4 +1,5 @@
-//! What ballots and messages prove about the contents of a node's disk: see [`Past`].
+//! What ballots and messages prove about the contents of a node's disk. Nodes use this to detect that one of them has
+//! started from an outdated copy of its data: see [`Past`].
 
 use paxos_process::Past;
 
@@ -27,7 +28,8 @@ impl Ballot {
 }
 
 impl<V> single::Message<V> {
-    /// What this message proves that its sender has stored. See [`Process::past_in`](paxos_process::Process::past_in).
+    /// The durable state that the sender must have had in order to send this message. See
+    /// [`Process::past_in`](paxos_process::Process::past_in).
     pub fn past(&self) -> Past {
         match self {
             Self::Prepare { ballot } | Self::Accept { ballot, .. } => ballot.as_opened(),
@@ -39,7 +41,8 @@ impl<V> single::Message<V> {
 }
 
 impl<V> multi::Message<V> {
-    /// What this message proves that its sender has stored. See [`Process::past_in`](paxos_process::Process::past_in).
+    /// The durable state that the sender must have had in order to send this message. See
+    /// [`Process::past_in`](paxos_process::Process::past_in).
     #[inline]
     pub fn past(&self) -> Past {
         match self {
@@ -48,8 +51,8 @@ impl<V> multi::Message<V> {
             Self::Promise { ballot, .. } => ballot.as_promised(),
             Self::Accepted { ballot, slot } => ballot.as_voted(slot.after(1)),
             Self::AcceptedAll { ballot, until, .. } => ballot.as_voted(*until),
-            // Recovering from a lost disk finds the ballots in which the node was elected, but not every ballot that
-            // it opened.
+            // A `Prepare` proves nothing, because recovery from a lost disk finds only the ballots in which the node
+            // was elected, not every ballot that it opened.
             Self::Prepare { .. }
             // The remaining messages either don't wait for the disk or don't depend on a ballot.
             | Self::Probe { .. }

@@ -15,30 +15,32 @@ use crate::{Slot, Slots};
 /// Values for consecutive slots can be added as a list. All copies of that list then share the same memory, for example
 /// in a message, a record and the logs of several roles.
 #[derive(Clone, Debug)]
-pub struct SharedSlots<T>(Slots<Piece<T>>);
+pub struct SharedSlots<T>(Slots<Chunk<T>>);
 
+/// The values of one or more consecutive slots. The map stores each chunk under its first slot.
 #[derive(Clone, Debug)]
-enum Piece<T> {
+enum Chunk<T> {
     One(T),
-    /// A part of a list.
+    /// A range of indices into a shared list.
     Many(Arc<Vec<T>>, Range<usize>),
 }
 
-impl<T> Piece<T> {
+impl<T> Chunk<T> {
     fn values(&self) -> &[T] {
         match self {
             Self::One(value) => slice::from_ref(value),
-            Self::Many(all, part) => &all[part.clone()],
+            Self::Many(list, range) => &list[range.clone()],
         }
     }
 
-    /// Truncates this piece to its first `length` values and returns the rest.
+    /// Truncates this chunk to its first `length` values and returns the rest, or `None` if the chunk is a
+    /// [`One`](Self::One).
     fn split_off(&mut self, length: usize) -> Option<Self> {
-        let Self::Many(all, part) = self else { return None };
-        let middle = part.start + length;
-        let rest = middle..part.end;
-        part.end = middle;
-        Some(Self::Many(all.clone(), rest))
+        let Self::Many(list, range) = self else { return None };
+        let middle = range.start + length;
+        let rest = middle..range.end;
+        range.end = middle;
+        Some(Self::Many(list.clone(), rest))
     }
 }
 
@@ -52,9 +54,10 @@ impl<T> SharedSlots<T> {
     /// The value of `slot`.
     #[must_use]
     pub fn get(&self, slot: Slot) -> Option<&T> {
-        let is_in_last = |(first, _): &(Slot, _)| *first <= slot;
-        let (first, piece) = self.0.last().filter(is_in_last).or_else(|| self.0.at_or_before(slot))?;
-        piece.values().get(usize::try_from(slot.0 - first.0).ok()?)
+        // Try the last chunk first, which avoids a search.
+        let starts_at_or_before = |(first, _): &(Slot, _)| *first <= slot;
+        let (first, chunk) = self.0.last().filter(starts_at_or_before).or_else(|| self.0.at_or_before(slot))?;
+        chunk.values().get(usize::try_from(slot.0 - first.0).ok()?)
     }
 
     /// The first slot with a value.
@@ -66,7 +69,7 @@ impl<T> SharedSlots<T> {
     /// The slot after the last one with a value.
     #[must_use]
     pub fn end(&self) -> Slot {
-        self.0.last().map_or(Slot(0), |(first, piece)| first.after(piece.values().len()))
+        self.0.last().map_or(Slot(0), |(first, chunk)| first.after(chunk.values().len()))
     }
 
     /// Sets the value of `slot`, replacing any previous value.
@@ -74,9 +77,9 @@ impl<T> SharedSlots<T> {
     pub fn insert(&mut self, slot: Slot, value: T) {
         if slot < self.end() {
             self.forget(slot..slot.after(1));
-            self.0.insert(slot, Piece::One(value));
+            self.0.insert(slot, Chunk::One(value));
         } else {
-            self.0.push(slot, Piece::One(value));
+            self.0.push(slot, Chunk::One(value));
         }
     }
 
@@ -87,43 +90,43 @@ impl<T> SharedSlots<T> {
 
     /// Sets the values of `slots` from the list `values`, which starts at slot `first` and may also cover other slots.
     pub fn insert_part(&mut self, slots: Range<Slot>, first: Slot, values: &Arc<Vec<T>>) {
-        let part = part(&slots, first, values.len());
-        if !part.is_empty() {
+        let indices = index_range(&slots, first, values.len());
+        if !indices.is_empty() {
             let first = slots.start.max(first);
-            self.forget(first..first.after(part.len()));
-            self.0.insert(first, Piece::Many(values.clone(), part));
+            self.forget(first..first.after(indices.len()));
+            self.0.insert(first, Chunk::Many(values.clone(), indices));
         }
     }
 
     /// Removes the values of these slots.
     pub fn forget(&mut self, slots: Range<Slot>) {
         if slots.start < self.end() {
-            self.cut(slots.start);
-            self.cut(slots.end);
+            self.split_at(slots.start);
+            self.split_at(slots.end);
             self.0.forget(slots);
         }
     }
 
     /// Removes all slots below `slot`.
     pub fn forget_below(&mut self, slot: Slot) {
-        while let Some((first, piece)) = self.0.first().filter(|(first, _)| *first < slot) {
-            if slot < first.after(piece.values().len()) {
-                self.cut(slot);
+        while let Some((first, chunk)) = self.0.first().filter(|(first, _)| *first < slot) {
+            if slot < first.after(chunk.values().len()) {
+                self.split_at(slot);
             }
             self.0.pop_first();
         }
     }
 
-    /// Moves all slots below `slot` to `other`, whose existing slots must all be lower. Calls `each` with the first
+    /// Moves all slots below `slot` to `other`, whose existing slots must all be lower. Calls `on_move` with the first
     /// slot and the values of every list that is moved.
-    pub fn move_below(&mut self, slot: Slot, other: &mut Self, mut each: impl FnMut(Slot, &[T])) {
-        while let Some((first, piece)) = self.0.first().filter(|(first, _)| *first < slot) {
-            if slot < first.after(piece.values().len()) {
-                self.cut(slot);
+    pub fn move_below(&mut self, slot: Slot, other: &mut Self, mut on_move: impl FnMut(Slot, &[T])) {
+        while let Some((first, chunk)) = self.0.first().filter(|(first, _)| *first < slot) {
+            if slot < first.after(chunk.values().len()) {
+                self.split_at(slot);
             }
-            if let Some((first, piece)) = self.0.pop_first() {
-                each(first, piece.values());
-                other.0.push(first, piece);
+            if let Some((first, chunk)) = self.0.pop_first() {
+                on_move(first, chunk.values());
+                other.0.push(first, chunk);
             }
         }
     }
@@ -133,13 +136,13 @@ impl<T> SharedSlots<T> {
         self.forget(slot..Slot::END);
     }
 
-    /// Splits a piece if necessary, so that no piece contains both `slot` and the slot before it.
-    fn cut(&mut self, slot: Slot) {
-        let Some((first, piece)) = self.0.at_or_before_mut(slot) else { return };
-        let length = slot.0 - first.0;
-        if 0 < length
-            && length < piece.values().len() as u64
-            && let Some(rest) = piece.split_off(length as usize)
+    /// Splits a chunk if necessary, so that no chunk contains both `slot` and the slot before it.
+    fn split_at(&mut self, slot: Slot) {
+        let Some((first, chunk)) = self.0.at_or_before_mut(slot) else { return };
+        let offset = slot.0 - first.0;
+        if offset > 0
+            && offset < chunk.values().len() as u64
+            && let Some(rest) = chunk.split_off(offset as usize)
         {
             self.0.insert(slot, rest);
         }
@@ -147,13 +150,12 @@ impl<T> SharedSlots<T> {
 
     /// The values in this range of slots, as lists for consecutive slots, each paired with its first slot.
     pub fn lists(&self, slots: Range<Slot>) -> impl Iterator<Item = (Slot, &[T])> {
-        self.0.from_at_or_before(slots.start).take_while(move |(first, _)| *first < slots.end).map(
-            move |(first, piece)| {
-                let values = piece.values();
-                let part = part(&slots, first, values.len());
-                (first.after(part.start), &values[part])
-            },
-        )
+        let chunks = self.0.from_at_or_before(slots.start).take_while(move |(first, _)| *first < slots.end);
+        chunks.map(move |(first, chunk)| {
+            let values = chunk.values();
+            let indices = index_range(&slots, first, values.len());
+            (first.after(indices.start), &values[indices])
+        })
     }
 
     /// All values from `slot` on, in slot order.
@@ -168,10 +170,11 @@ impl<T> SharedSlots<T> {
 }
 
 /// Returns the indices that correspond to `slots` in a list of `length` values starting at slot `first`.
-fn part(slots: &Range<Slot>, first: Slot, length: usize) -> Range<usize> {
-    let place = |slot: Slot| usize::try_from(slot.0.saturating_sub(first.0)).map_or(length, |place| place.min(length));
-    let start = place(slots.start);
-    start..place(slots.end).max(start)
+fn index_range(slots: &Range<Slot>, first: Slot, length: usize) -> Range<usize> {
+    let index_of =
+        |slot: Slot| usize::try_from(slot.0.saturating_sub(first.0)).map_or(length, |index| index.min(length));
+    let start = index_of(slots.start);
+    start..index_of(slots.end).max(start)
 }
 
 impl<T> Default for SharedSlots<T> {
@@ -203,7 +206,9 @@ impl<T: Ord> Ord for SharedSlots<T> {
 
 impl<T: Hash> Hash for SharedSlots<T> {
     fn hash<H: Hasher>(&self, state: &mut H) {
-        self.iter().for_each(|entry| entry.hash(state));
+        for entry in self.iter() {
+            entry.hash(state);
+        }
         self.end().hash(state);
     }
 }
@@ -221,42 +226,51 @@ mod tests {
 
     use super::*;
 
-    /// `SharedSlots` behaves like a `BTreeMap` for every sequence of four changes.
+    /// Compares `SharedSlots` with a `BTreeMap` for every sequence of four insertions.
     #[test]
     fn shared_slots_behave_like_a_sorted_map() {
-        let changes: Vec<(u64, u64)> = (0..4).flat_map(|first| (0..4).map(move |length| (first, length))).collect();
-        for order in 0..changes.len().pow(4) {
-            let (mut slots, mut map) = (SharedSlots::new(), BTreeMap::new());
+        // Each insertion is a first slot and a number of values.
+        let insertions: Vec<(u64, u64)> = (0..4).flat_map(|first| (0..4).map(move |length| (first, length))).collect();
+        for sequence in 0..insertions.len().pow(4) {
+            let mut slots = SharedSlots::new();
+            let mut model = BTreeMap::new();
+
             for step in 0..4_u32 {
-                let (first, length) = changes[order / changes.len().pow(step) % changes.len()];
+                // The digits of `sequence`, in base `insertions.len()`, select the insertions.
+                let (first, length) = insertions[sequence / insertions.len().pow(step) % insertions.len()];
                 let values: Vec<_> = (0..length).map(|value| u64::from(step) * 10 + value).collect();
-                map.extend((first..).zip(values.iter().copied()));
+                model.extend((first..).zip(values.iter().copied()));
                 match length {
                     1 => slots.insert(Slot(first), values[0]),
                     _ => slots.insert_all(Slot(first), &Arc::new(values)),
                 }
-                assert!(slots.iter().eq(map.iter().map(|(slot, value)| (Slot(*slot), value))));
+                assert!(slots.iter().eq(model.iter().map(|(slot, value)| (Slot(*slot), value))));
             }
-            assert_eq!(slots.end().0, map.last_key_value().map_or(0, |(slot, _)| slot + 1));
+
+            assert_eq!(slots.end().0, model.last_key_value().map_or(0, |(slot, _)| slot + 1));
             for slot in 0..8 {
-                assert_eq!(slots.get(Slot(slot)), map.get(&slot));
+                assert_eq!(slots.get(Slot(slot)), model.get(&slot));
                 let values = || slots.lists(Slot(slot)..Slot(5)).flat_map(|(_, values)| values);
-                assert!(values().eq(map.range(slot..5.max(slot)).map(|(_, value)| value)));
+                assert!(values().eq(model.range(slot..5.max(slot)).map(|(_, value)| value)));
             }
+
             slots.forget_below(Slot(2));
-            assert!(slots.iter().map(|(slot, _)| slot.0).eq(map.range(2..).map(|(slot, _)| *slot)));
+            assert!(slots.iter().map(|(slot, _)| slot.0).eq(model.range(2..).map(|(slot, _)| *slot)));
         }
     }
 
     #[test]
-    fn copies_of_a_list_share_its_memory() {
+    fn an_inserted_list_is_shared_and_equals_separately_inserted_values() {
         let values = Arc::new(alloc::vec![1, 2, 3]);
         let mut slots = SharedSlots::new();
         slots.insert_all(Slot(4), &values);
         slots.forget_below(Slot(5));
         assert!(core::ptr::eq(slots.get(Slot(6)).unwrap(), &raw const values[2]));
-        let mut copy = SharedSlots::new();
-        slots.iter().for_each(|(slot, value)| copy.insert(slot, *value));
-        assert_eq!(slots, copy);
+
+        let mut separate = SharedSlots::new();
+        for (slot, value) in slots.iter() {
+            separate.insert(slot, *value);
+        }
+        assert_eq!(slots, separate);
     }
 }

@@ -243,12 +243,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn requests_can_be_parsed_from_their_text() {
+    fn requests_round_trip_through_text() {
         for request in [Request::Propose('a'), Request::Learn] {
             assert_eq!(request.to_string().parse(), Ok(request));
         }
-        for wrong in ["", "propose", "propose ab", "learn a", "buy a"] {
-            assert!(wrong.parse::<Request<char>>().is_err(), "{wrong:?}");
+
+        for invalid in ["", "propose", "propose ab", "learn a", "buy a"] {
+            assert!(invalid.parse::<Request<char>>().is_err(), "{invalid:?}");
         }
     }
 }

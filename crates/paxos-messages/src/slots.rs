@@ -25,22 +25,22 @@ impl<T> Slots<T> {
     /// The value of `slot`.
     #[must_use]
     pub fn get(&self, slot: Slot) -> Option<&T> {
-        self.find(slot).ok().map(|place| &self.0[place].1)
+        self.find(slot).ok().map(|index| &self.0[index].1)
     }
 
     /// A mutable reference to the value of `slot`.
     #[must_use]
     pub fn get_mut(&mut self, slot: Slot) -> Option<&mut T> {
-        self.find(slot).ok().map(|place| &mut self.0[place].1)
+        self.find(slot).ok().map(|index| &mut self.0[index].1)
     }
 
-    /// The value of `slot`, inserting the result of `new` first if there is none.
-    pub fn get_or_insert_with(&mut self, slot: Slot, new: impl FnOnce() -> T) -> &mut T {
-        let place = self.find(slot).unwrap_or_else(|place| {
-            self.put(place, (slot, new()));
-            place
+    /// The value of `slot`, inserting the result of `default` first if there is none.
+    pub fn get_or_insert_with(&mut self, slot: Slot, default: impl FnOnce() -> T) -> &mut T {
+        let index = self.find(slot).unwrap_or_else(|index| {
+            self.insert_at(index, (slot, default()));
+            index
         });
-        &mut self.0[place].1
+        &mut self.0[index].1
     }
 
     /// Adds a slot that comes after all others. This is faster than [`insert`](Self::insert), because only debug builds
@@ -54,14 +54,14 @@ impl<T> Slots<T> {
     /// Sets the value of `slot`, replacing any previous value.
     pub fn insert(&mut self, slot: Slot, value: T) {
         match self.find(slot) {
-            Ok(place) => self.0[place].1 = value,
-            Err(place) => self.put(place, (slot, value)),
+            Ok(index) => self.0[index].1 = value,
+            Err(index) => self.insert_at(index, (slot, value)),
         }
     }
 
-    /// Inserts `entry` at `place`. This is almost always the end of the ring buffer, so no other entries have to move.
-    fn put(&mut self, place: usize, entry: (Slot, T)) {
-        if place == self.0.len() { self.0.push_back(entry) } else { self.0.insert(place, entry) }
+    /// Inserts `entry` at `index`. This is almost always the end of the ring buffer, so no other entries have to move.
+    fn insert_at(&mut self, index: usize, entry: (Slot, T)) {
+        if index == self.0.len() { self.0.push_back(entry) } else { self.0.insert(index, entry) }
     }
 
     /// The lowest slot and its value.
@@ -100,7 +100,8 @@ impl<T> Slots<T> {
 
     /// Removes all slots in this range.
     pub fn forget(&mut self, slots: Range<Slot>) {
-        let (start, end) = (self.place(slots.start), self.place(slots.end));
+        let start = self.lower_bound(slots.start);
+        let end = self.lower_bound(slots.end);
         self.0.drain(start..end.max(start));
     }
 
@@ -111,45 +112,48 @@ impl<T> Slots<T> {
 
     /// All entries from `slot` on.
     pub fn from(&self, slot: Slot) -> impl Iterator<Item = (Slot, &T)> {
-        self.0.range(self.place(slot)..).map(|(slot, value)| (*slot, value))
+        self.0.range(self.lower_bound(slot)..).map(|(slot, value)| (*slot, value))
     }
 
     /// The entry for `slot` or, if there is none, the closest entry before it.
     #[must_use]
     pub fn at_or_before(&self, slot: Slot) -> Option<(Slot, &T)> {
-        self.0.get(self.place_before(slot)?).map(|(slot, value)| (*slot, value))
+        self.0.get(self.index_at_or_before(slot)?).map(|(slot, value)| (*slot, value))
     }
 
     /// All entries starting with the one for `slot` or, if there is none, with the closest entry before it.
     pub fn from_at_or_before(&self, slot: Slot) -> impl Iterator<Item = (Slot, &T)> {
-        let place = self.place_before(slot).unwrap_or(0);
-        self.0.range(place..).map(|(slot, value)| (*slot, value))
+        let index = self.index_at_or_before(slot).unwrap_or(0);
+        self.0.range(index..).map(|(slot, value)| (*slot, value))
     }
 
     /// Like [`at_or_before`](Self::at_or_before), but returns a mutable reference.
     pub fn at_or_before_mut(&mut self, slot: Slot) -> Option<(Slot, &mut T)> {
-        let place = self.place_before(slot)?;
-        self.0.get_mut(place).map(|(slot, value)| (*slot, value))
+        let index = self.index_at_or_before(slot)?;
+        self.0.get_mut(index).map(|(slot, value)| (*slot, value))
     }
 
     /// Iterates mutably over the entries in this range, which excludes `slots.end`.
     pub fn range_mut(&mut self, slots: Range<Slot>) -> impl Iterator<Item = (Slot, &mut T)> {
-        let (start, end) = (self.place(slots.start), self.place(slots.end));
+        let start = self.lower_bound(slots.start);
+        let end = self.lower_bound(slots.end);
         self.0.range_mut(start..end.max(start)).map(|(slot, value)| (*slot, value))
     }
 
-    /// The position of `slot`, or the position where it would be inserted.
-    fn place(&self, slot: Slot) -> usize {
-        self.find(slot).unwrap_or_else(|place| place)
+    /// The index of the first entry at or after `slot`.
+    fn lower_bound(&self, slot: Slot) -> usize {
+        self.find(slot).unwrap_or_else(|index| index)
     }
 
-    /// The position of `slot`, or of the last slot before it.
-    fn place_before(&self, slot: Slot) -> Option<usize> {
-        self.find(slot).or_else(|place| place.checked_sub(1).ok_or(())).ok()
+    /// The index of the entry for `slot` or, if there is none, of the closest entry before it.
+    fn index_at_or_before(&self, slot: Slot) -> Option<usize> {
+        match self.find(slot) {
+            Ok(index) => Some(index),
+            Err(index) => index.checked_sub(1),
+        }
     }
 
-    /// The position of `slot`. If the map does not contain `slot`, the error is the position where it would be
-    /// inserted.
+    /// The index of `slot`. If the map does not contain `slot`, the error is the index at which it would be inserted.
     #[inline(always)]
     fn find(&self, slot: Slot) -> Result<usize, usize> {
         match self.0.back() {
@@ -160,14 +164,15 @@ impl<T> Slots<T> {
         }
     }
 
-    /// Finds a slot before the last one.
+    /// The slow path of [`find`](Self::find), for a slot before the last one.
     fn search(&self, slot: Slot) -> Result<usize, usize> {
         let Some((first, _)) = self.0.front() else { return Err(0) };
-        // If there is no gap before `slot`, its position is its distance from the first slot.
-        let counted = slot.0.checked_sub(first.0).and_then(|counted| usize::try_from(counted).ok());
-        match counted {
+
+        // If there is no gap before `slot`, its index is its distance from the first slot.
+        let distance = slot.0.checked_sub(first.0).and_then(|distance| usize::try_from(distance).ok());
+        match distance {
             None => Err(0),
-            Some(counted) if self.0.get(counted).is_some_and(|(found, _)| *found == slot) => Ok(counted),
+            Some(index) if self.0.get(index).is_some_and(|(found, _)| *found == slot) => Ok(index),
             Some(_) => self.0.binary_search_by_key(&slot, |(slot, _)| *slot),
         }
     }
@@ -194,41 +199,50 @@ mod tests {
 
     use super::*;
 
-    /// `Slots` behaves like a `BTreeMap` for every sequence of four slots, even if the slots are far apart.
+    /// Compares `Slots` with a `BTreeMap` for every sequence of four insertions, including slots that are far apart.
     #[test]
     fn slots_behave_like_a_sorted_map() {
-        let far = [0, 1, 2, 3, 7, u64::MAX];
-        for order in 0..far.len().pow(4) {
-            let (mut slots, mut map) = (Slots::new(), BTreeMap::new());
-            let digits = (0..4_u32).map(|digit| far[order / far.len().pow(digit) % far.len()]);
-            for (value, slot) in digits.enumerate().map(|(value, slot)| (value, Slot(slot))) {
+        let slot_numbers = [0, 1, 2, 3, 7, u64::MAX];
+        for sequence in 0..slot_numbers.len().pow(4) {
+            let mut slots = Slots::new();
+            let mut model = BTreeMap::new();
+
+            // The digits of `sequence`, in base `slot_numbers.len()`, select the slots to insert.
+            let insertions =
+                (0..4_u32).map(|digit| slot_numbers[sequence / slot_numbers.len().pow(digit) % slot_numbers.len()]);
+            for (value, slot) in insertions.enumerate().map(|(value, slot)| (value, Slot(slot))) {
                 if value == 2 {
-                    assert_eq!(slots.get_or_insert_with(slot, || value), map.entry(slot).or_insert(value));
+                    assert_eq!(slots.get_or_insert_with(slot, || value), model.entry(slot).or_insert(value));
                 } else {
                     slots.insert(slot, value);
-                    map.insert(slot, value);
+                    model.insert(slot, value);
                 }
-                let all: Vec<_> = map.iter().map(|(slot, value)| (*slot, value)).collect();
-                assert!(slots.iter().eq(all.iter().copied()));
-                assert_eq!((slots.first(), slots.last()), (all.first().copied(), all.last().copied()));
+
+                let expected: Vec<_> = model.iter().map(|(slot, value)| (*slot, value)).collect();
+                assert!(slots.iter().eq(expected.iter().copied()));
+                assert_eq!((slots.first(), slots.last()), (expected.first().copied(), expected.last().copied()));
             }
-            for slot in far.map(Slot) {
-                assert_eq!(slots.get(slot), map.get(&slot));
-                assert_eq!(slots.get_mut(slot).as_deref(), map.get(&slot));
-                assert!(slots.from(slot).map(|(slot, _)| slot).eq(map.range(slot..).map(|(slot, _)| *slot)));
+
+            for slot in slot_numbers.map(Slot) {
+                assert_eq!(slots.get(slot), model.get(&slot));
+                assert_eq!(slots.get_mut(slot).as_deref(), model.get(&slot));
+                assert!(slots.from(slot).map(|(slot, _)| slot).eq(model.range(slot..).map(|(slot, _)| *slot)));
+
                 let end = Slot(3).max(slot);
-                let within = slots.range_mut(slot..end).map(|(slot, _)| slot);
-                assert!(within.eq(map.range(slot..end).map(|(slot, _)| *slot)));
-                let before = map.range(..=slot).next_back().map(|(slot, value)| (*slot, value));
-                assert_eq!(slots.at_or_before(slot), before);
-                assert_eq!(slots.at_or_before_mut(slot).map(|(slot, value)| (slot, &*value)), before);
+                let slots_in_range = slots.range_mut(slot..end).map(|(slot, _)| slot);
+                assert!(slots_in_range.eq(model.range(slot..end).map(|(slot, _)| *slot)));
+
+                let expected_entry = model.range(..=slot).next_back().map(|(slot, value)| (*slot, value));
+                assert_eq!(slots.at_or_before(slot), expected_entry);
+                assert_eq!(slots.at_or_before_mut(slot).map(|(slot, value)| (slot, &*value)), expected_entry);
             }
+
             slots.forget(Slot(2)..Slot(3));
-            map.remove(&Slot(2));
+            model.remove(&Slot(2));
             slots.forget_below(Slot(2));
-            map.retain(|slot, _| Slot(2) <= *slot);
-            assert_eq!(slots.pop_first(), map.pop_first());
-            assert!(slots.into_iter().eq(map));
+            model.retain(|slot, _| *slot >= Slot(2));
+            assert_eq!(slots.pop_first(), model.pop_first());
+            assert!(slots.into_iter().eq(model));
         }
     }
 }

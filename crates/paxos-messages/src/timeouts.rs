@@ -23,14 +23,15 @@ pub struct Timeouts {
 /// sync.
 impl Default for Timeouts {
     fn default() -> Self {
-        let range = |least, most| Duration::from_millis(least)..=Duration::from_millis(most);
-        Self { heartbeat: Duration::from_millis(40), election: range(200, 400), retry: range(50, 150) }
+        let millis = |min, max| Duration::from_millis(min)..=Duration::from_millis(max);
+        Self { heartbeat: Duration::from_millis(40), election: millis(200, 400), retry: millis(50, 150) }
     }
 }
 
 /// A timer whose duration depends on its node's [`Timeouts`].
 pub trait Timed: Copy + Ord {
-    /// The shortest and longest time until the timer fires. The driver picks a random duration in this range.
+    /// The timer's duration, as the shortest and longest time until it fires. The driver picks a random duration in
+    /// this range.
     fn length(self, timeouts: &Timeouts) -> RangeInclusive<Duration>;
 
     /// Whether this timer marks the expiry of a lease. If the nodes have different timeouts, the lease's duration

@@ -1,4 +1,4 @@
-//! The optimisations that a real node enables.
+//! Optional protocol optimisations, and the set of them that a real node enables.
 
 /// Optional optimisations that change when a process sends its messages. None of them affects what is chosen.
 ///
@@ -12,8 +12,8 @@ pub struct Tuning {
     pub receipts: bool,
     /// A Raft follower responds to heartbeats while its disk is syncing.
     pub early_answers: bool,
-    /// A read doesn't wait for earlier reads to be confirmed, and Egalitarian Paxos asks again promptly for a command
-    /// that it has missed.
+    /// A read doesn't wait for earlier reads to be confirmed, and Egalitarian Paxos promptly retries its request for a
+    /// command that it has missed.
     pub short_waits: bool,
     /// The caller decides whether a node lags too far behind for a membership change, instead of the process estimating
     /// this from the number of slots. A real node measures the lag as a time. Without `catch_up_first`, the caller also
@@ -60,22 +60,23 @@ impl Tuning {
         detects_loss: true,
     };
 
-    /// Enables the options with these [names](Self::names), ignoring unknown names.
+    /// Creates a tuning that enables the options with these [names](Self::names), ignoring unknown names.
     #[must_use]
     pub fn named(names: &[&str]) -> Self {
         let mut tuning = Self::NONE;
-        for (name, is_on) in tuning.switches() {
-            *is_on = names.contains(&name);
+        for (name, is_enabled) in tuning.options_mut() {
+            *is_enabled = names.contains(&name);
         }
         tuning
     }
 
     /// The names of the enabled options, as listed in the header of a run.
     pub fn names(mut self) -> impl Iterator<Item = &'static str> {
-        self.switches().map(|(name, is_on)| is_on.then_some(name)).into_iter().flatten()
+        self.options_mut().map(|(name, is_enabled)| is_enabled.then_some(name)).into_iter().flatten()
     }
 
-    const fn switches(&mut self) -> [(&'static str, &mut bool); 9] {
+    /// The name of each option, paired with a mutable reference to its flag.
+    const fn options_mut(&mut self) -> [(&'static str, &mut bool); 9] {
         let Self {
             receipts,
             early_answers,
@@ -87,6 +88,7 @@ impl Tuning {
             asks_again,
             detects_loss,
         } = self;
+
         [
             ("receipts", receipts),
             ("early_answers", early_answers),

@@ -6,8 +6,8 @@
 //!
 //! 1. **Current messages take priority.** *Bulk* messages, which carry data that the peer has missed, are sent when no
 //!    other message is waiting. On a link that is never idle, they get a short turn after each round of other messages.
-//! 2. **The same data is never queued twice.** A process that gets no reply asks again, but if the data it asks for is
-//!    still in the queue, it isn't added a second time.
+//! 2. **The same data is never queued twice.** A process that gets no reply retries its request, but if the requested
+//!    data is still in the queue, it isn't added a second time.
 //! 3. **Only recent messages are kept for a disconnected peer.** Anything older would be out of date by the time the
 //!    peer returns, and the protocols retransmit or fetch whatever is missing. A disconnected peer therefore costs
 //!    little memory.
@@ -38,13 +38,14 @@ pub type BulkId = (u64, u64);
 /// The queue of outgoing messages for one peer.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Backlog<M> {
-    present: Lane<M>,
+    /// All messages that aren't bulk messages, such as heartbeats and new proposals.
+    current: Lane<M>,
     bulk: Lane<M>,
     is_connected: bool,
     /// How many more messages may overtake the queued bulk messages. `None` until the first one does.
-    may_pass: Option<usize>,
-    /// The number of bulk bytes sent in the current turn.
-    turn: usize,
+    overtakes_left: Option<usize>,
+    /// The number of bytes that the bulk lane has sent in its current turn.
+    bulk_bytes_in_turn: usize,
 }
 
 /// A first-in, first-out queue of messages, and their total size.
@@ -58,27 +59,34 @@ impl<M> Backlog<M> {
     /// Creates the backlog for a peer that is not connected yet.
     #[must_use]
     pub const fn new() -> Self {
-        Self { present: Lane::new(), bulk: Lane::new(), is_connected: false, may_pass: None, turn: 0 }
+        Self {
+            current: Lane::new(),
+            bulk: Lane::new(),
+            is_connected: false,
+            overtakes_left: None,
+            bulk_bytes_in_turn: 0,
+        }
     }
 
-    /// Queues a message, calling `drop` with each message that has to be discarded. If the same data is already queued,
-    /// the message is returned instead, because the peer will receive that data anyway.
-    pub fn push(&mut self, waiting: Waiting<M>, mut drop: impl FnMut(M)) -> Option<M> {
+    /// Queues a message, calling `on_drop` with each message that has to be discarded. If the same data is already
+    /// queued, the message is returned instead, because the peer will receive that data anyway.
+    pub fn push(&mut self, waiting: Waiting<M>, mut on_drop: impl FnMut(M)) -> Option<M> {
         if waiting.bulk.is_some() {
-            // A log is learned in order, so the earliest values are the most useful and a full lane keeps those.
-            let has_room = self.is_connected && self.bulk.bytes + waiting.bytes <= MOST_BULK;
-            if self.bulk.messages.iter().any(|other| other.bulk == waiting.bulk) {
+            if self.bulk.messages.iter().any(|queued| queued.bulk == waiting.bulk) {
                 return Some(waiting.message);
             }
-            if has_room {
+
+            // A log is learned in order, so the earliest values are the most useful and a full lane keeps those.
+            let has_capacity = self.is_connected && self.bulk.bytes + waiting.bytes <= MAX_BULK_BYTES;
+            if has_capacity {
                 self.bulk.push(waiting);
             } else {
-                drop(waiting.message);
+                on_drop(waiting.message);
             }
         } else {
             let now = waiting.since;
-            self.present.push(waiting);
-            self.forget_old(now, drop);
+            self.current.push(waiting);
+            self.enforce_limits(now, on_drop);
         }
         None
     }
@@ -90,64 +98,83 @@ impl<M> Backlog<M> {
 
     /// Like [`pop`](Self::pop), but ignores messages that were sent after `time`.
     pub fn pop_sent_until(&mut self, time: Duration) -> Option<Waiting<M>> {
-        let [has_present, has_bulk] = [&self.present, &self.bulk].map(|lane| lane.since().is_some_and(|at| at <= time));
-        if !(has_present && has_bulk) {
-            (self.may_pass, self.turn) = (None, 0);
-            return if has_bulk { self.bulk.pop() } else { has_present.then(|| self.present.pop())? };
+        let is_ready = |lane: &Lane<M>| lane.oldest_send_time().is_some_and(|sent_at| sent_at <= time);
+        let has_current = is_ready(&self.current);
+        let has_bulk = is_ready(&self.bulk);
+        if !(has_current && has_bulk) {
+            // The lanes aren't competing, so there are no turns to take.
+            self.overtakes_left = None;
+            self.bulk_bytes_in_turn = 0;
+            return if has_bulk {
+                self.bulk.pop()
+            } else if has_current {
+                self.current.pop()
+            } else {
+                None
+            };
         }
+
         // A round includes every message that is queued when it starts, so that these messages cannot pile up behind
         // long bulk messages.
-        let may_pass = self.may_pass.get_or_insert(self.present.messages.len() + ROUND);
-        if 0 < *may_pass {
-            *may_pass -= 1;
-            return self.present.pop();
+        let overtakes_left = self.overtakes_left.get_or_insert(self.current.messages.len() + EXTRA_MESSAGES_PER_ROUND);
+        if *overtakes_left > 0 {
+            *overtakes_left -= 1;
+            return self.current.pop();
         }
+
+        // The round is over, so the bulk lane gets its turn.
         let waiting = self.bulk.pop()?;
-        self.turn += waiting.bytes;
-        if TURN <= self.turn {
-            (self.may_pass, self.turn) = (None, 0);
+        self.bulk_bytes_in_turn += waiting.bytes;
+        if self.bulk_bytes_in_turn >= BULK_BYTES_PER_TURN {
+            self.overtakes_left = None;
+            self.bulk_bytes_in_turn = 0;
         }
         Some(waiting)
     }
 
-    /// Records that the peer has connected or disconnected, calling `drop` with each message that is discarded.
-    pub fn connected(&mut self, is_connected: bool, now: Duration, mut drop: impl FnMut(M)) {
+    /// Records that the peer has connected or disconnected, calling `on_drop` with each message that is discarded.
+    pub fn connected(&mut self, is_connected: bool, now: Duration, mut on_drop: impl FnMut(M)) {
+        // Apply the limits for a disconnected peer first, even if the peer has just connected.
         self.is_connected = false;
         while let Some(waiting) = self.bulk.pop() {
-            drop(waiting.message);
+            on_drop(waiting.message);
         }
-        self.forget_old(now, drop);
+        self.enforce_limits(now, on_drop);
         self.is_connected = is_connected;
     }
 
     /// Discards the oldest messages until the rest fit within the limits, since a leader's latest heartbeat is more
     /// useful than its first.
-    fn forget_old(&mut self, now: Duration, mut drop: impl FnMut(M)) {
-        let (most, oldest) = if self.is_connected { (MOST, Duration::MAX) } else { (MOST_ABSENT, NEWS) };
-        let is_old = |first: &Waiting<M>| oldest < now.saturating_sub(first.since);
-        while (most < self.present.bytes || self.present.messages.front().is_some_and(is_old))
-            && let Some(waiting) = self.present.pop()
+    fn enforce_limits(&mut self, now: Duration, mut on_drop: impl FnMut(M)) {
+        let (max_bytes, max_age) = if self.is_connected {
+            (MAX_CURRENT_BYTES, Duration::MAX)
+        } else {
+            (MAX_DISCONNECTED_BYTES, MAX_DISCONNECTED_AGE)
+        };
+        let is_expired = |waiting: &Waiting<M>| now.saturating_sub(waiting.since) > max_age;
+        while (self.current.bytes > max_bytes || self.current.messages.front().is_some_and(is_expired))
+            && let Some(waiting) = self.current.pop()
         {
-            drop(waiting.message);
+            on_drop(waiting.message);
         }
     }
 
     /// Whether only bulk messages, if any, are queued, so that they will be transmitted next.
     #[must_use]
     pub fn is_idle(&self) -> bool {
-        self.present.messages.is_empty()
+        self.current.messages.is_empty()
     }
 
     /// The time at which the oldest message was sent.
     #[must_use]
     pub fn oldest(&self) -> Option<Duration> {
-        self.present.since().into_iter().chain(self.bulk.since()).min()
+        self.current.oldest_send_time().into_iter().chain(self.bulk.oldest_send_time()).min()
     }
 
     /// The total size of all messages, in bytes.
     #[must_use]
     pub const fn bytes(&self) -> usize {
-        self.present.bytes + self.bulk.bytes
+        self.current.bytes + self.bulk.bytes
     }
 }
 
@@ -162,7 +189,7 @@ impl<M> Lane<M> {
         Self { messages: VecDeque::new(), bytes: 0 }
     }
 
-    fn since(&self) -> Option<Duration> {
+    fn oldest_send_time(&self) -> Option<Duration> {
         self.messages.front().map(|first| first.since)
     }
 
@@ -179,18 +206,18 @@ impl<M> Lane<M> {
 }
 
 /// The number of messages in a round, in addition to those already queued when it starts.
-const ROUND: usize = 8;
+const EXTRA_MESSAGES_PER_ROUND: usize = 8;
 /// A turn of bulk messages ends after this many bytes.
-const TURN: usize = 16 << 10;
+const BULK_BYTES_PER_TURN: usize = 16 << 10;
 /// Maximum total size of the bulk messages queued for a connected peer, in bytes. This is enough to serve two requests
 /// for 64 values of 256 KiB each, or one request for values of the maximum size.
-const MOST_BULK: usize = 66 << 20;
+const MAX_BULK_BYTES: usize = 66 << 20;
 /// Maximum total size of the other messages queued for a connected peer, in bytes.
-const MOST: usize = 16 << 20;
+const MAX_CURRENT_BYTES: usize = 16 << 20;
 /// Maximum total size of the messages queued for a disconnected peer, in bytes.
-const MOST_ABSENT: usize = 2 << 20;
+const MAX_DISCONNECTED_BYTES: usize = 2 << 20;
 /// Maximum age of the messages queued for a disconnected peer.
-const NEWS: Duration = Duration::from_secs(1);
+const MAX_DISCONNECTED_AGE: Duration = Duration::from_secs(1);
 
 #[cfg(test)]
 mod tests {
@@ -201,79 +228,89 @@ mod tests {
     const MIB: usize = 1 << 20;
 
     /// Queues `message` with the given size and send time, and returns the messages that were dropped.
-    fn push(backlog: &mut Backlog<u32>, is_bulk: bool, message: u32, bytes: usize, second: u64) -> Vec<u32> {
+    fn push(backlog: &mut Backlog<u32>, is_bulk: bool, message: u32, bytes: usize, sent_at_secs: u64) -> Vec<u32> {
         let mut dropped = Vec::new();
         let bulk = is_bulk.then_some((message.into(), 0));
-        backlog.push(Waiting { since: Duration::from_secs(second), bytes, bulk, message }, |it| dropped.push(it));
+        backlog.push(Waiting { since: Duration::from_secs(sent_at_secs), bytes, bulk, message }, |message| {
+            dropped.push(message)
+        });
         dropped
     }
 
-    fn all(backlog: &mut Backlog<u32>) -> Vec<u32> {
+    fn drain(backlog: &mut Backlog<u32>) -> Vec<u32> {
         core::iter::from_fn(|| backlog.pop()).map(|waiting| waiting.message).collect()
     }
 
-    fn connected() -> Backlog<u32> {
+    fn connected_backlog() -> Backlog<u32> {
         let mut backlog = Backlog::new();
         backlog.connected(true, Duration::ZERO, |_| {});
         backlog
     }
 
     #[test]
-    fn a_heartbeat_passes_old_values() {
-        let mut backlog = connected();
+    fn current_messages_overtake_bulk_messages() {
+        let mut backlog = connected_backlog();
         push(&mut backlog, true, 1, MIB, 0);
         push(&mut backlog, true, 2, MIB, 0);
         push(&mut backlog, false, 3, 10, 0);
+
         assert!(!backlog.is_idle() && backlog.bytes() == 2 * MIB + 10);
-        assert_eq!(all(&mut backlog), [3, 1, 2]);
+        assert_eq!(drain(&mut backlog), [3, 1, 2]);
         assert_eq!((backlog.is_idle(), backlog.bytes()), (true, 0));
     }
 
     #[test]
-    fn old_values_leave_although_a_heartbeat_always_waits() {
-        let mut backlog = connected();
+    fn current_messages_do_not_starve_bulk_messages() {
+        let mut backlog = connected_backlog();
         push(&mut backlog, true, 1, MIB, 0);
         push(&mut backlog, true, 2, MIB, 0);
-        let values = (0..30).filter(|_| {
+
+        let bulk_positions = (0..30).filter(|_| {
             push(&mut backlog, false, 0, 10, 0);
             backlog.pop().unwrap().bulk.is_some()
         });
-        assert_eq!(values.collect::<Vec<_>>(), [9, 20]);
+        assert_eq!(bulk_positions.collect::<Vec<_>>(), [9, 20]);
     }
 
     #[test]
-    fn a_value_that_still_waits_is_not_sent_twice() {
-        let mut backlog = connected();
+    fn queued_bulk_data_is_not_queued_twice() {
+        let mut backlog = connected_backlog();
         assert_eq!(push(&mut backlog, true, 1, 5, 0), []);
         assert_eq!(push(&mut backlog, true, 1, 5, 1), []);
-        assert_eq!(all(&mut backlog), [1]);
+        assert_eq!(drain(&mut backlog), [1]);
+
         assert_eq!(push(&mut backlog, true, 1, 5, 2), []);
-        assert_eq!(all(&mut backlog), [1], "the first one has left, and its receiver may have lost it");
+        assert_eq!(drain(&mut backlog), [1], "the first one has left, and its receiver may have lost it");
     }
 
     #[test]
-    fn a_slow_peer_gets_the_first_values_and_the_last_other_messages() {
-        let mut backlog = connected();
+    fn a_full_backlog_keeps_the_oldest_bulk_and_newest_current_messages() {
+        let mut backlog = connected_backlog();
         let dropped: Vec<_> = (0..68).flat_map(|value| push(&mut backlog, true, value, MIB, 0)).collect();
         assert_eq!(dropped, [66, 67]);
+
         let dropped: Vec<_> = (70..88).flat_map(|value| push(&mut backlog, false, value, MIB, 60)).collect();
         assert_eq!(dropped, [70, 71]);
-        assert_eq!(all(&mut backlog), (72..88).chain(0..66).collect::<Vec<_>>());
+
+        assert_eq!(drain(&mut backlog), (72..88).chain(0..66).collect::<Vec<_>>());
     }
 
     #[test]
-    fn an_absent_peer_gets_only_news() {
-        let mut backlog = connected();
+    fn only_recent_messages_are_kept_for_a_disconnected_peer() {
+        let mut backlog = connected_backlog();
         push(&mut backlog, true, 1, 10, 0);
         push(&mut backlog, false, 2, 10, 0);
         push(&mut backlog, false, 3, MIB, 9);
+
         let mut dropped = Vec::new();
         backlog.connected(false, Duration::from_secs(9), |message| dropped.push(message));
         assert_eq!(dropped, [1, 2]);
+
         assert_eq!(push(&mut backlog, true, 4, 10, 9), [4]);
         assert_eq!(push(&mut backlog, false, 5, MIB + 1, 10), [3], "too much, although it is new");
         assert_eq!(push(&mut backlog, false, 6, 10, 12), [5]);
+
         backlog.connected(true, Duration::from_secs(13), |message| panic!("{message} is new"));
-        assert_eq!(all(&mut backlog), [6]);
+        assert_eq!(drain(&mut backlog), [6]);
     }
 }

@@ -6,8 +6,8 @@ use core::mem::{self, ManuallyDrop};
 use crate::NodeSet;
 
 // ANCHOR: effects
-/// The effects of one or more steps. The driver owns this value, carries out the effects in it, and then reuses it for
-/// the next steps.
+/// The effects of one or more steps. The driver owns this value, executes the effects in it, and then reuses it for the
+/// next steps.
 ///
 /// Messages are split into two lists. A heartbeat or a refusal doesn't depend on any record, so it can be sent while
 /// the disk is still writing. A promise or a vote must survive a crash, so it has to wait until its record is on disk.
@@ -18,7 +18,7 @@ pub struct Effects<M, R, T, O> {
     /// Records to append to stable storage, in this order.
     pub records: Vec<R>,
     /// Messages that depend on records: promises, votes and the `Prepare` of a new ballot. They may be sent only when
-    /// *every* record so far is stable, including those from earlier steps.
+    /// *every* record so far is durable, including those from earlier steps.
     pub sends_after_sync: Vec<Outgoing<M>>,
     /// Timers to set or cancel. Setting a timer that is already running restarts it.
     pub timers: Vec<TimerOp<T>>,
@@ -44,20 +44,20 @@ impl<M, R, T, O> Effects<M, R, T, O> {
     /// a record.
     #[inline]
     pub fn send(&mut self, to: NodeSet, message: M) {
-        push(&mut self.sends, Outgoing { to, message });
+        push_in_place(&mut self.sends, Outgoing { to, message });
     }
 
     /// Appends `record` to stable storage.
     #[inline]
     pub fn persist(&mut self, record: R) {
-        push(&mut self.records, record);
+        push_in_place(&mut self.records, record);
     }
 
-    /// Sends `message` to every node in `to` once all records so far are stable. Use this for promises, votes and new
+    /// Sends `message` to every node in `to` once all records so far are durable. Use this for promises, votes and new
     /// ballots.
     #[inline]
     pub fn send_after_sync(&mut self, to: NodeSet, message: M) {
-        push(&mut self.sends_after_sync, Outgoing { to, message });
+        push_in_place(&mut self.sends_after_sync, Outgoing { to, message });
     }
 
     /// Sets `timer`, or restarts it.
@@ -73,7 +73,7 @@ impl<M, R, T, O> Effects<M, R, T, O> {
     /// Delivers `output` to the local application.
     #[inline]
     pub fn emit(&mut self, output: O) {
-        push(&mut self.outputs, output);
+        push_in_place(&mut self.outputs, output);
     }
 
     /// Runs a step of a process that is nested inside another one. The inner process's messages, records and timers are
@@ -84,16 +84,18 @@ impl<M, R, T, O> Effects<M, R, T, O> {
 
     /// Like [`inside`](Self::inside), but for an inner process with a different timer type.
     pub fn inside_with_timers<P, U: Into<T>>(&mut self, step: impl FnOnce(&mut Effects<M, R, U, P>)) -> Vec<P> {
+        // Lend the shared lists to the inner process, and give it its own lists of timers and outputs.
         let Self { sends, records, sends_after_sync, timers, outputs } = mem::take(self);
         let mut inner = Effects { sends, records, sends_after_sync, timers: Vec::new(), outputs: Vec::new() };
         step(&mut inner);
-        let Effects { sends, records, sends_after_sync, timers: set, outputs: returned } = inner;
+
+        let Effects { sends, records, sends_after_sync, timers: inner_timers, outputs: inner_outputs } = inner;
         *self = Self { sends, records, sends_after_sync, timers, outputs };
-        self.timers.extend(set.into_iter().map(|operation| match operation {
+        self.timers.extend(inner_timers.into_iter().map(|operation| match operation {
             TimerOp::Set(timer) => TimerOp::Set(timer.into()),
             TimerOp::Cancel(timer) => TimerOp::Cancel(timer.into()),
         }));
-        returned
+        inner_outputs
     }
 
     /// Whether there are no effects.
@@ -144,7 +146,7 @@ pub enum TimerOp<T> {
 /// the item on the stack and then copies it, because the item must be dropped if the list fails to grow. That copy
 /// stalls the CPU for a long time.
 #[inline]
-fn push<T>(list: &mut Vec<T>, item: T) {
+fn push_in_place<T>(list: &mut Vec<T>, item: T) {
     let item = ManuallyDrop::new(item);
     if list.len() == list.capacity() {
         list.reserve(1);

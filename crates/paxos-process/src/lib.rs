@@ -4,8 +4,8 @@
 //! accesses the network or the disk, or logs anything. This allows the same code to run in a unit test, a script, a
 //! model checker, a simulator and a durable cluster over TCP.
 //!
-//! The *driver* is the code that calls the process and carries out the [`Effects`] it returns. You can use the driver
-//! in `paxos-node` or write your own. A driver calls these methods:
+//! The *driver* is the code that calls the process and executes the [`Effects`] it returns. You can use the driver in
+//! `paxos-node` or write your own. A driver calls these methods:
 //!
 //! - [`step`](Process::step) handles one [`Event`] and appends the resulting effects: messages to send, records to
 //!   store, timers to set and outputs for the application. [`step_all`](Process::step_all) handles all the events that
@@ -16,10 +16,10 @@
 //!
 //! # What to do with the effects
 //!
-//! A driver carries out the effects as follows. If it implements [`Environment`], the [`turn()`] function does all of
-//! this for it in the right order.
+//! A driver executes the effects as follows. If it implements [`Environment`], the [`turn()`] function does all of this
+//! for it in the right order.
 //!
-//! 1. Append the [`records`](Effects::records) to stable storage and sync them (`fsync`). A record is *stable* once it
+//! 1. Append the [`records`](Effects::records) to stable storage and sync them (`fsync`). A record is *durable* once it
 //!    has been synced.
 //! 2. Only then send the messages in [`sends_after_sync`](Effects::sends_after_sync). They depend on the records: a
 //!    promise or a vote, for example, must survive a crash.
@@ -31,12 +31,12 @@
 //! # Rules for processes and drivers
 //!
 //! 1. **The sync barrier is cumulative.** A message in `sends_after_sync` may be sent only when *every* record so far
-//!    is stable, including those from earlier steps. Waiting only for the records of the same step is unsafe. Suppose
+//!    is durable, including those from earlier steps. Waiting only for the records of the same step is unsafe. Suppose
 //!    that a duplicate `Prepare` arrives before the record of the first promise has been synced. The second promise
 //!    doesn't need a new record, so it would be sent immediately. If the node then crashed, it would forget a promise
 //!    that it had already sent.
 //! 2. **Numbers that must be unique are recorded first.** For example, a ballot must never be used twice, so its record
-//!    is made stable before any other node receives the ballot.
+//!    is made durable before any other node receives the ballot.
 //! 3. **A process may send messages to itself.** The driver delivers them under the same rules as any other message. As
 //!    a result, a leader's own vote waits for the leader's disk without any special code, while the followers write
 //!    their votes in parallel.
@@ -48,7 +48,7 @@
 //! 5. **The driver is responsible for batching.** It can run many steps with one `Effects`, sync once and then send all
 //!    the votes. With [`step_all`](Process::step_all), the process can also combine the messages of those steps. The
 //!    driver may even run further steps while the disk is syncing (see [`Syncs`]). A step must therefore never assume
-//!    that the records of earlier steps are stable.
+//!    that the records of earlier steps are durable.
 //! 6. **A storage error never reaches a process.** If a sync fails, the driver terminates the process.
 //! 7. **A process never returns an error.** Messages can be late, duplicated, malformed or sent to the wrong node. The
 //!    process ignores or refuses such a message, or sends its reply again. It panics only if a rule of the protocol has
@@ -73,7 +73,7 @@
 //! paxos-process = { git = "URL", rev = "COMMIT" }
 //! ```
 //!
-//! The following process counts messages. It stores the count and replies to the sender only once the count is stable:
+//! The following process counts messages. It stores the count and replies to the sender only once the count is durable:
 //!
 //! ```
 //! use paxos_process::{Effects, EffectsOf, Event, EventOf, NodeId, NodeSet, Process};
@@ -191,7 +191,9 @@ pub trait Process {
     where
         Self: Sized,
     {
-        events.into_iter().for_each(|event| self.step(event, out));
+        for event in events {
+            self.step(event, out);
+        }
     }
 
     /// If `message` combines several messages, returns the individual ones.
@@ -270,7 +272,7 @@ pub trait Process {
     }
 
     /// Returns what `message` proves that its sender has stored. The sender's [`past`](Self::past) must contain the
-    /// result after every later restart, so include only facts that were stable before the message was sent. By
+    /// result after every later restart, so include only facts that were durable before the message was sent. By
     /// default, a message proves nothing.
     fn past_in(message: &Self::Message) -> Past
     where
@@ -323,7 +325,7 @@ pub type EventOf<P> = Event<<P as Process>::Message, <P as Process>::Timer, <P a
 pub type EffectsOf<P> =
     Effects<<P as Process>::Message, <P as Process>::Record, <P as Process>::Timer, <P as Process>::Output>;
 
-/// The end of the panic message of a replica that finds a record out of order.
+/// The explanation that a replica appends to its panic message when it replays a record that is out of order.
 #[doc(hidden)]
 pub const OUT_OF_ORDER: &str = "The log contains a duplicate or out-of-order record. This can happen if a driver \
     takes a checkpoint after a step and then also appends that step's records";

@@ -93,9 +93,9 @@ impl NodeSet {
     ///
     /// Panics if `node` is not below [`NodeId::LIMIT`].
     pub const fn insert(&mut self, node: NodeId) -> bool {
-        let before = self.0;
+        let old_bits = self.0;
         *self = self.with(node);
-        self.0 != before
+        self.0 != old_bits
     }
 
     /// This set without `node`.
@@ -149,8 +149,8 @@ impl NodeSet {
     /// All subsets, from the empty set to the whole set.
     pub fn subsets(self) -> impl Iterator<Item = Self> {
         // The subtraction acts as a binary counter over this set's bits, skipping the bits that are not in the set.
-        let next = move |subset: &Self| Self(subset.0.wrapping_sub(self.0) & self.0);
-        iter::successors(Some(Self::EMPTY), move |subset| (*subset != self).then(|| next(subset)))
+        let next_subset = move |subset: &Self| Self(subset.0.wrapping_sub(self.0) & self.0);
+        iter::successors(Some(Self::EMPTY), move |subset| (*subset != self).then(|| next_subset(subset)))
     }
 
     /// The nodes in ascending order.

@@ -32,8 +32,11 @@ impl<T> Overdue<T> {
     /// Applies the rules to `timers`, the overdue timers of `process`, ordered from earliest to latest.
     pub fn of<P: Process<Timer = T>>(process: &P, timers: impl IntoIterator<Item = T>) -> Self {
         let mut timers = timers.into_iter();
-        let (first, mut others) = (timers.next(), timers.peekable());
-        let admits_requests = others.peek().is_none();
-        Self { first, admits_messages: others.all(|timer| process.awaited(timer).is_some()), admits_requests }
+        let first = timers.next();
+
+        let mut later_timers = timers.peekable();
+        let admits_requests = later_timers.peek().is_none();
+        let admits_messages = later_timers.all(|timer| process.awaited(timer).is_some());
+        Self { first, admits_messages, admits_requests }
     }
 }

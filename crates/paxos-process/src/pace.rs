@@ -22,8 +22,8 @@ pub enum Wait {
     Decision,
 }
 
-/// Lengthens timers that are too short for the links and disks of a quorum. Real nodes and the simulator follow the
-/// same three rules:
+/// Adapts timeouts to slow links and disks, by lengthening the timers that are too short for a quorum. Real nodes and
+/// the simulator follow the same three rules:
 ///
 /// 1. **An election gets the [time it needs](Delay::timeout)**, based on the measured delays of the fastest quorum.
 /// 2. **The nodes then take turns** in the order of their IDs. Random timeouts would have to be much longer to keep two
@@ -37,7 +37,8 @@ pub enum Wait {
 pub struct Pace {
     /// The delays of the peers that are currently responding.
     peers: BTreeMap<NodeId, Delay>,
-    sync: Duration,
+    /// The expected duration of a sync on this node, which ignores a single stall: see [`synced`](Self::synced).
+    expected_sync: Duration,
     last_sync: Duration,
     failed_ballots: u32,
 }
@@ -66,9 +67,9 @@ impl Pace {
     /// Records the duration of a sync on this node. Two consecutive slow syncs mark the disk as slow until a few fast
     /// ones follow. A single slow sync is treated as a stall, because the election that follows it shouldn't wait for a
     /// disk that is fast again.
-    pub fn synced(&mut self, time: Duration) {
-        self.sync = time.min(self.last_sync).min(SLOWEST).max(self.sync / 4);
-        self.last_sync = time;
+    pub fn synced(&mut self, duration: Duration) {
+        self.expected_sync = duration.min(self.last_sync).min(MAX_DELAY).max(self.expected_sync / 4);
+        self.last_sync = duration;
     }
 
     /// The duration of this node's last sync.
@@ -86,19 +87,19 @@ impl Pace {
     /// The expected duration of a sync on this node. Its peers need this value for [`measured`](Self::measured).
     #[must_use]
     pub const fn sync(&self) -> Duration {
-        self.sync
+        self.expected_sync
     }
 
-    /// The connected peers whose last syncs took less than `time`.
+    /// The connected peers whose last syncs took less than `limit`.
     #[must_use]
-    pub fn syncing_within(&self, time: Duration) -> NodeSet {
-        self.peers.iter().filter(|(_, delay)| delay.last_sync < time).map(|(peer, _)| *peer).collect()
+    pub fn syncing_within(&self, limit: Duration) -> NodeSet {
+        self.peers.iter().filter(|(_, delay)| delay.last_sync < limit).map(|(peer, _)| *peer).collect()
     }
 
     /// Records that a timer fired while it was waiting for `wait`.
     pub fn fired(&mut self, wait: Wait) {
         self.failed_ballots = match wait {
-            Wait::Ballot => MOST_FAILURES.min(self.failed_ballots + 1),
+            Wait::Ballot => MAX_FAILED_BALLOTS.min(self.failed_ballots + 1),
             Wait::Contact | Wait::Leader | Wait::Probe | Wait::Decision => self.failed_ballots.saturating_sub(1),
         };
     }
@@ -109,67 +110,75 @@ impl Pace {
         self.failed_ballots
     }
 
-    /// The delay of the slowest peer, using this node's sync time if that is longer. Without peers, this node's delay.
+    /// The delay of the slowest peer, using this node's sync time if that is longer. If there are no peers, returns
+    /// this node's own delay.
     #[must_use]
     pub fn slowest(&self) -> Delay {
-        self.delays().map(|(_, delay)| delay).max_by_key(Delay::timeout).unwrap_or(self.own())
+        self.peer_delays().map(|(_, delay)| delay).max_by_key(Delay::timeout).unwrap_or(self.local_delay())
     }
 
     /// The delay of the fastest quorum that contains this node, `id`. If no quorum is responding, the delay of the
     /// slowest peer is used instead.
     #[must_use]
     pub fn of_quorum(&self, id: NodeId, is_quorum: &dyn Fn(NodeSet) -> bool) -> Delay {
-        let is_enough = |limit: &Delay| {
-            let quick = self.delays().filter(|(_, delay)| delay.timeout() <= limit.timeout());
-            is_quorum(quick.map(|(peer, _)| peer).chain([id]).collect())
+        let includes_quorum = |limit: &Delay| {
+            let fast_peers = self.peer_delays().filter(|(_, delay)| delay.timeout() <= limit.timeout());
+            is_quorum(fast_peers.map(|(peer, _)| peer).chain([id]).collect())
         };
-        let delays = self.delays().map(|(_, delay)| delay).chain([self.own()]);
-        delays.filter(is_enough).min_by_key(Delay::timeout).unwrap_or_else(|| self.slowest())
+
+        let delays = self.peer_delays().map(|(_, delay)| delay).chain([self.local_delay()]);
+        delays.filter(includes_quorum).min_by_key(Delay::timeout).unwrap_or_else(|| self.slowest())
     }
 
-    /// The duration of a timer that node `id` is setting now. `usual` is its duration on fast links and disks.
+    /// The duration of a timer that node `id` is setting now. `base` is its duration on fast links and disks.
     pub fn length(
         &mut self,
         id: NodeId,
         wait: Wait,
         is_quorum: &dyn Fn(NodeSet) -> bool,
-        usual: RangeInclusive<Duration>,
+        base: RangeInclusive<Duration>,
     ) -> RangeInclusive<Duration> {
         if matches!(wait, Wait::Contact | Wait::Leader) {
             self.failed_ballots = 0;
         }
-        let (shortest, longest) = usual.into_inner();
+
+        let (shortest, longest) = base.into_inner();
         // Most batches set a timer, so skip the search for a quorum if the whole cluster is fast.
         let delay = if self.slowest().timeout() <= shortest { Delay::default() } else { self.of_quorum(id, is_quorum) };
-        let lacking = delay.timeout().saturating_sub(shortest);
-        let (added, spread) = match wait {
-            Wait::Contact => (lacking, Duration::ZERO),
+        let shortfall = delay.timeout().saturating_sub(shortest);
+
+        // `extension` shifts the whole range, whereas `extra_jitter` raises only its upper end.
+        let (extension, extra_jitter) = match wait {
+            Wait::Contact => (shortfall, Duration::ZERO),
             Wait::Leader | Wait::Probe | Wait::Ballot => {
-                let turn = lacking.min(2 * (delay.round_trip + delay.sync));
-                (lacking + turn * self.peers.range(..id).count() as u32, Duration::ZERO)
+                let turn_length = shortfall.min(2 * (delay.round_trip + delay.sync));
+                (shortfall + turn_length * self.peers.range(..id).count() as u32, Duration::ZERO)
             }
             // Taking turns would always favour the clients of the same node.
             Wait::Decision => (delay.timeout().saturating_sub(longest), delay.timeout().saturating_sub(longest)),
         };
+
         // A single failure doesn't indicate slowness, because two candidates may have split the vote.
-        let factor = 1 << self.failed_ballots.saturating_sub(1);
-        let longer = |time: Duration| time.saturating_mul(factor).saturating_add(added);
-        longer(shortest)..=longer(longest).saturating_add(spread)
+        let backoff_factor = 1 << self.failed_ballots.saturating_sub(1);
+        let lengthen = |duration: Duration| duration.saturating_mul(backoff_factor).saturating_add(extension);
+        lengthen(shortest)..=lengthen(longest).saturating_add(extra_jitter)
     }
 
-    /// The longer of two durations, such as those from [`length`](Self::length) and from [`Silence`](crate::Silence).
+    /// Returns the range of durations that starts later. Use it to combine the results of [`length`](Self::length) and
+    /// [`Silence`](crate::Silence).
     #[must_use]
-    pub fn longer(one: RangeInclusive<Duration>, other: RangeInclusive<Duration>) -> RangeInclusive<Duration> {
-        if one.start() < other.start() { other } else { one }
+    pub fn longer(first: RangeInclusive<Duration>, second: RangeInclusive<Duration>) -> RangeInclusive<Duration> {
+        if first.start() < second.start() { second } else { first }
     }
 
-    fn own(&self) -> Delay {
-        Delay::new(Duration::ZERO, self.sync)
+    fn local_delay(&self) -> Delay {
+        Delay::new(Duration::ZERO, self.expected_sync)
     }
 
-    /// An exchange with a peer waits for the disks of both nodes.
-    fn delays(&self) -> impl Iterator<Item = (NodeId, Delay)> {
-        self.peers.iter().map(|(peer, delay)| (*peer, Delay { sync: delay.sync.max(self.sync), ..*delay }))
+    /// The delay of each peer. An exchange waits for the disks of both nodes, so the longer of the two sync times
+    /// applies.
+    fn peer_delays(&self) -> impl Iterator<Item = (NodeId, Delay)> {
+        self.peers.iter().map(|(peer, delay)| (*peer, Delay { sync: delay.sync.max(self.expected_sync), ..*delay }))
     }
 }
 
@@ -177,7 +186,7 @@ impl Delay {
     /// Creates a delay, capping `round_trip` and `sync` at two seconds each. Anything longer was probably an outage.
     #[must_use]
     pub fn new(round_trip: Duration, sync: Duration) -> Self {
-        Self { round_trip: round_trip.min(SLOWEST), sync: sync.min(SLOWEST), last_sync: sync }
+        Self { round_trip: round_trip.min(MAX_DELAY), sync: sync.min(MAX_DELAY), last_sync: sync }
     }
 
     /// The shortest election timeout that works with this delay. An election takes two round trips and two syncs, and
@@ -188,9 +197,10 @@ impl Delay {
     }
 }
 
-const SLOWEST: Duration = Duration::from_secs(2);
+/// The cap on a measured round trip or sync.
+const MAX_DELAY: Duration = Duration::from_secs(2);
 /// After this many failed ballots, timers are 16 times as long and stop growing.
-const MOST_FAILURES: u32 = 5;
+const MAX_FAILED_BALLOTS: u32 = 5;
 
 #[cfg(test)]
 mod tests {
@@ -199,8 +209,8 @@ mod tests {
     const MS: Duration = Duration::from_millis(1);
 
     /// The shortest timer duration of node 2 in a cluster of three, in milliseconds.
-    fn shortest(pace: &mut Pace, wait: Wait) -> u128 {
-        pace.length(NodeId(2), wait, &|nodes| 2 <= nodes.len(), 200 * MS..=400 * MS).start().as_millis()
+    fn min_timeout_ms(pace: &mut Pace, wait: Wait) -> u128 {
+        pace.length(NodeId(2), wait, &|nodes| nodes.len() >= 2, 200 * MS..=400 * MS).start().as_millis()
     }
 
     #[test]
@@ -208,31 +218,34 @@ mod tests {
         let mut pace = Pace::default();
         pace.measured(NodeId(1), Some(Delay::new(1_000 * MS, Duration::ZERO)));
         pace.measured(NodeId(3), Some(Delay::new(MS, MS)));
-        assert_eq!(shortest(&mut pace, Wait::Leader), 200);
+        assert_eq!(min_timeout_ms(&mut pace, Wait::Leader), 200);
+
         pace.measured(NodeId(3), None);
-        assert_eq!([Wait::Contact, Wait::Leader].map(|wait| shortest(&mut pace, wait)), [3_000, 5_000]);
+        assert_eq!([Wait::Contact, Wait::Leader].map(|wait| min_timeout_ms(&mut pace, wait)), [3_000, 5_000]);
     }
 
     #[test]
-    fn one_slow_sync_is_a_stall_and_two_are_a_slow_disk() {
+    fn one_slow_sync_is_a_stall_but_two_mean_a_slow_disk() {
         let mut pace = Pace::default();
-        let after = |time| {
-            pace.synced(time * MS);
-            shortest(&mut pace, Wait::Contact)
+        let timeout_after_sync = |millis| {
+            pace.synced(millis * MS);
+            min_timeout_ms(&mut pace, Wait::Contact)
         };
-        assert_eq!([900, 1, 900, 900, 1, 1, 1].map(after), [200, 200, 200, 4_500, 1_125, 281, 200]);
+
+        assert_eq!([900, 1, 900, 900, 1, 1, 1].map(timeout_after_sync), [200, 200, 200, 4_500, 1_125, 281, 200]);
     }
 
     #[test]
-    fn only_failed_ballots_back_off_and_a_leader_ends_this() {
+    fn only_failed_ballots_back_off_and_a_known_leader_resets_the_backoff() {
         let mut pace = Pace::default();
-        let mut fail = |wait| {
+        let mut timeout_after_firing = |wait| {
             pace.fired(wait);
-            shortest(&mut pace, Wait::Probe)
+            min_timeout_ms(&mut pace, Wait::Probe)
         };
-        assert_eq!([Wait::Probe; 9].map(&mut fail), [200; 9]);
-        assert_eq!([Wait::Ballot; 6].map(&mut fail), [200, 400, 800, 1_600, 3_200, 3_200]);
-        assert_eq!(fail(Wait::Probe), 1_600);
-        assert_eq!([Wait::Leader, Wait::Probe].map(|wait| shortest(&mut pace, wait)), [200; 2]);
+
+        assert_eq!([Wait::Probe; 9].map(&mut timeout_after_firing), [200; 9]);
+        assert_eq!([Wait::Ballot; 6].map(&mut timeout_after_firing), [200, 400, 800, 1_600, 3_200, 3_200]);
+        assert_eq!(timeout_after_firing(Wait::Probe), 1_600);
+        assert_eq!([Wait::Leader, Wait::Probe].map(|wait| min_timeout_ms(&mut pace, wait)), [200; 2]);
     }
 }

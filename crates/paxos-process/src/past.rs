@@ -4,7 +4,8 @@ use core::{cmp::Reverse, fmt};
 
 use crate::NodeId;
 
-/// What a node has stored, or what another node knows it has stored.
+/// A summary of a node's durable state, used to detect lost data. It describes either what a node has stored or what
+/// another node knows it has stored.
 ///
 /// Every protocol assumes that synced records are never lost. A node that starts from an old copy of its data breaks
 /// this assumption, and could reuse a number or deny a vote that it has cast. The copy looks valid to the node itself,
@@ -22,8 +23,9 @@ use crate::NodeId;
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[non_exhaustive]
 pub struct Past {
+    // Each field holds one kind of fact, which is documented at the constructor of the same name.
     opened: Option<u64>,
-    voted: Voted,
+    voted: VotePosition,
     proposed: u64,
     answered: u64,
     committed: u64,
@@ -119,21 +121,24 @@ impl Past {
     /// Returns something that is in `known` but missing from this past, or `None` if this past contains all of `known`.
     #[must_use]
     pub fn lacks(self, known: Self) -> Option<MissingPast> {
-        let facts = [
+        let missing_facts = [
             known.opened.filter(|_| self.opened < known.opened).map(Fact::Opened),
-            (self.voted < known.voted || self.has_stale_end(known)).then_some(Fact::Voted(known.voted)),
+            (self.voted < known.voted || self.lacks_entry_of_current_term(known)).then_some(Fact::Voted(known.voted)),
             (self.proposed < known.proposed).then_some(Fact::Proposed(known.proposed)),
             (self.answered < known.answered).then_some(Fact::Answered(known.answered)),
             (self.committed < known.committed).then_some(Fact::Committed(known.committed)),
         ];
-        facts.into_iter().flatten().next().map(MissingPast)
+        missing_facts.into_iter().flatten().next().map(MissingPast)
     }
 
     /// Whether this log lacks an entry from its current term, even though the votes in `known` include one.
-    fn has_stale_end(self, known: Self) -> bool {
+    fn lacks_entry_of_current_term(self, known: Self) -> bool {
         let (term, _, end) = known.voted;
-        let includes_entry = known.known_entry().is_some_and(|(of, slot)| of == term && slot < end);
-        includes_entry && self.voted.0 == term && self.known_entry().is_some_and(|(of, _)| of < term)
+        let votes_include_entry =
+            known.known_entry().is_some_and(|(entry_term, slot)| entry_term == term && slot < end);
+        votes_include_entry
+            && self.voted.0 == term
+            && self.known_entry().is_some_and(|(entry_term, _)| entry_term < term)
     }
 }
 
@@ -144,7 +149,7 @@ impl Past {
 pub struct MissingPast(Fact);
 
 impl MissingPast {
-    /// The command to which the node assigned this number.
+    /// Reports that the node has lost the command to which it assigned this number.
     #[must_use]
     pub const fn command(number: u64) -> Self {
         Self(Fact::Proposed(number))
@@ -171,14 +176,15 @@ impl fmt::Display for MissingPast {
     }
 }
 
+/// One fact from a [`Past`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 enum Fact {
     Opened(u64),
-    Voted(Voted),
+    Voted(VotePosition),
     Proposed(u64),
     Answered(u64),
     Committed(u64),
 }
 
 /// A ballot's round and owner, and the slot after the last vote, compared in that order.
-type Voted = (u64, Option<NodeId>, u64);
+type VotePosition = (u64, Option<NodeId>, u64);

@@ -22,23 +22,24 @@ pub enum Awaited {
 /// Neither rule can break a protocol, because it is safe for such a timer to fire at any time.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Silence {
-    /// The last sign of life, and when it arrived.
-    heard: Option<(Awaited, Duration)>,
+    /// The source of the last sign of life, and the time at which it arrived.
+    last_heard: Option<(Awaited, Duration)>,
     /// The longest recent gap between two signs of life.
-    longest: Duration,
+    longest_silence: Duration,
 }
 
 impl Silence {
-    /// The duration of a timer after the awaited node has closed its connection. `usual` is its normal duration.
+    /// The shortened duration of a timer after the awaited node has closed its connection. `base` is its normal
+    /// duration.
     ///
     /// The duration is still random, so that the followers don't all start an election at the same time.
     #[must_use]
-    pub fn hurried(usual: &RangeInclusive<Duration>) -> RangeInclusive<Duration> {
-        Duration::ZERO..=usual.end().saturating_sub(*usual.start()) / 2
+    pub fn hurried(base: &RangeInclusive<Duration>) -> RangeInclusive<Duration> {
+        Duration::ZERO..=base.end().saturating_sub(*base.start()) / 2
     }
 
-    /// The duration of a timer that is set at time `now`. The `usual` range is shifted so that it starts at no less
-    /// than three times the longest recent silence, but its start grows by at most a factor of four.
+    /// The duration of a timer that is set at time `now`. The `base` range is shifted so that it starts at no less than
+    /// three times the longest recent silence, but its start grows by at most a factor of four.
     ///
     /// Like TCP's retransmission timeout (RFC 6298), the duration follows the measured delays. It uses the longest
     /// delay rather than the mean, because a busy disk causes delays that are rare but long.
@@ -46,33 +47,38 @@ impl Silence {
         &mut self,
         awaited: Awaited,
         now: Duration,
-        usual: RangeInclusive<Duration>,
+        base: RangeInclusive<Duration>,
     ) -> RangeInclusive<Duration> {
         if awaited != Awaited::Others {
-            self.hear(awaited, now, &usual);
+            self.hear(awaited, now, &base);
         }
-        let (shortest, longest) = usual.into_inner();
-        let added = self.longest.saturating_mul(3).clamp(shortest, shortest.saturating_mul(MOST)) - shortest;
-        shortest + added..=longest.saturating_add(added)
+
+        let (shortest, longest) = base.into_inner();
+        let max_start = shortest.saturating_mul(MAX_GROWTH_FACTOR);
+        let extension = self.longest_silence.saturating_mul(3).clamp(shortest, max_start) - shortest;
+        shortest + extension..=longest.saturating_add(extension)
     }
 
     /// Records a sign of life. Call this when a message from another node arrives while a timer is waiting for
     /// [`Awaited::Others`].
-    pub fn hear(&mut self, awaited: Awaited, now: Duration, usual: &RangeInclusive<Duration>) {
-        if let Some((_, before)) = self.heard.replace((awaited, now)).filter(|(heard, _)| *heard == awaited) {
-            let silence = now.saturating_sub(before);
-            // A longer silence was an outage and says nothing about the usual delays.
-            let counts = silence <= usual.start().saturating_mul(MOST);
-            let faded = self.longest.mul_f64(1.0 - silence.min(MEMORY).div_duration_f64(MEMORY));
-            self.longest = if counts { faded.max(silence) } else { faded };
+    pub fn hear(&mut self, awaited: Awaited, now: Duration, base: &RangeInclusive<Duration>) {
+        let Some((previous, heard_at)) = self.last_heard.replace((awaited, now)) else { return };
+        if previous != awaited {
+            return;
         }
+
+        let silence = now.saturating_sub(heard_at);
+        let decayed = self.longest_silence.mul_f64(1.0 - silence.min(DECAY_PERIOD).div_duration_f64(DECAY_PERIOD));
+        // A silence this long was an outage and says nothing about the normal delays.
+        let is_outage = silence > base.start().saturating_mul(MAX_GROWTH_FACTOR);
+        self.longest_silence = if is_outage { decayed } else { decayed.max(silence) };
     }
 }
 
 /// The maximum factor by which a timer's shortest duration can grow.
-const MOST: u32 = 4;
+const MAX_GROWTH_FACTOR: u32 = 4;
 /// A measured silence decays to about a third of its value over this period.
-const MEMORY: Duration = Duration::from_secs(300);
+const DECAY_PERIOD: Duration = Duration::from_secs(300);
 
 #[cfg(test)]
 mod tests {
@@ -80,37 +86,42 @@ mod tests {
 
     const MS: Duration = Duration::from_millis(1);
 
-    /// The shortest and longest timer duration in milliseconds, after the given gaps between the nodes' signs of life.
-    fn after(silences: impl IntoIterator<Item = (u8, u32)>) -> (u128, u128) {
-        let (mut silence, mut now) = (Silence::default(), Duration::ZERO);
-        let lengths = [(1, 0)].into_iter().chain(silences).map(|(node, silent)| {
-            now += silent * MS;
+    /// Returns the shortest and longest timer duration after a series of signs of life. Each item of `gaps` is the
+    /// sending node and the time since the previous sign of life. All times are in milliseconds.
+    fn timeout_after(gaps: impl IntoIterator<Item = (u8, u32)>) -> (u128, u128) {
+        let mut silence = Silence::default();
+        let mut now = Duration::ZERO;
+        let timeouts = [(1, 0)].into_iter().chain(gaps).map(|(node, gap_ms)| {
+            now += gap_ms * MS;
             silence.length(Awaited::Node(NodeId(node)), now, 200 * MS..=400 * MS)
         });
-        lengths.fold((0, 0), |_, length| (length.start().as_millis(), length.end().as_millis()))
+        timeouts.fold((0, 0), |_, timeout| (timeout.start().as_millis(), timeout.end().as_millis()))
     }
 
     #[test]
     fn timers_grow_with_the_longest_recent_silence() {
-        assert_eq!(after([(1, 40), (1, 66)]), (200, 400));
-        assert_eq!(after([(1, 150), (1, 0)]), (450, 650));
-        assert_eq!(after([(1, 700)]), (800, 1_000), "the limit");
-        assert_eq!(after([(1, 900)]), (200, 400), "an outage");
-        assert_eq!(after([(2, 300)]), (200, 400), "an election");
-        assert_eq!(after([(1, 150)].into_iter().chain([(1, 40); 7_500])), (200, 400), "five minutes later");
+        assert_eq!(timeout_after([(1, 40), (1, 66)]), (200, 400));
+        assert_eq!(timeout_after([(1, 150), (1, 0)]), (450, 650));
+        assert_eq!(timeout_after([(1, 700)]), (800, 1_000), "the limit");
+        assert_eq!(timeout_after([(1, 900)]), (200, 400), "an outage");
+        assert_eq!(timeout_after([(2, 300)]), (200, 400), "an election");
+        assert_eq!(timeout_after([(1, 150)].into_iter().chain([(1, 40); 7_500])), (200, 400), "five minutes later");
     }
 
     #[test]
-    fn a_leader_measures_the_messages_and_not_its_timer() {
-        let (mut silence, usual) = (Silence::default(), 200 * MS..=400 * MS);
-        silence.hear(Awaited::Others, Duration::ZERO, &usual);
-        assert_eq!(silence.length(Awaited::Others, 100 * MS, usual.clone()), usual);
-        silence.hear(Awaited::Others, 150 * MS, &usual);
-        assert_eq!(silence.length(Awaited::Others, 500 * MS, usual), 450 * MS..=650 * MS);
+    fn a_leader_measures_the_gaps_between_messages_not_between_timers() {
+        let mut silence = Silence::default();
+        let base = 200 * MS..=400 * MS;
+
+        silence.hear(Awaited::Others, Duration::ZERO, &base);
+        assert_eq!(silence.length(Awaited::Others, 100 * MS, base.clone()), base);
+
+        silence.hear(Awaited::Others, 150 * MS, &base);
+        assert_eq!(silence.length(Awaited::Others, 500 * MS, base), 450 * MS..=650 * MS);
     }
 
     #[test]
-    fn a_closed_connection_leaves_only_a_random_time() {
+    fn a_closed_connection_shortens_the_timer_to_a_random_delay() {
         assert_eq!(Silence::hurried(&(200 * MS..=400 * MS)), Duration::ZERO..=100 * MS);
         assert_eq!(Silence::hurried(&(200 * MS..=200 * MS)), Duration::ZERO..=Duration::ZERO);
     }

@@ -20,24 +20,24 @@ pub struct Syncs {
 impl Syncs {
     /// A disk is behind once a single sync has lasted this long.
     pub const LONG: Duration = Duration::from_secs(1);
-    /// A disk is also behind once this many bytes of records are not yet stable.
+    /// A disk is also behind once this many bytes of records are unsynced.
     pub const MANY: u64 = 32 << 20;
 
     /// Records the duration of a sync. A disk counts as slow after two syncs of 10 ms, or after one of 20 ms.
-    pub fn synced(&mut self, time: Duration) {
-        self.mean = (7 * self.mean + time.min(10 * QUICK)) / 8;
+    pub fn synced(&mut self, duration: Duration) {
+        self.mean = (7 * self.mean + duration.min(10 * FAST_SYNC_THRESHOLD)) / 8;
     }
 
-    /// How long the process waits for the next sync before it continues. The result is never `None`, which would mean
-    /// waiting until the sync completes: even a disk that has been fast so far can stall, and a follower that stops
-    /// responding to heartbeats makes its leader step down.
+    /// The timeout for the next sync: how long the process waits for it before continuing. The result is never `None`,
+    /// which would mean waiting until the sync completes, because even a disk that has been fast so far can stall, and
+    /// a follower that stops responding to heartbeats makes its leader step down.
     ///
     /// `is_urgent` says whether the sync delays a decision, either because another node is waiting for a vote or
     /// because this node decides alone. A leader's sync is not urgent, because its followers sync in parallel.
     #[must_use]
     pub fn patience(&self, is_urgent: bool) -> Option<Duration> {
-        let of_quick_disk = if is_urgent { 10 * QUICK } else { QUICK };
-        Some(if QUICK < self.mean { Duration::ZERO } else { of_quick_disk })
+        let fast_disk_timeout = if is_urgent { 10 * FAST_SYNC_THRESHOLD } else { FAST_SYNC_THRESHOLD };
+        Some(if self.mean > FAST_SYNC_THRESHOLD { Duration::ZERO } else { fast_disk_timeout })
     }
 
     /// How long to delay the next sync if votes are already waiting when a sync ends. That sync starts as soon as
@@ -48,26 +48,26 @@ impl Syncs {
     /// into two groups, each of which would wait for two syncs.
     #[must_use]
     pub fn pause(&self) -> Duration {
-        if QUICK < self.mean { self.mean / 4 } else { Duration::ZERO }
+        if self.mean > FAST_SYNC_THRESHOLD { self.mean / 4 } else { Duration::ZERO }
     }
 
-    /// Whether a leader should transfer leadership, given that its sync has lasted for `time` and this many `bytes` are
-    /// not yet stable.
+    /// Whether a leader's disk has fallen so far behind that it should transfer leadership. `elapsed` is how long the
+    /// current sync has lasted.
     #[must_use]
-    pub fn is_behind(time: Duration, bytes: u64) -> bool {
-        Self::LONG <= time || Self::MANY <= bytes
+    pub fn is_behind(elapsed: Duration, unsynced_bytes: u64) -> bool {
+        elapsed >= Self::LONG || unsynced_bytes >= Self::MANY
     }
 
     /// Whether the process must wait for the sync to complete, because it has reached twice [`LONG`](Self::LONG) or
     /// twice [`MANY`](Self::MANY).
     #[must_use]
-    pub fn must_wait(time: Duration, bytes: u64) -> bool {
-        Self::is_behind(time / 2, bytes / 2)
+    pub fn must_wait(elapsed: Duration, unsynced_bytes: u64) -> bool {
+        Self::is_behind(elapsed / 2, unsynced_bytes / 2)
     }
 }
 
 /// The longest sync duration at which a disk still counts as fast.
-const QUICK: Duration = Duration::from_millis(2);
+const FAST_SYNC_THRESHOLD: Duration = Duration::from_millis(2);
 
 #[cfg(test)]
 mod tests {
@@ -76,22 +76,30 @@ mod tests {
     const MS: Duration = Duration::from_millis(1);
 
     #[test]
-    fn a_process_waits_only_for_a_quick_disk_and_never_for_long() {
+    fn a_process_waits_only_for_a_fast_disk_and_only_briefly() {
         let mut syncs = Syncs::default();
-        let mut after = |count, time| {
-            (0..count).for_each(|_| syncs.synced(time));
+        // Records `count` syncs, and returns the urgent timeout, the non-urgent timeout and whether the disk pauses.
+        let mut after_syncs = |count, duration| {
+            for _ in 0..count {
+                syncs.synced(duration);
+            }
             (syncs.patience(true), syncs.patience(false), !syncs.pause().is_zero())
         };
-        let (quick, slow) = ((Some(20 * MS), Some(QUICK), false), (Some(Duration::ZERO), Some(Duration::ZERO), true));
-        assert_eq!([after(50, MS / 2), after(1, 10 * MS), after(1, 10 * MS)], [quick, quick, slow]);
-        assert_eq!([after(50, MS / 2), after(1, 60_000 * MS), after(5, MS / 2)], [quick, slow, quick]);
+        let fast = (Some(20 * MS), Some(FAST_SYNC_THRESHOLD), false);
+        let slow = (Some(Duration::ZERO), Some(Duration::ZERO), true);
+
+        assert_eq!([after_syncs(50, MS / 2), after_syncs(1, 10 * MS), after_syncs(1, 10 * MS)], [fast, fast, slow]);
+        assert_eq!([after_syncs(50, MS / 2), after_syncs(1, 60_000 * MS), after_syncs(5, MS / 2)], [fast, slow, fast]);
     }
 
     #[test]
-    fn a_leader_has_time_to_hand_over_before_it_must_wait() {
-        let state = |time, bytes| (Syncs::is_behind(time, bytes), Syncs::must_wait(time, bytes));
-        assert_eq!(state(Syncs::LONG - MS, Syncs::MANY - 1), (false, false));
-        assert_eq!([state(Syncs::LONG, 0), state(MS, Syncs::MANY)], [(true, false); 2]);
-        assert_eq!([state(2 * Syncs::LONG, 0), state(MS, 2 * Syncs::MANY)], [(true, true); 2]);
+    fn a_leader_can_transfer_leadership_before_it_must_wait() {
+        let behind_and_blocked = |elapsed, bytes| (Syncs::is_behind(elapsed, bytes), Syncs::must_wait(elapsed, bytes));
+        assert_eq!(behind_and_blocked(Syncs::LONG - MS, Syncs::MANY - 1), (false, false));
+        assert_eq!([behind_and_blocked(Syncs::LONG, 0), behind_and_blocked(MS, Syncs::MANY)], [(true, false); 2]);
+        assert_eq!(
+            [behind_and_blocked(2 * Syncs::LONG, 0), behind_and_blocked(MS, 2 * Syncs::MANY)],
+            [(true, true); 2]
+        );
     }
 }

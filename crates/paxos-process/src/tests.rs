@@ -1,31 +1,36 @@
+//! Tests for node IDs, node sets and effects.
+
 use alloc::{collections::BTreeSet, format, vec, vec::Vec};
 
 use crate::{Effects, NodeId, NodeIdOutOfRange, NodeSet, TimerOp};
 
+/// Compares `NodeSet` with `BTreeSet` for every pair of subsets of four nodes, including the lowest and highest
+/// possible IDs, 0 and 63.
 #[test]
 fn a_node_set_behaves_like_a_set() {
-    // Compares `NodeSet` with `BTreeSet` for every pair of subsets of four nodes, including the lowest and highest
-    // possible IDs, 0 and 63.
     let nodes = [0, 1, 5, 63].map(NodeId);
-    let subsets: Vec<BTreeSet<NodeId>> = (0..16)
-        .map(|bits| nodes.iter().enumerate().filter(|(i, _)| bits >> i & 1 == 1).map(|(_, n)| *n).collect())
+    let models: Vec<BTreeSet<NodeId>> = (0..16)
+        .map(|bits| nodes.iter().enumerate().filter(|(i, _)| bits >> i & 1 == 1).map(|(_, node)| *node).collect())
         .collect();
-    let all: Vec<NodeSet> = subsets.iter().map(|subset| subset.iter().copied().collect()).collect();
-    assert!(nodes.into_iter().collect::<NodeSet>().subsets().eq(all.iter().copied()));
-    for (a, set) in subsets.iter().zip(all.iter().copied()) {
-        assert_eq!(set.iter().collect::<BTreeSet<_>>(), *a);
-        assert_eq!((set.len(), set.is_empty()), (a.len(), a.is_empty()));
+    let sets: Vec<NodeSet> = models.iter().map(|model| model.iter().copied().collect()).collect();
+    assert!(nodes.into_iter().collect::<NodeSet>().subsets().eq(sets.iter().copied()));
+
+    for (model, set) in models.iter().zip(sets.iter().copied()) {
+        assert_eq!(set.iter().collect::<BTreeSet<_>>(), *model);
+        assert_eq!((set.len(), set.is_empty()), (model.len(), model.is_empty()));
+
         for node in nodes {
-            let mut grown = set;
-            assert_eq!(grown.insert(node), !a.contains(&node));
-            assert!(grown.contains(node) && !grown.without(node).contains(node));
-            assert_eq!(set.contains(node), a.contains(&node));
+            let mut with_node = set;
+            assert_eq!(with_node.insert(node), !model.contains(&node));
+            assert!(with_node.contains(node) && !with_node.without(node).contains(node));
+            assert_eq!(set.contains(node), model.contains(&node));
         }
-        for (b, other) in subsets.iter().zip(all.iter().copied()) {
-            assert_eq!(set.union(other).iter().collect::<BTreeSet<_>>(), a | b);
-            assert_eq!(set.intersection(other).iter().collect::<BTreeSet<_>>(), a & b);
-            assert_eq!(set.difference(other).iter().collect::<BTreeSet<_>>(), a - b);
-            assert_eq!(set.is_subset(other), a.is_subset(b));
+
+        for (other_model, other) in models.iter().zip(sets.iter().copied()) {
+            assert_eq!(set.union(other).iter().collect::<BTreeSet<_>>(), model | other_model);
+            assert_eq!(set.intersection(other).iter().collect::<BTreeSet<_>>(), model & other_model);
+            assert_eq!(set.difference(other).iter().collect::<BTreeSet<_>>(), model - other_model);
+            assert_eq!(set.is_subset(other), model.is_subset(other_model));
         }
     }
 }
@@ -49,14 +54,17 @@ fn node_ids_are_below_the_limit() {
 fn effects_keep_their_order_and_their_allocations() {
     let mut out: Effects<u8, u8, u8, u8> = Effects::new();
     assert!(out.is_empty());
+
     out.send(NodeSet::first(2), 1);
     out.persist(2);
     out.send_after_sync(NodeSet::first(1), 3);
     out.set_timer(4);
     out.cancel_timer(4);
     out.emit(5);
+
     assert_eq!(out.timers, [TimerOp::Set(4), TimerOp::Cancel(4)]);
     assert!(!out.is_empty());
+
     let capacity = out.records.capacity();
     out.clear();
     assert!(out.is_empty());
@@ -64,15 +72,17 @@ fn effects_keep_their_order_and_their_allocations() {
 }
 
 #[test]
-fn the_outputs_of_an_inner_process_are_returned() {
+fn an_inner_process_shares_effects_but_returns_its_outputs() {
     let mut out: Effects<u8, u8, u8, &str> = Effects::new();
     out.persist(1);
     out.emit("before");
+
     let outputs = out.inside(|out| {
         out.persist(2);
         out.send_after_sync(NodeSet::first(1), 3);
         out.emit('x');
     });
+
     assert_eq!(outputs, ['x']);
     assert_eq!((out.records, out.sends_after_sync.len(), out.outputs), (vec![1, 2], 1, vec!["before"]));
 }

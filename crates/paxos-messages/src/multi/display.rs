@@ -55,7 +55,7 @@ impl<V: fmt::Display> fmt::Display for Message<V> {
             Self::Remind { highest: None, .. } => f.write_str("Remind no ballot"),
             Self::AcceptAll { proposals, chosen } => write!(f, "Accept {proposals}, chosen below {chosen}"),
             Self::AcceptedAll { ballot, from, until } => write!(f, "Accepted {ballot} {from}..{until}"),
-            Self::SnapshotAndMembers(part, members) => write!(f, "Snapshot {part}, {}", text(members)),
+            Self::SnapshotAndMembers(part, members) => write!(f, "Snapshot {part}, {}", members_text(members)),
         }
     }
 }
@@ -92,14 +92,14 @@ impl<V: fmt::Display> fmt::Display for Record<V> {
             Self::Recalled(Some(promised), from) => write!(f, "Recalled {promised} from {from}"),
             Self::Recalled(None, from) => write!(f, "Recalled nothing from {from}"),
             Self::AcceptedAll(proposals) => write!(f, "Accepted {proposals}"),
-            Self::SnapshotAndMembers(part, members) => write!(f, "Snapshot {part}, {}", text(members)),
+            Self::SnapshotAndMembers(part, members) => write!(f, "Snapshot {part}, {}", members_text(members)),
             Self::Settled(upto) => write!(f, "Settled below {upto}"),
         }
     }
 }
 
-/// A snapshot stores its members as text.
-fn text(members: &Bytes) -> impl fmt::Display {
+/// Formats a snapshot's membership, which is stored as text.
+fn members_text(members: &Bytes) -> impl fmt::Display {
     members.as_slice().escape_ascii()
 }
 
@@ -158,24 +158,25 @@ impl<V: FromStr<Err: fmt::Display>> FromStr for Request<V> {
     fn from_str(text: &str) -> Result<Self, String> {
         let (verb, rest) = text.trim().split_once(' ').unwrap_or((text.trim(), ""));
         let rest = rest.trim();
-        let wrong = |what: &str| format!("invalid request {text:?}: {what}");
+        let invalid_request = |reason: &str| format!("invalid request {text:?}: {reason}");
+
         match verb {
             "propose" if !rest.is_empty() => {
-                rest.parse().map(Self::Propose).map_err(|error| wrong(&format!("{error}")))
+                rest.parse().map(Self::Propose).map_err(|error| invalid_request(&format!("{error}")))
             }
-            "read" => rest.parse().map(Self::Read).map_err(|_| wrong("expected a number, such as `read 7`")),
+            "read" => rest.parse().map(Self::Read).map_err(|_| invalid_request("expected a number, such as `read 7`")),
             "compact" => {
                 let (upto, state) = rest.split_once(' ').unwrap_or((rest, ""));
                 let upto = upto.trim_start_matches('s').parse().map(Slot);
-                let upto = upto.map_err(|_| wrong("expected a slot, such as `compact s3 STATE`"))?;
+                let upto = upto.map_err(|_| invalid_request("expected a slot, such as `compact s3 STATE`"))?;
                 Ok(Self::Compact { upto, state: state.trim().as_bytes().into() })
             }
             "campaign" if rest.is_empty() => Ok(Self::Campaign),
             "transfer" => {
                 let node = rest.trim_start_matches('n').parse::<u8>().ok().and_then(|id| NodeId::try_from(id).ok());
-                node.map(Self::Transfer).ok_or_else(|| wrong("expected a node, such as `transfer n2`"))
+                node.map(Self::Transfer).ok_or_else(|| invalid_request("expected a node, such as `transfer n2`"))
             }
-            _ => Err(wrong(
+            _ => Err(invalid_request(
                 "expected `propose VALUE`, `read NUMBER`, `compact SLOT STATE`, `campaign` or `transfer NODE`",
             )),
         }

@@ -7,8 +7,8 @@ use crate::{Ballot, Slot};
 
 /// Identifies the messages that report how much of a log is chosen, such as a leader's heartbeats.
 pub trait Heartbeat {
-    /// If this message is such a report, returns the leader's ballot and the first slot that the sender, `from`,
-    /// doesn't know to be chosen. In a leaderless protocol, the ballot is always the same.
+    /// If this message is a heartbeat or a similar report, returns the leader's ballot and the first slot that the
+    /// sender, `from`, doesn't know to be chosen. In a leaderless protocol, the ballot is always the same.
     fn sign_of_life(&self, from: NodeId) -> Option<(Ballot, Slot)>;
 }
 

@@ -12,7 +12,7 @@ pub const PART: usize = 64 << 10;
 pub const PARTS: usize = 8;
 /// The maximum size of a snapshot, 1 GiB. A snapshot that declares a larger size is rejected. A node keeps its old
 /// snapshot in memory until the new one is complete, so it needs enough memory for both.
-const LARGEST: u64 = 1 << 30;
+const MAX_SNAPSHOT_BYTES: u64 = 1 << 30;
 
 /// A part of a snapshot, which holds the application's state after applying all slots below `upto`.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -35,50 +35,52 @@ impl SnapshotPart {
         (self.upto.0, self.offset + 1)
     }
 
-    /// Splits `state`, a snapshot of all slots below `upto`, into parts of at most `size` bytes, starting at `offset`.
-    /// There is always at least one part, which is empty if no bytes remain at `offset`.
+    /// Splits `state`, a snapshot of all slots below `upto`, into parts of at most `part_size` bytes, starting at
+    /// `offset`. There is always at least one part, which is empty if no bytes remain at `offset`.
     ///
     /// # Panics
     ///
-    /// Panics if `size` is 0.
-    pub fn cut(upto: Slot, state: &Bytes, offset: u64, size: usize) -> impl Iterator<Item = Self> + use<> {
+    /// Panics if `part_size` is 0.
+    pub fn cut(upto: Slot, state: &Bytes, offset: u64, part_size: usize) -> impl Iterator<Item = Self> + use<> {
         let total = state.len() as u64;
-        let begin = usize::try_from(offset).map_or(state.len(), |offset| offset.min(state.len()));
-        let parts = (state.len() - begin).div_ceil(size).max(1);
+        let first_offset = usize::try_from(offset).map_or(state.len(), |offset| offset.min(state.len()));
+        let part_count = (state.len() - first_offset).div_ceil(part_size).max(1);
         let state = state.clone();
-        (0..parts).map(move |part| {
-            let start = begin + part * size;
-            let part = state.slice(start..state.len().min(start + size));
+
+        (0..part_count).map(move |index| {
+            let start = first_offset + index * part_size;
+            let part = state.slice(start..state.len().min(start + part_size));
             Self { upto, total, offset: start as u64, part }
         })
     }
 }
 
-/// A snapshot that is being received: its slot, its size, and the bytes that have arrived.
+/// Reassembles a snapshot from its parts. During a transfer, it holds the snapshot's slot, its total size and the bytes
+/// that have arrived.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize))]
 pub struct Incoming(Option<(Slot, u64, Vec<u8>)>);
 
 impl Incoming {
-    /// Creates a value that hasn't received any parts yet.
+    /// Creates a value with no transfer in progress.
     #[must_use]
     pub const fn new() -> Self {
         Self(None)
     }
 
-    /// Whether this snapshot is small enough to send to other nodes. The limit is 1 GiB.
+    /// Whether the snapshot `state` is small enough to send to other nodes. The limit is 1 GiB.
     #[must_use]
     pub fn may_travel(state: &Bytes) -> bool {
-        state.len() as u64 <= LARGEST
+        state.len() as u64 <= MAX_SNAPSHOT_BYTES
     }
 
-    /// The slot of the snapshot, and the number of bytes that have arrived.
+    /// The progress of the current transfer: the snapshot's slot and the number of bytes that have arrived.
     #[must_use]
     pub fn partial(&self) -> Option<(Slot, u64)> {
         self.0.as_ref().map(|(upto, _, bytes)| (*upto, bytes.len() as u64))
     }
 
-    /// The size of the whole snapshot.
+    /// The size of the whole snapshot in bytes, or 0 if no transfer is in progress.
     #[must_use]
     pub fn total(&self) -> u64 {
         self.0.as_ref().map_or(0, |(_, total, _)| *total)
@@ -96,22 +98,26 @@ impl Incoming {
     /// because that snapshot is the only one its sender has. A part that doesn't fit changes nothing, so the caller
     /// doesn't write a record for it.
     pub fn take(&mut self, part: &SnapshotPart) -> bool {
-        if LARGEST < part.total {
+        if part.total > MAX_SNAPSHOT_BYTES {
             return false;
         }
-        let known = self.0.as_ref().filter(|(upto, ..)| part.offset != 0 || *upto == part.upto);
+
+        // Compare the part with the transfer in progress, unless it is the first part of a different snapshot.
+        let transfer = self.0.as_ref().filter(|(upto, ..)| part.offset != 0 || *upto == part.upto);
         let (upto, total, received) =
-            known.map_or((part.upto, part.total, 0), |(upto, total, bytes)| (*upto, *total, bytes.len() as u64));
-        let room = total.checked_sub(received).is_some_and(|room| part.part.len() as u64 <= room);
-        let goes_on = (upto, total, received) == (part.upto, part.total, part.offset) && room;
-        if goes_on {
-            if received == 0 {
-                self.0 = Some((upto, total, Vec::new()));
-            }
-            let (.., bytes) = self.0.get_or_insert_with(|| (upto, total, Vec::new()));
-            bytes.extend_from_slice(part.part.as_slice());
+            transfer.map_or((part.upto, part.total, 0), |(upto, total, bytes)| (*upto, *total, bytes.len() as u64));
+        let fits = total.checked_sub(received).is_some_and(|remaining| part.part.len() as u64 <= remaining);
+        let is_next_part = (upto, total, received) == (part.upto, part.total, part.offset);
+        if !is_next_part || !fits {
+            return false;
         }
-        goes_on
+
+        if received == 0 {
+            self.0 = Some((upto, total, Vec::new()));
+        }
+        let (.., bytes) = self.0.get_or_insert_with(|| (upto, total, Vec::new()));
+        bytes.extend_from_slice(part.part.as_slice());
+        true
     }
 
     /// If all parts have arrived, ends the transfer and returns the snapshot's slot and state.
@@ -123,8 +129,8 @@ impl Incoming {
     /// The bytes received so far, as parts that can be passed back to [`take`](Self::take) one by one.
     pub fn parts(&self) -> impl Iterator<Item = SnapshotPart> {
         self.0.iter().flat_map(|(upto, total, bytes)| {
-            let came: Vec<_> = SnapshotPart::cut(*upto, &Bytes::from(bytes.as_slice()), 0, PART).collect();
-            came.into_iter().map(|part| SnapshotPart { total: *total, ..part })
+            let received_parts: Vec<_> = SnapshotPart::cut(*upto, &Bytes::from(bytes.as_slice()), 0, PART).collect();
+            received_parts.into_iter().map(|part| SnapshotPart { total: *total, ..part })
         })
     }
 }

@@ -1,15 +1,15 @@
-//! Tells a lossy link from a slow one.
+//! Loss detection: distinguishes a lossy link from a slow one, so that a node retries only what was probably lost.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use core::hash::{Hash, Hasher};
 
 use super::Patience;
 
-/// The numbered items, such as slots or parts of a snapshot, that a node is waiting for. It decides which of them to
-/// retry: see [`Tuning::detects_loss`](crate::Tuning::detects_loss).
+/// Tracks the numbered items that a node is waiting for, such as slots or parts of a snapshot, and decides which of
+/// them to retry. See [`Tuning::detects_loss`](crate::Tuning::detects_loss).
 ///
-/// A slow link delays the items but delivers them roughly in order, whereas a lossy link leaves gaps. So there are two
-/// cases, as in TCP's RACK algorithm (RFC 8985):
+/// A slow link delays the items but delivers them roughly in order, whereas a lossy link leaves gaps. As in TCP's RACK
+/// algorithm (RFC 8985), there are two cases:
 ///
 /// - **An item is overtaken** by one that was sent later. It is probably lost, so the node retries it promptly.
 /// - **Nothing arrives.** The items may still be queued, and copies would only lengthen the queue. The node backs off
@@ -21,36 +21,37 @@ use super::Patience;
 /// [`tick`](Self::tick) at regular intervals.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Outstanding {
+    /// The items that have been sent but haven't arrived, by number.
     items: BTreeMap<u64, Item>,
     /// The items that must be retried now.
     due: BTreeSet<u64>,
-    /// The number after the highest item that has been sent.
+    /// One more than the highest item number that has been sent.
     sent_end: u64,
-    /// The number after the highest item that has arrived.
+    /// One more than the highest item number that has arrived.
     arrived_end: u64,
-    /// The value of `arrived_end` at the last tick.
-    arrived_before: u64,
+    arrived_end_at_last_tick: u64,
     /// The number of intervals that a recent item took to arrive.
-    round_trip: u32,
+    round_trip_ticks: u32,
     /// Whether anything has arrived since the last tick, even a duplicate.
-    has_heard: bool,
-    /// The item that was second in line at the last timeout.
-    runner_up: Option<u64>,
-    patience: Patience,
+    has_heard_since_tick: bool,
+    /// The second-lowest outstanding item at the last timeout.
+    second_item_at_timeout: Option<u64>,
+    backoff: Patience,
 }
 
+/// The retry state of one outstanding item.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 struct Item {
     /// The number of ticks since the latest copy was sent.
     age: u32,
-    /// The first item that was sent only after the latest copy of this one. Karn's algorithm (RFC 6298) explains why
-    /// other items can't overtake it: a reply doesn't say which copy of a retried item it belongs to.
+    /// The first item that was sent after the latest copy of this one. An earlier item doesn't count as overtaking it,
+    /// because a reply doesn't say which copy of a retried item it belongs to (Karn's algorithm, RFC 6298).
     successor: u64,
     is_retried: bool,
 }
 
 impl Outstanding {
-    /// Creates a value that isn't waiting for any items.
+    /// Creates a tracker that isn't waiting for any items.
     #[must_use]
     pub const fn new() -> Self {
         Self {
@@ -58,11 +59,11 @@ impl Outstanding {
             due: BTreeSet::new(),
             sent_end: 0,
             arrived_end: 0,
-            arrived_before: 0,
-            round_trip: 0,
-            has_heard: false,
-            runner_up: None,
-            patience: Patience::NEW,
+            arrived_end_at_last_tick: 0,
+            round_trip_ticks: 0,
+            has_heard_since_tick: false,
+            second_item_at_timeout: None,
+            backoff: Patience::NEW,
         }
     }
 
@@ -102,21 +103,21 @@ impl Outstanding {
     /// Records that `item` has arrived. Reporting the same item again has no effect.
     pub fn arrived(&mut self, item: u64) {
         let end = item.saturating_add(1);
-        self.has_heard |= self.arrived_end < end;
+        self.has_heard_since_tick |= self.arrived_end < end;
         self.arrived_end = self.arrived_end.max(end);
         self.sent_end = self.sent_end.max(end);
 
         let Some(Item { age, is_retried, .. }) = self.items.remove(&item) else { return };
         self.due.remove(&item);
-        self.has_heard = true;
+        self.has_heard_since_tick = true;
 
         // The reply to a retried item may belong to an earlier copy, so its age is only a lower bound.
-        self.round_trip = if is_retried { self.round_trip.max(age) } else { age };
+        self.round_trip_ticks = if is_retried { self.round_trip_ticks.max(age) } else { age };
 
         // Items are being lost, so earlier silences don't show that the link is slow.
         let has_overtaken = self.items().next().is_some_and(|first| first < item);
         if has_overtaken || end < self.arrived_end {
-            self.patience.reset_to(self.round_trip.saturating_add(1));
+            self.backoff.reset_to(self.round_trip_ticks.saturating_add(1));
         }
     }
 
@@ -129,7 +130,7 @@ impl Outstanding {
 
     /// Records that a reply has arrived, even if it brought nothing new. A link that delivers duplicates isn't silent.
     pub const fn heard(&mut self) {
-        self.has_heard = true;
+        self.has_heard_since_tick = true;
     }
 
     /// Records that another interval has passed, and selects the items that [`pop_due`](Self::pop_due) returns. Returns
@@ -140,22 +141,22 @@ impl Outstanding {
             return false;
         }
 
-        let is_timeout = self.patience.is_over(self.has_heard);
+        let is_timeout = self.backoff.is_over(self.has_heard_since_tick);
         let first = self.items.keys().next().copied();
         let last = self.items.keys().next_back().copied();
 
-        // The other node may lack the last item, which then can't overtake anything. If the previous timeout has
-        // recovered only the first item, the next ones probably aren't on their way either.
-        if is_timeout && first == self.runner_up {
+        // The other node may not have the last item, which then can't overtake anything. If the previous timeout
+        // recovered only the first item, the next ones probably aren't in flight either.
+        if is_timeout && first == self.second_item_at_timeout {
             self.due.extend(self.items.keys().take(MAX_BLIND_RETRIES));
         }
         if is_timeout {
-            self.runner_up = self.items.keys().nth(1).copied();
+            self.second_item_at_timeout = self.items.keys().nth(1).copied();
         }
 
         for (number, item) in &mut self.items {
             // An overtaken item gets one more interval, in case the network has only reordered it.
-            let is_overtaken = item.successor < self.arrived_before;
+            let is_overtaken = item.successor < self.arrived_end_at_last_tick;
             let is_probe = is_timeout && ([first, last].contains(&Some(*number)) || *number < self.arrived_end);
             if is_overtaken || is_probe {
                 self.due.insert(*number);
@@ -163,12 +164,12 @@ impl Outstanding {
             item.age = item.age.saturating_add(1);
         }
 
-        self.arrived_before = self.arrived_end;
-        self.has_heard = false;
+        self.arrived_end_at_last_tick = self.arrived_end;
+        self.has_heard_since_tick = false;
         is_timeout
     }
 
-    /// Makes all items due, for example because the node now asks a different peer.
+    /// Marks all items as due for a retry, for example because the node has switched to a different peer.
     pub fn retry_all(&mut self) {
         self.due.extend(self.items.keys());
     }
@@ -181,15 +182,15 @@ impl Outstanding {
     }
 }
 
-/// The most items that a timeout retries without evidence that they are lost.
+/// The maximum number of items that a timeout retries without evidence that they are lost.
 const MAX_BLIND_RETRIES: usize = 32;
 
 /// Hashes nothing while no item is outstanding, because saved searches contain hashes of the roles.
 impl Hash for Outstanding {
     fn hash<H: Hasher>(&self, state: &mut H) {
         if *self != Self::new() {
-            (&self.items, &self.due, self.sent_end, self.arrived_end, self.arrived_before).hash(state);
-            (self.round_trip, self.has_heard, self.runner_up, self.patience).hash(state);
+            (&self.items, &self.due, self.sent_end, self.arrived_end, self.arrived_end_at_last_tick).hash(state);
+            (self.round_trip_ticks, self.has_heard_since_tick, self.second_item_at_timeout, self.backoff).hash(state);
         }
     }
 }
@@ -202,7 +203,9 @@ mod tests {
 
     fn waiting_for(count: u64) -> Outstanding {
         let mut outstanding = Outstanding::new();
-        (0..count).for_each(|item| outstanding.sent(item));
+        for item in 0..count {
+            outstanding.sent(item);
+        }
         outstanding
     }
 
@@ -212,13 +215,12 @@ mod tests {
         core::iter::from_fn(|| outstanding.pop_due()).collect()
     }
 
-    /// The number of intervals until the next retry.
-    fn wait(outstanding: &mut Outstanding) -> usize {
+    fn ticks_until_retry(outstanding: &mut Outstanding) -> usize {
         (1..=200).find(|_| !tick(outstanding).is_empty()).expect("a retry")
     }
 
     #[test]
-    fn an_overtaken_item_is_retried_once_after_one_interval_of_grace() {
+    fn an_overtaken_item_is_retried_once_after_a_grace_interval() {
         let mut outstanding = waiting_for(10);
         let retried = [2, 3, 4, 5].map(|item| {
             outstanding.arrived(item);
@@ -229,31 +231,35 @@ mod tests {
         });
         assert_eq!(retried, [&[][..], &[0], &[], &[]], "items 3 to 5 were sent before the copy of item 0");
 
-        (6..10).for_each(|item| outstanding.arrived(item));
+        for item in 6..10 {
+            outstanding.arrived(item);
+        }
         outstanding.sent(10);
         outstanding.arrived(10);
         assert_eq!(tick(&mut outstanding), []);
+
         outstanding.heard();
         assert_eq!(tick(&mut outstanding), [0], "item 10 has overtaken the copy");
     }
 
     #[test]
-    fn silence_retries_only_both_ends_and_less_and_less_often() {
+    fn timeouts_retry_only_the_first_and_last_item_and_back_off() {
         let mut outstanding = waiting_for(10);
         assert_eq!(tick(&mut outstanding), [0, 9]);
-        assert_eq!([(); 4].map(|()| wait(&mut outstanding)), [1, 2, 4, 8]);
+        assert_eq!([(); 4].map(|()| ticks_until_retry(&mut outstanding)), [1, 2, 4, 8]);
     }
 
     #[test]
     fn only_evidence_of_loss_ends_the_backoff() {
-        for (item, is_evidence) in [(0, false), (9, true)] {
+        for (item, is_evidence_of_loss) in [(0, false), (9, true)] {
             let mut outstanding = waiting_for(10);
             for _ in 0..5 {
-                wait(&mut outstanding);
+                ticks_until_retry(&mut outstanding);
             }
+
             outstanding.arrived(item);
-            wait(&mut outstanding);
-            assert_eq!(wait(&mut outstanding) < 8, is_evidence, "item {item}");
+            ticks_until_retry(&mut outstanding);
+            assert_eq!(ticks_until_retry(&mut outstanding) < 8, is_evidence_of_loss, "item {item}");
         }
     }
 
@@ -261,18 +267,21 @@ mod tests {
     #[test]
     fn a_loss_does_not_make_a_slow_link_look_fast() {
         let mut outstanding = waiting_for(20);
-        let mut retried = Vec::new();
+        let mut retry_counts = Vec::new();
+
         for item in 1..19 {
-            retried.push((0..5).map(|_| tick(&mut outstanding).len()).sum::<usize>());
+            retry_counts.push((0..5).map(|_| tick(&mut outstanding).len()).sum::<usize>());
             outstanding.arrived(item);
         }
-        assert_eq!(retried[2..], [0; 16]);
+
+        assert_eq!(retry_counts[2..], [0; 16]);
     }
 
     #[test]
     fn the_next_items_are_retried_if_a_timeout_recovers_only_the_first() {
         let mut outstanding = waiting_for(100);
         assert_eq!(tick(&mut outstanding), [0, 99]);
+
         outstanding.arrived(0);
         let retried = (0..10).map(|_| tick(&mut outstanding)).find(|items| !items.is_empty());
         assert_eq!(retried.unwrap(), (1..=32).chain([99]).collect::<Vec<_>>());

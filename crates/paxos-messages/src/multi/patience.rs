@@ -1,6 +1,6 @@
-//! When to retry a request that has not been answered.
+//! Exponential backoff for requests that get no reply.
 
-/// Decides when a node asks again for data that it has missed.
+/// An exponential backoff that decides when a node retries its request for data that it has missed.
 ///
 /// A protocol has no clock, so the node calls [`is_over`](Self::is_over) at regular intervals, for example on each
 /// heartbeat from its leader. It retries the request after one interval without progress, then after 2, 4, 8, and so
@@ -27,32 +27,35 @@ impl Patience {
     /// request now.
     pub fn is_over(&mut self, has_progressed: bool) -> bool {
         if has_progressed {
-            let took = if self.is_repeated { 0 } else { 2 * self.silent };
-            self.limit = self.limit.max(took).min(LONGEST);
-            (self.silent, self.is_repeated) = (0, false);
+            // Allow twice as long as this reply took, unless the reply follows a retry and can't be measured.
+            let needed_limit = if self.is_repeated { 0 } else { 2 * self.silent };
+            self.limit = self.limit.max(needed_limit).min(MAX_BACKOFF_INTERVALS);
+            self.silent = 0;
+            self.is_repeated = false;
             return false;
         }
+
         self.silent = self.silent.saturating_add(1);
-        let is_over = self.limit <= self.silent;
-        if is_over {
-            self.limit = self.silent.saturating_add(self.silent.min(LONGEST));
+        let should_retry = self.silent >= self.limit;
+        if should_retry {
+            self.limit = self.silent.saturating_add(self.silent.min(MAX_BACKOFF_INTERVALS));
             self.is_repeated = true;
         }
-        is_over
+        should_retry
     }
 }
 
 impl Patience {
     pub(super) const NEW: Self = Self { silent: 0, limit: 0, is_repeated: false };
 
-    /// Forgets the backoff, so that the next retry follows `limit` intervals without progress.
+    /// Resets the backoff, so that the next retry follows `limit` intervals without progress.
     pub(super) fn reset_to(&mut self, limit: u32) {
-        *self = Self { limit: limit.min(LONGEST), ..Self::NEW };
+        *self = Self { limit: limit.min(MAX_BACKOFF_INTERVALS), ..Self::NEW };
     }
 }
 
 /// The maximum number of intervals between two requests.
-const LONGEST: u32 = 64;
+const MAX_BACKOFF_INTERVALS: u32 = 64;
 
 #[cfg(test)]
 mod tests {
@@ -61,18 +64,20 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_request_is_repeated_less_and_less_often() {
+    fn retries_back_off_exponentially_up_to_a_limit() {
         let mut patience = Patience::default();
-        let repeated: Vec<_> = (1..=300).filter(|_| patience.is_over(false)).collect();
-        assert_eq!(repeated, [1, 2, 4, 8, 16, 32, 64, 128, 192, 256]);
+        let retry_intervals: Vec<_> = (1..=300).filter(|_| patience.is_over(false)).collect();
+        assert_eq!(retry_intervals, [1, 2, 4, 8, 16, 32, 64, 128, 192, 256]);
     }
 
-    /// On a slow link, each value takes five intervals to arrive. Only the first value is requested again.
+    /// On this link, each value takes five intervals to arrive.
     #[test]
-    fn a_slow_link_is_noticed_once() {
+    fn a_slow_link_causes_retries_only_for_the_first_value() {
         let mut patience = Patience::default();
-        let mut repeated = |progress| (1..=5).filter(|interval| patience.is_over(progress && *interval == 5)).count();
-        assert_eq!([1, 2, 3].map(|_| repeated(true)), [3, 0, 0]);
-        assert_eq!([1, 2].map(|_| repeated(false)), [0, 1], "now a value is lost");
+        let mut count_retries =
+            |value_arrives| (1..=5).filter(|interval| patience.is_over(value_arrives && *interval == 5)).count();
+
+        assert_eq!([1, 2, 3].map(|_| count_retries(true)), [3, 0, 0]);
+        assert_eq!([1, 2].map(|_| count_retries(false)), [0, 1], "now a value is lost");
     }
 }

@@ -23,8 +23,8 @@ impl<V> Proposals<V> {
     /// would run past the end of the log.
     pub fn new(first: Slot, ballot: Ballot, values: impl IntoIterator<Item = Entry<V>>) -> Option<Self> {
         let votes: Vec<_> = values.into_iter().map(|value| Vote { ballot, value }).collect();
-        let fits = !votes.is_empty() && first.after(votes.len()) < Slot::END;
-        fits.then(|| Self { first, ballot, votes: Arc::new(votes) })
+        let is_valid = !votes.is_empty() && first.after(votes.len()) < Slot::END;
+        is_valid.then(|| Self { first, ballot, votes: Arc::new(votes) })
     }
 
     /// The ballot of all proposals.
@@ -59,7 +59,7 @@ impl<V: fmt::Display> fmt::Display for Proposals<V> {
     }
 }
 
-/// The ballot is stored only once.
+/// Serialises as the first slot, the ballot and the values, so the ballot is written only once.
 #[cfg(feature = "serde")]
 impl<V: serde::Serialize> serde::Serialize for Proposals<V> {
     fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
@@ -82,10 +82,11 @@ impl<V: Clone> Message<V> {
     pub fn parts(&self) -> Option<Box<dyn Iterator<Item = Self> + '_>> {
         match self {
             Self::AcceptAll { proposals, chosen } => {
-                let (ballot, chosen) = (proposals.ballot, *chosen);
-                let accept =
+                let ballot = proposals.ballot;
+                let chosen = *chosen;
+                let to_accept =
                     move |(slot, value): (_, &Entry<V>)| Self::Accept { ballot, slot, value: value.clone(), chosen };
-                Some(Box::new(proposals.iter().map(accept)))
+                Some(Box::new(proposals.iter().map(to_accept)))
             }
             Self::AcceptedAll { ballot, from, until } => {
                 let slots = from.and_later().take_while(|slot| *slot < *until);
@@ -100,7 +101,7 @@ impl<V: Clone> Record<V> {
     /// If this record combines several records, returns the individual ones, one for each slot.
     pub fn parts(&self) -> Option<impl Iterator<Item = Self>> {
         let Self::AcceptedAll(proposals) = self else { return None };
-        let slots = proposals.first.and_later().zip(&*proposals.votes);
-        Some(slots.map(|(slot, vote)| Self::Accepted(slot, vote.clone())))
+        let votes = proposals.first.and_later().zip(&*proposals.votes);
+        Some(votes.map(|(slot, vote)| Self::Accepted(slot, vote.clone())))
     }
 }

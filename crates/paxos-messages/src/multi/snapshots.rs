@@ -23,11 +23,13 @@ pub struct Snapshots<P> {
     newest: Option<(P, Bytes)>,
     /// Whether a node is receiving the newest snapshot.
     is_read: bool,
+    /// The slow node for which older data is retained, if there is one.
     reader: Option<Reader<P>>,
     /// For each of the snapshots preceding the newest one, the first slot that it doesn't cover, oldest first.
-    before: [Slot; KEPT],
+    before: [Slot; RETAINED_GENERATIONS],
 }
 
+/// A slow node that is catching up from data that the newest snapshot has superseded.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize))]
 struct Reader<P> {
@@ -35,17 +37,17 @@ struct Reader<P> {
     snapshot: Option<(P, Bytes)>,
     /// The first slot that the reader needs.
     from: Slot,
-    /// Whether the reader has asked for data since the last snapshot was taken.
+    /// Whether the reader is still active, meaning that it has requested data since the last snapshot was taken.
     goes_on: bool,
     /// The number of snapshots taken since the reader started.
     newer: u8,
 }
 
 impl<P: Copy + Into<Slot>> Snapshots<P> {
-    /// Creates a value that doesn't hold any snapshots yet.
+    /// Creates an empty set of snapshots.
     #[must_use]
     pub const fn new() -> Self {
-        Self { newest: None, is_read: false, reader: None, before: [Slot(0); KEPT] }
+        Self { newest: None, is_read: false, reader: None, before: [Slot(0); RETAINED_GENERATIONS] }
     }
 
     /// The newest snapshot and its position.
@@ -64,15 +66,17 @@ impl<P: Copy + Into<Slot>> Snapshots<P> {
     pub fn add(&mut self, position: P, state: Bytes) {
         let covered = self.covered();
         self.before.rotate_left(1);
-        self.before[KEPT - 1] = covered;
-        let replaced = self.newest.replace((position, state)).filter(|_| core::mem::take(&mut self.is_read));
-        let reader = self.reader.take().filter(|reader| reader.goes_on && reader.newer < LONGEST);
-        self.reader = match (reader, replaced) {
-            (Some(reader), replaced) => {
-                let snapshot = reader.snapshot.or(replaced);
+        self.before[RETAINED_GENERATIONS - 1] = covered;
+
+        // Retain the previous snapshot only if a node is receiving it, and drop a reader that is idle or too slow.
+        let in_transfer = self.newest.replace((position, state)).filter(|_| core::mem::take(&mut self.is_read));
+        let reader = self.reader.take().filter(|reader| reader.goes_on && reader.newer < MAX_SNAPSHOTS_DURING_CATCH_UP);
+        self.reader = match (reader, in_transfer) {
+            (Some(reader), in_transfer) => {
+                let snapshot = reader.snapshot.or(in_transfer);
                 Some(Reader { snapshot, goes_on: false, newer: reader.newer + 1, ..reader })
             }
-            (None, Some(replaced)) => Some(Reader { snapshot: Some(replaced), from: covered, goes_on: true, newer: 1 }),
+            (None, Some(snapshot)) => Some(Reader { snapshot: Some(snapshot), from: covered, goes_on: true, newer: 1 }),
             (None, None) => None,
         };
     }
@@ -81,13 +85,14 @@ impl<P: Copy + Into<Slot>> Snapshots<P> {
     /// `partial` identifies the snapshot that the node has partly received and how many bytes of it have arrived.
     #[must_use]
     pub fn select(&self, partial: Option<(Slot, u64)>) -> Option<(P, &Bytes, u64)> {
-        let all = self.reader.iter().filter_map(|reader| reader.snapshot.as_ref()).chain(&self.newest);
-        let begun = all.filter_map(|(position, state)| {
-            let (_, bytes) = partial.filter(|(upto, bytes)| 0 < *bytes && *upto == (*position).into())?;
+        let snapshots = self.reader.iter().filter_map(|reader| reader.snapshot.as_ref()).chain(&self.newest);
+        let resumable = snapshots.filter_map(|(position, state)| {
+            let (_, bytes) = partial.filter(|(upto, bytes)| *bytes > 0 && *upto == (*position).into())?;
             Some((*position, state, bytes))
         });
+
         let newest = || self.newest.as_ref().map(|(position, state)| (*position, state, 0));
-        begun.last().or_else(newest)
+        resumable.last().or_else(newest)
     }
 
     /// Records that a node is receiving the snapshot up to slot `upto`.
@@ -102,8 +107,8 @@ impl<P: Copy + Into<Slot>> Snapshots<P> {
     /// Records that a node is receiving the slots from `from` on.
     pub fn read_log(&mut self, from: Slot) {
         if from < self.covered() {
-            let new = Reader { snapshot: None, from, goes_on: true, newer: 0 };
-            self.reader.get_or_insert(new).goes_on = true;
+            let new_reader = Reader { snapshot: None, from, goes_on: true, newer: 0 };
+            self.reader.get_or_insert(new_reader).goes_on = true;
         }
     }
 
@@ -139,81 +144,92 @@ pub fn next_parts(upto: Slot, state: &Bytes, offset: u64) -> impl Iterator<Item 
 /// For slow members, the log retains the slots that follow this many older snapshots. An application takes a snapshot
 /// when the log since the previous one reaches its memory budget, so these slots use at most this many times that
 /// budget.
-const KEPT: usize = 2;
+const RETAINED_GENERATIONS: usize = 2;
 /// The maximum number of snapshots that may be taken while a reader is catching up. A reader that takes longer must
 /// start over, because the slots retained for it use more and more memory. The store in `paxos-kv` takes a snapshot
 /// after writing a third of its own size, so this limit is enough for a node that receives a fifth of what its link
 /// carries.
-const LONGEST: u8 = 12;
+const MAX_SNAPSHOTS_DURING_CATCH_UP: u8 = 12;
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn state(slot: u64) -> Bytes {
+    fn state_at(slot: u64) -> Bytes {
         [slot as u8; 3].as_slice().into()
     }
 
     /// The snapshots of an application that takes one every ten slots.
-    fn snapshots(upto: u64) -> Snapshots<Slot> {
+    fn snapshots_upto(upto: u64) -> Snapshots<Slot> {
         let mut snapshots = Snapshots::new();
-        (10..=upto).step_by(10).for_each(|slot| snapshots.add(Slot(slot), state(slot)));
+        for slot in (10..=upto).step_by(10) {
+            snapshots.add(Slot(slot), state_at(slot));
+        }
         snapshots
     }
 
     /// Simulates a node that has 2 bytes of the snapshot up to `upto` and asks for more. Returns the slot of the
     /// snapshot it is sent and the offset at which the transfer resumes.
-    fn ask(snapshots: &mut Snapshots<Slot>, upto: u64) -> Option<(u64, u64)> {
-        let (slot, state, from) = snapshots.select(Some((Slot(upto), 2)))?;
-        assert_eq!(*state, self::state(slot.0));
+    fn resume_transfer(snapshots: &mut Snapshots<Slot>, upto: u64) -> Option<(u64, u64)> {
+        let (slot, state, offset) = snapshots.select(Some((Slot(upto), 2)))?;
+        assert_eq!(*state, state_at(slot.0));
         snapshots.read(slot);
-        Some((slot.0, from))
+        Some((slot.0, offset))
     }
 
     #[test]
-    fn a_transfer_continues_although_there_are_newer_snapshots() {
-        let mut snapshots = snapshots(30);
-        assert_eq!(ask(&mut snapshots, 20), Some((30, 0)), "the older one is gone, because no node was receiving it");
-        for newer in (1..=u64::from(LONGEST)).map(|count| 30 + 10 * count) {
-            snapshots.add(Slot(newer), state(newer));
-            assert_eq!((ask(&mut snapshots, 30), snapshots.floor(Slot(99))), (Some((30, 2)), Slot(30)));
-            assert_eq!(snapshots.select(None).map(|(slot, ..)| slot.0), Some(newer), "for another node");
+    fn a_transfer_survives_a_limited_number_of_newer_snapshots() {
+        let mut snapshots = snapshots_upto(30);
+        assert_eq!(
+            resume_transfer(&mut snapshots, 20),
+            Some((30, 0)),
+            "the older one is gone, because no node was receiving it"
+        );
+
+        for newer_slot in (1..=u64::from(MAX_SNAPSHOTS_DURING_CATCH_UP)).map(|count| 30 + 10 * count) {
+            snapshots.add(Slot(newer_slot), state_at(newer_slot));
+            assert_eq!((resume_transfer(&mut snapshots, 30), snapshots.floor(Slot(99))), (Some((30, 2)), Slot(30)));
+            assert_eq!(snapshots.select(None).map(|(slot, ..)| slot.0), Some(newer_slot), "for another node");
         }
-        snapshots.add(Slot(200), state(200));
-        assert_eq!(ask(&mut snapshots, 30), Some((200, 0)), "the transfer has taken too long");
+
+        snapshots.add(Slot(200), state_at(200));
+        assert_eq!(resume_transfer(&mut snapshots, 30), Some((200, 0)), "the transfer has taken too long");
     }
 
-    /// A reader needs slots from the log, either from the beginning or after a snapshot.
+    /// The reader either fetches slots from the log directly, or receives a snapshot and needs the slots after it.
     #[test]
-    fn slots_are_kept_for_a_reader_that_goes_on() {
-        for (goes_on, has_snapshot) in [(false, false), (true, false), (false, true), (true, true)] {
-            let mut snapshots = snapshots(10);
-            if has_snapshot {
-                ask(&mut snapshots, 10);
+    fn slots_are_retained_only_for_an_active_reader() {
+        for (is_active, reads_snapshot) in [(false, false), (true, false), (false, true), (true, true)] {
+            let mut snapshots = snapshots_upto(10);
+            if reads_snapshot {
+                resume_transfer(&mut snapshots, 10);
             } else {
                 snapshots.read_log(Slot(7));
             }
-            let from = if has_snapshot { 10 } else { 7 };
-            snapshots.add(Slot(20), state(20));
-            assert_eq!(snapshots.floor(Slot(99)), Slot(from));
-            for (read, newer) in [(12, 30), (15, 40)] {
-                if goes_on {
-                    snapshots.read_log(Slot(read));
+
+            let first_needed = if reads_snapshot { 10 } else { 7 };
+            snapshots.add(Slot(20), state_at(20));
+            assert_eq!(snapshots.floor(Slot(99)), Slot(first_needed));
+
+            for (read_slot, newer_slot) in [(12, 30), (15, 40)] {
+                if is_active {
+                    snapshots.read_log(Slot(read_slot));
                 }
-                snapshots.add(Slot(newer), state(newer));
+                snapshots.add(Slot(newer_slot), state_at(newer_slot));
             }
-            assert_eq!(snapshots.floor(Slot(99)), Slot(if goes_on { from } else { 99 }), "{has_snapshot}");
+            assert_eq!(snapshots.floor(Slot(99)), Slot(if is_active { first_needed } else { 99 }), "{reads_snapshot}");
+
             snapshots.learned_by_all(Slot(39));
-            assert_eq!(snapshots.floor(Slot(99)), Slot(if goes_on { from } else { 99 }), "a node lacks s39");
+            assert_eq!(snapshots.floor(Slot(99)), Slot(if is_active { first_needed } else { 99 }), "a node lacks s39");
             snapshots.learned_by_all(Slot(40));
             assert_eq!(snapshots.floor(Slot(99)), Slot(99));
         }
     }
 
     #[test]
-    fn a_log_keeps_the_slots_after_the_last_snapshots() {
-        let floors = [10, 20, 30, 40].map(|upto| snapshots(upto).floor(Slot(0)));
+    fn the_log_retains_the_slots_after_recent_snapshots() {
+        let floors = [10, 20, 30, 40].map(|upto| snapshots_upto(upto).floor(Slot(0)));
         assert_eq!(floors, [0, 0, 10, 20].map(Slot));
-        assert_eq!(snapshots(40).floor(Slot(35)), Slot(35), "and at most as many slots as its options say");
+        assert_eq!(snapshots_upto(40).floor(Slot(35)), Slot(35), "and at most as many slots as its options say");
     }
 }
