@@ -118,14 +118,14 @@ impl<V: Value> Learner<V> {
     /// node can install a mixture of two snapshots.
     #[must_use]
     pub const fn with_equal_snapshots(mut self, are_equal: bool) -> Self {
-        self.log.transfers.are_equal = are_equal;
+        self.log.transfers.snapshots_are_equal = are_equal;
         self
     }
 
     /// Whether snapshots have been declared [equal](Self::with_equal_snapshots).
     #[must_use]
     pub const fn has_equal_snapshots(&self) -> bool {
-        self.log.transfers.are_equal
+        self.log.transfers.snapshots_are_equal
     }
 
     /// The first slot that this learner has not learned.
@@ -156,13 +156,13 @@ impl<V: Value> Learner<V> {
     /// Whether all the values learned from `slot` onwards are known to be chosen from votes or marks in this ballot.
     #[must_use]
     pub fn is_chosen_in(&self, ballot: Ballot, slot: Slot) -> bool {
-        let mut lists = self.log.values.lists(slot..self.learned());
-        self.first() <= slot && lists.all(|(_, votes)| votes.iter().all(|vote| vote.ballot == ballot))
+        let mut batches = self.log.values.lists(slot..self.learned());
+        slot >= self.first() && batches.all(|(_, votes)| votes.iter().all(|vote| vote.ballot == ballot))
     }
 
     /// Redelivers the stored snapshot and all later values to the application after a restart.
     pub fn tell(&self, out: &mut Effects<V>) {
-        self.log.tell(out);
+        self.log.deliver_all(out);
     }
 
     /// Handles another node's report that `value` is chosen in `slot`.
@@ -175,9 +175,10 @@ impl<V: Value> Learner<V> {
         if let Some(learned) = self.log.value(slot) {
             assert!(*learned == value, "Agreement: {slot} is {learned:?}, but is now reported as {value:?}");
         }
+
         if self.is_open(slot) {
             self.goal = self.goal.max(slot.next());
-            if self.open.learned(slot) {
+            if self.open.note_chosen(slot) {
                 self.proposed.insert(slot, Vote { ballot: NO_BALLOT, value });
             }
             self.advance(out);
@@ -203,7 +204,7 @@ impl<V: Value> Learner<V> {
                 self.learned_by_all(everywhere);
             }
             Message::Learn { slot, value } => {
-                self.note_value(from, slot);
+                self.note_value_received(from, slot);
                 self.learn_chosen(slot, value, out);
                 self.turn_page(from, out);
             }
@@ -211,7 +212,7 @@ impl<V: Value> Learner<V> {
                 self.receive_part(from, part, Record::Snapshot, out);
             }
             Message::Fetch { from: slot, partial } => {
-                self.log.page(from, slot, partial, Message::Snapshot, out);
+                self.log.send_page(from, slot, partial, Message::Snapshot, out);
             }
             _ => {} // messages for other roles
         }
@@ -224,7 +225,7 @@ impl<V: Value> Learner<V> {
 
     /// Learns all values up to the first gap, because commands are executed in slot order (*Paxos Made Simple*, §3).
     fn advance(&mut self, out: &mut Effects<V>) {
-        while let Some((end, recorded)) = self.open.take(self.learned()) {
+        while let Some((end, recorded)) = self.open.pop_chosen(self.learned()) {
             self.log.learn(end, recorded, &mut self.proposed, out);
         }
         self.check_invariants();
@@ -234,7 +235,7 @@ impl<V: Value> Learner<V> {
     fn check_invariants(&self) {
         let learned = self.learned();
         debug_assert!(self.recorded <= learned, "{} is recorded, but not learned", self.recorded);
-        debug_assert!(self.open.first().is_none_or(|slot| learned <= slot), "a slot below {learned} is still open");
+        debug_assert!(self.open.first().is_none_or(|slot| slot >= learned), "a slot below {learned} is still open");
     }
 
     /// Replaces all slots below `upto` with `state`. Some are kept for nodes that are behind: see `Log::truncate`.
@@ -246,7 +247,7 @@ impl<V: Value> Learner<V> {
 
     /// Notes that all members have learned every slot below `slot`, so no node needs those slots any more.
     pub fn learned_by_all(&mut self, slot: Slot) {
-        self.log.everywhere(slot);
+        self.log.note_learned_by_all(slot);
     }
 }
 
@@ -278,9 +279,9 @@ impl<V: Value> Process for Learner<V> {
             Record::Learned(slot, value) => self.learn_chosen(slot, value, out),
             Record::Snapshot(part) | Record::SnapshotAndMembers(part, _) => {
                 if part.offset == 0 {
-                    self.log.forget_partial(); // the transfer has restarted
+                    self.log.discard_partial_snapshot(); // the transfer has restarted
                 }
-                self.snapshot(part, Record::Snapshot, out);
+                self.add_snapshot_part(part, Record::Snapshot, out);
             }
             // A mark confirms the votes of one ballot, whereas this record confirms the last vote in each slot.
             Record::Settled(upto) => {

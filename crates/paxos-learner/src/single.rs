@@ -40,13 +40,15 @@ impl<V: Value> Learner<V> {
     /// of acceptors" (*Paxos Made Simple*, §2.3). A proposal belongs to one ballot, so votes from different ballots are
     /// never added together.
     fn vote(&mut self, from: NodeId, vote: Vote<V>, out: &mut Effects<V>) {
-        let (value, is_fast) = (vote.value.clone(), vote.ballot == Ballot::FAST);
+        let value = vote.value.clone();
+        let is_fast = vote.ballot == Ballot::FAST;
         let voters = self.voters.entry(vote).or_default();
         voters.insert(from);
+
         // In the fast ballot of Fast Paxos, any node can propose. The votes may be split between several values, so
         // choosing one takes a larger quorum.
-        let chosen = if is_fast { self.quorums.is_fast(*voters) } else { self.quorums.is_phase2(*voters) };
-        if chosen {
+        let is_chosen = if is_fast { self.quorums.is_fast(*voters) } else { self.quorums.is_phase2(*voters) };
+        if is_chosen {
             let others = self.quorums.members().without(self.id);
             if !others.is_empty() {
                 out.send(others, Message::Learn { value: value.clone() });
@@ -57,6 +59,8 @@ impl<V: Value> Learner<V> {
     }
     // ANCHOR_END: vote
 
+    /// Stores the chosen value and reports it, unless it is already known.
+    ///
     /// # Panics
     ///
     /// Panics if a different value was learned before. That means two values were chosen, so the node must stop.

@@ -12,7 +12,7 @@ use paxos_learner::{
 
 /// The sizes of the phase 1 and phase 2 quorums among five acceptors. With majorities, both phases use the same
 /// quorums, so only flexible quorums can show whether a learner checks the right kind.
-const SIZES: [(u8, u8); 2] = [(4, 2), (2, 4)];
+const QUORUM_SIZES: [(u8, u8); 2] = [(4, 2), (2, 4)];
 const BALLOT: Ballot = ballot(2);
 
 const fn ballot(round: u64) -> Ballot {
@@ -31,9 +31,10 @@ fn accept(ballot: Ballot, slot: Slot) -> Message<char> {
 fn a_single_decree_learner_learns_once_a_phase_2_quorum_has_voted() {
     use paxos_learner::{messages::single::Message, single::Learner};
 
-    for (phase1, phase2) in SIZES {
+    for (phase1, phase2) in QUORUM_SIZES {
         let quorums = Quorums::flexible(NodeSet::first(5), phase1, phase2).unwrap();
         let mut learner = Learner::new(NodeId(1), quorums);
+
         for count in 1..=phase2 {
             receive(&mut learner, count, Message::Accepted { ballot: BALLOT, value: 'a' });
             assert_eq!(learner.learned().is_some(), count == phase2, "{count} of {phase2} votes");
@@ -43,10 +44,11 @@ fn a_single_decree_learner_learns_once_a_phase_2_quorum_has_voted() {
 
 #[test]
 fn a_multi_paxos_learner_learns_once_a_phase_2_quorum_has_voted() {
-    for (phase1, phase2) in SIZES {
+    for (phase1, phase2) in QUORUM_SIZES {
         let quorums = Quorums::flexible(NodeSet::first(5), phase1, phase2).unwrap();
         let mut learner = Learner::new(quorums, 0);
         receive(&mut learner, 1, accept(BALLOT, Slot(0)));
+
         for count in 1..=phase2 {
             receive(&mut learner, count, Message::Accepted { ballot: BALLOT, slot: Slot(0) });
             assert_eq!(learner.chosen(Slot(0)).is_some(), count == phase2, "{count} of {phase2} votes");
@@ -71,14 +73,18 @@ fn learned_from(sources: &[Option<Ballot>]) -> Learner<char> {
     learner
 }
 
-/// A leader relies on this answer to call `Proposer::learned_own`, which doesn't compare the chosen values with its
-/// own.
+/// A leader relies on `is_chosen_in` to decide whether it may call `Proposer::learned_own`, which doesn't compare the
+/// chosen values with the leader's own.
 #[test]
 fn slots_are_chosen_in_a_ballot_only_if_every_one_of_them_is() {
-    let kinds = [Some(BALLOT), Some(ballot(1)), Some(ballot(3)), None];
+    let possible_sources = [Some(BALLOT), Some(ballot(1)), Some(ballot(3)), None];
+
+    // Try every combination of sources for three slots.
     for pattern in 0..4 * 4 * 4 {
-        let sources = [kinds[pattern % 4], kinds[pattern / 4 % 4], kinds[pattern / 16]];
+        let sources =
+            [possible_sources[pattern % 4], possible_sources[pattern / 4 % 4], possible_sources[pattern / 16]];
         let learner = learned_from(&sources);
+
         for first in 0..sources.len() {
             let expected = sources[first..].iter().all(|source| *source == Some(BALLOT));
             assert_eq!(learner.is_chosen_in(BALLOT, Slot(first as u64)), expected, "{sources:?} from s{first}");
@@ -91,6 +97,7 @@ fn slots_in_a_snapshot_are_not_known_to_be_chosen_in_any_ballot() {
     let mut learner = learned_from(&[Some(BALLOT)]);
     let part = SnapshotPart { upto: Slot(2), total: 1, offset: 0, part: b"x"[..].into() };
     receive(&mut learner, 2, Message::Snapshot(part));
+
     assert_eq!(learner.learned(), Slot(2));
     assert!(!learner.is_chosen_in(BALLOT, Slot(1)));
 }

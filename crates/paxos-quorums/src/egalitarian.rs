@@ -33,14 +33,16 @@ impl Egalitarian {
     /// The number of nodes that a fast quorum may leave out, `e`.
     #[must_use]
     pub const fn outside_fast(self) -> u8 {
-        let (outside, most) = (self.0.len() as u8 - self.majority(), self.majority().div_ceil(2));
-        if outside < most { outside } else { most }
+        let max_failures = self.0.len() as u8 - self.majority();
+        // The largest `e` that satisfies `2e + f - 1 <= n`.
+        let limit = self.majority().div_ceil(2);
+        if max_failures < limit { max_failures } else { limit }
     }
 
     /// Whether `nodes` are a majority. Nodes that are not members do not count.
     #[must_use]
     pub const fn is_majority(self, nodes: NodeSet) -> bool {
-        self.majority() as usize <= nodes.intersection(self.0).len()
+        nodes.intersection(self.0).len() >= self.majority() as usize
     }
 
     /// Whether `nodes` are a fast quorum. Nodes that are not members do not count.
@@ -58,8 +60,10 @@ mod tests {
     fn fast_quorums_are_as_small_as_the_paper_allows() {
         for n in 1..20 {
             let quorums = Egalitarian::of(&Quorums::majority(NodeSet::first(n)).unwrap());
-            let (f, e) = (n - quorums.majority(), quorums.outside_fast());
+            let f = n - quorums.majority();
+            let e = quorums.outside_fast();
             let is_allowed = |e: u8| e <= f && 2 * e + f <= n + 1;
+
             assert!(is_allowed(e) && !is_allowed(e + 1), "{n} nodes");
             assert!(quorums.is_fast(NodeSet::first(n - e)) && !quorums.is_fast(NodeSet::first(n - e - 1)));
         }

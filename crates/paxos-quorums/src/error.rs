@@ -59,9 +59,9 @@ impl fmt::Display for QuorumError {
                  values could be chosen. Increase the phase-1 or phase-2 quorum until the two add up to more than \
                  {total}"
             ),
-            Self::TooFast { classic, fast: [one, two], members } => write!(
+            Self::TooFast { classic, fast: [first, second], members } => write!(
                 f,
-                "{one} and {two} could each choose a value in a fast ballot, and {classic} could elect a proposer, but \
+                "{first} and {second} could each choose a value in a fast ballot, and {classic} could elect a proposer, but \
                  no node is in all three sets, so the proposer could not tell which value was chosen. Increase the \
                  quorums until the classic quorum plus twice the fast quorum is more than {}",
                 2 * members

@@ -113,9 +113,11 @@ impl Quorums {
         if phase1 == 0 || phase2 == 0 || phase1 > count || phase2 > count {
             return Err(QuorumError::OutOfReach { phase1, phase2, total: count });
         }
+
         if phase1 + phase2 <= count {
-            let (phase1, phase2) = (in_a_circle(members, 0, phase1), in_a_circle(members, phase1, phase2));
-            return Err(QuorumError::MayMiss { phase1, phase2, total: count });
+            let electors = wrapping_range(members, 0, phase1);
+            let voters = wrapping_range(members, phase1, phase2);
+            return Err(QuorumError::MayMiss { phase1: electors, phase2: voters, total: count });
         }
         Ok(Self { members, family: Family::Counts { phase1, phase2 } })
     }
@@ -156,11 +158,13 @@ impl Quorums {
         if weights.iter().count() != members.len() {
             return Err(QuorumError::Weights);
         }
-        let total = weights.sum(members, members);
+
+        let total = weights.total_weight(members, members);
         if phase1 == 0 || phase2 == 0 || phase1 > total || phase2 > total {
             return Err(QuorumError::OutOfReach { phase1, phase2, total });
         }
-        if let Some((phase1, phase2)) = weights.apart(members, phase1, phase2) {
+
+        if let Some((phase1, phase2)) = weights.find_disjoint_quorums(members, phase1, phase2) {
             return Err(QuorumError::MayMiss { phase1, phase2, total });
         }
         Ok(Self { members, family: Family::Weighted { weights, phase1, phase2 } })
@@ -196,11 +200,16 @@ impl Quorums {
         if fast > count {
             return Err(QuorumError::OutOfReach { phase1: classic, phase2: fast, total: count });
         }
+
         if classic + 2 * fast <= 2 * count {
             // Build a counterexample by placing the three sets one after another around a circle of the members.
             // Together they go round at most twice, so no node is in all three.
-            let two = [in_a_circle(members, classic, fast), in_a_circle(members, classic + fast, fast)];
-            return Err(QuorumError::TooFast { classic: in_a_circle(members, 0, classic), fast: two, members: count });
+            let fast_sets = [wrapping_range(members, classic, fast), wrapping_range(members, classic + fast, fast)];
+            return Err(QuorumError::TooFast {
+                classic: wrapping_range(members, 0, classic),
+                fast: fast_sets,
+                members: count,
+            });
         }
         Ok(Self { members, family: Family::Fast { classic, fast } })
     }
@@ -215,10 +224,10 @@ impl Quorums {
     #[must_use]
     pub fn is_phase1(&self, nodes: NodeSet) -> bool {
         match self.family {
-            Family::Counts { phase1, .. } => self.count(nodes) >= phase1,
-            Family::Fast { classic, .. } => self.count(nodes) >= classic,
+            Family::Counts { phase1, .. } => self.count_members(nodes) >= phase1,
+            Family::Fast { classic, .. } => self.count_members(nodes) >= classic,
             Family::Grid { columns } => self.rows(columns).any(|row| row.is_subset(nodes)),
-            Family::Weighted { weights, phase1, .. } => phase1 <= weights.sum(self.members, nodes),
+            Family::Weighted { weights, phase1, .. } => weights.total_weight(self.members, nodes) >= phase1,
         }
     }
 
@@ -226,12 +235,12 @@ impl Quorums {
     #[must_use]
     pub fn is_phase2(&self, nodes: NodeSet) -> bool {
         match self.family {
-            Family::Counts { phase2, .. } => self.count(nodes) >= phase2,
-            Family::Fast { classic, .. } => self.count(nodes) >= classic,
+            Family::Counts { phase2, .. } => self.count_members(nodes) >= phase2,
+            Family::Fast { classic, .. } => self.count_members(nodes) >= classic,
             Family::Grid { columns } => (0..columns).any(|column| {
                 self.rows(columns).all(|row| row.iter().nth(column.into()).is_some_and(|node| nodes.contains(node)))
             }),
-            Family::Weighted { weights, phase2, .. } => phase2 <= weights.sum(self.members, nodes),
+            Family::Weighted { weights, phase2, .. } => weights.total_weight(self.members, nodes) >= phase2,
         }
     }
 
@@ -241,7 +250,7 @@ impl Quorums {
     pub const fn is_fast(&self, nodes: NodeSet) -> bool {
         match self.family {
             Family::Counts { .. } | Family::Grid { .. } | Family::Weighted { .. } => false,
-            Family::Fast { fast, .. } => self.count(nodes) >= fast,
+            Family::Fast { fast, .. } => self.count_members(nodes) >= fast,
         }
     }
 
@@ -254,23 +263,27 @@ impl Quorums {
             Family::Weighted { weights, phase1, phase2 } => Rule::Weighted(phase1, phase2, weights),
             Family::Fast { classic, fast } => Rule::FastOf(classic, fast),
         };
-        [Rule::Majority, Rule::Fast].into_iter().find(|short| short.of(self.members) == Ok(*self)).unwrap_or(rule)
+        [Rule::Majority, Rule::Fast]
+            .into_iter()
+            .find(|shorthand| shorthand.of(self.members) == Ok(*self))
+            .unwrap_or(rule)
     }
 
-    const fn count(&self, nodes: NodeSet) -> u8 {
+    const fn count_members(&self, nodes: NodeSet) -> u8 {
         nodes.intersection(self.members).len() as u8
     }
 
+    /// The rows of a grid with `columns` columns.
     fn rows(&self, columns: u8) -> impl Iterator<Item = NodeSet> + use<> {
         let members = self.members;
-        let rows = members.len() / usize::from(columns);
-        (0..rows).map(move |row| members.iter().skip(row * usize::from(columns)).take(columns.into()).collect())
+        let row_count = members.len() / usize::from(columns);
+        (0..row_count).map(move |row| members.iter().skip(row * usize::from(columns)).take(columns.into()).collect())
     }
 }
 
-/// Returns `count` consecutive members starting at position `from`, wrapping around after the last one.
-fn in_a_circle(members: NodeSet, from: u8, count: u8) -> NodeSet {
-    members.iter().cycle().skip(from.into()).take(count.into()).collect()
+/// Returns `count` consecutive members starting at position `start`, wrapping around after the last one.
+fn wrapping_range(members: NodeSet, start: u8, count: u8) -> NodeSet {
+    members.iter().cycle().skip(start.into()).take(count.into()).collect()
 }
 
 /// Displayed as `2 of 3`, `phase 1: 3, phase 2: 2 of 4`, `grid of 2 columns of 6`, `3 of 5, fast 4`, or with weights as

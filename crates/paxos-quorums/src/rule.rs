@@ -75,6 +75,7 @@ impl FromStr for Rule {
         for number in &mut numbers {
             *number = words.next().map(|word| word.parse().map_err(|_| NoRule)).transpose()?;
         }
+
         match (name, numbers) {
             (Some("majority"), [None, ..]) => Ok(Self::Majority),
             (Some("flexible"), [Some(phase1), Some(phase2), None, ..]) => Ok(Self::Flexible(phase1, phase2)),

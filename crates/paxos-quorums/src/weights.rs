@@ -18,25 +18,29 @@ impl Weights {
     /// [`QuorumError::Weights`] if a weight is outside the range 1 to 15, or if there are more than 16 weights.
     pub fn of(weights: impl IntoIterator<Item = u8>) -> Result<Self, QuorumError> {
         let mut packed = 0;
-        for (nth, weight) in weights.into_iter().enumerate() {
-            if nth == MOST || weight == 0 || HEAVIEST < weight {
+        for (index, weight) in weights.into_iter().enumerate() {
+            if index == MAX_MEMBERS || weight == 0 || weight > MAX_WEIGHT {
                 return Err(QuorumError::Weights);
             }
-            packed |= u64::from(weight) << (BITS * nth);
+            packed |= u64::from(weight) << (BITS_PER_WEIGHT * index);
         }
         Ok(Self(packed))
     }
 
+    /// The weights, in ascending order of node ID.
     pub(crate) fn iter(self) -> impl Iterator<Item = u8> {
-        (0..MOST).map(move |nth| (self.0 >> (BITS * nth)) as u8 & HEAVIEST).take_while(|weight| 0 < *weight)
+        (0..MAX_MEMBERS)
+            .map(move |index| (self.0 >> (BITS_PER_WEIGHT * index)) as u8 & MAX_WEIGHT)
+            .take_while(|weight| *weight > 0)
     }
 
     /// The total weight of the nodes that are in both `members` and `nodes`.
-    pub(crate) fn sum(self, members: NodeSet, nodes: NodeSet) -> u8 {
-        self.each(members).filter(|(node, _)| nodes.contains(*node)).map(|(_, weight)| weight).sum()
+    pub(crate) fn total_weight(self, members: NodeSet, nodes: NodeSet) -> u8 {
+        self.with_members(members).filter(|(node, _)| nodes.contains(*node)).map(|(_, weight)| weight).sum()
     }
 
-    fn each(self, members: NodeSet) -> impl Iterator<Item = (NodeId, u8)> {
+    /// Pairs each member with its weight.
+    fn with_members(self, members: NodeSet) -> impl Iterator<Item = (NodeId, u8)> {
         members.iter().zip(self.iter())
     }
 
@@ -47,19 +51,21 @@ impl Weights {
     /// Suppose that three members each have weight 2 and both phases require 3. Every quorum then has at least two
     /// members, so any two quorums intersect. To get such cases right, this function tries every weight that a set can
     /// have.
-    pub(crate) fn apart(self, members: NodeSet, phase1: u8, phase2: u8) -> Option<(NodeSet, NodeSet)> {
-        let total = usize::from(self.sum(members, members));
+    pub(crate) fn find_disjoint_quorums(self, members: NodeSet, phase1: u8, phase2: u8) -> Option<(NodeSet, NodeSet)> {
+        let total = usize::from(self.total_weight(members, members));
+
         // For each total weight, the first set of members found with that weight.
-        let mut sets = [None; MOST * HEAVIEST as usize + 1];
+        let mut sets = [None; MAX_MEMBERS * MAX_WEIGHT as usize + 1];
         sets[0] = Some(NodeSet::EMPTY);
-        for (node, weight) in self.each(members) {
+        for (node, weight) in self.with_members(members) {
             for sum in (weight.into()..=total).rev() {
                 sets[sum] = sets[sum].or(sets[sum - usize::from(weight)].map(|set: NodeSet| set.with(node)));
             }
         }
-        let rest = total.checked_sub(phase2.into())?;
-        let one = (phase1.into()..=rest).find_map(|sum| sets[sum])?;
-        Some((one, members.difference(one)))
+
+        let max_phase1_weight = total.checked_sub(phase2.into())?;
+        let phase1_set = (phase1.into()..=max_phase1_weight).find_map(|sum| sets[sum])?;
+        Some((phase1_set, members.difference(phase1_set)))
     }
     // ANCHOR_END: apart
 }
@@ -67,8 +73,8 @@ impl Weights {
 /// Displayed as `2,1,1`.
 impl fmt::Display for Weights {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        for (nth, weight) in self.iter().enumerate() {
-            write!(f, "{}{weight}", if nth == 0 { "" } else { "," })?;
+        for (index, weight) in self.iter().enumerate() {
+            write!(f, "{}{weight}", if index == 0 { "" } else { "," })?;
         }
         Ok(())
     }
@@ -87,6 +93,7 @@ impl serde::Serialize for Weights {
     }
 }
 
-const MOST: usize = 16;
-const BITS: usize = 4;
-const HEAVIEST: u8 = 15;
+const MAX_MEMBERS: usize = 16;
+const BITS_PER_WEIGHT: usize = 4;
+/// The largest weight, which is also the mask for one packed weight.
+const MAX_WEIGHT: u8 = 15;

@@ -7,7 +7,7 @@ use paxos_messages::{
 };
 use paxos_process::{NodeId, NodeSet, Value};
 
-use super::{Learner, PAGE, held::Held, transfers::is_opening};
+use super::{Learner, PAGE, held::Held, transfers::is_opening_part};
 
 /// The values that this node has requested: all slots below `until`, or the first `bytes` bytes of a snapshot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -32,39 +32,43 @@ impl<V: Value> Learner<V> {
         self.goal = self.goal.max(goal);
     }
 
-    /// If this node is behind, asks the nodes in `whom` for the next missing values.
+    /// If this node is behind, asks the nodes in `targets` for the next missing values.
     ///
-    /// The node may already know some later values, for example from proposals that it has received since it came back.
-    /// It therefore asks only for the values before the first one that it knows.
+    /// The node may already know some later values, for example from proposals that it has received since it
+    /// reconnected. It therefore asks only for the values before the first one that it knows.
     ///
     /// With [loss detection](Self::with_loss_detection), a learner that is already waiting for one of these nodes
     /// treats this call like [`fetch_again`](Self::fetch_again), so don't repeat it more often than that.
-    pub fn fetch(&mut self, whom: NodeSet, out: &mut Effects<V>) {
-        if self.requests.is_on {
-            return self.fetch_selectively(whom, out);
+    pub fn fetch(&mut self, targets: NodeSet, out: &mut Effects<V>) {
+        if self.requests.is_enabled {
+            return self.fetch_selectively(targets, out);
         }
+
         let patience = self.fetching.take().map_or_else(Patience::default, |page| page.patience);
-        if self.is_behind() && !whom.is_empty() {
-            if self.log.is_foreign_to(whom) {
-                self.log.forget_partial(); // another node's copy of the snapshot may have different bytes
+        if self.is_behind() && !targets.is_empty() {
+            if self.log.cannot_resume_from(targets) {
+                self.log.discard_partial_snapshot(); // another node's copy of the snapshot may have different bytes
             }
-            let (until, progress) = (self.learned(), self.progress());
+
+            let until = self.learned();
+            let progress = self.progress();
             self.fetching = Some(Fetching { until, bytes: progress.1, progress, patience });
-            self.next_page(whom, out);
+            self.request_next_page(targets, out);
         }
     }
 
     /// Asks for the page after the values that this node has already requested.
-    fn next_page(&mut self, whom: NodeSet, out: &mut Effects<V>) {
+    fn request_next_page(&mut self, targets: NodeSet, out: &mut Effects<V>) {
         let Some(page) = &mut self.fetching else { return };
-        let known = self.open.first_chosen().filter(|known| page.until < *known);
-        let (from, held) = match self.log.partial() {
+        let next_known = self.open.first_chosen().filter(|next_known| *next_known > page.until);
+        let (from, held) = match self.log.partial_snapshot() {
             Some((upto, _)) => (self.log.end, Held::Snapshot { upto, bytes: page.bytes }),
-            None => (page.until, known.map_or(Held::Nothing, Held::Value)),
+            None => (page.until, next_known.map_or(Held::Nothing, Held::Value)),
         };
-        page.until = Slot(page.until.0.saturating_add(PAGE)).min(known.unwrap_or(Slot::END));
+
+        page.until = Slot(page.until.0.saturating_add(PAGE)).min(next_known.unwrap_or(Slot::END));
         page.bytes += PAGE_BYTES;
-        out.send(whom, Message::Fetch { from, partial: held.to_field() });
+        out.send(targets, Message::Fetch { from, partial: held.to_partial() });
     }
 
     /// The end (exclusive) of the range of slots that this node would send in reply to a `Fetch` with these fields.
@@ -79,45 +83,50 @@ impl<V: Value> Learner<V> {
         self.fetching.is_some() || !self.requests.source.is_empty()
     }
 
-    /// Asks the nodes in `whom` for missing values, unless the rest of a reply may still be on its way (see
-    /// [`Patience`]). Call this at regular intervals.
-    pub fn fetch_again(&mut self, whom: NodeSet, out: &mut Effects<V>) {
-        if self.requests.is_on {
-            return self.retry_lost(whom, out);
+    /// Asks the nodes in `targets` for missing values, unless the rest of a reply may still be in flight (see
+    /// [`Patience`] for the timeout). Call this at regular intervals.
+    pub fn fetch_again(&mut self, targets: NodeSet, out: &mut Effects<V>) {
+        if self.requests.is_enabled {
+            return self.retry_lost(targets, out);
         }
+
         let progress = self.progress();
         let is_lost = self.fetching.as_mut().is_none_or(|page| {
-            let before = core::mem::replace(&mut page.progress, progress);
-            page.patience.is_over(before != progress)
+            let previous = core::mem::replace(&mut page.progress, progress);
+            page.patience.is_over(previous != progress)
         });
+
         if is_lost {
-            let whom = self.log.transfers.ask_sender_again().unwrap_or(whom);
-            self.fetch(whom, out);
+            let targets = self.log.transfers.retry_sender().unwrap_or(targets);
+            self.fetch(targets, out);
         }
     }
 
     /// Asks `from` for the next page before the earlier ones have fully arrived, so that the link is never idle. Ends
     /// the transfer once no values are missing.
     pub fn turn_page(&mut self, from: NodeId, out: &mut Effects<V>) {
-        if self.requests.is_on {
+        if self.requests.is_enabled {
             return self.on_reply(from, out);
         }
+
         let Some(page) = self.fetching else { return };
-        let ((learned, bytes), whom) = (self.progress(), NodeSet::only(from));
-        if self.is_behind() && self.log.is_foreign_to(whom) {
+        let (learned, bytes) = self.progress();
+        let sender = NodeSet::only(from);
+        if self.is_behind() && self.log.cannot_resume_from(sender) {
             return; // a late reply must not end a transfer from another node
         }
-        if !self.is_behind() || page.until <= learned || page.bytes <= bytes {
-            return self.fetch(whom, out);
+        if !self.is_behind() || learned >= page.until || bytes >= page.bytes {
+            return self.fetch(sender, out);
         }
-        let is_more_missing = if 0 < bytes {
-            page.bytes - bytes <= AHEAD && page.bytes < self.log.total()
+
+        let needs_next_page = if bytes > 0 {
+            page.bytes - bytes <= PREFETCH_THRESHOLD_BYTES && page.bytes < self.log.incoming_size()
         } else {
-            let is_known = self.open.first_chosen() == Some(page.until);
-            page.until.0 - learned.0 <= PAGE / 2 && page.until < self.goal && !is_known
+            let is_next_value_known = self.open.first_chosen() == Some(page.until);
+            page.until.0 - learned.0 <= PAGE / 2 && page.until < self.goal && !is_next_value_known
         };
-        if is_more_missing {
-            self.next_page(whom, out);
+        if needs_next_page {
+            self.request_next_page(sender, out);
         }
     }
 
@@ -126,68 +135,76 @@ impl<V: Value> Learner<V> {
         &mut self,
         from: NodeId,
         part: SnapshotPart,
-        record: impl Fn(SnapshotPart) -> Record<V>,
+        make_record: impl Fn(SnapshotPart) -> Record<V>,
         out: &mut Effects<V>,
     ) {
         if part.offset == 0 && !Incoming::new().take(&part) {
             return; // a part that can't start a snapshot must not end a transfer
         }
-        let (sender, is_opening) = (NodeSet::only(from), is_opening(&part));
+
+        let sender = NodeSet::only(from);
+        let is_opening = is_opening_part(&part);
+        // An empty opening part means that the sender can't continue, so the transfer has to start over (rule 2).
         if is_opening && part.part.is_empty() {
-            if self.log.partial().is_some() && !self.log.is_foreign_to(sender) {
-                self.log.forget_partial();
+            if self.log.partial_snapshot().is_some() && !self.log.cannot_resume_from(sender) {
+                self.log.discard_partial_snapshot();
                 self.fetch(sender, out);
             }
             return;
         }
-        if part.offset == 0 && self.learned() < part.upto && (is_opening || !self.has_equal_snapshots()) {
-            self.log.forget_partial();
+
+        // A first part restarts the transfer (rule 1).
+        if part.offset == 0 && part.upto > self.learned() && (is_opening || !self.has_equal_snapshots()) {
+            self.log.discard_partial_snapshot();
         }
-        if self.log.is_foreign_to(sender) {
+        if self.log.cannot_resume_from(sender) {
             return;
         }
-        if self.requests.is_on {
-            return self.on_part(from, part, record, out);
+        if self.requests.is_enabled {
+            return self.on_part(from, part, make_record, out);
         }
-        self.snapshot(part, record, out);
-        self.log.transfers.set_sender(self.log.partial().map(|_| from));
+
+        self.add_snapshot_part(part, make_record, out);
+        self.log.transfers.set_sender(self.log.partial_snapshot().map(|_| from));
         if is_opening { self.fetch(sender, out) } else { self.turn_page(from, out) }
     }
 
     /// Adds one part of a snapshot. Once the last part arrives, the snapshot replaces all slots below its `upto`.
-    /// `record` wraps the part so that it can be written to disk.
-    pub(super) fn snapshot(
+    /// `make_record` wraps the part so that it can be written to disk.
+    pub(super) fn add_snapshot_part(
         &mut self,
         part: SnapshotPart,
-        record: impl FnOnce(SnapshotPart) -> Record<V>,
+        make_record: impl FnOnce(SnapshotPart) -> Record<V>,
         out: &mut Effects<V>,
     ) {
         self.goal = self.goal.max(part.upto);
-        if self.log.take(&part) {
-            out.persist(record(part));
-            if self.log.install() {
-                self.page_ends();
+        if self.log.add_part(&part) {
+            out.persist(make_record(part));
+            if self.log.install_if_complete() {
+                self.complete_page();
                 self.open.forget_below(self.learned());
                 self.proposed.forget_below(self.learned());
-                self.log.tell(out);
+                self.log.deliver_all(out);
             }
             self.advance(out);
         }
     }
 
     /// Marks the current page as complete, because the end of a snapshot is the last message of its page.
-    fn page_ends(&mut self) {
+    fn complete_page(&mut self) {
         let learned = self.learned();
-        self.fetching.iter_mut().for_each(|page| page.until = learned);
+        if let Some(page) = &mut self.fetching {
+            page.until = learned;
+        }
     }
 
     /// This learner's progress: the number of slots learned, and the number of bytes received of a new snapshot.
     pub fn progress(&self) -> (Slot, u64) {
-        (self.learned(), self.log.partial().map_or(0, |(_, bytes)| bytes))
+        (self.learned(), self.log.partial_snapshot().map_or(0, |(_, bytes)| bytes))
     }
 }
 
 /// The number of snapshot bytes in the reply to one `Fetch`.
 const PAGE_BYTES: u64 = (PART * PARTS) as u64;
 /// The learner requests more of a snapshot as soon as no more than this many bytes are in flight.
-const AHEAD: u64 = 3 * PAGE_BYTES;
+const PREFETCH_THRESHOLD_BYTES: u64 = 3 * PAGE_BYTES;

@@ -16,7 +16,8 @@ pub(super) enum Held {
 }
 
 impl Held {
-    pub(super) const fn from_field(partial: Option<(Slot, u64)>) -> Self {
+    /// Decodes the `partial` field. A byte count of 0 means that the slot refers to a value instead of a snapshot.
+    pub(super) const fn from_partial(partial: Option<(Slot, u64)>) -> Self {
         match partial {
             None => Self::Nothing,
             Some((slot, 0)) => Self::Value(slot),
@@ -24,7 +25,8 @@ impl Held {
         }
     }
 
-    pub(super) const fn to_field(self) -> Option<(Slot, u64)> {
+    /// Encodes this as the `partial` field.
+    pub(super) const fn to_partial(self) -> Option<(Slot, u64)> {
         match self {
             Self::Nothing => None,
             Self::Value(slot) => Some((slot, 0)),

@@ -15,6 +15,7 @@ use paxos_process::{NodeId, NodeSet, Value};
 
 use super::{held::Held, transfers::Transfers};
 
+/// The values that a learner has learned, and the snapshot that replaces the oldest ones.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize))]
 pub(super) struct Log<V> {
@@ -26,6 +27,7 @@ pub(super) struct Log<V> {
     snapshots: Snapshots<Slot>,
     /// All members have learned all slots below this one.
     everywhere: Slot,
+    /// The number of recent slots to keep for slow members even though a snapshot covers them.
     retain: u64,
     /// A snapshot that is being received.
     incoming: Incoming,
@@ -74,36 +76,38 @@ impl<V: Value> Log<V> {
             }
             out.outputs.extend(values().map(|(slot, value)| Output::Chosen { slot, value }));
         });
+
         self.end = end;
         self.incoming.forget_to(end); // a snapshot up to here is no longer needed
-        if self.partial().is_none() {
+        if self.partial_snapshot().is_none() {
             self.transfers.set_sender(None);
         }
         self.check_invariants();
     }
 
     /// Delivers the snapshot and all values after it to the application.
-    pub(super) fn tell(&self, out: &mut Effects<V>) {
+    pub(super) fn deliver_all(&self, out: &mut Effects<V>) {
         if let Some((upto, state)) = self.snapshots.newest() {
             out.emit(Output::Installed { upto: *upto, state: state.clone() });
         }
-        out.outputs.extend(self.values_from(self.covered()).map(|(slot, value)| Output::Chosen { slot, value }));
+        out.outputs.extend(self.values_from(self.snapshot_end()).map(|(slot, value)| Output::Chosen { slot, value }));
     }
 
     /// The first slot that the snapshot doesn't cover.
-    fn covered(&self) -> Slot {
+    fn snapshot_end(&self) -> Slot {
         self.snapshots.covered()
     }
 
+    /// Stores the application's snapshot of the slots below `upto`, unless it is outdated or too large to send.
     pub(super) fn compact(&mut self, upto: Slot, state: Bytes) {
-        if self.covered() < upto && Incoming::may_travel(&state) {
+        if upto > self.snapshot_end() && Incoming::may_travel(&state) {
             self.snapshots.add(upto, state);
             self.truncate();
         }
     }
 
-    pub(super) fn everywhere(&mut self, slot: Slot) {
-        if self.everywhere < slot {
+    pub(super) fn note_learned_by_all(&mut self, slot: Slot) {
+        if slot > self.everywhere {
             self.everywhere = slot;
             self.snapshots.learned_by_all(slot);
             self.truncate();
@@ -113,10 +117,10 @@ impl<V: Value> Log<V> {
     /// Removes slots that the newest snapshot covers, once all members have learned them or they are no longer kept for
     /// slow members.
     fn truncate(&mut self) {
-        let covered = self.covered();
+        let snapshot_end = self.snapshot_end();
         // A member that has lost its disk may need slots that it had learned before.
-        let recent = self.everywhere.max(Slot(self.end.0.saturating_sub(self.retain)));
-        self.first = self.first.max(covered.min(self.snapshots.floor(recent)));
+        let keep_from = self.everywhere.max(Slot(self.end.0.saturating_sub(self.retain)));
+        self.first = self.first.max(snapshot_end.min(self.snapshots.floor(keep_from)));
         self.values.forget_below(self.first);
         self.check_invariants();
     }
@@ -124,32 +128,38 @@ impl<V: Value> Log<V> {
     /// Every function that adds or removes a value ends with this check that the values extend from `first` to `end`
     /// and that the snapshot covers all earlier slots.
     fn check_invariants(&self) {
-        let is_stored = |slot| self.end <= slot || self.values.get(slot).is_some();
+        let is_stored = |slot| slot >= self.end || self.values.get(slot).is_some();
         let last = Slot(self.end.0.saturating_sub(1));
         debug_assert!(is_stored(self.first) && (last < self.first || is_stored(last)), "the log has a gap");
-        debug_assert!(self.first <= self.covered(), "a slot below {} was removed without a snapshot", self.first);
+        debug_assert!(self.first <= self.snapshot_end(), "a slot below {} was removed without a snapshot", self.first);
     }
 
     /// Replies to a `Fetch` with values, or with parts of a snapshot if the log starts after the requested slot.
-    /// Replies are limited in size, so the other node must ask again for the rest. `message` wraps a snapshot part.
-    pub(super) fn page(
+    /// Replies are limited in size, so the other node must ask again for the rest. `make_message` wraps a snapshot
+    /// part.
+    pub(super) fn send_page(
         &mut self,
         receiver: NodeId,
         from: Slot,
         partial: Option<(Slot, u64)>,
-        message: impl Fn(SnapshotPart) -> Message<V>,
+        make_message: impl Fn(SnapshotPart) -> Message<V>,
         out: &mut Effects<V>,
     ) {
         let to = NodeSet::only(receiver);
         if from < self.first
             && let Some((upto, state, offset)) = self.snapshots.select(partial)
         {
-            match self.transfers.opening(receiver, upto, state, offset) {
-                Some(part) => out.send(to, message(part)),
-                None => next_parts(upto, state, offset).for_each(|part| out.send(to, message(part))),
+            match self.transfers.opening_part(receiver, upto, state, offset) {
+                Some(part) => out.send(to, make_message(part)),
+                None => {
+                    for part in next_parts(upto, state, offset) {
+                        out.send(to, make_message(part));
+                    }
+                }
             }
             return self.snapshots.read(upto);
         }
+
         self.snapshots.read_log(from);
         for slot in (from.0..self.page_end(from, partial).0).map(Slot) {
             if let Some(value) = self.value(slot) {
@@ -160,7 +170,7 @@ impl<V: Value> Log<V> {
 
     /// The slot after the page of values that starts at `from`.
     pub(super) fn page_end(&self, from: Slot, partial: Option<(Slot, u64)>) -> Slot {
-        let end = match Held::from_field(partial) {
+        let end = match Held::from_partial(partial) {
             Held::Value(slot) => slot,
             Held::Nothing | Held::Snapshot { .. } => Slot::END,
         };
@@ -168,52 +178,55 @@ impl<V: Value> Log<V> {
     }
 
     /// The slot of the snapshot that is being received, and the number of bytes that have arrived.
-    pub(super) fn partial(&self) -> Option<(Slot, u64)> {
+    pub(super) fn partial_snapshot(&self) -> Option<(Slot, u64)> {
         self.incoming.partial()
     }
 
     /// Discards the parts received so far.
-    pub(super) fn forget_partial(&mut self) {
+    pub(super) fn discard_partial_snapshot(&mut self) {
         self.incoming = Incoming::new();
         self.transfers.set_sender(None);
     }
 
     /// Whether there is a partly received snapshot that none of `nodes` may continue.
-    pub(super) fn is_foreign_to(&self, nodes: NodeSet) -> bool {
-        self.partial().is_some() && !self.transfers.may_continue(nodes)
+    pub(super) fn cannot_resume_from(&self, nodes: NodeSet) -> bool {
+        self.partial_snapshot().is_some() && !self.transfers.may_continue(nodes)
     }
 
     /// The size of the snapshot that is being received.
-    pub(super) fn total(&self) -> u64 {
+    pub(super) fn incoming_size(&self) -> u64 {
         self.incoming.total()
     }
 
     /// Adds `part` if this node needs the snapshot and the part follows on from the previous ones. Returns whether it
     /// was added.
-    pub(super) fn take(&mut self, part: &SnapshotPart) -> bool {
-        self.end < part.upto && self.incoming.take(part)
+    pub(super) fn add_part(&mut self, part: &SnapshotPart) -> bool {
+        part.upto > self.end && self.incoming.take(part)
     }
 
     /// If the incoming snapshot is complete, installs it in place of the old snapshot and all values. Returns whether
     /// it was complete.
-    pub(super) fn install(&mut self) -> bool {
+    pub(super) fn install_if_complete(&mut self) -> bool {
         let Some((upto, state)) = self.incoming.complete() else { return false };
+
         self.snapshots = Snapshots::new();
         self.snapshots.add(upto, state);
-        (self.first, self.end) = (upto, upto);
+        self.first = upto;
+        self.end = upto;
         self.values = SharedSlots::new();
+
         self.check_invariants();
         true
     }
 
-    /// The checkpoint includes the parts of an incomplete snapshot received so far, because later records contain only
-    /// the remaining parts.
+    /// Returns records from which the log can be restored. They include the parts of an incomplete snapshot received so
+    /// far, because later records contain only the remaining parts.
     pub(super) fn checkpoint(&self) -> Vec<Record<V>> {
         let snapshot = self.snapshots.newest().into_iter();
-        let parts = snapshot.flat_map(|(upto, state)| SnapshotPart::cut(*upto, state, 0, PART));
-        let values = self.values_from(self.covered()).map(|(slot, value)| Record::Learned(slot, value));
-        let partial = self.incoming.parts().map(Record::Snapshot);
-        parts.map(Record::Snapshot).chain(values).chain(partial).collect()
+        let snapshot_parts = snapshot.flat_map(|(upto, state)| SnapshotPart::cut(*upto, state, 0, PART));
+        let values = self.values_from(self.snapshot_end()).map(|(slot, value)| Record::Learned(slot, value));
+        let incoming_parts = self.incoming.parts().map(Record::Snapshot);
+        snapshot_parts.map(Record::Snapshot).chain(values).chain(incoming_parts).collect()
     }
 }
 

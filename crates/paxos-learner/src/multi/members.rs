@@ -21,11 +21,11 @@ impl<V: Value> Learner<V> {
         members: impl Fn(Slot) -> Option<Bytes>,
         out: &mut Effects<V>,
     ) {
-        let message = |part: SnapshotPart| match members(part.upto) {
+        let make_message = |part: SnapshotPart| match members(part.upto) {
             Some(members) => Message::SnapshotAndMembers(part, members),
             None => Message::Snapshot(part),
         };
-        self.log.page(to, from, partial, message, out);
+        self.log.send_page(to, from, partial, make_message, out);
     }
 
     /// Handles a [`Message::SnapshotAndMembers`] as [`receive`](Self::receive) does, but also stores the membership in
@@ -43,12 +43,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn records_and_answers_carry_the_members() {
+    fn snapshot_records_and_replies_carry_the_membership() {
         let mut learner = Learner::<u8>::new(Quorums::majority(NodeSet::first(3)).unwrap(), 0);
-        let (members, mut out) = (Bytes::from(&b"members"[..]), Effects::new());
+        let members = Bytes::from(&b"members"[..]);
+        let mut out = Effects::new();
         let part = SnapshotPart::cut(Slot(5), &Bytes::from(&b"state"[..]), 0, 8).next().unwrap();
+
         learner.receive_snapshot(NodeId(1), part.clone(), members.clone(), &mut out);
         assert_eq!(out.records, [Record::SnapshotAndMembers(part.clone(), members.clone())]);
+
         learner.answer_fetch(NodeId(2), Slot(0), None, |upto| (upto == Slot(5)).then(|| members.clone()), &mut out);
         assert_eq!(out.sends[0].message, Message::SnapshotAndMembers(part, members));
     }

@@ -11,6 +11,7 @@ use paxos_quorums::Quorums;
 
 use super::tally::Tally;
 
+/// The tallies of the slots that haven't been learned yet, keyed by their first slot, and the leader's mark.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize))]
 pub(super) struct OpenSlots {
@@ -32,8 +33,8 @@ impl OpenSlots {
     /// have been chosen in a ballot that is higher still.
     pub(super) fn mark(&mut self, ballot: Ballot, upto: Slot) {
         match &mut self.mark {
-            Some((leader, marked)) if *leader == ballot => *marked = upto.max(*marked),
-            Some((leader, _)) if ballot < *leader => {} // the leader of a higher ballot has the newer report
+            Some((mark_ballot, mark_end)) if *mark_ballot == ballot => *mark_end = upto.max(*mark_end),
+            Some((mark_ballot, _)) if ballot < *mark_ballot => {} // the leader of a higher ballot has the newer report
             Some(_) | None if upto == Slot(0) => {}
             Some(_) | None => {
                 self.confirm(); // the new mark replaces the old one
@@ -59,36 +60,36 @@ impl OpenSlots {
         }
     }
 
-    /// Adds proposals, and calls `add` for the slots whose values this node needs. `voted` is true if the local
-    /// acceptor has already recorded them.
-    pub(super) fn proposals(
+    /// Adds proposals, and calls `store_values` for the slots whose values this node needs. `voted` is true if the
+    /// local acceptor has already recorded them.
+    pub(super) fn add_proposals(
         &mut self,
         slots: Range<Slot>,
         ballot: Ballot,
         voted: bool,
         quorums: &Quorums,
-        mut add: impl FnMut(Range<Slot>),
+        mut store_values: impl FnMut(Range<Slot>),
     ) {
         self.change(slots, ballot, |first, tally| {
             if tally.on_accept(ballot, voted, quorums) {
-                add(first..tally.end);
+                store_values(first..tally.end);
             }
         });
     }
 
-    /// Counts an acceptor's votes for the values proposed in this ballot. Calls `forget` for slots where no such value
-    /// is known, because they may still hold a value from a lower ballot.
-    pub(super) fn votes(
+    /// Counts an acceptor's votes for the values proposed in this ballot. Calls `forget_values` for slots where no such
+    /// value is known, because they may still hold a value from a lower ballot.
+    pub(super) fn count_votes(
         &mut self,
         from: NodeId,
         slots: Range<Slot>,
         ballot: Ballot,
         quorums: &Quorums,
-        mut forget: impl FnMut(Range<Slot>),
+        mut forget_values: impl FnMut(Range<Slot>),
     ) {
         self.change(slots, ballot, |first, tally| {
             if !tally.known {
-                forget(first..tally.end);
+                forget_values(first..tally.end);
             }
             tally.on_accepted(from, ballot, quorums);
         });
@@ -102,35 +103,37 @@ impl OpenSlots {
     }
 
     /// Notes that another node has learned this slot's value. Returns whether this node needs the value.
-    pub(super) fn learned(&mut self, slot: Slot) -> bool {
+    pub(super) fn note_chosen(&mut self, slot: Slot) -> bool {
         let mut is_needed = false;
         self.change(slot..slot.next(), NO_BALLOT, |_, tally| is_needed |= tally.on_learn());
         is_needed
     }
 
-    /// Calls `change` on the tallies for exactly these slots. A tally with a ballot lower than `ballot` is first
+    /// Calls `update` on the tallies for exactly these slots. A tally with a ballot lower than `ballot` is first
     /// replaced by a new one, unless its values are chosen.
-    fn change(&mut self, slots: Range<Slot>, ballot: Ballot, mut change: impl FnMut(Slot, &mut Tally)) {
+    fn change(&mut self, slots: Range<Slot>, ballot: Ballot, mut update: impl FnMut(Slot, &mut Tally)) {
         if slots.is_empty() {
             return;
         }
+
         // Fast path: nearly always, there is either a tally for exactly these slots or none at all.
         match self.tallies.last_mut() {
             Some((first, tally)) if first == slots.start && tally.end == slots.end && tally.ballot == ballot => {
-                return change(first, tally);
+                return update(first, tally);
             }
             Some((_, tally)) if slots.start < tally.end => {}
             Some(_) | None => {
-                self.tallies.push(slots.start, Tally::of(ballot, slots.end));
-                return self.tallies.last_mut().map_or((), |(first, tally)| change(first, tally));
+                self.tallies.push(slots.start, Tally::new(ballot, slots.end));
+                return self.tallies.last_mut().map_or((), |(first, tally)| update(first, tally));
             }
         }
+
         self.divide(slots.clone(), ballot);
         let mark = self.mark;
         for (first, tally) in self.tallies.range_mut(slots) {
             tally.chosen |= first < Self::marked(mark, tally);
-            tally.raise_to(ballot);
-            change(first, tally);
+            tally.raise_ballot(ballot);
+            update(first, tally);
         }
     }
 
@@ -139,12 +142,14 @@ impl OpenSlots {
         // If the mark falls inside the range, it applies only to the first part.
         let mark = self.mark.map_or(Slot(0), |(_, upto)| upto);
         [slots.start, slots.end, mark].into_iter().for_each(|slot| self.cut(slot));
+
+        // Fill the gaps between the existing tallies with new ones.
         let mut gap = slots.start;
         while gap < slots.end {
-            let next = self.tallies.from(gap).next().filter(|(first, _)| *first < slots.end);
-            let (first, end) = next.map_or((slots.end, slots.end), |(first, tally)| (first, tally.end));
+            let next_tally = self.tallies.from(gap).next().filter(|(first, _)| *first < slots.end);
+            let (first, end) = next_tally.map_or((slots.end, slots.end), |(first, tally)| (first, tally.end));
             if gap < first {
-                self.tallies.insert(gap, Tally::of(ballot, first));
+                self.tallies.insert(gap, Tally::new(ballot, first));
             }
             gap = end;
         }
@@ -164,16 +169,19 @@ impl OpenSlots {
 
     /// Removes the tally for the first open slots if their values are chosen. Returns the slot after them, and whether
     /// their values are already recorded. `learned` is the first slot that hasn't been learned.
-    pub(super) fn take(&mut self, learned: Slot) -> Option<(Slot, bool)> {
+    pub(super) fn pop_chosen(&mut self, learned: Slot) -> Option<(Slot, bool)> {
         let (_, tally) = self.tallies.first_mut().filter(|(first, _)| *first == learned)?;
         let upto = Self::marked(self.mark, tally);
+
         if !tally.chosen && upto < tally.end {
             if upto <= learned {
                 return None;
             }
-            let rest = core::mem::replace(tally, Tally { end: upto, ..*tally });
-            self.tallies.insert(upto, rest);
+            // The mark confirms only the first slots of this tally, so split off the others.
+            let unconfirmed = core::mem::replace(tally, Tally { end: upto, ..*tally });
+            self.tallies.insert(upto, unconfirmed);
         }
+
         self.tallies.pop_first().map(|(_, tally)| (tally.end, tally.recorded))
     }
 

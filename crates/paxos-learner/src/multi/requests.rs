@@ -13,65 +13,68 @@ use paxos_process::{NodeId, NodeSet};
 
 use super::{PAGE, held::Held};
 
+/// The state of a learner's requests for missing items.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Requests {
     /// Whether the learner detects loss. If not, the other fields are unused.
-    pub(super) is_on: bool,
+    pub(super) is_enabled: bool,
     /// The nodes that the learner is asking.
     pub(super) source: NodeSet,
     /// A leader whose proposals appear to be queued on a slow link, and for how many more intervals to assume so.
-    lagging: Option<(NodeId, u8)>,
+    lagging_leader: Option<(NodeId, u8)>,
     /// The snapshot whose parts are the items, or `None` if the items are slots.
     layout: Option<Layout>,
     /// The first item that hasn't been considered for a request yet.
-    next: u64,
+    next_item: u64,
     outstanding: Outstanding,
     /// The items to request in this step.
     unsent: BTreeSet<u64>,
     /// The parts that have arrived before an earlier one, by offset.
-    early: BTreeMap<u64, SnapshotPart>,
+    early_parts: BTreeMap<u64, SnapshotPart>,
 }
 
 /// How a snapshot is divided into parts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 struct Layout {
+    /// The snapshot covers all slots below this one.
     upto: Slot,
+    /// The size of the snapshot in bytes.
     total: u64,
-    /// The length of the short first part (see `transfers.rs`), or 0. Item `n` starts at byte `shift + n * PART`.
-    shift: u64,
+    /// The length of the short first part (see `transfers.rs`), or 0. Item `n` starts at byte `base_offset + n * PART`.
+    base_offset: u64,
 }
 
 impl Requests {
-    pub(super) const fn new(is_on: bool) -> Self {
+    pub(super) const fn new(is_enabled: bool) -> Self {
         Self {
-            is_on,
+            is_enabled,
             source: NodeSet::EMPTY,
-            lagging: None,
+            lagging_leader: None,
             layout: None,
-            next: 0,
+            next_item: 0,
             outstanding: Outstanding::new(),
             unsent: BTreeSet::new(),
-            early: BTreeMap::new(),
+            early_parts: BTreeMap::new(),
         }
     }
 
     /// Forgets all requests.
     pub(super) fn clear(&mut self) {
-        *self = Self { source: self.source, lagging: self.lagging, ..Self::new(self.is_on) };
+        *self = Self { source: self.source, lagging_leader: self.lagging_leader, ..Self::new(self.is_enabled) };
     }
 
     /// Called when `leader`'s proposal for `slot` arrives. It is late if the slots below `goal`, which another node
     /// has reported as chosen, include it.
     #[inline]
     pub(super) fn on_proposal(&mut self, leader: NodeId, slot: Slot, goal: Slot) {
-        if self.is_on && slot < goal {
-            self.lagging = Some((leader, LAGGING_INTERVALS));
+        if self.is_enabled && slot < goal {
+            self.lagging_leader = Some((leader, LAGGING_INTERVALS));
         }
     }
 
     /// Whether the source's proposals have recently arrived late, so that its next ones are probably just delayed.
     pub(super) fn are_proposals_late(&self) -> bool {
-        self.lagging.is_some_and(|(leader, _)| self.source.contains(leader))
+        self.lagging_leader.is_some_and(|(leader, _)| self.source.contains(leader))
     }
 
     /// Whether any requested item hasn't arrived yet.
@@ -79,21 +82,21 @@ impl Requests {
         !self.outstanding.is_empty()
     }
 
-    /// Catches up with the learner's log, which ends at `learned`. `partial` and `total` describe the snapshot that the
-    /// learner is receiving, if any.
-    pub(super) fn follow(&mut self, learned: Slot, partial: Option<(Slot, u64)>, total: u64) {
-        let layout = partial.map(|(upto, bytes)| Layout { upto, total, shift: bytes % PART_BYTES });
-        let needed = partial.map_or(learned.0, |(_, bytes)| bytes / PART_BYTES);
+    /// Brings the requests up to date with the learner's log, which ends at `learned`. `partial` and `total` describe
+    /// the snapshot that the learner is receiving, if any.
+    pub(super) fn sync_with_log(&mut self, learned: Slot, partial: Option<(Slot, u64)>, total: u64) {
+        let layout = partial.map(|(upto, bytes)| Layout { upto, total, base_offset: bytes % PART_BYTES });
+        let needed_item = partial.map_or(learned.0, |(_, bytes)| bytes / PART_BYTES);
 
         // If the item that the learner needs next has supposedly arrived, the transfer has restarted.
-        let has_restarted = needed < self.next && !self.outstanding.contains(needed);
+        let has_restarted = needed_item < self.next_item && !self.outstanding.contains(needed_item);
         if layout != self.layout || has_restarted {
             self.clear();
             self.layout = layout;
         }
 
-        self.outstanding.arrived_below(needed);
-        self.next = self.next.max(needed);
+        self.outstanding.arrived_below(needed_item);
+        self.next_item = self.next_item.max(needed_item);
     }
 
     /// Records that the value of `slot` has arrived.
@@ -105,42 +108,42 @@ impl Requests {
         }
     }
 
-    /// Keeps `part` if it was requested, until [`take_part`](Self::take_part) asks for it.
+    /// Keeps `part` if it was requested, until [`take_early_part`](Self::take_early_part) asks for it.
     pub(super) fn on_part(&mut self, part: &SnapshotPart) {
-        let layout = Layout { upto: part.upto, total: part.total, shift: part.offset % PART_BYTES };
+        let layout = Layout { upto: part.upto, total: part.total, base_offset: part.offset % PART_BYTES };
         let item = part.offset / PART_BYTES;
         if self.layout == Some(layout) && self.outstanding.contains(item) {
             self.outstanding.arrived(item);
-            self.early.insert(part.offset, part.clone());
+            self.early_parts.insert(part.offset, part.clone());
         }
         self.outstanding.heard();
     }
 
     /// Removes and returns the part that starts at byte `offset`, if it has arrived.
-    pub(super) fn take_part(&mut self, offset: u64) -> Option<SnapshotPart> {
-        self.early.remove(&offset)
+    pub(super) fn take_early_part(&mut self, offset: u64) -> Option<SnapshotPart> {
+        self.early_parts.remove(&offset)
     }
 
     /// Discards the parts that have arrived early, because they may belong to a different copy of the snapshot.
-    pub(super) fn forget_parts(&mut self) {
-        if !self.early.is_empty() {
+    pub(super) fn discard_early_parts(&mut self) {
+        if !self.early_parts.is_empty() {
             self.clear();
         }
     }
 
-    /// Records that the rest of a snapshot's first page is on its way, in reply to a request for slots.
+    /// Records that the rest of a snapshot's first page is in flight, in reply to a request for slots.
     pub(super) fn expect_first_page(&mut self) {
         let Some(layout) = self.layout else { return };
-        while self.next < layout.parts().min(PARTS as u64) {
-            self.outstanding.sent(self.next);
-            self.next += 1;
+        while self.next_item < layout.item_count().min(PARTS as u64) {
+            self.outstanding.sent(self.next_item);
+            self.next_item += 1;
         }
     }
 
-    /// See [`Outstanding::tick`].
+    /// Advances the timeouts by one interval. Returns whether the source seems to be silent: see [`Outstanding::tick`].
     pub(super) fn tick(&mut self) -> bool {
-        self.lagging = match self.lagging {
-            Some((leader, intervals)) if 1 < intervals => Some((leader, intervals - 1)),
+        self.lagging_leader = match self.lagging_leader {
+            Some((leader, intervals)) if intervals > 1 => Some((leader, intervals - 1)),
             Some(_) | None => None,
         };
         self.outstanding.tick()
@@ -151,23 +154,24 @@ impl Requests {
         self.outstanding.retry_all();
     }
 
-    /// Returns the next slot below `goal` that the learner may [`add`](Self::add) to its requests. It keeps at most a
-    /// page of slots in flight, not counting those that appear to be lost.
+    /// Returns the next slot below `goal` that the learner may [request](Self::request_slot). The learner keeps at most
+    /// a page of slots in flight, not counting those that appear to be lost.
     pub(super) fn next_slot(&mut self, goal: Slot) -> Option<Slot> {
         let in_flight = self.outstanding.in_flight() as u64;
-        let added = self.unsent.len() as u64;
-        let has_room =
-            in_flight + BATCH <= PAGE && in_flight + added < PAGE && self.outstanding.items().len() <= MAX_MISSING;
-        if self.layout.is_some() || !has_room || goal.0 <= self.next {
+        let unsent = self.unsent.len() as u64;
+        let has_capacity = in_flight + MIN_BATCH_SLOTS <= PAGE
+            && in_flight + unsent < PAGE
+            && self.outstanding.items().len() <= MAX_OUTSTANDING_SLOTS;
+        if self.layout.is_some() || !has_capacity || self.next_item >= goal.0 {
             return None;
         }
 
-        self.next += 1;
-        Some(Slot(self.next - 1))
+        self.next_item += 1;
+        Some(Slot(self.next_item - 1))
     }
 
     /// Adds a missing slot to this step's requests.
-    pub(super) fn add(&mut self, slot: Slot) {
+    pub(super) fn request_slot(&mut self, slot: Slot) {
         self.unsent.insert(slot.0);
     }
 
@@ -179,8 +183,8 @@ impl Requests {
         }
 
         if let Some(layout) = self.layout {
-            let bytes = layout.shift + self.next_page_of_parts(layout)? * PART_BYTES;
-            return Some((learned, Held::Snapshot { upto: layout.upto, bytes }.to_field()));
+            let bytes = layout.base_offset + self.next_page_of_parts(layout)? * PART_BYTES;
+            return Some((learned, Held::Snapshot { upto: layout.upto, bytes }.to_partial()));
         }
 
         let first = *self.unsent.first()?;
@@ -191,57 +195,59 @@ impl Requests {
         }
 
         // The last of a transfer's first requests may as well include the values that have been chosen meanwhile.
-        let held = if was_idle && end == self.next { Held::Nothing } else { Held::Value(Slot(end)) };
-        Some((Slot(first), held.to_field()))
+        let held = if was_idle && end == self.next_item { Held::Nothing } else { Held::Value(Slot(end)) };
+        Some((Slot(first), held.to_partial()))
     }
 
     /// Returns the first part of the next page to request. A request for parts has no end, so its reply is always a
     /// whole page, which may include parts that have already arrived.
     fn next_page_of_parts(&mut self, layout: Layout) -> Option<u64> {
-        let has_room = self.outstanding.items().len() + PARTS <= PARTS_IN_FLIGHT && self.early.len() < MAX_EARLY_PARTS;
+        let has_capacity =
+            self.outstanding.items().len() + PARTS <= MAX_PARTS_IN_FLIGHT && self.early_parts.len() < MAX_EARLY_PARTS;
         let first = match self.unsent.first() {
-            Some(lost) => *lost,
-            None if has_room && self.next < layout.parts() => self.next,
+            Some(lost_item) => *lost_item,
+            None if has_capacity && self.next_item < layout.item_count() => self.next_item,
             None => return None,
         };
 
-        let end = layout.parts().min(first + PARTS as u64);
+        let end = layout.item_count().min(first + PARTS as u64);
         for item in first..end {
             self.unsent.remove(&item);
-            if self.next <= item || self.outstanding.contains(item) {
+            if item >= self.next_item || self.outstanding.contains(item) {
                 self.outstanding.sent(item);
             }
         }
-        self.next = self.next.max(end);
+        self.next_item = self.next_item.max(end);
         Some(first)
     }
 }
 
 impl Layout {
-    /// The number of items.
-    const fn parts(self) -> u64 {
-        (self.total - self.shift).div_ceil(PART_BYTES)
+    const fn item_count(self) -> u64 {
+        (self.total - self.base_offset).div_ceil(PART_BYTES)
     }
 }
 
 /// Hashes nothing unless the learner is fetching, because saved searches contain hashes of learners.
 impl Hash for Requests {
     fn hash<H: Hasher>(&self, state: &mut H) {
-        if *self != Self::new(self.is_on) {
-            (self.source, self.lagging, self.layout, self.next, &self.outstanding, &self.early).hash(state);
+        if *self != Self::new(self.is_enabled) {
+            (self.source, self.lagging_leader, self.layout, self.next_item, &self.outstanding, &self.early_parts)
+                .hash(state);
         }
     }
 }
 
-/// The learner waits until it has room for this many slots before it requests more. With several requests in flight, a
-/// lost one is overtaken by the next instead of causing a timeout.
-const BATCH: u64 = PAGE / 4;
+/// The learner waits until it has capacity for this many slots before it requests more. With several requests in
+/// flight, a lost one is overtaken by the next instead of causing a timeout.
+const MIN_BATCH_SLOTS: u64 = PAGE / 4;
 /// The learner requests no further slots while more than this many are outstanding, including the overtaken ones.
-const MAX_MISSING: usize = 3 * PAGE as usize;
-/// With the default timeouts, this many heartbeat intervals are about one election timeout.
+const MAX_OUTSTANDING_SLOTS: usize = 3 * PAGE as usize;
+/// For how many heartbeat intervals a leader counts as lagging after a late proposal. With the default timeouts, that
+/// is about one election timeout.
 const LAGGING_INTERVALS: u8 = 8;
 const PART_BYTES: u64 = PART as u64;
 /// The maximum number of snapshot parts that have been requested but haven't arrived.
-const PARTS_IN_FLIGHT: usize = 4 * PARTS;
+const MAX_PARTS_IN_FLIGHT: usize = 4 * PARTS;
 /// The learner requests no further parts while this many wait behind a gap, because it writes them all in one step.
-const MAX_EARLY_PARTS: usize = 4 * PARTS_IN_FLIGHT;
+const MAX_EARLY_PARTS: usize = 4 * MAX_PARTS_IN_FLIGHT;

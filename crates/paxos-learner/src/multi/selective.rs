@@ -9,60 +9,62 @@ use paxos_messages::{
 };
 use paxos_process::{NodeId, NodeSet, Value};
 
-use super::{Learner, requests::Requests, transfers::is_opening};
+use super::{Learner, requests::Requests, transfers::is_opening_part};
 
 impl<V: Value> Learner<V> {
     /// Sets whether this learner tells lost values from delayed ones, which lets it catch up quickly on a lossy network
     /// without flooding a slow one: see [`Outstanding`](paxos_messages::multi::Outstanding). Enable this on a real
     /// network, before the first event. It is off by default so that recorded runs can be replayed.
     #[must_use]
-    pub fn with_loss_detection(mut self, is_on: bool) -> Self {
-        self.requests = Requests::new(is_on);
+    pub fn with_loss_detection(mut self, is_enabled: bool) -> Self {
+        self.requests = Requests::new(is_enabled);
         self
     }
 
-    /// Starts requesting the missing values from `whom`, unless the learner is already waiting for one of those nodes.
-    pub(super) fn fetch_selectively(&mut self, whom: NodeSet, out: &mut Effects<V>) {
-        if self.requests.source.is_subset(whom) {
-            self.retry_lost(whom, out);
+    /// Starts requesting the missing values from `targets`, unless the learner is already waiting for one of those
+    /// nodes.
+    pub(super) fn fetch_selectively(&mut self, targets: NodeSet, out: &mut Effects<V>) {
+        if self.requests.source.is_subset(targets) {
+            self.retry_lost(targets, out);
         } else {
-            self.turn_to(whom, out);
+            self.switch_source(targets, out);
         }
     }
 
-    /// Requests the missing values from `whom`, including those that have already been requested from other nodes.
-    fn turn_to(&mut self, whom: NodeSet, out: &mut Effects<V>) {
-        if self.is_behind() && !whom.is_empty() && self.log.is_foreign_to(whom) {
-            self.log.forget_partial(); // another node's copy of the snapshot may have different bytes
+    /// Requests the missing values from `targets`, including those that have already been requested from other nodes.
+    fn switch_source(&mut self, targets: NodeSet, out: &mut Effects<V>) {
+        if self.is_behind() && !targets.is_empty() && self.log.cannot_resume_from(targets) {
+            self.log.discard_partial_snapshot(); // another node's copy of the snapshot may have different bytes
         }
-        self.requests.source = whom;
+
+        self.requests.source = targets;
         self.requests.retry_all();
         self.send_requests(out);
     }
 
-    /// Retries the requests that appear to be lost. The learner turns to `whom` only if its source is silent.
-    pub(super) fn retry_lost(&mut self, whom: NodeSet, out: &mut Effects<V>) {
-        self.follow_log();
+    /// Retries the requests that appear to be lost. The learner switches to `targets` only if its source is silent.
+    pub(super) fn retry_lost(&mut self, targets: NodeSet, out: &mut Effects<V>) {
+        self.sync_requests_with_log();
         let is_silent = self.requests.tick();
         if !self.requests.is_waiting() {
-            return self.turn_to(whom, out);
+            return self.switch_source(targets, out);
         }
 
         if is_silent {
-            let whom = self.log.transfers.ask_sender_again().unwrap_or(whom);
-            if !self.requests.source.is_subset(whom) || self.log.is_foreign_to(whom) {
-                return self.turn_to(whom, out);
+            let targets = self.log.transfers.retry_sender().unwrap_or(targets);
+            if !self.requests.source.is_subset(targets) || self.log.cannot_resume_from(targets) {
+                return self.switch_source(targets, out);
             }
-            self.requests.source = whom;
+            self.requests.source = targets;
         }
         self.send_requests(out);
     }
 
     /// Called before the learner handles a `Learn` for `slot`.
-    pub(super) fn note_value(&mut self, from: NodeId, slot: Slot) {
+    pub(super) fn note_value_received(&mut self, from: NodeId, slot: Slot) {
         // A node that sends the value needed next still has the log, so it won't send the rest of a snapshot.
         if slot == self.learned() && self.requests.source.contains(from) {
-            self.log.forget_partial();
+            self.log.discard_partial_snapshot();
         }
         self.requests.on_value(slot);
     }
@@ -72,28 +74,28 @@ impl<V: Value> Learner<V> {
         &mut self,
         from: NodeId,
         part: SnapshotPart,
-        record: impl Fn(SnapshotPart) -> Record<V>,
+        make_record: impl Fn(SnapshotPart) -> Record<V>,
         out: &mut Effects<V>,
     ) {
-        let is_first = part.offset == 0 && self.learned() < part.upto;
-        let has_more = !is_opening(&part);
+        let is_first = part.offset == 0 && part.upto > self.learned();
+        let has_more_parts = !is_opening_part(&part);
         if is_first {
             self.requests.source = NodeSet::only(from);
             if !self.has_equal_snapshots() {
-                self.requests.forget_parts();
+                self.requests.discard_early_parts();
             }
-            self.snapshot(part, &record, out);
+            self.add_snapshot_part(part, &make_record, out);
         } else {
             self.requests.on_part(&part);
         }
 
-        while let Some(next) = self.requests.take_part(self.progress().1) {
-            self.snapshot(next, &record, out);
+        while let Some(next_part) = self.requests.take_early_part(self.progress().1) {
+            self.add_snapshot_part(next_part, &make_record, out);
         }
-        self.log.transfers.set_sender(self.log.partial().map(|_| from));
+        self.log.transfers.set_sender(self.log.partial_snapshot().map(|_| from));
 
-        if is_first && has_more {
-            self.follow_log();
+        if is_first && has_more_parts {
+            self.sync_requests_with_log();
             self.requests.expect_first_page();
         }
         self.on_reply(from, out);
@@ -107,7 +109,7 @@ impl<V: Value> Learner<V> {
         self.send_requests(out);
     }
 
-    /// Sends a `Fetch` for each range of lost values, and for as many further missing values as there is room for.
+    /// Sends a `Fetch` for each range of lost values, and for as many further missing values as the limits allow.
     fn send_requests(&mut self, out: &mut Effects<V>) {
         if !self.is_behind() || self.requests.source.is_empty() {
             self.requests.source = NodeSet::EMPTY;
@@ -117,11 +119,11 @@ impl<V: Value> Learner<V> {
         // Fetching values whose proposals are still queued would make a slow link carry everything twice.
         let end = if self.requests.are_proposals_late() { self.goal.min(self.proposed.end()) } else { self.goal };
 
-        self.follow_log();
+        self.sync_requests_with_log();
         let was_idle = !self.requests.is_waiting();
         while let Some(slot) = self.requests.next_slot(end) {
             if !self.open.is_chosen(slot) {
-                self.requests.add(slot);
+                self.requests.request_slot(slot);
             }
         }
 
@@ -130,7 +132,7 @@ impl<V: Value> Learner<V> {
         }
     }
 
-    fn follow_log(&mut self) {
-        self.requests.follow(self.learned(), self.log.partial(), self.log.total());
+    fn sync_requests_with_log(&mut self) {
+        self.requests.sync_with_log(self.learned(), self.log.partial_snapshot(), self.log.incoming_size());
     }
 }

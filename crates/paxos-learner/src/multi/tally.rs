@@ -28,16 +28,16 @@ pub(super) struct Tally {
 }
 
 impl Tally {
-    pub(super) const fn of(ballot: Ballot, end: Slot) -> Self {
+    pub(super) const fn new(ballot: Ballot, end: Slot) -> Self {
         Self { end, ballot, known: false, voters: NodeSet::EMPTY, chosen: false, recorded: false }
     }
 
     /// Restarts the count if `ballot` is higher, because votes from different ballots are never added together. A
     /// chosen value stays chosen.
     #[inline]
-    pub(super) fn raise_to(&mut self, ballot: Ballot) {
-        if self.ballot < ballot && !self.chosen {
-            *self = Self::of(ballot, self.end);
+    pub(super) fn raise_ballot(&mut self, ballot: Ballot) {
+        if ballot > self.ballot && !self.chosen {
+            *self = Self::new(ballot, self.end);
         }
     }
 
@@ -46,8 +46,9 @@ impl Tally {
     pub(super) fn on_accept(&mut self, ballot: Ballot, recorded: bool, quorums: &Quorums) -> bool {
         let is_needed = !self.chosen && self.ballot == ballot;
         if is_needed {
-            (self.known, self.recorded) = (true, recorded);
-            self.count(quorums);
+            self.known = true;
+            self.recorded = recorded;
+            self.check_quorum(quorums);
         }
         is_needed
     }
@@ -57,7 +58,7 @@ impl Tally {
     pub(super) fn on_accepted(&mut self, from: NodeId, ballot: Ballot, quorums: &Quorums) {
         if self.ballot == ballot {
             self.voters.insert(from);
-            self.count(quorums);
+            self.check_quorum(quorums);
         }
     }
 
@@ -65,12 +66,15 @@ impl Tally {
     pub(super) const fn on_learn(&mut self) -> bool {
         let is_needed = !self.chosen;
         if is_needed {
-            (self.known, self.chosen, self.recorded) = (true, true, false);
+            self.known = true;
+            self.chosen = true;
+            self.recorded = false;
         }
         is_needed
     }
 
-    fn count(&mut self, quorums: &Quorums) {
+    /// Marks the values as chosen if they are known and a phase-2 quorum has voted for them.
+    fn check_quorum(&mut self, quorums: &Quorums) {
         self.chosen |= self.known && !self.voters.is_empty() && quorums.is_phase2(self.voters);
     }
 }

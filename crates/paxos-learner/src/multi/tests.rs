@@ -1,7 +1,8 @@
-//! Tests all short sequences of messages against a second implementation of the rules.
+//! Tests for the Multi-Paxos learner, and the fixtures that its test modules share. The main test compares all short
+//! sequences of messages against a second implementation of the rules.
 
+mod batched;
 mod catching_up;
-mod joined;
 mod selective;
 
 use alloc::{collections::VecDeque, vec, vec::Vec};
@@ -25,7 +26,7 @@ fn quorums() -> Quorums {
     Quorums::majority(NodeSet::first(3)).unwrap()
 }
 
-fn learner() -> Learner<u64> {
+fn new_learner() -> Learner<u64> {
     Learner::new(quorums(), 0)
 }
 
@@ -41,34 +42,36 @@ fn learn(learner: &mut Learner<u64>, slots: impl IntoIterator<Item = u64>) {
     }
 }
 
-/// A learner that has learned this number of slots, with command n in slot n.
-fn knowing(slots: u64) -> Learner<u64> {
-    let mut learner = learner();
-    learn(&mut learner, 0..slots);
-    assert_eq!(learner.learned(), Slot(slots));
+/// A learner that has learned `count` slots, with command n in slot n.
+fn learner_with_slots(count: u64) -> Learner<u64> {
+    let mut learner = new_learner();
+    learn(&mut learner, 0..count);
+    assert_eq!(learner.learned(), Slot(count));
     learner
 }
 
 /// Restores a learner from these records.
-fn restored(records: impl IntoIterator<Item = Record<u64>>) -> Learner<u64> {
-    let mut learner = learner();
-    records.into_iter().for_each(|record| learner.replay(record));
+fn restore(records: impl IntoIterator<Item = Record<u64>>) -> Learner<u64> {
+    let mut learner = new_learner();
+    for record in records {
+        learner.replay(record);
+    }
     learner
 }
 
-fn values(learner: &Learner<u64>) -> Vec<Option<Entry<u64>>> {
+fn learned_values(learner: &Learner<u64>) -> Vec<Option<Entry<u64>>> {
     (0..learner.learned().0).map(|slot| learner.chosen(Slot(slot)).cloned()).collect()
 }
 
 /// The outputs that a learner produces when it redelivers everything it knows.
-fn told(learner: &Learner<u64>) -> Vec<Output<u64>> {
+fn redelivered_outputs(learner: &Learner<u64>) -> Vec<Output<u64>> {
     let mut out = Effects::new();
     learner.tell(&mut out);
     out.outputs
 }
 
-fn part(upto: Slot, total: u64, offset: u64, part: &[u8]) -> SnapshotPart {
-    SnapshotPart { upto, total, offset, part: part.into() }
+fn snapshot_part(upto: Slot, total: u64, offset: u64, snapshot_part: &[u8]) -> SnapshotPart {
+    SnapshotPart { upto, total, offset, part: snapshot_part.into() }
 }
 
 const fn heartbeat(ballot: Ballot, chosen: Slot) -> Message<u64> {
@@ -76,7 +79,7 @@ const fn heartbeat(ballot: Ballot, chosen: Slot) -> Message<u64> {
 }
 
 /// Proposals, votes and marks for two slots in two ballots. The second ballot proposes different values.
-fn messages() -> Vec<(NodeId, Message<u64>)> {
+fn possible_messages() -> Vec<(NodeId, Message<u64>)> {
     let mut messages = Vec::new();
     for ballot in BALLOTS {
         for slot in [Slot(0), Slot(1)] {
@@ -91,63 +94,84 @@ fn messages() -> Vec<(NodeId, Message<u64>)> {
 
 /// The values that these messages show to be chosen in `slot`: a quorum has voted for them in one ballot, or they were
 /// proposed in the ballot of a mark.
-fn believable(received: &[&(NodeId, Message<u64>)], slot: Slot) -> Vec<Entry<u64>> {
+fn confirmed_values(received: &[&(NodeId, Message<u64>)], slot: Slot) -> Vec<Entry<u64>> {
     let proposals = received.iter().filter_map(|(_, message)| match message {
-        Message::Accept { ballot, slot: of, value, .. } if *of == slot => Some((*ballot, value.clone())),
+        Message::Accept { ballot, slot: proposed_slot, value, .. } if *proposed_slot == slot => {
+            Some((*ballot, value.clone()))
+        }
         _ => None,
     });
+
     let is_chosen = |ballot: Ballot| {
         let vote = Message::Accepted { ballot, slot };
-        let voters = (1..=3).filter(|voter| received.contains(&&(NodeId(*voter), vote.clone()))).count();
-        let marked = (slot.0 + 1..=2).any(|mark| received.contains(&&(LEADER, heartbeat(ballot, Slot(mark)))));
-        voters >= 2 || marked
+        let voter_count = (1..=3).filter(|voter| received.contains(&&(NodeId(*voter), vote.clone()))).count();
+        let is_marked = (slot.0 + 1..=2).any(|mark| received.contains(&&(LEADER, heartbeat(ballot, Slot(mark)))));
+        voter_count >= 2 || is_marked
     };
+
     proposals.filter(|(ballot, _)| is_chosen(*ballot)).map(|(_, value)| value).collect()
 }
 
 #[test]
 fn a_learner_learns_only_chosen_values_in_slot_order() {
-    let messages = messages();
-    let (all, mut marks_not_believed, mut exact) = (messages.len(), 0, 0);
-    for sequence in 0..all.pow(4) {
-        let (mut learner, mut outputs) = (learner(), Vec::new());
-        let received = [0, 1, 2, 3].map(|turn| &messages[sequence / all.pow(turn) % all]);
+    let messages = possible_messages();
+    let count = messages.len();
+    let mut unconfirmed_mark_cases = 0;
+    let mut exact_cases = 0;
+
+    for number in 0..count.pow(4) {
+        let mut learner = new_learner();
+        let mut outputs = Vec::new();
+        // The digits of `number`, in base `count`, select four messages.
+        let received = [0, 1, 2, 3].map(|position| &messages[number / count.pow(position) % count]);
         for (from, message) in received {
             outputs.extend(receive(&mut learner, *from, message.clone()).outputs);
         }
+
         for (slot, output) in (0..).map(Slot).zip(&outputs) {
-            let Output::Chosen { slot: of, value } = output else { panic!("{output:?}") };
-            assert_eq!(*of, slot, "slot order, without gaps and repetitions: {received:?}");
-            assert!(believable(&received, slot).contains(value), "{slot} {value:?} after {received:?}");
+            let Output::Chosen { slot: output_slot, value } = output else { panic!("{output:?}") };
+            assert_eq!(*output_slot, slot, "slot order, without gaps and repetitions: {received:?}");
+            assert!(confirmed_values(&received, slot).contains(value), "{slot} {value:?} after {received:?}");
         }
         assert_eq!(learner.learned().0, outputs.len() as u64);
-        let lacks = |it: &Message<u64>| matches!(it, Message::Heartbeat { chosen, .. } if learner.learned() < *chosen);
-        assert_eq!(learner.is_behind(), received.iter().any(|(_, it)| lacks(it)), "a marked value is missing");
-        // With one ballot, the learner must learn all believable values. With two, a proposal in the higher ballot can
+
+        let marks_missing_slot = |message: &Message<u64>| match message {
+            Message::Heartbeat { chosen, .. } => *chosen > learner.learned(),
+            _ => false,
+        };
+        let is_behind = received.iter().any(|(_, message)| marks_missing_slot(message));
+        assert_eq!(learner.is_behind(), is_behind, "a marked value is missing");
+
+        // With one ballot, the learner must learn all confirmed values. With two, a proposal in the higher ballot can
         // replace one in the lower ballot.
-        let is_one_ballot = messages.chunks(all / BALLOTS.len()).any(|of| received.iter().all(|it| of.contains(it)));
-        let prefix = (0..2).map(Slot).take_while(|slot| !believable(&received, *slot).is_empty()).count();
+        let mut by_ballot = messages.chunks(count / BALLOTS.len());
+        let is_one_ballot = by_ballot.any(|group| received.iter().all(|message| group.contains(message)));
+        let confirmed_prefix =
+            (0..2).map(Slot).take_while(|slot| !confirmed_values(&received, *slot).is_empty()).count();
         if is_one_ballot {
-            assert_eq!(outputs.len(), prefix, "{received:?}");
-            exact += usize::from(prefix > 0);
+            assert_eq!(outputs.len(), confirmed_prefix, "{received:?}");
+            exact_cases += usize::from(confirmed_prefix > 0);
         }
-        marks_not_believed += usize::from(prefix == 0 && learner.is_behind());
+        unconfirmed_mark_cases += usize::from(confirmed_prefix == 0 && learner.is_behind());
     }
-    assert!(exact > 0 && marks_not_believed > 0, "a case was not tested");
+
+    assert!(exact_cases > 0 && unconfirmed_mark_cases > 0, "a case was not tested");
 }
 
 /// A mark from a lower ballot doesn't replace one from a higher ballot. A mark from a higher ballot does replace one
 /// from a lower ballot that confirmed nothing.
 #[test]
-fn the_mark_of_the_highest_ballot_counts() {
+fn the_mark_from_the_highest_ballot_wins() {
     let [low, high] = BALLOTS;
     for messages in [
         [heartbeat(high, Slot(1)), heartbeat(low, Slot(2)), accept(high, 0)],
         [heartbeat(low, Slot(1)), accept(high, 0), heartbeat(high, Slot(1))],
     ] {
-        let mut learner = learner();
-        messages.into_iter().for_each(|message| _ = receive(&mut learner, LEADER, message));
-        assert_eq!(values(&learner), [Some(command(0))]);
+        let mut learner = new_learner();
+        for message in messages {
+            receive(&mut learner, LEADER, message);
+        }
+        assert_eq!(learned_values(&learner), [Some(command(0))]);
     }
 }
 
@@ -155,60 +179,68 @@ fn the_mark_of_the_highest_ballot_counts() {
 #[test]
 fn a_value_after_a_gap_stays_chosen() {
     for ballot in BALLOTS {
-        let mut learner = learner();
+        let mut learner = new_learner();
         learn(&mut learner, [1]);
+
         receive(&mut learner, LEADER, accept(ballot, 1));
         receive(&mut learner, LEADER, Message::Accepted { ballot, slot: Slot(1) });
         learn(&mut learner, [0]);
-        assert_eq!(values(&learner), [Some(command(0)), Some(command(1))]);
+
+        assert_eq!(learned_values(&learner), [Some(command(0)), Some(command(1))]);
     }
 }
 
 #[test]
 fn a_learner_ignores_nodes_that_are_not_members() {
-    let mut learner = learner();
+    let mut learner = new_learner();
     for message in [
         Message::Learn { slot: Slot(0), value: command(1) },
         heartbeat(BALLOTS[1], Slot(5)),
         Message::Fetch { from: Slot(0), partial: None },
-        Message::Snapshot(part(Slot(4), 0, 0, &[])),
+        Message::Snapshot(snapshot_part(Slot(4), 0, 0, &[])),
     ] {
         assert!(receive(&mut learner, NodeId(9), message).is_empty());
     }
-    assert_eq!(learner, self::learner());
+
+    assert_eq!(learner, new_learner());
 }
 
 #[test]
 fn a_learner_follows_its_peers_but_counts_only_the_votes_of_acceptors() {
-    let (peer, ballot) = (NodeId(9), ballot(1, 9));
-    let mut learner = learner().with_peers(NodeSet::only(peer));
+    let peer = NodeId(9);
+    let ballot = ballot(1, 9);
+    let mut learner = new_learner().with_peers(NodeSet::only(peer));
+
     receive(&mut learner, peer, accept(ballot, 0));
     for voter in [peer, LEADER] {
         receive(&mut learner, voter, Message::Accepted { ballot, slot: Slot(0) });
     }
     receive(&mut learner, NodeId(8), heartbeat(ballot, Slot(1)));
-    assert_eq!(values(&learner), []);
+    assert_eq!(learned_values(&learner), []);
+
     receive(&mut learner, peer, heartbeat(ballot, Slot(1)));
-    assert_eq!(values(&learner), [Some(command(0))]);
+    assert_eq!(learned_values(&learner), [Some(command(0))]);
 }
 
 #[test]
-fn after_a_change_of_members_a_learner_needs_a_quorum_of_the_new_voters() {
-    let mut learner = learner();
+fn a_membership_change_requires_a_quorum_of_the_new_voters() {
+    let mut learner = new_learner();
     learner.set_voters(Quorums::majority(NodeSet::first(5)).unwrap());
     receive(&mut learner, LEADER, accept(BALLOTS[0], 0));
+
     let vote = Message::Accepted { ballot: BALLOTS[0], slot: Slot(0) };
-    assert_eq!([1, 2, 5].map(|voter| receive(&mut learner, NodeId(voter), vote.clone()).outputs.len()), [0, 0, 1]);
+    let output_counts = [1, 2, 5].map(|voter| receive(&mut learner, NodeId(voter), vote.clone()).outputs.len());
+    assert_eq!(output_counts, [0, 0, 1]);
 }
 
 #[test]
 #[should_panic(expected = "Agreement: s0")]
-fn a_learner_stops_at_a_second_value_in_a_slot() {
-    receive(&mut knowing(1), LEADER, Message::Learn { slot: Slot(0), value: command(9) });
+fn a_learner_panics_on_a_conflicting_value() {
+    receive(&mut learner_with_slots(1), LEADER, Message::Learn { slot: Slot(0), value: command(9) });
 }
 
 /// The state after applying all slots below `upto`: five distinct bytes.
-fn state(upto: Slot) -> [u8; 5] {
+fn state_at(upto: Slot) -> [u8; 5] {
     core::array::from_fn(|index| 10 * upto.0 as u8 + index as u8)
 }
 
@@ -217,11 +249,17 @@ fn state(upto: Slot) -> [u8; 5] {
 #[test]
 fn a_restarted_learner_knows_all_values_after_the_next_mark() {
     for seed in 0..500 {
-        let (mut rng, mut original, mut records) = (ChaCha8Rng::seed_from_u64(seed), learner(), Vec::new());
+        let mut rng = ChaCha8Rng::seed_from_u64(seed);
+        let mut original = new_learner();
+        let mut records = Vec::new();
+
         for turn in 0..40 {
-            let (slot, chosen) = (Slot(rng.random_range(0..8)), Slot(rng.random_range(0..8)));
+            let slot = Slot(rng.random_range(0..8));
+            let chosen = Slot(rng.random_range(0..8));
             let value = command(slot.0);
             let mut out = Effects::new();
+
+            // Apply a random event: a proposal, a vote, a chosen value, a heartbeat or a part of a snapshot.
             match rng.random_range(0..6) {
                 0 | 1 => {
                     // A replica does the same when its acceptor votes.
@@ -234,28 +272,38 @@ fn a_restarted_learner_knows_all_values_after_the_next_mark() {
                 4 => out = receive(&mut original, LEADER, heartbeat(BALLOTS[0], chosen)),
                 _ => {
                     let offset = rng.random_range(0..5_usize);
-                    let cut = &state(slot)[offset..(offset + rng.random_range(1..=4)).min(5)];
-                    out = receive(&mut original, LEADER, Message::Snapshot(part(slot, 5, offset as u64, cut)));
+                    let bytes = &state_at(slot)[offset..(offset + rng.random_range(1..=4)).min(5)];
+                    out =
+                        receive(&mut original, LEADER, Message::Snapshot(snapshot_part(slot, 5, offset as u64, bytes)));
                 }
             }
+
             for output in &out.outputs {
-                let Output::Installed { upto, state: whole } = output else { continue };
-                assert_eq!(whole.as_slice(), state(*upto), "{seed} {turn}: the parts are in order");
+                let Output::Installed { upto, state: installed } = output else { continue };
+                assert_eq!(installed.as_slice(), state_at(*upto), "{seed} {turn}: the parts are in order");
             }
+
+            // Write the records, and occasionally replace the old ones with a checkpoint.
             records.append(&mut out.records);
             if rng.random_range(0..10) == 0 {
-                records.retain(|record| matches!(record, Record::Accepted(slot, _) if original.learned() <= *slot));
+                records.retain(|record| matches!(record, Record::Accepted(slot, _) if *slot >= original.learned()));
                 records = [original.checkpoint(), records].concat();
             }
-            let mut again = restored(records.iter().cloned());
-            assert!(again.learned() <= original.learned(), "{seed} {turn}: the restarted learner knows more");
-            again.mark_chosen_below(BALLOTS[0], original.learned(), &mut Effects::new());
-            assert_eq!(again.learned(), original.learned(), "{seed} {turn}: {records:?}");
+
+            // Restart from the records and compare the result with the original.
+            let mut restarted = restore(records.iter().cloned());
+            assert!(restarted.learned() <= original.learned(), "{seed} {turn}: the restarted learner knows more");
+            restarted.mark_chosen_below(BALLOTS[0], original.learned(), &mut Effects::new());
+            assert_eq!(restarted.learned(), original.learned(), "{seed} {turn}: {records:?}");
             for slot in (0..8).map(Slot) {
-                let both = again.chosen(slot).zip(original.chosen(slot));
-                assert!(both.is_none_or(|(again, original)| again == original), "{seed} {turn} {slot}");
+                let values = restarted.chosen(slot).zip(original.chosen(slot));
+                assert!(values.is_none_or(|(restarted, original)| restarted == original), "{seed} {turn} {slot}");
             }
-            assert_eq!(again.log.partial(), original.log.partial(), "{seed} {turn}: the transfer continues");
+            assert_eq!(
+                restarted.log.partial_snapshot(),
+                original.log.partial_snapshot(),
+                "{seed} {turn}: the transfer continues"
+            );
         }
     }
 }
@@ -263,21 +311,23 @@ fn a_restarted_learner_knows_all_values_after_the_next_mark() {
 #[test]
 fn a_checkpoint_delivers_the_same_values() {
     for (learned, upto) in (0..5).flat_map(|learned| (0..=learned).map(move |upto| (learned, upto))) {
-        let mut original = knowing(learned);
+        let mut original = learner_with_slots(learned);
         step(&mut original, Event::Request(Request::Compact { upto: Slot(upto), state: b"state"[..].into() }));
-        let again = restored(original.checkpoint());
-        assert_eq!(told(&original), told(&again));
-        let after = told(&again).iter().filter(|output| matches!(output, Output::Chosen { .. })).count() as u64;
-        assert_eq!(after, learned - upto, "the snapshot and the values after it");
+
+        let restarted = restore(original.checkpoint());
+        let outputs = redelivered_outputs(&restarted);
+        assert_eq!(redelivered_outputs(&original), outputs);
+        let later_values = outputs.iter().filter(|output| matches!(output, Output::Chosen { .. })).count() as u64;
+        assert_eq!(later_values, learned - upto, "the snapshot and the values after it");
     }
 }
 
 /// Extreme slots and sizes in messages can't make a learner panic, send unbounded replies or store too much.
 #[test]
-fn a_learner_survives_a_wrong_member() {
-    let far = [Slot(0), Slot(5), Slot(u64::MAX - 1), Slot(u64::MAX)];
+fn a_learner_survives_extreme_values_in_messages() {
+    let extreme_slots = [Slot(0), Slot(5), Slot(u64::MAX - 1), Slot(u64::MAX)];
     let mut messages = Vec::new();
-    for slot in far {
+    for slot in extreme_slots {
         let ballot = BALLOTS[1];
         messages.push(Message::Accept { ballot, slot, value: command(slot.0), chosen: slot });
         messages.push(Message::Accepted { ballot, slot });
@@ -285,18 +335,21 @@ fn a_learner_survives_a_wrong_member() {
         messages.push(Message::Learn { slot, value: command(slot.0) });
         messages.extend([Some((slot, u64::MAX)), None].map(|partial| Message::Fetch { from: slot, partial }));
         for (total, offset) in [(0, 0), (1, 0), (1, 1), (1, u64::MAX), (u64::MAX, 0), (u64::MAX, u64::MAX)] {
-            messages.push(Message::Snapshot(part(slot, total, offset, b"x")));
-            messages.push(Message::Snapshot(part(slot, total, offset, b"")));
+            messages.push(Message::Snapshot(snapshot_part(slot, total, offset, b"x")));
+            messages.push(Message::Snapshot(snapshot_part(slot, total, offset, b"")));
         }
     }
-    let all = messages.len();
-    for sequence in 0..all.pow(3) {
-        let mut learner = learner();
-        for turn in 0..3_u32 {
-            let message = messages[sequence / all.pow(turn) % all].clone();
+
+    // Try every sequence of three of these messages.
+    let count = messages.len();
+    for number in 0..count.pow(3) {
+        let mut learner = new_learner();
+        for position in 0..3_u32 {
+            let message = messages[number / count.pow(position) % count].clone();
             let out = receive(&mut learner, LEADER, message);
             assert!(out.sends.len() <= PAGE as usize && out.outputs.len() <= 4);
         }
+
         let mut out = Effects::new();
         learner.fetch_again(NodeSet::only(LEADER), &mut out);
         learner.tell(&mut out);
@@ -308,46 +361,54 @@ fn a_learner_survives_a_wrong_member() {
 /// Only votes in a slot's highest known ballot count. A vote in a lower ballot changes nothing.
 #[test]
 fn a_learner_knows_the_voters_of_the_highest_ballot() {
-    let mut learner = learner();
-    let ([low, high], higher) = (BALLOTS, ballot(3, 1));
+    let mut learner = new_learner();
+    let [low, high] = BALLOTS;
+    let higher = ballot(3, 1);
     receive(&mut learner, LEADER, Message::Accept { ballot: high, slot: Slot(0), value: command(1), chosen: Slot(0) });
-    for (voter, ballot, voters) in [(3, high, (0, 3, 0)), (1, low, (0, 3, 0)), (1, higher, (0, 0, 1))] {
+
+    // `expected` is the voter in each of the three ballots, or 0 if there is none.
+    for (voter, ballot, expected) in [(3, high, (0, 3, 0)), (1, low, (0, 3, 0)), (1, higher, (0, 0, 1))] {
         receive(&mut learner, NodeId(voter), Message::Accepted { ballot, slot: Slot(0) });
-        let in_ballot = |ballot| learner.voters(Slot(0), Some(ballot)).iter().next().map_or(0, |node| node.0);
-        assert_eq!((in_ballot(low), in_ballot(high), in_ballot(higher)), voters, "n{voter} in {ballot}");
+        let voter_in = |ballot| learner.voters(Slot(0), Some(ballot)).iter().next().map_or(0, |node| node.0);
+        assert_eq!((voter_in(low), voter_in(high), voter_in(higher)), expected, "n{voter} in {ballot}");
     }
+
     assert_eq!(learner.voters(Slot(0), None).union(learner.voters(Slot(1), Some(higher))), NodeSet::EMPTY);
 }
 
 /// A mark is recorded only once, and only up to the last learned slot.
 #[test]
 fn a_learner_records_a_mark_once() {
-    let mut learner = learner();
-    let mut hears = |message| receive(&mut learner, LEADER, message).records;
-    let mark = |slot| Record::<u64>::Chosen(BALLOTS[0], Slot(slot));
-    hears(accept(BALLOTS[0], 0));
-    hears(accept(BALLOTS[0], 1));
-    assert!(!hears(heartbeat(BALLOTS[0], Slot(0))).contains(&mark(0)), "the mark confirms no slot");
-    assert!(hears(heartbeat(BALLOTS[0], Slot(1))).contains(&mark(1)));
-    assert!(!hears(heartbeat(BALLOTS[0], Slot(1))).contains(&mark(1)), "the mark is already recorded");
-    assert!(hears(heartbeat(BALLOTS[0], Slot(5))).contains(&mark(2)), "the learner does not know the other slots");
+    let mut learner = new_learner();
+    let mut records_for = |message| receive(&mut learner, LEADER, message).records;
+    let mark_record = |slot| Record::<u64>::Chosen(BALLOTS[0], Slot(slot));
+    records_for(accept(BALLOTS[0], 0));
+    records_for(accept(BALLOTS[0], 1));
+
+    assert!(!records_for(heartbeat(BALLOTS[0], Slot(0))).contains(&mark_record(0)), "the mark confirms no slot");
+    assert!(records_for(heartbeat(BALLOTS[0], Slot(1))).contains(&mark_record(1)));
+    assert!(!records_for(heartbeat(BALLOTS[0], Slot(1))).contains(&mark_record(1)), "the mark is already recorded");
+    assert!(
+        records_for(heartbeat(BALLOTS[0], Slot(5))).contains(&mark_record(2)),
+        "the learner does not know the other slots"
+    );
 }
 
 /// This ballot's leader may have proposed a losing value in a slot that it hasn't marked.
 #[test]
-fn a_learner_records_no_longer_mark_than_it_has_received() {
-    let out = receive(&mut knowing(3), LEADER, heartbeat(BALLOTS[0], Slot(1)));
+fn a_recorded_mark_never_exceeds_the_received_one() {
+    let out = receive(&mut learner_with_slots(3), LEADER, heartbeat(BALLOTS[0], Slot(1)));
     assert_eq!(out.records, [Record::Chosen(BALLOTS[0], Slot(1))]);
 }
 
 #[test]
-fn a_learner_records_a_value_unless_the_vote_of_its_acceptor_has_it() {
+fn a_learner_records_a_value_unless_its_acceptor_already_has() {
     let record = Record::Learned(Slot(0), command(0));
-    let mut learner = learner();
+    let mut learner = new_learner();
     learner.proposal(Slot(0), BALLOTS[0], command(0), true);
     assert!(!receive(&mut learner, LEADER, heartbeat(BALLOTS[0], Slot(1))).records.contains(&record));
 
-    let mut learner = self::learner();
+    let mut learner = new_learner();
     learner.proposal(Slot(0), BALLOTS[0], command(9), true);
     let out = receive(&mut learner, LEADER, Message::Learn { slot: Slot(0), value: command(0) });
     assert_eq!(out.records, [record], "the vote has lost");

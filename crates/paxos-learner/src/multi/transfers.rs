@@ -6,7 +6,7 @@
 //!
 //! 1. **A receiver takes all parts from the node that sent the first one.** After a restart, it no longer knows which
 //!    node that was. Every first part restarts the transfer, because its sender may have restarted.
-//! 2. **A sender continues a transfer only if it began that transfer itself, since it last started.** Otherwise it
+//! 2. **A sender continues a transfer only if it started that transfer itself, since its last restart.** Otherwise it
 //!    sends an empty part, and the receiver asks for the snapshot from the beginning.
 //! 3. **The length of the first part depends on a hash of the whole snapshot**, so the parts of two snapshots start at
 //!    different offsets. This guards against a message that was sent before the sender restarted but arrives
@@ -25,56 +25,58 @@ use paxos_process::{NodeId, NodeSet};
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Transfers {
     /// Whether all snapshots of a slot are byte-identical. If so, the other fields are unused.
-    pub(super) are_equal: bool,
+    pub(super) snapshots_are_equal: bool,
     /// The node that sent the parts received so far, and the number of retries since its last part.
     sender: Option<(NodeId, u8)>,
     /// For each receiver, the last snapshot whose first part was sent to it, and the length of that part.
-    begun: BTreeMap<NodeId, (Slot, usize)>,
+    started: BTreeMap<NodeId, (Slot, usize)>,
 }
 
 impl Transfers {
-    pub(super) const NONE: Self = Self { are_equal: false, sender: None, begun: BTreeMap::new() };
+    pub(super) const NONE: Self = Self { snapshots_are_equal: false, sender: None, started: BTreeMap::new() };
 
     /// Rule 1: whether one of `nodes` may continue the transfer in progress.
     pub(super) fn may_continue(&self, nodes: NodeSet) -> bool {
-        self.are_equal || self.sender.is_some_and(|(sender, _)| nodes.contains(sender))
+        self.snapshots_are_equal || self.sender.is_some_and(|(sender, _)| nodes.contains(sender))
     }
 
     /// Sets the node that sent the parts received so far, or `None` if there aren't any.
     pub(super) fn set_sender(&mut self, sender: Option<NodeId>) {
-        self.sender = sender.filter(|_| !self.are_equal).map(|sender| (sender, 0));
+        self.sender = sender.filter(|_| !self.snapshots_are_equal).map(|sender| (sender, 0));
     }
 
-    /// Returns the current sender, unless it seems to be down. If every lost part caused a switch to another node, a
-    /// long transfer would hardly ever finish.
-    pub(super) fn ask_sender_again(&mut self) -> Option<NodeSet> {
-        let (sender, asked) = self.sender.as_mut().filter(|(_, asked)| *asked < MOST_ASKED)?;
-        *asked += 1;
+    /// Counts a retry and returns the current sender, unless it seems to be down. If every lost part caused a switch to
+    /// another node, a long transfer would hardly ever finish.
+    pub(super) fn retry_sender(&mut self) -> Option<NodeSet> {
+        let (sender, retries) = self.sender.as_mut().filter(|(_, retries)| *retries < MAX_RETRIES)?;
+        *retries += 1;
         Some(NodeSet::only(*sender))
     }
 
     /// Rules 2 and 3. If `to` can't be sent full-size parts of this snapshot starting at `offset`, returns the single
     /// part to send instead.
-    pub(super) fn opening(&mut self, to: NodeId, upto: Slot, state: &Bytes, offset: u64) -> Option<SnapshotPart> {
-        if self.are_equal || state.len() <= PART {
+    pub(super) fn opening_part(&mut self, to: NodeId, upto: Slot, state: &Bytes, offset: u64) -> Option<SnapshotPart> {
+        if self.snapshots_are_equal || state.len() <= PART {
             return None;
         }
-        let begun = self.begun.get(&to).filter(|(slot, _)| *slot == upto).map(|(_, first)| *first);
-        let length = match begun {
-            Some(first) if offset % PART as u64 == first as u64 => return None,
-            _ if offset != 0 => 0,
-            Some(first) => first,
+
+        let sent_length = self.started.get(&to).filter(|(slot, _)| *slot == upto).map(|(_, length)| *length);
+        let length = match sent_length {
+            Some(length) if offset % PART as u64 == length as u64 => return None,
+            _ if offset != 0 => 0, // rule 2
+            Some(length) => length,
             None => {
-                let first = first_length(state);
-                self.begun.insert(to, (upto, first));
-                first
+                let length = first_length(state);
+                self.started.insert(to, (upto, length));
+                length
             }
         };
         Some(SnapshotPart { upto, total: state.len() as u64, offset: 0, part: state.slice(0..length) })
     }
 }
 
-/// Rule 3: returns a length from 1 to `PART - 1`. The multiplier comes from Knuth's multiplicative hashing.
+/// Rule 3: returns the length of a snapshot's first part, from 1 to `PART - 1`. The multiplier comes from Knuth's
+/// multiplicative hashing.
 fn first_length(state: &Bytes) -> usize {
     let mix = |hash: u64, word: u64| (hash.rotate_left(29) ^ word).wrapping_mul(0x9e37_79b9_7f4a_7c15);
     let (words, rest) = state.as_slice().as_chunks();
@@ -84,18 +86,18 @@ fn first_length(state: &Bytes) -> usize {
 }
 
 /// Whether this part is the entire reply to a request, under rule 2 or 3.
-pub(super) fn is_opening(part: &SnapshotPart) -> bool {
-    part.offset == 0 && part.part.len() < PART && (PART as u64) < part.total
+pub(super) fn is_opening_part(part: &SnapshotPart) -> bool {
+    part.offset == 0 && part.part.len() < PART && part.total > PART as u64
 }
 
 /// Leaves the hash unchanged unless there is a multi-part transfer, because saved searches contain hashes of learners.
 impl Hash for Transfers {
     fn hash<H: Hasher>(&self, state: &mut H) {
-        if self.sender.is_some() || !self.begun.is_empty() {
-            (self.sender, &self.begun).hash(state);
+        if self.sender.is_some() || !self.started.is_empty() {
+            (self.sender, &self.started).hash(state);
         }
     }
 }
 
 /// After this many unanswered retries, a receiver discards its parts and asks another node.
-const MOST_ASKED: u8 = 3;
+const MAX_RETRIES: u8 = 3;

@@ -16,8 +16,9 @@ impl<V: Value> Learner<V> {
     pub fn proposal(&mut self, slot: Slot, ballot: Ballot, value: Entry<V>, voted: bool) {
         if self.is_open(slot) {
             self.requests.on_proposal(ballot.node, slot, self.goal);
+
             let mut is_needed = false;
-            self.open.proposals(slot..slot.next(), ballot, voted, &self.quorums, |_| is_needed = true);
+            self.open.add_proposals(slot..slot.next(), ballot, voted, &self.quorums, |_| is_needed = true);
             if is_needed {
                 self.proposed.insert(slot, Vote { ballot, value });
             }
@@ -27,10 +28,11 @@ impl<V: Value> Learner<V> {
 
     /// Adds a batch of proposals for consecutive slots.
     pub fn proposals(&mut self, proposals: &Proposals<V>, voted: bool) {
-        let slots = self.still_open(proposals.slots());
+        let slots = self.trim_learned(proposals.slots());
         self.requests.on_proposal(proposals.ballot().node, slots.start, self.goal.min(slots.end));
+
         let values = &mut self.proposed;
-        self.open.proposals(slots, proposals.ballot(), voted, &self.quorums, |slots| {
+        self.open.add_proposals(slots, proposals.ballot(), voted, &self.quorums, |slots| {
             values.insert_part(slots, proposals.slots().start, proposals.votes());
         });
         self.check_invariants();
@@ -45,8 +47,9 @@ impl<V: Value> Learner<V> {
 
     /// Counts an acceptor's votes in this ballot, one for each of `slots`.
     pub fn votes(&mut self, from: NodeId, slots: Range<Slot>, ballot: Ballot, out: &mut Effects<V>) {
-        let (slots, values) = (self.still_open(slots), &mut self.proposed);
-        self.open.votes(from, slots, ballot, &self.quorums, |slots| values.forget(slots));
+        let slots = self.trim_learned(slots);
+        let values = &mut self.proposed;
+        self.open.count_votes(from, slots, ballot, &self.quorums, |slots| values.forget(slots));
         self.advance(out);
     }
 
@@ -67,9 +70,10 @@ impl<V: Value> Learner<V> {
         self.goal = self.goal.max(upto);
         self.open.mark(ballot, upto);
         self.advance(out);
+
         // No message waits for this record. If a crash loses it, the node only has to receive the report again.
         let known = upto.min(self.learned());
-        if self.recorded < known {
+        if known > self.recorded {
             self.recorded = known;
             out.persist(Record::Chosen(ballot, known));
         }
@@ -77,7 +81,7 @@ impl<V: Value> Learner<V> {
     }
 
     /// Trims the slots that have already been learned from the range.
-    fn still_open(&self, slots: Range<Slot>) -> Range<Slot> {
+    fn trim_learned(&self, slots: Range<Slot>) -> Range<Slot> {
         slots.start.max(self.learned())..slots.end
     }
 }

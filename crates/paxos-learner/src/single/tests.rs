@@ -10,12 +10,12 @@ use crate::testing::{BALLOTS, receive, step};
 
 const ME: NodeId = NodeId(1);
 
-fn learner() -> Learner<char> {
+fn new_learner() -> Learner<char> {
     Learner::new(ME, Quorums::majority(NodeSet::first(3)).unwrap())
 }
 
 /// Every vote for two values in two ballots, from three acceptors and one non-member.
-fn votes() -> Vec<(u8, Vote<char>)> {
+fn possible_votes() -> Vec<(u8, Vote<char>)> {
     [1, 2, 3, 9]
         .into_iter()
         .flat_map(|from| BALLOTS.into_iter().map(move |ballot| (from, ballot)))
@@ -27,10 +27,12 @@ fn votes() -> Vec<(u8, Vote<char>)> {
 fn a_learner_learns_when_a_quorum_has_cast_the_same_vote() {
     // Try every sequence of three votes, and compute the expected result by counting the distinct members that have
     // cast each vote.
-    let votes = votes();
+    let votes = possible_votes();
     for number in 0..votes.len().pow(3) {
-        let sequence = [0, 1, 2].map(|turn| votes[number / votes.len().pow(turn) % votes.len()].clone());
-        let (mut learner, mut outputs) = (learner(), Vec::new());
+        let sequence = [0, 1, 2].map(|position| votes[number / votes.len().pow(position) % votes.len()].clone());
+        let mut learner = new_learner();
+        let mut outputs = Vec::new();
+
         for (from, Vote { ballot, value }) in sequence.clone() {
             let out = receive(&mut learner, NodeId(from), Message::Accepted { ballot, value });
             assert_eq!(out.records, [], "the learner of one decision has no records");
@@ -38,24 +40,28 @@ fn a_learner_learns_when_a_quorum_has_cast_the_same_vote() {
             assert_eq!(out.sends, vec![report; out.outputs.len()], "a value learned from votes is sent once");
             outputs.extend(out.outputs);
         }
-        let voters = |vote: &Vote<char>| (1..=3).filter(|from| sequence.contains(&(*from, vote.clone()))).count();
-        let chosen = sequence.iter().find(|(_, vote)| 2 <= voters(vote)).map(|(_, vote)| vote.value);
+
+        let voter_count = |vote: &Vote<char>| (1..=3).filter(|from| sequence.contains(&(*from, vote.clone()))).count();
+        let chosen = sequence.iter().find(|(_, vote)| voter_count(vote) >= 2).map(|(_, vote)| vote.value);
         assert_eq!(learner.learned().copied(), chosen, "{sequence:?}");
         assert_eq!(outputs, chosen.map(Output::Learned).as_slice());
     }
 }
 
 #[test]
-fn each_ballot_needs_its_quorum() {
-    let fast = Quorums::fast(NodeSet::first(5)).unwrap();
-    let even = Quorums::majority(NodeSet::first(4)).unwrap();
-    for (quorums, ballot, enough) in [(even, BALLOTS[0], 3), (fast, BALLOTS[0], 3), (fast, Ballot::FAST, 4)] {
+fn classic_and_fast_ballots_need_their_own_quorum_sizes() {
+    let fast_quorums = Quorums::fast(NodeSet::first(5)).unwrap();
+    let majority_of_four = Quorums::majority(NodeSet::first(4)).unwrap();
+    for (quorums, ballot, quorum_size) in
+        [(majority_of_four, BALLOTS[0], 3), (fast_quorums, BALLOTS[0], 3), (fast_quorums, Ballot::FAST, 4)]
+    {
         let mut learner = Learner::new(ME, quorums);
-        let learned = (1..=5)
+        let votes_needed = (1..=5)
             .find(|from| !receive(&mut learner, NodeId(*from), Message::Accepted { ballot, value: 'a' }).is_empty());
-        assert_eq!(learned, Some(enough), "{quorums}");
+        assert_eq!(votes_needed, Some(quorum_size), "{quorums}");
     }
-    let mut learner = Learner::new(ME, fast);
+
+    let mut learner = Learner::new(ME, fast_quorums);
     // Votes for different values aren't added together.
     for (from, value) in [(1, 'a'), (2, 'a'), (3, 'a'), (4, 'b'), (5, 'b')] {
         assert!(receive(&mut learner, NodeId(from), Message::Accepted { ballot: Ballot::FAST, value }).is_empty());
@@ -64,32 +70,36 @@ fn each_ballot_needs_its_quorum() {
 
 #[test]
 fn a_learner_does_not_forward_a_reported_value() {
-    let mut learner = learner();
+    let mut learner = new_learner();
+
     let out = receive(&mut learner, NodeId(2), Message::Learn { value: 'a' });
     assert_eq!(out.outputs, [Output::Learned('a')]);
     assert!(out.sends.is_empty());
+
     assert!(receive(&mut learner, NodeId(3), Message::Learn { value: 'a' }).is_empty(), "a value is reported once");
-    for (from, Vote { ballot, value }) in votes() {
+    for (from, Vote { ballot, value }) in possible_votes() {
         assert!(receive(&mut learner, NodeId(from), Message::Accepted { ballot, value }).is_empty(), "a late vote");
     }
 }
 
 #[test]
-fn a_learner_answers_requests_when_it_knows_the_value() {
+fn a_learner_responds_to_requests_once_it_knows_the_value() {
     for request in [Request::Learn, Request::Propose('b')] {
-        let mut learner = learner();
+        let mut learner = new_learner();
         assert!(step(&mut learner, Event::Request(request.clone())).is_empty());
+
         receive(&mut learner, NodeId(2), Message::Learn { value: 'a' });
         assert_eq!(step(&mut learner, Event::Request(request)).outputs, [Output::Learned('a')]);
     }
 }
 
 #[test]
-fn a_learner_ignores_other_senders_and_other_roles() {
-    let mut partial = learner();
-    receive(&mut partial, NodeId(2), Message::Accepted { ballot: BALLOTS[0], value: 'a' });
-    let mut done = learner();
-    receive(&mut done, NodeId(2), Message::Learn { value: 'a' });
+fn a_learner_ignores_non_members_and_messages_for_other_roles() {
+    let mut with_one_vote = new_learner();
+    receive(&mut with_one_vote, NodeId(2), Message::Accepted { ballot: BALLOTS[0], value: 'a' });
+    let mut with_value = new_learner();
+    receive(&mut with_value, NodeId(2), Message::Learn { value: 'a' });
+
     let messages = [
         (9, Message::Learn { value: 'z' }),
         (9, Message::Accepted { ballot: BALLOTS[0], value: 'a' }),
@@ -98,9 +108,10 @@ fn a_learner_ignores_other_senders_and_other_roles() {
         (2, Message::Accept { ballot: BALLOTS[0], value: 'z' }),
         (2, Message::Refused { ballot: BALLOTS[0], promised: BALLOTS[1], phase: Phase::Decide }),
     ];
-    let received = messages.map(|(from, message)| Event::Receive { from: NodeId(from), message });
-    for event in received.into_iter().chain([Event::Start, Event::Timeout(Timer::Retry)]) {
-        for before in [&learner(), &partial, &done] {
+    let events = messages.map(|(from, message)| Event::Receive { from: NodeId(from), message });
+
+    for event in events.into_iter().chain([Event::Start, Event::Timeout(Timer::Retry)]) {
+        for before in [&new_learner(), &with_one_vote, &with_value] {
             let mut after = before.clone();
             assert!(step(&mut after, event.clone()).is_empty() && after == *before, "{before:?} {event:?}");
         }
@@ -108,16 +119,16 @@ fn a_learner_ignores_other_senders_and_other_roles() {
 }
 
 #[test]
-fn a_learner_of_one_decision_has_no_records() {
-    let mut learner = learner();
+fn a_single_decree_learner_has_no_records() {
+    let mut learner = new_learner();
     learner.replay(Record::Promised(BALLOTS[0]));
     assert_eq!((learner.checkpoint(), learner.learned()), (vec![], None));
 }
 
 #[test]
 #[should_panic(expected = "Agreement: ")]
-fn a_learner_stops_at_a_second_value() {
-    let mut learner = learner();
+fn a_learner_panics_on_a_conflicting_value() {
+    let mut learner = new_learner();
     receive(&mut learner, NodeId(2), Message::Learn { value: 'a' });
     receive(&mut learner, NodeId(3), Message::Learn { value: 'b' });
 }

@@ -1,18 +1,18 @@
-//! Tests for learners that detect loss.
+//! Tests for learners that detect lost values and request them selectively.
 
 use super::*;
 
 const OTHER: NodeId = NodeId(3);
 
-fn detecting() -> Learner<u64> {
-    learner().with_loss_detection(true)
+fn loss_detecting_learner() -> Learner<u64> {
+    new_learner().with_loss_detection(true)
 }
 
-/// The fields of each `Fetch` that the learner sends at a heartbeat from `source`.
+/// Lets one heartbeat interval pass with `source` as the node to ask. Returns the fields of each `Fetch` that is sent.
 fn tick(learner: &mut Learner<u64>, source: NodeId) -> Vec<(Slot, Option<(Slot, u64)>)> {
     let mut out = Effects::new();
     learner.fetch_again(NodeSet::only(source), &mut out);
-    let fields = out.sends.into_iter().map(|sent| match sent.message {
+    let fields = out.sends.into_iter().map(|request| match request.message {
         Message::Fetch { from, partial } => (from, partial),
         other => panic!("{other:?} is not a Fetch"),
     });
@@ -21,16 +21,16 @@ fn tick(learner: &mut Learner<u64>, source: NodeId) -> Vec<(Slot, Option<(Slot, 
 
 #[test]
 fn a_learner_requests_all_gaps_together() {
-    let mut learner = detecting();
+    let mut learner = loss_detecting_learner();
     learn(&mut learner, [2, 3, 5, 9]);
     let ranges = [(0, 2), (4, 5), (6, 9)].map(|(from, end)| (Slot(from), Some((Slot(end), 0))));
     assert_eq!(tick(&mut learner, LEADER), ranges);
 }
 
 /// A heartbeat has overtaken the proposals for s0 to s9, and the first of them has now arrived.
-fn behind_a_slow_link() -> Learner<u64> {
+fn learner_behind_a_slow_link() -> Learner<u64> {
     let ballot = Ballot { round: 1, node: LEADER };
-    let mut learner = detecting();
+    let mut learner = loss_detecting_learner();
     receive(&mut learner, LEADER, Message::Heartbeat { ballot, round: 0, chosen: Slot(10), everywhere: Slot(0) });
     receive(&mut learner, LEADER, Message::Accept { ballot, slot: Slot(0), value: command(0), chosen: Slot(0) });
     learner
@@ -38,14 +38,14 @@ fn behind_a_slow_link() -> Learner<u64> {
 
 #[test]
 fn a_learner_waits_for_proposals_that_are_only_late() {
-    let mut learner = behind_a_slow_link();
-    let waited = (0..100).position(|_| !tick(&mut learner, LEADER).is_empty());
-    assert_eq!(waited, Some(7));
+    let mut learner = learner_behind_a_slow_link();
+    let intervals_waited = (0..100).position(|_| !tick(&mut learner, LEADER).is_empty());
+    assert_eq!(intervals_waited, Some(7));
 }
 
 #[test]
-fn a_learner_does_not_wait_for_the_proposals_of_a_former_leader() {
-    assert_eq!(tick(&mut behind_a_slow_link(), OTHER), [(Slot(1), None)]);
+fn a_learner_does_not_wait_for_a_former_leaders_proposals() {
+    assert_eq!(tick(&mut learner_behind_a_slow_link(), OTHER), [(Slot(1), None)]);
 }
 
 /// Returns the parts that `sender` sends in reply to the requests in `out`.
@@ -56,43 +56,47 @@ fn replies(sender: &mut Learner<u64>, out: Effects<u64>) -> Vec<Message<u64>> {
 
 /// Both snapshots start with a part of the same length, which the hash in `transfers.rs` normally prevents.
 #[test]
-fn early_parts_of_one_sender_are_not_joined_to_those_of_another() {
+fn early_parts_from_different_senders_are_not_mixed() {
     let total = 1 + 2 * PART as u64;
-    let snapshot = |byte| {
-        let rest = |offset| Message::Snapshot(part(Slot(5), total, offset, &[byte; PART]));
-        [Message::Snapshot(part(Slot(5), total, 0, &[byte])), rest(1), rest(1 + PART as u64)]
+    let snapshot_messages = |byte| {
+        let full_part = |offset| Message::Snapshot(snapshot_part(Slot(5), total, offset, &[byte; PART]));
+        [Message::Snapshot(snapshot_part(Slot(5), total, 0, &[byte])), full_part(1), full_part(1 + PART as u64)]
     };
-    let mut learner = detecting();
-    let [first, _, last] = snapshot(1);
+
+    let mut learner = loss_detecting_learner();
+    let [first, _, last] = snapshot_messages(1);
     for message in [first, last] {
         receive(&mut learner, LEADER, message);
     }
-    for message in snapshot(2) {
+    for message in snapshot_messages(2) {
         receive(&mut learner, OTHER, message);
     }
-    assert!(told(&learner) == [Output::Installed { upto: Slot(5), state: vec![2; total as usize].into() }]);
+
+    assert!(
+        redelivered_outputs(&learner) == [Output::Installed { upto: Slot(5), state: vec![2; total as usize].into() }]
+    );
 }
 
 /// A duplicate of the first part makes the learner discard the others, so it must request them again.
 #[test]
 fn a_transfer_that_restarts_requests_all_parts_again() {
     let total = 1 + 100 * PART as u64;
-    let first = Message::Snapshot(part(Slot(5), total, 0, &[7]));
-    let mut learner = detecting();
-    receive(&mut learner, LEADER, first.clone());
-    receive(&mut learner, LEADER, Message::Snapshot(part(Slot(5), total, 1, &[7; PART])));
+    let first_part = Message::Snapshot(snapshot_part(Slot(5), total, 0, &[7]));
+    let mut learner = loss_detecting_learner();
+    receive(&mut learner, LEADER, first_part.clone());
+    receive(&mut learner, LEADER, Message::Snapshot(snapshot_part(Slot(5), total, 1, &[7; PART])));
 
-    let out = receive(&mut learner, LEADER, first);
+    let out = receive(&mut learner, LEADER, first_part);
     assert_eq!(out.sends[0].message, Message::Fetch { from: Slot(0), partial: Some((Slot(5), 1)) });
 }
 
 #[test]
 fn parts_that_arrive_in_reverse_order_are_recorded_in_order() {
     let state = Bytes::from((0..5 * PART).map(|index| (index % 251) as u8).collect::<Vec<_>>());
-    let mut sender = knowing(5);
+    let mut sender = learner_with_slots(5);
     step(&mut sender, Event::Request(Request::Compact { upto: Slot(5), state: state.clone() }));
 
-    let mut learner = detecting();
+    let mut learner = loss_detecting_learner();
     let mut out = Effects::new();
     learner.note_chosen_below(Slot(5));
     learner.fetch(NodeSet::only(LEADER), &mut out);
@@ -105,5 +109,5 @@ fn parts_that_arrive_in_reverse_order_are_recorded_in_order() {
     }
 
     let installed = [Output::Installed { upto: Slot(5), state }];
-    assert!(told(&learner) == installed && told(&restored(records)) == installed);
+    assert!(redelivered_outputs(&learner) == installed && redelivered_outputs(&restore(records)) == installed);
 }
