@@ -24,16 +24,16 @@ impl<V: Value> Replica<V> {
     /// Selects the node that this leader asks for missing values: one that has learned more slots than the leader or,
     /// failing that, one that elected it. Successive calls rotate through these nodes, because any of them may have
     /// stopped.
-    pub(crate) fn whom_to_ask(&mut self) -> NodeSet {
-        let ahead = self.progress.ahead(self.learner.learned());
-        let whom = if ahead.is_empty() { self.proposer.promised_by() } else { ahead };
-        self.progress.next_of(whom.without(self.id))
+    pub(crate) fn next_fetch_target(&mut self) -> NodeSet {
+        let nodes_ahead = self.progress.ahead(self.learner.learned());
+        let candidates = if nodes_ahead.is_empty() { self.proposer.promised_by() } else { nodes_ahead };
+        self.progress.next_of(candidates.without(self.id))
     }
 
-    /// Sends one page, either of the values from slot `first` on or of a snapshot.
+    /// Replies to a `Fetch` with one page, either of the values from slot `first` on or of a snapshot.
     pub(crate) fn on_fetch(&mut self, from: NodeId, first: Slot, partial: Option<(Slot, u64)>, out: &mut Effects<V>) {
         if self.may_send_page(from, first, partial) {
-            self.learner.answer_fetch(from, first, partial, |upto| self.members.for_snapshot(upto), out);
+            self.learner.answer_fetch(from, first, partial, |upto| self.members.encode_for_snapshot(upto), out);
         }
     }
 
@@ -56,11 +56,14 @@ impl<V: Value> Replica<V> {
         members: Bytes,
         out: &mut Effects<V>,
     ) {
-        let Some(configuration) = self.members.of_snapshot(&members) else { return };
-        let (first, upto) = (self.learner.learned(), part.upto);
+        let Some(configuration) = self.members.parse_from_snapshot(&members) else { return };
+
+        let first = self.learner.learned();
+        let upto = part.upto;
         self.learner.receive_snapshot(from, part, members, out);
         self.install_members(first, upto, configuration);
-        if first < self.learner.learned() {
+
+        if self.learner.learned() > first {
             self.close_slots(first, out);
         }
     }

@@ -38,18 +38,18 @@
 //! |---|---|
 //! | `replica.rs` | the node's state, and one line of dispatch for each message |
 //! | `phases.rs` | the protocol from the paper: elect, propose, decide, learn |
-//! | `leading.rs` | probes, heartbeats, stepping down and leadership transfer, using `paxos-leader`'s failure detector |
+//! | `leadership.rs` | probes, heartbeats, stepping down and leadership transfer, using `paxos-leader`'s failure detector |
 //! | `catch_up.rs`, `progress.rs` | fetching missed values and snapshots, and tracking who has them: [`ProgressTracker`] |
 //! | `restart.rs` | replaying records and writing checkpoints |
 //! | `extensions.rs` | the hooks that connect the core protocol to the extensions below |
 //! | `tuning.rs` | which extensions a real node enables: [`Tuning`] |
 //! | `reads.rs`, `replica/leases.rs` | reads that bypass the log ([`Replica::with_overlapping_reads`]), and reads that need no messages ([`Replica::leased`]) |
-//! | `joined.rs` | batching commands that arrive together into one message and one record |
+//! | `batching.rs` | batching commands that arrive together into one message and one record |
 //! | `replica/long_election.rs` | keeping an election alive when pages of a long promise are lost: [`Tuning::asks_again`] |
-//! | `replica/near.rs` | which nodes are eligible for a leadership transfer: [`Replica::measured`] |
-//! | `replica/repeats.rs` | not retransmitting values that are still queued on a saturated link ([`Replica::with_receipts`]), and promptly retransmitting lost ones ([`Tuning::detects_loss`]) |
+//! | `replica/transfer_lag.rs` | which nodes are eligible for a leadership transfer: [`Replica::measured`] |
+//! | `replica/retransmission.rs` | not retransmitting values that are still queued on a saturated link ([`Replica::with_receipts`]), and promptly retransmitting lost ones ([`Tuning::detects_loss`]) |
 //! | `replica/thrifty.rs` | sending proposals to a quorum instead of to all nodes: [`Replica::thrifty`] |
-//! | `replica/change.rs` | membership changes: [`Replica::changeable`] |
+//! | `replica/membership.rs` | membership changes: [`Replica::changeable`] |
 //! | `replica/recovery.rs` | recovering a node that has lost its disk: [`Recovery`] |
 //!
 //! # Example
@@ -118,13 +118,13 @@ mod replica;
 mod phases;
 
 mod catch_up;
-mod leading;
+mod leadership;
 mod progress;
 mod restart;
 
 mod extensions;
 
-mod joined;
+mod batching;
 mod reads;
 mod tuning;
 

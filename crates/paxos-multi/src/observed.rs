@@ -1,4 +1,5 @@
-//! Translates a replica's messages and outputs into facts for the checkers.
+//! Implements [`Observed`], which translates a replica's messages and outputs into the facts that simulations and the
+//! model checker test against the invariants.
 
 use alloc::{string::String, vec, vec::Vec};
 
@@ -16,7 +17,7 @@ impl<V: Value> Observed for Replica<V> {
     fn said(&self, message: &Message<V>) -> Option<Fact<Entry<V>>> {
         match message {
             // A keep-alive in a long election asks for no slots, so it doesn't count as opening a ballot.
-            Message::Prepare { from: Slot::END, .. } if self.asks_again() => None,
+            Message::Prepare { from: Slot::END, .. } if self.uses_keep_alives() => None,
             Message::Prepare { ballot, .. } => Some(Fact::Opened { ballot: *ballot }),
             // A reply with several pages is a single promise, which the checkers see in full when its last page is
             // sent.
@@ -57,17 +58,22 @@ impl<V: Value> Observed for Replica<V> {
         vec![Entry::Noop]
     }
 
-    fn without_memory(&self, life: u64) -> Option<Self> {
-        let leased = self.detector.is_leased();
-        let new = Self::without_memory(self.id, self.quorums, self.options, life).leased(leased).tuned(self.tuning());
-        let new = new.with_equal_snapshots(self.learner.has_equal_snapshots());
-        let new = new.probing_at_start(self.detector.probes_at_start());
-        let new = Self { thrifty: self.thrifty.clone(), ..new };
-        Some(self.members.commands().into_iter().fold(new, Self::changeable))
+    fn without_memory(&self, incarnation: u64) -> Option<Self> {
+        let replica = Self::without_memory(self.id, self.quorums, self.options, incarnation)
+            .leased(self.detector.is_leased())
+            .tuned(self.tuning())
+            .with_equal_snapshots(self.learner.has_equal_snapshots())
+            .probing_at_start(self.detector.probes_at_start());
+        let replica = Self { thrifty: self.thrifty.clone(), ..replica };
+
+        match self.members.commands() {
+            Some(commands) => Some(replica.changeable(commands)),
+            None => Some(replica),
+        }
     }
 
     fn first_members(&self) -> Option<String> {
-        self.members.describe_first()
+        self.members.describe_initial()
     }
 
     fn change_of_members(&self, value: &Entry<V>) -> Option<String> {

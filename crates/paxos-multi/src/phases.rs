@@ -27,13 +27,13 @@ use crate::{ProgressTracker, Replica};
 
 /// Elect: phase 1, once for all slots (§3).
 impl<V: Value> Replica<V> {
-    /// A leader's heartbeats keep restarting this timer on its followers, so if it fires on a follower, the leader may
-    /// have failed.
+    /// Called when the election timer fires. A leader's heartbeats keep restarting this timer on its followers, so if
+    /// it fires on a follower, the leader may have failed.
     pub(crate) fn on_election_timeout(&mut self, out: &mut Effects<V>) {
         if self.proposer.leads().is_some() {
             self.step_down_if_stuck(out);
         } else if self.abstains() {
-            self.retry_rejoining(out);
+            self.retry_recovery(out);
         } else {
             self.proposer.stop(); // this node's previous election has taken too long
             self.probe(out); // leads to `campaign` if a quorum replies that it has no leader either
@@ -48,25 +48,27 @@ impl<V: Value> Replica<V> {
     }
 
     /// Phase 1a (§2.2). The proposer records a new ballot that is higher than `above`. It sends a single `Prepare`
-    /// covering all slots that this node hasn't learned, and waits for a quorum that includes the nodes in `needed`. In
-    /// the paper, `needed` is always empty.
-    pub(crate) fn open_ballot(&mut self, above: Option<Ballot>, needed: NodeSet, out: &mut Effects<V>) {
+    /// covering all slots that this node hasn't learned, and waits for a quorum that includes the nodes in `required`.
+    /// In the paper, `required` is always empty.
+    pub(crate) fn open_ballot(&mut self, above: Option<Ballot>, required: NodeSet, out: &mut Effects<V>) {
         self.progress = ProgressTracker::new();
         self.long_election.reset();
         self.proposer.heard_of(above);
-        self.proposer.open(needed, out);
+        self.proposer.open(required, out);
     }
 
     /// Phase 1b (§2.2). The acceptor replies `Refused` if it has promised a higher ballot. Otherwise it records its
     /// promise and replies with a `Promise` that reports its votes from slot `first` on.
     pub(crate) fn on_prepare(&mut self, from: NodeId, ballot: Ballot, first: Slot, out: &mut Effects<V>) {
         if !self.may_promise(from, ballot) {
-            return self.promise_later(from, ballot, first);
+            return self.defer_prepare(from, ballot, first);
         }
-        let asks_for_next_page = from != self.id && self.acceptor.promised() == Some(ballot);
+
+        let is_next_page_request = from != self.id && self.acceptor.promised() == Some(ballot);
         self.acceptor.step(Event::Receive { from, message: Message::Prepare { ballot, from: first } }, out);
-        self.step_down_if_outbid(out);
-        if asks_for_next_page {
+        self.step_down_if_preempted(out);
+
+        if is_next_page_request {
             self.detector.election_goes_on(out);
         }
     }
@@ -79,11 +81,13 @@ impl<V: Value> Replica<V> {
         if self.proposer.opened() == Some(ballot) {
             self.progress.learned(from, chosen);
         }
+
         let was_leader = self.proposer.leads().is_some();
         self.proposer.step(Event::Receive { from, message }, out);
         if !was_leader && self.proposer.leads().is_some() {
-            self.begin_to_lead(ballot, out);
+            self.become_leader(ballot, out);
         }
+
         // A long promise spans several pages. A new election would request them all again, so extend this one.
         if self.proposer.is_electing() {
             self.extend_election(from, ballot, slot, until, out);
@@ -91,28 +95,30 @@ impl<V: Value> Replica<V> {
     }
 
     /// Called when this node has just been elected. Its first heartbeat makes the other nodes follow it.
-    fn begin_to_lead(&mut self, ballot: Ballot, out: &mut Effects<V>) {
+    fn become_leader(&mut self, ballot: Ballot, out: &mut Effects<V>) {
         self.notify_elected(ballot);
         self.long_election.reset();
         self.detector.elected(out);
+
         // A promise omits the votes in slots that its sender has learned, so the leader has to fetch those values.
         self.learner.note_chosen_below(self.proposer.known_chosen());
-        let whom = self.whom_to_ask();
-        self.learner.fetch(whom, out);
+        let target = self.next_fetch_target();
+        self.learner.fetch(target, out);
+
         self.send_heartbeat(self.others(), out);
         self.close_slots(self.learner.learned(), out); // if no slot is open, the leader can serve immediately
     }
 
-    /// Another acceptor has promised a higher ballot. This is how a leader finds out that it has been replaced, and its
-    /// proposer then stops.
+    /// Handles `Refused`, which means that another acceptor has promised a higher ballot. This is how a leader finds
+    /// out that it has been replaced, and its proposer then stops.
     pub(crate) fn on_refused(&mut self, from: NodeId, message: Message<V>, out: &mut Effects<V>) {
         self.proposer.step(Event::Receive { from, message }, out);
-        self.follow_if_stopped(out);
+        self.become_follower_if_stopped(out);
     }
 
-    /// A leader also stops when its own acceptor has promised a higher ballot and would refuse its proposals.
-    fn step_down_if_outbid(&mut self, out: &mut Effects<V>) {
-        if self.proposer.leads().is_some_and(|ballot| Some(ballot) < self.acceptor.promised()) {
+    /// Steps down if this leader's own acceptor has promised a higher ballot and would refuse its proposals.
+    fn step_down_if_preempted(&mut self, out: &mut Effects<V>) {
+        if self.proposer.leads().is_some_and(|ballot| self.acceptor.promised() > Some(ballot)) {
             self.step_down(out);
         }
     }
@@ -156,8 +162,8 @@ impl<V: Value> Replica<V> {
     }
 
     /// Called after the acceptor has handled a proposal. If the acceptor refused it, the learner ignores it too,
-    /// because the leader of the higher ballot will report the chosen value. Otherwise `keep` passes the proposal to
-    /// the learner.
+    /// because the leader of the higher ballot will report the chosen value. Otherwise `store_proposal` passes the
+    /// proposal to the learner.
     #[inline(always)]
     pub(crate) fn after_vote(
         &mut self,
@@ -166,26 +172,27 @@ impl<V: Value> Replica<V> {
         voted: bool,
         chosen: Slot,
         out: &mut Effects<V>,
-        keep: impl FnOnce(&mut Learner<V>),
+        store_proposal: impl FnOnce(&mut Learner<V>),
     ) {
-        self.step_down_if_outbid(out);
+        self.step_down_if_preempted(out);
         if voted {
             self.notify_voted_for(from, out);
         }
+
         if voted || self.abstains() {
-            keep(&mut self.learner);
+            store_proposal(&mut self.learner);
             // This is where a follower learns: the leader reports that its proposals in all slots below `chosen` are
             // chosen. If no further command arrives, the next heartbeat carries that report.
             self.learn(out, |learner, out| learner.mark_chosen_below(ballot, chosen, out));
         }
     }
 
-    /// A value is chosen when a quorum has voted for it in the same ballot. Only the leader receives the votes, so it
-    /// learns first: it is the distinguished learner of §2.3.
+    /// Counts a vote. A value is chosen when a quorum has voted for it in the same ballot. Only the leader receives the
+    /// votes, so it learns first: it is the distinguished learner of §2.3.
     #[inline(always)]
     pub(crate) fn on_accepted(&mut self, from: NodeId, ballot: Ballot, slot: Slot, out: &mut Effects<V>) {
         if self.may_count(slot) {
-            self.notify_vote(from, ballot, slot);
+            self.notify_vote_received(from, ballot, slot);
             self.learn(out, |learner, out| learner.vote(from, slot, ballot, out));
         }
     }
@@ -199,7 +206,7 @@ impl<V: Value> Replica<V> {
     pub(crate) fn learn(&mut self, out: &mut Effects<V>, step: impl FnOnce(&mut Learner<V>, &mut Effects<V>)) {
         let first = self.learner.learned();
         step(&mut self.learner, out);
-        if first < self.learner.learned() {
+        if self.learner.learned() > first {
             self.close_slots(first, out);
         }
     }
@@ -209,16 +216,18 @@ impl<V: Value> Replica<V> {
     /// more commands.
     pub(crate) fn close_slots(&mut self, first: Slot, out: &mut Effects<V>) {
         let learned = self.learner.learned();
-        let pending = self.notify_learned(first, out);
+        let transition = self.notify_learned(first, out);
         self.acceptor.forget_below(learned);
+
         if self.proposer.leads().is_some_and(|ballot| self.learner.is_chosen_in(ballot, first)) {
             self.proposer.learned_own(learned, out); // all these slots hold this leader's values
         } else {
             // If the chosen value differs from this node's proposal, there is a newer leader and the proposer stops.
             self.proposer.learned(learned, |slot| self.learner.chosen(slot), out);
         }
-        self.follow_if_stopped(out);
-        self.notify_closed(pending, out);
+
+        self.become_follower_if_stopped(out);
+        self.notify_slots_closed(transition, out);
         self.serve_if_ready(out);
     }
 

@@ -1,4 +1,4 @@
-//! Tracks the other nodes' progress on the leader.
+//! Tracks, on the leader, how much of the log each of the other nodes has learned.
 
 use alloc::collections::BTreeMap;
 
@@ -9,6 +9,7 @@ use paxos_process::{NodeId, NodeSet};
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize))]
 pub struct ProgressTracker {
+    /// The first unlearned slot that each node has reported.
     learned: BTreeMap<NodeId, Slot>,
     /// The node that was last asked for missing values.
     asked: Option<NodeId>,
@@ -26,8 +27,8 @@ impl ProgressTracker {
 
     /// Records that `node` has learned all slots below `slot`.
     pub fn learned(&mut self, node: NodeId, slot: Slot) {
-        let known = self.learned.entry(node).or_insert(slot);
-        *known = slot.max(*known);
+        let highest_reported = self.learned.entry(node).or_insert(slot);
+        *highest_reported = slot.max(*highest_reported);
     }
 
     /// The first slot that `node` has not learned, as far as this leader knows.
@@ -36,24 +37,24 @@ impl ProgressTracker {
         self.learned.get(&node).copied().unwrap_or(Slot(0))
     }
 
-    /// The slot below which this node and all of `others` have learned everything, as far as this leader knows. `own`
-    /// is this node's first unlearned slot.
+    /// The slot below which this node and all of `others` have learned everything, as far as this leader knows.
+    /// `own_learned` is this node's first unlearned slot.
     #[must_use]
-    pub fn learned_by_all(&self, others: NodeSet, own: Slot) -> Slot {
-        others.iter().map(|node| self.of(node)).fold(own, Slot::min)
+    pub fn learned_by_all(&self, others: NodeSet, own_learned: Slot) -> Slot {
+        others.iter().map(|node| self.of(node)).fold(own_learned, Slot::min)
     }
 
     /// A deprecated name for [`learned_by_all`](Self::learned_by_all).
     #[deprecated(note = "renamed to `learned_by_all`")]
     #[must_use]
-    pub fn everywhere(&self, others: NodeSet, own: Slot) -> Slot {
-        self.learned_by_all(others, own)
+    pub fn everywhere(&self, others: NodeSet, own_learned: Slot) -> Slot {
+        self.learned_by_all(others, own_learned)
     }
 
-    /// The nodes that have learned more than this node. `own` is this node's first unlearned slot.
+    /// The nodes that have learned more than this node. `own_learned` is this node's first unlearned slot.
     #[must_use]
-    pub fn ahead(&self, own: Slot) -> NodeSet {
-        self.learned.iter().filter(|(_, learned)| own < **learned).map(|(node, _)| *node).collect()
+    pub fn ahead(&self, own_learned: Slot) -> NodeSet {
+        self.learned.iter().filter(|(_, learned)| **learned > own_learned).map(|(node, _)| *node).collect()
     }
 
     /// Whether this node has learned any slots or received part of a snapshot since the last call. If not, a new leader
@@ -74,8 +75,8 @@ impl ProgressTracker {
 
     /// Selects from `nodes` in round-robin order of ID, starting after the node that was asked last.
     pub fn next_of(&mut self, nodes: NodeSet) -> NodeSet {
-        let after = nodes.iter().find(|node| Some(*node) > self.asked);
-        self.asked = after.or_else(|| nodes.iter().next());
+        let next = nodes.iter().find(|node| Some(*node) > self.asked);
+        self.asked = next.or_else(|| nodes.iter().next());
         self.asked.map_or(NodeSet::EMPTY, NodeSet::only)
     }
 }

@@ -9,13 +9,13 @@ use paxos_process::{NodeId, Value};
 use crate::Replica;
 
 impl<V: Value> Replica<V> {
-    /// If `true`, the leader sends a heartbeat immediately for each read, so a read takes one round trip. Otherwise a
-    /// read first waits for the earlier reads to be confirmed, which can add another round trip. With overlapping
-    /// reads, every read costs messages, so combine many reads into one request and limit the number of outstanding
-    /// requests, as `paxos-kv` does. Call this before the first event.
+    /// Enables or disables overlapping reads. If they are enabled, the leader sends a heartbeat immediately for each
+    /// read, so a read takes one round trip. Otherwise a read first waits for the earlier reads to be confirmed, which
+    /// can add another round trip. With overlapping reads, every read costs messages, so combine many reads into one
+    /// request and limit the number of outstanding requests, as `paxos-kv` does. Call this before the first event.
     #[must_use]
-    pub fn with_overlapping_reads(mut self, is_on: bool) -> Self {
-        self.reads.set_overlapping(is_on);
+    pub fn with_overlapping_reads(mut self, is_enabled: bool) -> Self {
+        self.reads.set_overlapping(is_enabled);
         self
     }
 
@@ -25,7 +25,7 @@ impl<V: Value> Replica<V> {
         self.reads.are_overlapping()
     }
 
-    /// Handles the application's request to be told when it may read its local copy of the state.
+    /// Handles a read request. The application is notified once it may read its local copy of the state.
     pub(crate) fn on_read(&mut self, read: u64, out: &mut Effects<V>) {
         if !self.serves() {
             out.emit(Output::Unreadable { read, why: Refusal::NotLeader(self.detector.other_leader()) });
@@ -36,14 +36,16 @@ impl<V: Value> Replica<V> {
         }
     }
 
-    /// Confirms the pending reads by asking all nodes whether they have promised a higher ballot. This node's own
-    /// answer is counted immediately.
+    /// Confirms the pending reads by asking all nodes whether they have promised a higher ballot. This node's own reply
+    /// is counted immediately.
     pub(crate) fn confirm_leadership(&mut self, out: &mut Effects<V>) {
         loop {
             self.send_heartbeat(self.others(), out);
-            let (round, leads) = (self.reads.round(), self.proposer.leads());
-            let own = !self.abstains() && self.acceptor.promised() <= leads;
-            if !own || !self.reads.confirm(self.id, round, &self.proposer.voters(), out) {
+
+            let round = self.reads.round();
+            let ballot = self.proposer.leads();
+            let confirms_itself = !self.abstains() && self.acceptor.promised() <= ballot;
+            if !confirms_itself || !self.reads.confirm(self.id, round, &self.proposer.voters(), out) {
                 return;
             }
         }

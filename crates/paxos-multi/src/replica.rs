@@ -2,13 +2,13 @@
 //! for the protocol from the paper.
 
 // The extensions that keep state in a node.
-pub(crate) mod change;
 pub(crate) mod leases;
 pub(crate) mod long_election;
-pub(crate) mod near;
+pub(crate) mod membership;
 pub(crate) mod recovery;
-pub(crate) mod repeats;
+pub(crate) mod retransmission;
 pub(crate) mod thrifty;
+pub(crate) mod transfer_lag;
 
 use alloc::vec::Vec;
 
@@ -34,9 +34,11 @@ pub struct Replica<V> {
     pub(crate) id: NodeId,
     /// The log's initial quorums.
     pub(crate) quorums: Quorums,
-    pub(crate) members: change::Members<V>,
-    pub(crate) settles: change::Settles,
-    pub(crate) followed: leases::Followed,
+    pub(crate) members: membership::Members<V>,
+    /// The latest ballot in which this node has proposed to settle a membership change.
+    pub(crate) settles: membership::SettleBallot,
+    /// The highest ballot whose heartbeat this node has replied to.
+    pub(crate) followed: leases::FollowedBallot,
     pub(crate) options: Options,
     pub(crate) thrifty: thrifty::Thrifty,
     /// Opens ballots and selects the value for each slot.
@@ -50,14 +52,17 @@ pub struct Replica<V> {
     pub(crate) reads: Reads,
     /// What this node, as the leader, knows about the other nodes' logs.
     pub(crate) progress: ProgressTracker,
+    /// The state of the recovery, if this node has lost its disk.
     pub(crate) recall: recovery::Status,
     /// Whether this node leads and has reported this to its application.
     pub(crate) serves: bool,
-    pub(crate) unanswered: leases::Unanswered,
+    /// A `Prepare` that is waiting for a lease to expire.
+    pub(crate) unanswered: leases::DeferredPrepare,
     #[cfg_attr(feature = "serde", serde(skip))]
-    pub(crate) in_flight: repeats::InFlight,
+    pub(crate) in_flight: retransmission::InFlight,
     #[cfg_attr(feature = "serde", serde(skip))]
-    pub(crate) near: near::Near,
+    pub(crate) lag_check: transfer_lag::LagCheck,
+    /// Tracks leadership transfers.
     #[cfg_attr(feature = "serde", serde(skip))]
     pub(crate) handover: Handover,
     #[cfg_attr(feature = "serde", serde(skip))]
@@ -76,10 +81,10 @@ impl<V: Value> Replica<V> {
         Self {
             id,
             quorums,
-            members: change::Members::FIXED,
-            settles: change::Settles::NONE,
-            near: near::Near::Guessed,
-            followed: leases::Followed::NONE,
+            members: membership::Members::FIXED,
+            settles: membership::SettleBallot::NONE,
+            lag_check: transfer_lag::LagCheck::ByReplica,
+            followed: leases::FollowedBallot::NONE,
             options,
             thrifty: thrifty::Thrifty::OFF,
             proposer: Proposer::new(id, quorums, options.window),
@@ -90,8 +95,8 @@ impl<V: Value> Replica<V> {
             progress: ProgressTracker::new(),
             recall: recovery::Status::NORMAL,
             serves: false,
-            unanswered: leases::Unanswered::NONE,
-            in_flight: repeats::InFlight::NONE,
+            unanswered: leases::DeferredPrepare::NONE,
+            in_flight: retransmission::InFlight::NONE,
             handover: Handover::new(false),
             long_election: long_election::LongElection::new(false),
         }
@@ -140,8 +145,9 @@ impl<V: Value> Replica<V> {
         self.proposer.leads()
     }
 
-    /// A node also sends messages to itself, and handles them like messages from any other node.
-    fn receive(&mut self, from: NodeId, message: Message<V>, out: &mut Effects<V>) {
+    /// Dispatches a message to its handler. A node also sends messages to itself, and handles them like messages from
+    /// any other node.
+    fn handle_message(&mut self, from: NodeId, message: Message<V>, out: &mut Effects<V>) {
         match message {
             // The paper: `phases.rs`
             Message::Prepare { ballot, from: first } => self.on_prepare(from, ballot, first, out),
@@ -149,7 +155,7 @@ impl<V: Value> Replica<V> {
             Message::Accept { ballot, slot, value, chosen } => self.on_accept(from, ballot, slot, value, chosen, out),
             Message::Accepted { ballot, slot } => self.on_accepted(from, ballot, slot, out),
             Message::Refused { .. } => self.on_refused(from, message, out),
-            // `leading.rs`
+            // `leadership.rs`
             Message::Probe { round } => self.on_probe(from, round, out),
             Message::Willing { round, promised } => self.on_willing(from, round, promised, out),
             Message::Heartbeat { ballot, round, .. } => self.on_heartbeat(from, ballot, round, message, out),
@@ -160,16 +166,16 @@ impl<V: Value> Replica<V> {
             Message::Learn { slot, value } => self.on_learn(from, slot, value, out),
             Message::Snapshot(part) => self.on_snapshot(from, part, out),
             Message::SnapshotAndMembers(part, members) => self.on_snapshot_and_members(from, part, members, out),
-            // `joined.rs`
+            // `batching.rs`
             Message::AcceptAll { proposals, chosen } => self.on_accept_all(from, &proposals, chosen, out),
             Message::AcceptedAll { ballot, from: slot, until } => self.on_accepted_all(from, ballot, slot..until, out),
             // `replica/recovery.rs`
-            Message::Recall { life } => self.on_recall(from, life, out),
-            Message::Remind { life, highest } => self.on_remind(from, life, highest, out),
+            Message::Recall { life: incarnation } => self.on_recall(from, incarnation, out),
+            Message::Remind { life: incarnation, highest } => self.on_remind(from, incarnation, highest, out),
         }
     }
 
-    fn request(&mut self, request: Request<V>, out: &mut Effects<V>) {
+    fn handle_request(&mut self, request: Request<V>, out: &mut Effects<V>) {
         match request {
             Request::Propose(command) => self.on_propose(command, out),
             Request::Campaign => self.campaign(out),
@@ -179,12 +185,12 @@ impl<V: Value> Replica<V> {
         }
     }
 
-    fn timeout(&mut self, timer: Timer, out: &mut Effects<V>) {
+    fn handle_timeout(&mut self, timer: Timer, out: &mut Effects<V>) {
         match timer {
             Timer::Election => self.on_election_timeout(out),
             Timer::Heartbeat => self.on_heartbeat_timeout(out),
             Timer::Suspicion => self.on_suspicion_timeout(out),
-            Timer::Lease(number) => self.on_lease_timeout(number),
+            Timer::Lease(lease) => self.on_lease_timeout(lease),
         }
     }
 
@@ -192,8 +198,9 @@ impl<V: Value> Replica<V> {
     /// function that handles an event or a record ends by calling this.
     pub(crate) fn check_invariants(&self) {
         let last = self.learner.learned().0.checked_sub(1).map(Slot);
-        let is_removed = |last| self.acceptor.accepted(last).is_none();
-        debug_assert!(last.is_none_or(is_removed), "{last:?} is learned, but its vote is still stored");
+        let has_no_vote = |slot| self.acceptor.accepted(slot).is_none();
+        debug_assert!(last.is_none_or(has_no_vote), "{last:?} is learned, but its vote is still stored");
+
         debug_assert_eq!(self.abstains(), self.acceptor.is_recovering(), "a node and its acceptor abstain together");
     }
 }
@@ -209,10 +216,10 @@ impl<V: Value> Process for Replica<V> {
     fn step(&mut self, event: Event<V>, out: &mut Effects<V>) {
         match event {
             Event::Start => self.on_start(out),
-            Event::Receive { from, message } if self.listens_to(from) => self.receive(from, message, out),
+            Event::Receive { from, message } if self.listens_to(from) => self.handle_message(from, message, out),
             Event::Receive { .. } => {}
-            Event::Timeout(timer) => self.timeout(timer, out),
-            Event::Request(request) => self.request(request, out),
+            Event::Timeout(timer) => self.handle_timeout(timer, out),
+            Event::Request(request) => self.handle_request(request, out),
         }
         self.check_invariants();
     }
@@ -228,7 +235,7 @@ impl<V: Value> Process for Replica<V> {
     }
 
     fn checkpoint(&self) -> Vec<Record<V>> {
-        self.records()
+        self.checkpoint_records()
     }
 
     fn parts(message: &Message<V>) -> Option<impl Iterator<Item = Message<V>>> {

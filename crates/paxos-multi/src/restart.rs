@@ -8,14 +8,14 @@ use paxos_process::{Process, Value};
 use crate::Replica;
 
 impl<V: Value> Replica<V> {
-    /// If `true`, this node asks the others at startup whether they have a leader. If a quorum has none, it campaigns
-    /// right away, which saves an election timeout. Unlike `Request::Campaign`, this doesn't disturb a working leader.
-    /// It has no effect with leases.
+    /// Enables or disables probing at startup. If it is enabled, this node asks the others whether they have a leader
+    /// when it starts. If a quorum has none, it campaigns right away, which saves an election timeout. Unlike
+    /// `Request::Campaign`, this doesn't disturb a working leader. It has no effect with leases.
     ///
     /// Enable this on only one node, because nodes that start together and all probe can interrupt each other once.
     #[must_use]
-    pub const fn probing_at_start(mut self, is_on: bool) -> Self {
-        self.detector.set_probing_at_start(is_on);
+    pub const fn probing_at_start(mut self, is_enabled: bool) -> Self {
+        self.detector.set_probing_at_start(is_enabled);
         self
     }
 
@@ -31,7 +31,8 @@ impl<V: Value> Replica<V> {
 
     /// Passes a record from the disk to the roles that need it.
     pub(crate) fn restore(&mut self, record: Record<V>) {
-        let before = self.learner.learned();
+        let learned_before = self.learner.learned();
+
         match record {
             Record::Round(_) => self.proposer.replay(record),
             Record::Promised(_) => self.acceptor.replay(record),
@@ -43,30 +44,32 @@ impl<V: Value> Replica<V> {
                 self.learner.replay(record);
             }
             Record::SnapshotAndMembers(part, members) => {
-                let Some(configuration) = self.members.of_snapshot(&members) else {
+                let Some(configuration) = self.members.parse_from_snapshot(&members) else {
                     panic!("the membership has changed, but this replica cannot read it")
                 };
                 let upto = part.upto;
                 self.learner.replay(Record::Snapshot(part));
-                self.install_members(before, upto, configuration);
+                self.install_members(learned_before, upto, configuration);
             }
-            Record::Forgotten(life) => self.replay_forgotten(life),
+            Record::Forgotten(incarnation) => self.replay_forgotten(incarnation),
             Record::Recalled(promised, from) => self.replay_recalled(promised, from),
         }
-        self.apply_changes(before);
+
+        self.apply_changes(learned_before);
         self.acceptor.forget_below(self.learner.learned());
         let learned = self.learner.learned();
         self.proposer.learned(learned, |slot| self.learner.chosen(slot), &mut Effects::new());
     }
 
     /// The records from which `restore` can rebuild this node's durable state.
-    pub(crate) fn records(&self) -> Vec<Record<V>> {
+    pub(crate) fn checkpoint_records(&self) -> Vec<Record<V>> {
         let mut records = Vec::from_iter(self.recovery_record());
         // Recovery ends with this node opening a ballot, so `opened` is also above any ballot on a lost disk.
         records.extend(self.proposer.opened().map(Record::Round));
         records.extend(self.learner_checkpoint());
-        // A recovering acceptor has no promises or votes to save, and its `Forgotten` record would lack the number of
-        // this start.
+
+        // A recovering acceptor has no promises or votes to save, and its `Forgotten` record would lack the
+        // incarnation.
         if !self.abstains() {
             records.extend(self.acceptor.checkpoint());
         }
@@ -76,11 +79,12 @@ impl<V: Value> Replica<V> {
     /// The learner's records for a checkpoint.
     fn learner_checkpoint(&self) -> impl Iterator<Item = Record<V>> {
         self.learner.checkpoint().into_iter().map(|record| match record {
-            Record::Snapshot(part) if part.upto <= self.learner.learned() => match self.members.for_snapshot(part.upto)
-            {
-                Some(members) => Record::SnapshotAndMembers(part, members),
-                None => Record::Snapshot(part),
-            },
+            Record::Snapshot(part) if part.upto <= self.learner.learned() => {
+                match self.members.encode_for_snapshot(part.upto) {
+                    Some(members) => Record::SnapshotAndMembers(part, members),
+                    None => Record::Snapshot(part),
+                }
+            }
             other => other, // only the last part of a snapshot needs the members
         })
     }

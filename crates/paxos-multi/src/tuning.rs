@@ -1,4 +1,4 @@
-//! A replica's tuning options, gathered in a single value.
+//! Applies a [`Tuning`] to a replica and reads it back. A `Tuning` gathers all the tuning options in a single value.
 
 use paxos_leader::Handover;
 use paxos_messages::{Tunable, Tuning};
@@ -7,14 +7,15 @@ use paxos_quorums::Quorums;
 
 use crate::{
     Options, Replica,
-    replica::{long_election::LongElection, near::Near},
+    replica::{long_election::LongElection, transfer_lag::LagCheck},
 };
 
 impl<V: Value> Tunable for Replica<V> {
     fn tuned(mut self, tuning: Tuning) -> Self {
-        self.near = if tuning.measured { Near::Measured } else { Near::Guessed };
+        self.lag_check = if tuning.measured { LagCheck::ByDriver } else { LagCheck::ByReplica };
         self.handover = Handover::new(tuning.catch_up_first).backing_off(tuning.backs_off);
         self.long_election = LongElection::new(tuning.asks_again);
+
         self.with_receipts(tuning.receipts)
             .with_loss_detection(tuning.detects_loss)
             .with_overlapping_reads(tuning.short_waits)
@@ -36,10 +37,10 @@ impl<V: Value> Replica<V> {
         let mut tuning = Tuning::NONE;
         tuning.receipts = self.has_receipts();
         tuning.short_waits = self.has_overlapping_reads();
-        tuning.measured = self.near == Near::Measured;
+        tuning.measured = self.lag_check == LagCheck::ByDriver;
         tuning.catch_up_first = self.handover.is_on();
         tuning.backs_off = self.handover.backs_off();
-        tuning.asks_again = self.long_election.is_on();
+        tuning.asks_again = self.long_election.is_enabled();
         tuning.detects_loss = self.detects_loss();
         tuning
     }

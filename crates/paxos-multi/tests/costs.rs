@@ -12,7 +12,8 @@ use paxos_multi::{Options, Replica};
 use paxos_process::{NodeId, NodeSet, Outgoing, Process};
 use paxos_quorums::Quorums;
 
-type Mail = Vec<(NodeId, Outgoing<paxos_messages::multi::Message<Command>>)>;
+/// Messages in flight, each with its sender.
+type MessageQueue = Vec<(NodeId, Outgoing<paxos_messages::multi::Message<Command>>)>;
 
 thread_local! {
     /// How often a command was copied, and how often its content was read.
@@ -68,11 +69,12 @@ impl Hash for Command {
 struct Cluster {
     nodes: Vec<Replica<Command>>,
     out: Effects<Command>,
-    mail: Mail,
-    arriving: Mail,
+    in_flight: MessageQueue,
+    /// Swapped with `in_flight` during delivery, so that both buffers are reused and delivery doesn't allocate.
+    delivery_buffer: MessageQueue,
     /// The numbers of messages delivered and records written.
-    messages: u64,
-    records: u64,
+    message_count: u64,
+    record_count: u64,
 }
 
 impl Cluster {
@@ -80,10 +82,17 @@ impl Cluster {
     fn new(count: u8, options: Options) -> Self {
         let quorums = Quorums::majority(NodeSet::first(count)).expect("the cluster has members");
         let nodes = quorums.members().iter().map(|id| Replica::new(id, quorums, options)).collect();
-        let mut cluster =
-            Self { nodes, out: Effects::new(), mail: Vec::new(), arriving: Vec::new(), messages: 0, records: 0 };
+        let mut cluster = Self {
+            nodes,
+            out: Effects::new(),
+            in_flight: Vec::new(),
+            delivery_buffer: Vec::new(),
+            message_count: 0,
+            record_count: 0,
+        };
+
         cluster.step(NodeId(1), Event::Request(Request::Campaign));
-        cluster.settle();
+        cluster.deliver_all();
         assert!(cluster.nodes[0].serves());
         cluster
     }
@@ -93,40 +102,46 @@ impl Cluster {
     }
 
     fn step_all(&mut self, node: NodeId, events: impl IntoIterator<Item = Event<Command>>) {
-        let Self { nodes, out, mail, .. } = self;
+        let Self { nodes, out, in_flight, .. } = self;
         nodes[usize::from(node.0) - 1].step_all(events, out);
-        mail.extend(out.sends.drain(..).chain(out.sends_after_sync.drain(..)).map(|sent| (node, sent)));
-        self.records += out.records.len() as u64;
+
+        in_flight.extend(out.sends.drain(..).chain(out.sends_after_sync.drain(..)).map(|sent| (node, sent)));
+        self.record_count += out.records.len() as u64;
         out.clear();
     }
 
-    fn settle(&mut self) {
-        while !self.mail.is_empty() {
-            std::mem::swap(&mut self.mail, &mut self.arriving);
-            let mut arriving = std::mem::take(&mut self.arriving);
+    fn deliver_all(&mut self) {
+        while !self.in_flight.is_empty() {
+            std::mem::swap(&mut self.in_flight, &mut self.delivery_buffer);
+            let mut arriving = std::mem::take(&mut self.delivery_buffer);
+
             for (from, Outgoing { to, message }) in arriving.drain(..) {
                 for to in to.iter() {
-                    self.messages += 1;
+                    self.message_count += 1;
                     self.step(to, Event::Receive { from, message: message.clone() });
                 }
             }
-            self.arriving = arriving;
+
+            self.delivery_buffer = arriving;
         }
     }
 
-    /// Proposes `commands` commands, `batch` at a time.
-    fn run(&mut self, commands: u64, batch: u64) {
-        for first in (0..commands).step_by(usize::try_from(batch).expect("the size of a batch is small")) {
-            (first..first + batch).for_each(|command| self.step(NodeId(1), propose(command)));
-            self.settle();
+    /// Proposes `command_count` commands, each in its own step, and delivers all messages after every `batch_size`
+    /// commands.
+    fn propose_individually(&mut self, command_count: u64, batch_size: u64) {
+        for first in (0..command_count).step_by(usize::try_from(batch_size).expect("the size of a batch is small")) {
+            for command in first..first + batch_size {
+                self.step(NodeId(1), propose(command));
+            }
+            self.deliver_all();
         }
     }
 
-    /// Like `run`, but passes each batch to the leader in a single call.
-    fn run_joined(&mut self, commands: u64, batch: u64) {
-        for first in (0..commands).step_by(usize::try_from(batch).expect("the size of a batch is small")) {
-            self.step_all(NodeId(1), (first..first + batch).map(propose));
-            self.settle();
+    /// Like `propose_individually`, but passes each batch to the leader in a single call.
+    fn propose_in_batches(&mut self, command_count: u64, batch_size: u64) {
+        for first in (0..command_count).step_by(usize::try_from(batch_size).expect("the size of a batch is small")) {
+            self.step_all(NodeId(1), (first..first + batch_size).map(propose));
+            self.deliver_all();
         }
     }
 }
@@ -136,15 +151,19 @@ const fn propose(command: u64) -> Event<Command> {
 }
 
 #[test]
-fn a_command_allocates_only_memory_for_the_log() {
-    for (nodes, batch) in [(1, 1), (3, 1), (3, 32), (5, 32)] {
-        let mut cluster = Cluster::new(nodes, Options::default());
-        let first = allocation_counter::measure(|| cluster.run(64, batch));
-        assert!(first.count_total > 0, "the first commands allocate memory");
-        let steady = allocation_counter::measure(|| cluster.run(8_192, batch));
+fn commands_allocate_memory_only_for_the_log() {
+    for (node_count, batch_size) in [(1, 1), (3, 1), (3, 32), (5, 32)] {
+        let mut cluster = Cluster::new(node_count, Options::default());
+        let warm_up = allocation_counter::measure(|| cluster.propose_individually(64, batch_size));
+        assert!(warm_up.count_total > 0, "the first commands allocate memory");
+
+        let steady_state = allocation_counter::measure(|| cluster.propose_individually(8_192, batch_size));
         // Growing from 64 to more than 8,192 values doubles the log's buffer seven or eight times. The message buffer
         // may grow once.
-        assert!(steady.count_total <= 10 * u64::from(nodes), "{nodes} nodes, {batch} at a time: {steady:?}");
+        assert!(
+            steady_state.count_total <= 10 * u64::from(node_count),
+            "{node_count} nodes, {batch_size} at a time: {steady_state:?}"
+        );
         assert_eq!(cluster.nodes[0].learner().learned().0, 64 + 8_192);
     }
 }
@@ -152,72 +171,80 @@ fn a_command_allocates_only_memory_for_the_log() {
 /// Commands that arrive together share one list in all messages, records and roles.
 #[test]
 fn each_node_copies_a_command_once_for_its_application_and_never_reads_it() {
-    for nodes in [3, 5] {
-        let mut cluster = Cluster::new(nodes, Options::default());
+    for node_count in [3, 5] {
+        let mut cluster = Cluster::new(node_count, Options::default());
         COPIES.set(0);
-        cluster.run_joined(1_024, 64);
+
+        cluster.propose_in_batches(1_024, 64);
         cluster.step(NodeId(1), Event::Timeout(Timer::Heartbeat));
-        cluster.settle();
+        cluster.deliver_all();
+
         assert!(cluster.nodes.iter().all(|node| node.learner().learned().0 == 1_024));
-        assert_eq!((COPIES.get(), READS.get()), (1_024 * u64::from(nodes), 0), "{nodes} nodes");
+        assert_eq!((COPIES.get(), READS.get()), (1_024 * u64::from(node_count), 0), "{node_count} nodes");
     }
 }
 
 /// How concurrent commands are passed to the leader.
 #[derive(Clone, Copy, Debug)]
-enum Offered {
+enum Submission {
     /// Each command in its own step.
-    Single,
+    Individual,
     /// All commands in one call to `step_all`.
-    Joined,
+    Batched,
 }
 
-const COMMANDS: u64 = 8_192;
-const COUNTED: [&str; 6] = ["allocations", "allocated bytes", "copies", "reads", "messages", "records"];
+const COMMAND_COUNT: u64 = 8_192;
+const COUNTER_NAMES: [&str; 6] = ["allocations", "allocated bytes", "copies", "reads", "messages", "records"];
 
 /// The workloads of the `log_ratio` benchmark (the number of nodes and of commands in flight), each followed by the
-/// maximum allowed counts for [`COMMANDS`] commands across all nodes, in the order of [`COUNTED`]. The memory limits
-/// include 10% headroom, because the standard library decides how buffers grow. If a change raises a limit, its commit
-/// message must say why.
-const LIMITS: [(u8, u64, Offered, [u64; 6]); 8] = [
-    (3, 1, Offered::Single, [50, 2_150_000, 106_496, 0, 49_156, 49_151]),
-    (3, 64, Offered::Single, [115, 2_300_000, 106_496, 0, 49_156, 24_959]),
-    (3, 1_024, Offered::Single, [175, 4_850_000, 106_496, 0, 49_156, 24_599]),
-    (5, 1_024, Offered::Single, [265, 8_300_000, 172_032, 0, 81_928, 40_999]),
-    (3, 1, Offered::Joined, [50, 2_150_000, 106_496, 0, 49_156, 49_151]),
-    (3, 64, Offered::Joined, [455, 400_000, 24_576, 0, 772, 767]),
-    (3, 1_024, Offered::Joined, [45, 400_000, 24_576, 0, 52, 47]),
-    (5, 1_024, Offered::Joined, [55, 400_000, 40_960, 0, 88, 79]),
+/// maximum allowed counts for [`COMMAND_COUNT`] commands across all nodes, in the order of [`COUNTER_NAMES`]. The
+/// memory limits include 10% headroom, because the standard library decides how buffers grow. If a change raises a
+/// limit, its commit message must say why.
+const LIMITS: [(u8, u64, Submission, [u64; 6]); 8] = [
+    (3, 1, Submission::Individual, [50, 2_150_000, 106_496, 0, 49_156, 49_151]),
+    (3, 64, Submission::Individual, [115, 2_300_000, 106_496, 0, 49_156, 24_959]),
+    (3, 1_024, Submission::Individual, [175, 4_850_000, 106_496, 0, 49_156, 24_599]),
+    (5, 1_024, Submission::Individual, [265, 8_300_000, 172_032, 0, 81_928, 40_999]),
+    (3, 1, Submission::Batched, [50, 2_150_000, 106_496, 0, 49_156, 49_151]),
+    (3, 64, Submission::Batched, [455, 400_000, 24_576, 0, 772, 767]),
+    (3, 1_024, Submission::Batched, [45, 400_000, 24_576, 0, 52, 47]),
+    (5, 1_024, Submission::Batched, [55, 400_000, 40_960, 0, 88, 79]),
 ];
 
-/// The counts listed in [`COUNTED`], from the first proposal until all nodes have learned all commands.
-fn costs(nodes: u8, in_flight: u64, offered: Offered) -> [u64; 6] {
-    let mut cluster = Cluster::new(nodes, Options { window: in_flight, ..Options::default() });
-    (cluster.messages, cluster.records) = (0, 0);
+/// Measures the counters in [`COUNTER_NAMES`], from the first proposal until all nodes have learned all commands.
+fn measure_costs(node_count: u8, in_flight: u64, submission: Submission) -> [u64; 6] {
+    let mut cluster = Cluster::new(node_count, Options { window: in_flight, ..Options::default() });
+    cluster.message_count = 0;
+    cluster.record_count = 0;
     COPIES.set(0);
     READS.set(0);
+
     let memory = allocation_counter::measure(|| {
-        match offered {
-            Offered::Single => cluster.run(COMMANDS, in_flight),
-            Offered::Joined => cluster.run_joined(COMMANDS, in_flight),
+        match submission {
+            Submission::Individual => cluster.propose_individually(COMMAND_COUNT, in_flight),
+            Submission::Batched => cluster.propose_in_batches(COMMAND_COUNT, in_flight),
         }
         cluster.step(NodeId(1), Event::Timeout(Timer::Heartbeat));
-        cluster.settle();
+        cluster.deliver_all();
     });
-    assert!(cluster.nodes.iter().all(|node| node.learner().learned().0 == COMMANDS));
-    [memory.count_total, memory.bytes_total, COPIES.get(), READS.get(), cluster.messages, cluster.records]
+
+    assert!(cluster.nodes.iter().all(|node| node.learner().learned().0 == COMMAND_COUNT));
+    [memory.count_total, memory.bytes_total, COPIES.get(), READS.get(), cluster.message_count, cluster.record_count]
 }
 
 #[test]
-fn no_load_costs_more_than_its_limits() {
-    let mut excesses = Vec::new();
-    for (nodes, in_flight, offered, limits) in LIMITS {
-        for ((what, limit), count) in COUNTED.into_iter().zip(limits).zip(costs(nodes, in_flight, offered)) {
-            if limit < count {
-                excesses
-                    .push(format!("{nodes} nodes, {in_flight} in flight, {offered:?}: {count} {what}, limit {limit}"));
+fn every_workload_stays_within_its_limits() {
+    let mut violations = Vec::new();
+    for (node_count, in_flight, submission, limits) in LIMITS {
+        let counts = measure_costs(node_count, in_flight, submission);
+        for ((counter, limit), count) in COUNTER_NAMES.into_iter().zip(limits).zip(counts) {
+            if count > limit {
+                violations.push(format!(
+                    "{node_count} nodes, {in_flight} in flight, {submission:?}: {count} {counter}, limit {limit}"
+                ));
             }
         }
     }
-    assert!(excesses.is_empty(), "{}", excesses.join("\n"));
+
+    assert!(violations.is_empty(), "{}", violations.join("\n"));
 }

@@ -10,18 +10,20 @@ use paxos_multi::{Options, Replica, Tunable, Tuning, members::Commands, process:
 use paxos_sim::{Header, World, golden};
 
 #[test]
-fn scripts_give_their_stored_results() {
-    let fresh = |header: &Header| {
+fn scripts_produce_their_expected_output() {
+    let new_world = |header: &Header| {
         let [thrifty, leases] = ["thrifty", "leases"].map(|name| header.options.contains_key(name));
         let option = |name| header.options.get(name).copied();
         let options = Options { window: option("window").unwrap_or(64), ..Options::default() };
-        let first = option("members").and_then(|count| Quorums::majority(NodeSet::first(count as u8)).ok());
-        let replica = |id| Replica::<String>::new(id, first.unwrap_or(header.quorums), options);
-        let replica = |id| replica(id).thrifty(thrifty).leased(leases).changeable(Commands::text());
+        let initial_quorums = option("members").and_then(|count| Quorums::majority(NodeSet::first(count as u8)).ok());
+
+        let plain_replica = |id| Replica::<String>::new(id, initial_quorums.unwrap_or(header.quorums), options);
+        let replica = |id| plain_replica(id).thrifty(thrifty).leased(leases).changeable(Commands::text());
         let tuning = Tuning::named(&header.options.keys().map(String::as_str).collect::<Vec<_>>());
         World::new(header.setting(), |id| replica(id).tuned(tuning))
     };
-    let tests = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests");
-    let count = ["scripts", "rare"].map(|folder| golden(tests.join(folder), fresh));
-    assert!(18 <= count[0] && 11 <= count[1], "scripts are missing: {count:?}");
+
+    let tests_dir = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests");
+    let script_counts = ["scripts", "rare"].map(|directory| golden(tests_dir.join(directory), new_world));
+    assert!(script_counts[0] >= 18 && script_counts[1] >= 11, "scripts are missing: {script_counts:?}");
 }

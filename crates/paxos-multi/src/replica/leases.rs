@@ -21,18 +21,18 @@ use crate::Replica;
 /// The highest ballot whose heartbeat this node has replied to. Used only with both leases and membership changes.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize), serde(transparent))]
-pub(crate) struct Followed(Option<Ballot>);
+pub(crate) struct FollowedBallot(Option<Ballot>);
 
-impl Followed {
+impl FollowedBallot {
     pub(crate) const NONE: Self = Self(None);
 }
 
 /// The ballot, sender and first slot of the highest `Prepare` that is waiting for a lease to expire.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize), serde(transparent))]
-pub(crate) struct Unanswered(Option<(Ballot, NodeId, Slot)>);
+pub(crate) struct DeferredPrepare(Option<(Ballot, NodeId, Slot)>);
 
-impl Unanswered {
+impl DeferredPrepare {
     pub(crate) const NONE: Self = Self(None);
 }
 
@@ -56,35 +56,34 @@ impl<V: Value> Replica<V> {
     /// Whether this node may reply to a `Prepare` from `candidate` now.
     pub(crate) fn may_promise(&self, candidate: NodeId, ballot: Ballot) -> bool {
         // A delayed `Prepare` doesn't end the lease of a later ballot.
-        let has_ended_own = self.followed.0.is_some_and(|led| led < ballot);
-        self.detector.may_vote_without(if has_ended_own {
-            self.members.removed().with(candidate)
-        } else {
-            self.members.removed()
-        })
+        let candidate_ended_lease = self.followed.0.is_some_and(|followed| followed < ballot);
+        let removed = self.members.removed();
+        let without_lease = if candidate_ended_lease { removed.with(candidate) } else { removed };
+
+        self.detector.may_vote_without(without_lease)
     }
 
     /// Defers a `Prepare` that this node may not reply to yet.
-    pub(crate) fn promise_later(&mut self, candidate: NodeId, ballot: Ballot, first: Slot) {
+    pub(crate) fn defer_prepare(&mut self, candidate: NodeId, ballot: Ballot, first: Slot) {
         self.unanswered.0 = self.unanswered.0.max(Some((ballot, candidate, first)));
     }
 
     /// Handles the deferred `Prepare`, now that no leader that this node has followed can still hold a lease.
-    pub(crate) fn answer_waiting_prepare(&mut self, out: &mut Effects<V>) {
+    pub(crate) fn handle_deferred_prepare(&mut self, out: &mut Effects<V>) {
         if let Some((ballot, candidate, first)) = self.unanswered.0.take() {
             self.on_prepare(candidate, ballot, first, out);
         }
     }
 
     /// Whether this node may open a ballot now. If not, it does so when the wait is over.
-    pub(crate) fn may_open(&mut self) -> bool {
+    pub(crate) fn may_open_ballot(&mut self) -> bool {
         self.detector.may_vote_without(self.members.removed()) || self.detector.may_campaign()
     }
 
     /// Called when this node replies to a heartbeat, which may confirm a lease. A leader is alive, so any deferred
     /// `Prepare` is dropped.
     pub(crate) fn notify_heartbeat(&mut self, ballot: Ballot) {
-        self.unanswered = Unanswered::NONE;
+        self.unanswered = DeferredPrepare::NONE;
         if self.members.can_change() && self.detector.is_leased() {
             self.followed.0 = self.followed.0.max(Some(ballot));
         }

@@ -1,7 +1,7 @@
 //! Keeps an election alive while it collects a long promise: see [`Tuning::asks_again`](paxos_messages::Tuning).
 //!
-//! A long promise takes many round trips, and a new ballot discards all of them. So one lost message must not end the
-//! election, and the other nodes must not start their own while the candidate waits for it.
+//! A long promise takes many round trips, and a new ballot discards all that work. One lost message must therefore not
+//! end the election, and the other nodes must not start their own while the candidate waits for it.
 //!
 //! At each heartbeat interval, the candidate sends a `Prepare` that asks for no slots. This restarts the election timer
 //! of each acceptor, which sends an empty reply. If the reply to such a *keep-alive* overtakes the pages that were
@@ -23,19 +23,20 @@ use paxos_process::{NodeId, Value};
 
 use crate::Replica;
 
+/// A candidate's progress in collecting promises that span several pages.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct LongElection {
-    is_on: bool,
+    is_enabled: bool,
     /// The sender and slot of each `Promise` since the election turned out to be long. Empty in a short election.
-    received: BTreeSet<(NodeId, Slot)>,
-    waits: BTreeMap<NodeId, Wait>,
-    /// The number of heartbeat intervals since `received` last grew.
-    stalled: u32,
+    received_pages: BTreeSet<(NodeId, Slot)>,
+    waits: BTreeMap<NodeId, PageWait>,
+    /// The number of heartbeat intervals since `received_pages` last grew.
+    stalled_intervals: u32,
 }
 
-/// The wait for one acceptor's pages, in heartbeat intervals.
+/// The state of the wait for one acceptor's pages. All times are in heartbeat intervals.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-struct Wait {
+struct PageWait {
     /// The time since the latest request, or since its first retransmission.
     elapsed: u32,
     /// How long the last answered request took. Replies to keep-alives all look alike, and one that arrives within this
@@ -45,13 +46,13 @@ struct Wait {
     retransmitted_at: Option<u32>,
     /// The time since the latest page, even a duplicate. Without loss detection, it stays 0.
     silence: u32,
-    /// With loss detection, the candidate asks again only once `silence` exceeds this.
+    /// With loss detection, the candidate retransmits its request only once `silence` exceeds this timeout.
     timeout: u32,
     /// Whether the latest page was the last of its reply, and no request has followed it.
     is_idle: bool,
 }
 
-impl Wait {
+impl PageWait {
     /// Called when the last page of a reply has arrived and the proposer has asked for the rest.
     const fn on_request(&mut self) {
         // After a retransmission, the reply may belong to any copy of the request, so it doesn't measure a round trip.
@@ -70,15 +71,17 @@ impl Wait {
     /// Whether the acceptor's pages have stopped arriving. Keep-alives are small and may overtake them in a queue.
     fn is_silent(&self) -> bool {
         // Unless the link is fast and the reply has ended, only a whole interval without a page counts.
-        (self.is_idle && self.timeout == 0) || self.timeout.max(1) < self.silence
+        (self.is_idle && self.timeout == 0) || self.silence > self.timeout.max(1)
     }
 
-    /// An empty reply has arrived. Returns whether to retransmit the request. After one loss another is likely, so the
-    /// candidate doesn't wait for a whole round trip again, but it retransmits at most once per interval.
+    /// Called when the empty reply to a keep-alive has arrived. Returns whether to retransmit the request. After one
+    /// loss another is likely, so the candidate doesn't wait for a whole round trip again, but it retransmits at most
+    /// once per interval.
     fn on_empty_reply(&mut self) -> bool {
         if self.elapsed <= self.retransmitted_at.unwrap_or(self.round_trip) {
             return false;
         }
+
         if self.retransmitted_at.is_none() {
             self.elapsed = 0;
         }
@@ -90,24 +93,25 @@ impl Wait {
 }
 
 impl LongElection {
-    pub(crate) const fn new(is_on: bool) -> Self {
-        Self { is_on, received: BTreeSet::new(), waits: BTreeMap::new(), stalled: 0 }
+    pub(crate) const fn new(is_enabled: bool) -> Self {
+        Self { is_enabled, received_pages: BTreeSet::new(), waits: BTreeMap::new(), stalled_intervals: 0 }
     }
 
-    pub(crate) const fn is_on(&self) -> bool {
-        self.is_on
+    pub(crate) const fn is_enabled(&self) -> bool {
+        self.is_enabled
     }
 
     /// Forgets the previous election.
     pub(crate) fn reset(&mut self) {
-        *self = Self::new(self.is_on);
+        *self = Self::new(self.is_enabled);
     }
 }
 
 impl<V: Value> Replica<V> {
-    /// Whether the rules of this file apply. With leases, a recovering node has its own: see `keep_election_open`.
-    pub(crate) fn asks_again(&self) -> bool {
-        self.long_election.is_on && !(self.abstains() && self.detector.is_leased())
+    /// Whether the rules in this file apply. With leases, a recovering node follows different rules: see
+    /// `keep_recovery_election_alive`.
+    pub(crate) fn uses_keep_alives(&self) -> bool {
+        self.long_election.is_enabled && !(self.abstains() && self.detector.is_leased())
     }
 
     /// Called when this candidate has received a `Promise` that starts at `slot` and hasn't been elected yet.
@@ -120,53 +124,61 @@ impl<V: Value> Replica<V> {
         out: &mut Effects<V>,
     ) {
         let has_more_pages = matches!(until, Until::Ask(_));
-        if !self.asks_again() {
+        if !self.uses_keep_alives() {
             if has_more_pages {
                 out.set_timer(Timer::Election);
             }
             return;
         }
+
         if self.proposer.opened() != Some(ballot) {
             return;
         }
+
         let detects_loss = self.detects_loss();
         let election = &mut self.long_election;
-        if election.received.is_empty() {
+        // The election turns out to be long when the first acceptor has more pages to send.
+        if election.received_pages.is_empty() {
             if !has_more_pages {
                 return;
             }
             out.set_timer(Timer::Heartbeat);
         }
+
+        // A `Promise` that starts at `Slot::END` is the empty reply to a keep-alive. Any other is a page.
         let wait = election.waits.entry(from).or_default();
         if slot < Slot::END {
             if detects_loss {
                 wait.on_page(until);
             }
             // The proposer doesn't ask for more after a duplicate.
-            if election.received.insert((from, slot)) {
+            if election.received_pages.insert((from, slot)) {
                 if has_more_pages {
                     wait.on_request();
                 }
-                if election.stalled == LONGEST_STALL {
+                if election.stalled_intervals == MAX_STALLED_INTERVALS {
                     out.set_timer(Timer::Heartbeat); // the keep-alives had stopped
                 }
-                election.stalled = 0;
+                election.stalled_intervals = 0;
             }
         } else if self.proposer.promised_by().contains(from) {
             return;
         } else if (!detects_loss || wait.is_silent()) && wait.on_empty_reply() {
             let mut requests = Effects::new();
             self.proposer.ask_again(&mut requests);
-            out.sends_after_sync.extend(requests.sends_after_sync.into_iter().filter(|it| it.to.contains(from)));
+            requests.sends_after_sync.retain(|request| request.to.contains(from));
+            out.sends_after_sync.extend(requests.sends_after_sync);
         }
+
         out.set_timer(Timer::Election);
     }
 
-    /// The heartbeat timer has fired on a node that doesn't lead.
+    /// Sends a keep-alive to every acceptor if this node is in a long election. Called when the heartbeat timer fires
+    /// on a node that doesn't lead.
     pub(crate) fn keep_long_election_alive(&mut self, out: &mut Effects<V>) {
         if self.proposer.is_electing()
-            && !self.long_election.received.is_empty()
-            && self.long_election.stalled < LONGEST_STALL
+            && !self.long_election.received_pages.is_empty()
+            && self.long_election.stalled_intervals < MAX_STALLED_INTERVALS
             && let Some(ballot) = self.proposer.opened()
         {
             let acceptors = self.proposer.voters().members();
@@ -176,7 +188,8 @@ impl<V: Value> Replica<V> {
                 wait.elapsed += 1;
                 wait.silence += u32::from(detects_loss);
             }
-            self.long_election.stalled += 1;
+            self.long_election.stalled_intervals += 1;
+
             out.send_after_sync(acceptors, Message::Prepare { ballot, from: Slot::END });
             out.set_timer(Timer::Heartbeat);
         }
@@ -186,22 +199,22 @@ impl<V: Value> Replica<V> {
 /// Hashes nothing until an election turns out to be long, because saved searches contain replica hashes.
 impl Hash for LongElection {
     fn hash<H: Hasher>(&self, state: &mut H) {
-        if !self.received.is_empty() {
-            (&self.received, &self.waits, self.stalled).hash(state);
+        if !self.received_pages.is_empty() {
+            (&self.received_pages, &self.waits, self.stalled_intervals).hash(state);
         }
     }
 }
 
 /// Omits the fields for loss detection while they are unused, for the same reason.
-impl Hash for Wait {
+impl Hash for PageWait {
     fn hash<H: Hasher>(&self, state: &mut H) {
         (self.elapsed, self.round_trip, self.retransmitted_at).hash(state);
-        if 0 < self.silence || 0 < self.timeout || self.is_idle {
+        if self.silence > 0 || self.timeout > 0 || self.is_idle {
             (self.silence, self.timeout, self.is_idle).hash(state);
         }
     }
 }
 
-/// After this many heartbeat intervals without a new vote, the candidate lets its election expire. It holds off
-/// all other candidates, so it must end if some vote can never arrive.
-const LONGEST_STALL: u32 = 128;
+/// After this many heartbeat intervals without a new page, the candidate lets its election expire. A long election
+/// holds off all other candidates, so it must end if some vote can never arrive.
+const MAX_STALLED_INTERVALS: u32 = 128;

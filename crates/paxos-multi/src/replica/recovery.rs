@@ -49,8 +49,8 @@ use crate::{Options, Replica};
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize))]
 pub struct Recovery {
-    /// A number that identifies this start of the node. Replies addressed to an earlier start don't count, because the
-    /// node may have opened another ballot since then.
+    /// The node's incarnation, a number that identifies this start of the node. Replies addressed to an earlier start
+    /// don't count, because the node may have opened another ballot since then.
     life: u64,
     /// The highest ballot that each of the other nodes has promised or opened.
     highest: BTreeMap<NodeId, Option<Ballot>>,
@@ -65,13 +65,13 @@ pub struct Recovery {
 pub type Recall = Recovery;
 
 impl Recovery {
-    /// Creates the initial state, before any node has replied.
+    /// Creates the initial state, before any node has replied. `incarnation` identifies this start of the node.
     #[must_use]
-    pub const fn new(life: u64) -> Self {
-        Self { life, highest: BTreeMap::new(), goal: None, waited: 0 }
+    pub const fn new(incarnation: u64) -> Self {
+        Self { life: incarnation, highest: BTreeMap::new(), goal: None, waited: 0 }
     }
 
-    /// The number that identifies this start of the node.
+    /// The node's incarnation: the number that identifies this start of the node.
     #[must_use]
     pub const fn life(&self) -> u64 {
         self.life
@@ -80,16 +80,16 @@ impl Recovery {
     /// Sends `Recall` to the nodes in `others` that haven't replied yet. Does nothing once all other nodes have
     /// promised the new ballot.
     pub fn ask<V>(&self, others: NodeSet, out: &mut Effects<V>) {
-        let silent: NodeSet = others.iter().filter(|node| !self.highest.contains_key(node)).collect();
-        if self.goal.is_none() && !silent.is_empty() {
-            // The number of this start must be durable before another node sees it.
-            out.send_after_sync(silent, Message::Recall { life: self.life });
+        let unanswered: NodeSet = others.iter().filter(|node| !self.highest.contains_key(node)).collect();
+        if self.goal.is_none() && !unanswered.is_empty() {
+            // The incarnation must be durable before another node sees it.
+            out.send_after_sync(unanswered, Message::Recall { life: self.life });
         }
     }
 
     /// Records another node's reply, unless it is addressed to an earlier start.
-    pub fn answer(&mut self, from: NodeId, life: u64, highest: Option<Ballot>) {
-        if life == self.life {
+    pub fn answer(&mut self, from: NodeId, incarnation: u64, highest: Option<Ballot>) {
+        if incarnation == self.life {
             self.highest.insert(from, highest);
         }
     }
@@ -102,12 +102,18 @@ impl Recovery {
     /// Otherwise a recovering node could depose one leader after another while some other node is down.
     pub fn highest(&mut self, id: NodeId, quorums: &Quorums) -> Option<Option<Ballot>> {
         let others = quorums.members().without(id);
-        let all = others.iter().all(|node| self.highest.contains_key(&node));
+        let all_replied = others.iter().all(|node| self.highest.contains_key(&node));
+
         // Phase-1 and phase-2 quorums always intersect. If the others form a phase-1 quorum, this node therefore can't
         // be a phase-2 quorum by itself, so checking phase 1 is enough.
-        let alone = quorums.is_phase1(NodeSet::only(id));
-        let may = all && self.goal.is_none() && quorums.is_phase1(others) && quorums.is_phase2(others) && !alone;
-        may.then(|| mem::take(&mut self.highest).into_values().max().flatten())
+        let is_quorum_alone = quorums.is_phase1(NodeSet::only(id));
+        let can_recover = quorums.is_phase1(others) && quorums.is_phase2(others) && !is_quorum_alone;
+        if !all_replied || self.goal.is_some() || !can_recover {
+            return None;
+        }
+
+        let replies = mem::take(&mut self.highest);
+        Some(replies.into_values().max().flatten())
     }
 
     /// Records that all other nodes have promised `ballot`, and that none of them has voted in slot `until` or later.
@@ -125,11 +131,12 @@ impl Recovery {
     /// Called when the election timer fires during this node's election. Returns whether to keep waiting for promises
     /// from `missing`. The node keeps waiting, up to a limit, if all of them have replied to a `Recall` since the last
     /// call.
-    fn waits_longer(&mut self, missing: NodeSet) -> bool {
-        let answers = mem::take(&mut self.highest);
-        let waits = missing.iter().all(|node| answers.contains_key(&node)) && self.waited < LONGEST_ELECTION;
-        self.waited = if waits { self.waited + 1 } else { 0 };
-        waits
+    fn try_extend_wait(&mut self, missing: NodeSet) -> bool {
+        let replies = mem::take(&mut self.highest);
+        let keeps_waiting =
+            missing.iter().all(|node| replies.contains_key(&node)) && self.waited < MAX_ELECTION_TIMEOUTS;
+        self.waited = if keeps_waiting { self.waited + 1 } else { 0 };
+        keeps_waiting
     }
 }
 
@@ -145,12 +152,12 @@ impl Status {
 /// A node that has lost its disk follows the four steps of [`Recovery`].
 impl<V: Value> Replica<V> {
     /// Creates a node that has lost its disk. The node knows that it was a member, but not what it promised, so it
-    /// doesn't vote until every other member has replied (see [`Recovery`]). `life` must be a number that this node
-    /// hasn't used before, such as a random number. Each restart during recovery increments it.
+    /// doesn't vote until every other member has replied (see [`Recovery`]). `incarnation` must be a number that this
+    /// node hasn't used before, such as a random number. Each restart during recovery increments it.
     #[must_use]
-    pub fn without_memory(id: NodeId, quorums: Quorums, options: Options, life: u64) -> Self {
-        let recall = Status(Some(Recovery::new(life.wrapping_sub(1)))); // `start_recovery` adds one
-        Self { acceptor: Acceptor::without_memory(), recall, ..Self::new(id, quorums, options) }
+    pub fn without_memory(id: NodeId, quorums: Quorums, options: Options, incarnation: u64) -> Self {
+        let status = Status(Some(Recovery::new(incarnation.wrapping_sub(1)))); // `start_recovery` adds one
+        Self { acceptor: Acceptor::without_memory(), recall: status, ..Self::new(id, quorums, options) }
     }
 
     /// Step 1. Whether this node must send nothing that counts towards a quorum. It still learns the chosen values.
@@ -161,34 +168,40 @@ impl<V: Value> Replica<V> {
     /// Starts step 2 if this node has lost its disk.
     pub(crate) fn start_recovery(&mut self, out: &mut Effects<V>) {
         let others = self.others();
-        if let Some(recall) = &mut self.recall.0 {
-            // Each start needs a new number, because the node may have opened a ballot before crashing and lost the
-            // record of it.
-            *recall = Recovery::new(recall.life().wrapping_add(1));
-            out.persist(Record::Forgotten(recall.life()));
-            recall.ask(others, out);
+        if let Some(recovery) = &mut self.recall.0 {
+            // Each start needs a new incarnation, because the node may have opened a ballot before crashing and lost
+            // the record of it.
+            *recovery = Recovery::new(recovery.life().wrapping_add(1));
+            out.persist(Record::Forgotten(recovery.life()));
+            recovery.ask(others, out);
         }
     }
 
-    /// Step 2, as seen by one of the other nodes.
-    pub(crate) fn on_recall(&mut self, from: NodeId, life: u64, out: &mut Effects<V>) {
-        self.expect_no_receipt(from);
+    /// Step 2, as seen by one of the other nodes: replies with the highest ballot that it has promised or opened.
+    pub(crate) fn on_recall(&mut self, from: NodeId, incarnation: u64, out: &mut Effects<V>) {
+        self.forget_pages_sent_to(from);
         if self.abstains() {
             return;
         }
-        let (to, learned) = (NodeSet::only(from), self.learner.learned());
+
+        let to = NodeSet::only(from);
+        let learned = self.learner.learned();
         let highest = self.acceptor.promised().max(self.proposer.opened());
+
         // The recovering node catches up first, so it needs to know how much it has missed.
-        if let Some(ballot) = highest.filter(|_| Slot(0) < learned) {
+        if let Some(ballot) = highest
+            && learned > Slot(0)
+        {
             out.send(to, Message::Alive { ballot, round: 0, learned });
         }
-        out.send(to, Message::Remind { life, highest });
+        out.send(to, Message::Remind { life: incarnation, highest });
     }
 
     /// Handles another node's reply to `Recall`.
-    pub(crate) fn on_remind(&mut self, from: NodeId, life: u64, highest: Option<Ballot>, out: &mut Effects<V>) {
-        let Some(recall) = &mut self.recall.0 else { return };
-        recall.answer(from, life, highest);
+    pub(crate) fn on_remind(&mut self, from: NodeId, incarnation: u64, highest: Option<Ballot>, out: &mut Effects<V>) {
+        let Some(recovery) = &mut self.recall.0 else { return };
+        recovery.answer(from, incarnation, highest);
+
         if !self.learner.is_fetching() {
             self.learner.fetch(NodeSet::only(from), out);
         }
@@ -200,73 +213,75 @@ impl<V: Value> Replica<V> {
     /// first catches up from the current leader. It also waits while the open slots have two sets of voters, because
     /// the argument in [`Recovery`] assumes a single set.
     fn open_recovery_ballot(&mut self, out: &mut Effects<V>) {
-        let Some(recall) = &mut self.recall.0 else { return };
+        let Some(recovery) = &mut self.recall.0 else { return };
         let voters = self.proposer.voters();
+
         if !self.proposer.is_electing()
             && voters.next.is_none()
             && !self.learner.is_behind()
-            && let Some(highest) = recall.highest(self.id, &voters.first)
+            && let Some(highest) = recovery.highest(self.id, &voters.first)
         {
             self.open_ballot(highest, voters.members().without(self.id), out);
-            self.begin_long_election(out);
+            self.start_recovery_keep_alives(out);
         }
     }
 
     /// Called when this node is elected. If it is recovering, all other nodes have now promised and step 3 is complete.
     pub(crate) fn notify_elected(&mut self, ballot: Ballot) {
-        if let Some(recall) = &mut self.recall.0 {
-            recall.promised(ballot, self.proposer.serves_from().unwrap_or(Slot(0)));
+        if let Some(recovery) = &mut self.recall.0 {
+            recovery.promised(ballot, self.proposer.serves_from().unwrap_or(Slot(0)));
         }
     }
 
     /// Called when this node has learned more slots, which steps 3 and 4 both wait for.
     pub(crate) fn continue_recovery(&mut self, out: &mut Effects<V>) {
         let learned = self.learner.learned();
-        if let Some(ballot) = self.recall.0.as_ref().and_then(|recall| recall.outcome(learned)) {
+        if let Some(ballot) = self.recall.0.as_ref().and_then(|recovery| recovery.outcome(learned)) {
             self.acceptor.recall(Some(ballot), learned, out);
             self.recall = Status::NORMAL;
         }
         self.open_recovery_ballot(out);
     }
 
-    /// Called when a recovering node's election timer fires.
-    pub(crate) fn retry_rejoining(&mut self, out: &mut Effects<V>) {
+    /// Called when a recovering node's election timer fires. The node abandons its election, unless it can prolong it,
+    /// and retransmits its requests.
+    pub(crate) fn retry_recovery(&mut self, out: &mut Effects<V>) {
         out.set_timer(Timer::Election);
-        if !self.prolongs_election() {
+        if !self.try_prolong_election() {
             self.proposer.stop();
         }
-        self.repeat_recovery_requests(out);
+        self.retransmit_recovery_requests(out);
     }
 
     /// A recovering node retransmits its requests until all other nodes have replied, because messages can be lost. A
     /// leader's heartbeats keep the election timer from firing, so this is also called after each heartbeat is
     /// received.
-    pub(crate) fn repeat_recovery_requests(&mut self, out: &mut Effects<V>) {
-        let Some(recall) = &self.recall.0 else { return };
+    pub(crate) fn retransmit_recovery_requests(&mut self, out: &mut Effects<V>) {
+        let Some(recovery) = &self.recall.0 else { return };
         if self.proposer.is_electing() {
             self.proposer.ask_again(out);
         } else {
-            recall.ask(self.others(), out);
+            recovery.ask(self.others(), out);
             self.open_recovery_ballot(out);
         }
     }
 
     /// If this node is recovering, discards all replies and returns to step 2.
     pub(crate) fn reset_recovery(&mut self) {
-        if let Some(recall) = &mut self.recall.0 {
-            *recall = Recovery::new(recall.life());
+        if let Some(recovery) = &mut self.recall.0 {
+            *recovery = Recovery::new(recovery.life());
         }
     }
 
     /// The record that starts a checkpoint during recovery, so that the node still abstains after a restart.
     pub(crate) fn recovery_record(&self) -> Option<Record<V>> {
-        self.recall.0.as_ref().map(|recall| Record::Forgotten(recall.life()))
+        self.recall.0.as_ref().map(|recovery| Record::Forgotten(recovery.life()))
     }
 
     /// Replays the record that marks the start of a recovery.
-    pub(crate) fn replay_forgotten(&mut self, life: u64) {
-        self.acceptor.replay(Record::Forgotten(life));
-        self.recall = Status(Some(Recovery::new(life)));
+    pub(crate) fn replay_forgotten(&mut self, incarnation: u64) {
+        self.acceptor.replay(Record::Forgotten(incarnation));
+        self.recall = Status(Some(Recovery::new(incarnation)));
     }
 
     /// Replays the record that allows the acceptor to vote from slot `from` on.
@@ -282,8 +297,8 @@ impl<V: Value> Replica<V> {
 /// in the meantime, that node would restart its wait and the recovery would never finish. The recovering node therefore
 /// keeps its election open as long as the nodes that haven't promised are still responding.
 impl<V: Value> Replica<V> {
-    /// Called when a recovering node has opened its ballot.
-    fn begin_long_election(&self, out: &mut Effects<V>) {
+    /// Called when a recovering node has opened its ballot. With leases, it starts the timer for the keep-alives.
+    fn start_recovery_keep_alives(&self, out: &mut Effects<V>) {
         if self.detector.is_leased() {
             out.set_timer(Timer::Heartbeat);
         }
@@ -292,25 +307,31 @@ impl<V: Value> Replica<V> {
     /// Called when a recovering node's heartbeat timer fires. During its election, the node retransmits its `Prepare`
     /// to restart the election timers of the nodes that have promised. It also checks that the remaining nodes are
     /// still running.
-    pub(crate) fn keep_election_open(&self, out: &mut Effects<V>) {
-        if let Some(ballot) = self.proposer.opened().filter(|_| self.proposer.is_electing()) {
+    pub(crate) fn keep_recovery_election_alive(&self, out: &mut Effects<V>) {
+        if let Some(ballot) = self.proposer.opened()
+            && self.proposer.is_electing()
+        {
             out.send_after_sync(self.proposer.promised_by(), Message::Prepare { ballot, from: Slot::END });
             self.proposer.ask_again(out);
-            self.recall.0.iter().for_each(|recall| recall.ask(self.missing_promises(), out));
+            if let Some(recovery) = &self.recall.0 {
+                recovery.ask(self.missing_promises(), out);
+            }
             out.set_timer(Timer::Heartbeat);
         }
     }
 
     /// Called when a recovering node's election timer fires. Returns whether its election continues.
-    fn prolongs_election(&mut self) -> bool {
-        let (missing, may_wait) = (self.missing_promises(), self.detector.is_leased() && self.proposer.is_electing());
-        may_wait && self.recall.0.as_mut().is_some_and(|recall| recall.waits_longer(missing))
+    fn try_prolong_election(&mut self) -> bool {
+        let missing = self.missing_promises();
+        let may_wait = self.detector.is_leased() && self.proposer.is_electing();
+        may_wait && self.recall.0.as_mut().is_some_and(|recovery| recovery.try_extend_wait(missing))
     }
 
+    /// The other voters that haven't promised this node's ballot yet.
     fn missing_promises(&self) -> NodeSet {
         self.proposer.voters().members().without(self.id).difference(self.proposer.promised_by())
     }
 }
 
 /// The maximum duration of a recovering node's election, in election timeouts. No other node leads during this time.
-const LONGEST_ELECTION: u32 = 32;
+const MAX_ELECTION_TIMEOUTS: u32 = 32;

@@ -41,17 +41,19 @@ impl<V: Value> Replica<V> {
     // ANCHOR: spare
     /// Called when `from` has voted in `slot`. If this leader and the acceptors that have voted there form a quorum,
     /// the leader stops sending proposals to the other acceptors. Votes in slots that are already learned are ignored.
-    pub(crate) fn spare(&mut self, from: NodeId, slot: Slot, ballot: Ballot) {
+    pub(crate) fn select_quorum(&mut self, from: NodeId, slot: Slot, ballot: Ballot) {
         if self.thrifty.0 && self.proposer.leads() == Some(ballot) && self.learner.learned() <= slot {
             let quorums = self.proposer.voters().first;
             let voters = self.learner.voters(slot, Some(ballot)).with(from);
             if quorums.is_phase2(voters.with(self.id)) {
                 // With grid or weighted quorums, some of these votes may be unnecessary.
-                let asked = voters.without(self.id).iter().fold(voters.with(self.id), |asked, voter| {
-                    let fewer = asked.without(voter);
-                    if quorums.is_phase2(fewer) { fewer } else { asked }
-                });
-                self.proposer.spare(quorums.members().difference(asked));
+                let mut selected = voters.with(self.id);
+                for voter in voters.without(self.id) {
+                    if quorums.is_phase2(selected.without(voter)) {
+                        selected = selected.without(voter);
+                    }
+                }
+                self.proposer.spare(quorums.members().difference(selected));
             }
         }
     }

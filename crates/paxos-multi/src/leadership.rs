@@ -16,10 +16,13 @@ impl<V: Value> Replica<V> {
     /// Stops following the current leader and asks the other nodes whether they have lost contact with it too.
     pub(crate) fn probe(&mut self, out: &mut Effects<V>) {
         let had_leader = self.detector.leader().is_some();
-        let (is_quorum_alone, others) = (self.detector.on_election_timeout(out), self.others());
+        let is_quorum_alone = self.detector.on_election_timeout(out);
+        let others = self.others();
+
         if !others.is_empty() && self.may_lead() {
             out.send(others, Message::Probe { round: self.detector.round() });
         }
+
         if is_quorum_alone {
             self.campaign(out);
         } else if had_leader {
@@ -27,14 +30,15 @@ impl<V: Value> Replica<V> {
         }
     }
 
-    /// A node that still receives heartbeats doesn't reply.
+    /// Replies to a probe with `Willing`, unless this node is still receiving heartbeats or is recovering from a lost
+    /// disk.
     pub(crate) fn on_probe(&self, from: NodeId, round: u64, out: &mut Effects<V>) {
         if !self.abstains() && self.detector.is_willing() {
             out.send(NodeSet::only(from), Message::Willing { round, promised: self.acceptor.promised() });
         }
     }
 
-    /// The election starts once a quorum has replied to the probe.
+    /// Handles a reply to this node's probe, and starts the election once a quorum has replied.
     pub(crate) fn on_willing(&mut self, from: NodeId, round: u64, promised: Option<Ballot>, out: &mut Effects<V>) {
         self.proposer.heard_of(promised);
         if self.detector.on_willing(from, round) {
@@ -42,12 +46,13 @@ impl<V: Value> Replica<V> {
         }
     }
 
-    /// The leader has been silent for the minimum election timeout, so this node is now willing to help replace it.
+    /// Called when the leader has been silent for the minimum election timeout. From now on, this node is willing to
+    /// help replace it.
     pub(crate) fn on_suspicion_timeout(&mut self, out: &mut Effects<V>) {
         if self.detector.suspect() {
             self.campaign(out);
         }
-        self.answer_waiting_prepare(out);
+        self.handle_deferred_prepare(out);
     }
 
     /// The other nodes to which the log is replicated.
@@ -63,38 +68,48 @@ impl<V: Value> Replica<V> {
     /// follower.
     #[must_use]
     pub fn early_heartbeat(&self) -> Option<Message<V>> {
-        let (ballot, round, chosen) = (self.proposer.leads()?, self.reads.round(), self.learner.learned());
+        let ballot = self.proposer.leads()?;
+        let round = self.reads.round();
+        let chosen = self.learner.learned();
         Some(Message::Heartbeat { ballot, round, chosen, everywhere: Slot(0) })
     }
 
-    /// The leader sends a heartbeat and retransmits any proposals and requests that may have been lost.
+    /// Called when the heartbeat timer fires. A leader sends a heartbeat and retransmits any proposals and requests
+    /// that may have been lost. A candidate uses the same timer to keep a long election alive.
     pub(crate) fn on_heartbeat_timeout(&mut self, out: &mut Effects<V>) {
-        if self.asks_again() && self.proposer.leads().is_none() {
+        if self.uses_keep_alives() && self.proposer.leads().is_none() {
             return self.keep_long_election_alive(out);
         }
         if self.abstains() && self.proposer.leads().is_none() {
-            return self.keep_election_open(out);
+            return self.keep_recovery_election_alive(out);
         }
-        self.repeat_lost_proposals(out);
+
+        self.retransmit_lost_proposals(out);
         self.reads.tick(out);
         self.confirm_leadership(out);
-        let whom = self.whom_to_ask();
-        self.learner.fetch_again(whom, out);
+
+        let target = self.next_fetch_target();
+        self.learner.fetch_again(target, out);
+
         out.set_timer(Timer::Heartbeat);
     }
 
-    /// A heartbeat reports how much of the log is chosen, and the replies to it confirm the pending reads.
-    pub(crate) fn send_heartbeat(&mut self, others: NodeSet, out: &mut Effects<V>) {
+    /// If this node leads, sends a heartbeat, which reports how much of the log is chosen. The replies confirm the
+    /// pending reads.
+    pub(crate) fn send_heartbeat(&mut self, recipients: NodeSet, out: &mut Effects<V>) {
         let Some(ballot) = self.proposer.leads() else { return };
-        let (round, chosen) = (self.reads.round(), self.learner.learned());
-        let everywhere = self.progress.learned_by_all(others, chosen);
+
+        let round = self.reads.round();
+        let chosen = self.learner.learned();
+        let everywhere = self.progress.learned_by_all(recipients, chosen);
         self.learner.learned_by_all(everywhere);
-        if !others.is_empty() {
-            out.send(others, Message::Heartbeat { ballot, round, chosen, everywhere });
+
+        if !recipients.is_empty() {
+            out.send(recipients, Message::Heartbeat { ballot, round, chosen, everywhere });
         }
     }
 
-    /// A follower replies to each regular heartbeat from its leader.
+    /// Handles a regular heartbeat. If this node follows the sender, it replies with `Alive`.
     pub(crate) fn on_heartbeat(
         &mut self,
         from: NodeId,
@@ -106,32 +121,36 @@ impl<V: Value> Replica<V> {
         if !self.follow_heartbeat(from, ballot, message, out) {
             return;
         }
+
         if !self.abstains() {
             let learned = self.learner.learned();
             out.send(NodeSet::only(from), Message::Alive { ballot, round, learned });
         }
-        self.repeat_recovery_requests(out);
+        self.retransmit_recovery_requests(out);
     }
 
     /// Follows the sender, unless this node has promised a higher ballot or leads in one. Returns whether it follows.
     fn follow_heartbeat(&mut self, from: NodeId, ballot: Ballot, message: Message<V>, out: &mut Effects<V>) -> bool {
-        let highest = self.acceptor.promised().max(self.proposer.leads());
-        if let Some(promised) = highest.filter(|promised| ballot < *promised) {
+        let highest_ballot = self.acceptor.promised().max(self.proposer.leads());
+        if let Some(promised) = highest_ballot.filter(|promised| ballot < *promised) {
             out.send(NodeSet::only(from), Message::Refused { ballot, promised, phase: Phase::Learn });
             return false;
         }
+
         self.notify_heartbeat(ballot);
         self.proposer.heard_of(Some(ballot));
         if self.proposer.opened() < Some(ballot) {
             self.step_down(out);
         }
-        let is_new = self.detector.heard(from, out);
-        if is_new {
+
+        let is_new_leader = self.detector.heard(from, out);
+        if is_new_leader {
             self.handover.on_new_leader(from);
             out.emit(Output::Follows { leader: Some(from) });
         }
+
         self.learn(out, |learner, out| learner.receive(from, message, out));
-        if is_new {
+        if is_new_leader {
             self.learner.fetch(NodeSet::only(from), out); // the node we asked before may have stopped
         } else {
             self.learner.fetch_again(NodeSet::only(from), out);
@@ -144,7 +163,7 @@ impl<V: Value> Replica<V> {
     pub fn on_early_heartbeat(&mut self, from: NodeId, message: Message<V>, out: &mut Effects<V>) {
         let Message::Heartbeat { ballot, .. } = message else { return };
         if self.listens_to(from) && self.follow_heartbeat(from, ballot, message, out) {
-            self.repeat_recovery_requests(out);
+            self.retransmit_recovery_requests(out);
         }
         self.check_invariants();
     }
@@ -154,20 +173,23 @@ impl<V: Value> Replica<V> {
         if self.abstains() {
             self.learner.note_chosen_below(learned);
         }
+
         if self.proposer.leads() == Some(ballot) {
             self.detector.alive(from);
-            self.note_receipt(from, round);
+            self.record_receipt(from, round);
             self.progress.learned(from, learned);
+
             // A node doesn't vote in slots that it has already learned, so a lagging leader must fetch those values.
             // Otherwise it would wait for votes forever.
             self.learner.note_chosen_below(learned);
             if self.learner.learned() < learned && !self.learner.is_fetching() {
                 self.learner.fetch(NodeSet::only(from), out);
             }
+
             self.confirm_reads(from, round, out);
             self.complete_change(out);
             if self.handover.answer(from, learned, self.learner.learned()) {
-                self.hand_over(from, out);
+                self.transfer_leadership(from, out);
             }
         }
     }
@@ -175,13 +197,14 @@ impl<V: Value> Replica<V> {
 
 /// Stepping down and leadership transfer.
 impl<V: Value> Replica<V> {
-    /// Called when the leader's election timer fires. The leader makes way for another node if it doesn't hear from a
-    /// quorum, or if it is waiting for values that no running node sends.
+    /// Called when the leader's election timer fires. The leader steps down if it doesn't hear from a quorum, or if it
+    /// is waiting for values that no running node sends.
     pub(crate) fn step_down_if_stuck(&mut self, out: &mut Effects<V>) {
         self.handover.on_election_timeout(self.learner.learned());
+
         let is_stalled = !self.serves && !self.progress.has_progressed(self.learner.progress());
-        let lacks_values = is_stalled && !self.only_awaits_votes();
-        if !self.detector.has_quorum(out) || lacks_values {
+        let is_missing_values = is_stalled && !self.is_only_awaiting_votes();
+        if !self.detector.has_quorum(out) || is_missing_values {
             self.step_down(out);
         }
     }
@@ -189,13 +212,13 @@ impl<V: Value> Replica<V> {
     /// Abandons this node's ballot. Values already proposed in that ballot can still be chosen.
     pub(crate) fn step_down(&mut self, out: &mut Effects<V>) {
         self.proposer.stop();
-        self.follow_if_stopped(out);
+        self.become_follower_if_stopped(out);
     }
 
-    /// If the proposer no longer leads, this node also stops its heartbeats, fails its pending reads and notifies the
-    /// application.
+    /// If the proposer no longer leads, makes this node a follower: it stops its heartbeats, fails its pending reads
+    /// and notifies the application.
     #[inline(always)]
-    pub(crate) fn follow_if_stopped(&mut self, out: &mut Effects<V>) {
+    pub(crate) fn become_follower_if_stopped(&mut self, out: &mut Effects<V>) {
         if self.proposer.leads().is_none() && self.detector.leader() == Some(self.id) {
             self.detector.deposed(out);
             self.handover.cancel();
@@ -205,36 +228,37 @@ impl<V: Value> Replica<V> {
         }
     }
 
-    /// Handles the application's request to transfer leadership to `node`. With [`Handover`](paxos_leader::Handover)
-    /// enabled, the leader first waits for `node` to reply to its heartbeats. Otherwise it decides immediately.
-    pub(crate) fn on_transfer(&mut self, node: NodeId, out: &mut Effects<V>) {
+    /// Handles the application's request to transfer leadership to `target`. With [`Handover`](paxos_leader::Handover)
+    /// enabled, the leader first waits for `target` to reply to its heartbeats. Otherwise it decides immediately.
+    pub(crate) fn on_transfer(&mut self, target: NodeId, out: &mut Effects<V>) {
         if !self.handover.is_on() {
-            if self.seems_near(node) {
-                self.hand_over(node, out);
+            if self.is_nearly_caught_up(target) {
+                self.transfer_leadership(target, out);
             }
-        } else if self.may_hand_over(node)
-            && self.handover.request(node, self.progress.of(node), self.learner.learned())
+        } else if self.may_transfer_to(target)
+            && self.handover.request(target, self.progress.of(target), self.learner.learned())
         {
             self.send_heartbeat(self.others(), out);
         }
     }
 
-    /// Asks `node` to become the leader. This leader stops proposing at the same time, because the new leader could
+    /// Asks `target` to become the leader. This leader stops proposing at the same time, because the new leader could
     /// overwrite any further proposals.
-    fn hand_over(&mut self, node: NodeId, out: &mut Effects<V>) {
-        if self.may_hand_over(node) {
-            out.send(NodeSet::only(node), Message::Campaign);
-            self.handover.on_step_down_for(node);
+    fn transfer_leadership(&mut self, target: NodeId, out: &mut Effects<V>) {
+        if self.may_transfer_to(target) {
+            out.send(NodeSet::only(target), Message::Campaign);
+            self.handover.on_step_down_for(target);
             self.step_down(out);
         }
     }
 
-    /// Whether this node leads and `node` is another voter.
-    fn may_hand_over(&self, node: NodeId) -> bool {
-        self.proposer.leads().is_some() && self.proposer.voters().first.members().without(self.id).contains(node)
+    /// Whether this node leads and `target` is another voter.
+    fn may_transfer_to(&self, target: NodeId) -> bool {
+        self.proposer.leads().is_some() && self.proposer.voters().first.members().without(self.id).contains(target)
     }
 
-    /// Only the current leader may transfer leadership. The request is obsolete once another node has been elected.
+    /// Handles a request to take over as leader. Only the current leader may transfer leadership, so the request is
+    /// obsolete once another node has been elected.
     pub(crate) fn on_campaign(&mut self, from: NodeId, out: &mut Effects<V>) {
         if self.detector.leader() == Some(from) {
             self.campaign(out);

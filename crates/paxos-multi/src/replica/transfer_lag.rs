@@ -8,20 +8,21 @@ use paxos_process::{NodeId, Value};
 
 use crate::Replica;
 
-/// Who decides whether a node is close enough to being up to date.
+/// Who decides whether the target of a transfer is sufficiently up to date.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Near {
-    /// The replica, which has no clock. The node's latest report may be stale, so a lag of a few slots is tolerated.
-    Guessed,
-    /// The driver.
-    Measured,
+pub(crate) enum LagCheck {
+    /// The replica decides. It has no clock and the target's latest report may be stale, so it tolerates a lag of a few
+    /// slots.
+    ByReplica,
+    /// The driver decides: see [`Replica::measured`].
+    ByDriver,
 }
 
-impl Near {
-    const fn slots(self) -> u64 {
+impl LagCheck {
+    const fn max_lag_slots(self) -> u64 {
         match self {
-            Self::Guessed => 1_024,
-            Self::Measured => u64::MAX,
+            Self::ByReplica => 1_024,
+            Self::ByDriver => u64::MAX,
         }
     }
 }
@@ -33,19 +34,19 @@ impl<V: Value> Replica<V> {
     /// [`catch_up_first`](paxos_messages::Tuning::catch_up_first).
     #[must_use]
     pub const fn measured(mut self) -> Self {
-        self.near = Near::Measured;
+        self.lag_check = LagCheck::ByDriver;
         self
     }
 
     /// Whether `node` has replied recently and can fetch its missing slots from the log.
-    pub(crate) fn seems_near(&self, node: NodeId) -> bool {
-        let lacks = self.learner.learned().0.saturating_sub(self.progress.of(node).0);
-        let most = self.options.window.max(self.options.retain.min(self.near.slots()));
-        self.detector.is_alive(node) && lacks <= most
+    pub(crate) fn is_nearly_caught_up(&self, node: NodeId) -> bool {
+        let lag = self.learner.learned().0.saturating_sub(self.progress.of(node).0);
+        let max_lag = self.options.window.max(self.options.retain.min(self.lag_check.max_lag_slots()));
+        self.detector.is_alive(node) && lag <= max_lag
     }
 }
 
 /// Hashes nothing, because saved searches contain replica hashes.
-impl Hash for Near {
+impl Hash for LagCheck {
     fn hash<H: Hasher>(&self, _: &mut H) {}
 }

@@ -45,22 +45,22 @@ impl<V: Value> Members<V> {
     pub(crate) const FIXED: Self = Self(None);
 
     /// Whether any of `commands` is a membership change.
-    pub(crate) fn has_change(&self, commands: &[V]) -> bool {
+    pub(crate) fn contains_change(&self, commands: &[V]) -> bool {
         self.0.as_ref().is_some_and(|members| commands.iter().any(|command| members.recognise(command).is_some()))
     }
 
     /// The configuration after the changes below `upto`, to be stored with a snapshot. `None` if there were no changes.
-    pub(crate) fn for_snapshot(&self, upto: Slot) -> Option<Bytes> {
+    pub(crate) fn encode_for_snapshot(&self, upto: Slot) -> Option<Bytes> {
         self.0.as_ref()?.for_snapshot(upto)
     }
 
     /// Parses a snapshot's configuration. `None` if the text is invalid or this node's membership is fixed.
-    pub(crate) fn of_snapshot(&self, text: &Bytes) -> Option<Configuration> {
+    pub(crate) fn parse_from_snapshot(&self, text: &Bytes) -> Option<Configuration> {
         self.0.as_ref().and_then(|_| Membership::<V>::of_snapshot(text))
     }
 
     /// The initial members, as text for the checkers.
-    pub(crate) fn describe_first(&self) -> Option<String> {
+    pub(crate) fn describe_initial(&self) -> Option<String> {
         Some(self.0.as_ref()?.first().members.to_string())
     }
 
@@ -88,9 +88,9 @@ impl<V: Value> Members<V> {
 /// The latest ballot in which this node has proposed `Settle`, which lets the old voters stop.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize), serde(transparent))]
-pub(crate) struct Settles(Option<Ballot>);
+pub(crate) struct SettleBallot(Option<Ballot>);
 
-impl Settles {
+impl SettleBallot {
     pub(crate) const NONE: Self = Self(None);
 }
 
@@ -98,8 +98,9 @@ impl Settles {
 /// slots.
 #[derive(Clone, Copy)]
 pub(crate) struct Transition {
-    /// The other nodes from both before and after these slots, if the nodes or the voters have changed.
-    to_inform: Option<NodeSet>,
+    /// If the set of nodes or of voters has changed, the nodes to notify: every other node from the old and the new
+    /// set.
+    recipients: Option<NodeSet>,
     has_new_voters: bool,
 }
 
@@ -117,9 +118,9 @@ impl<V: Value> Replica<V> {
     /// slots whose voters it didn't know.
     #[must_use]
     pub fn changeable(mut self, commands: Commands<V>) -> Self {
-        let first = Configuration::first(self.quorums, self.options.window);
-        self.members.0 = Some(Arc::new(Membership::new(first, commands)));
-        self.use_voters();
+        let initial = Configuration::first(self.quorums, self.options.window);
+        self.members.0 = Some(Arc::new(Membership::new(initial, commands)));
+        self.propagate_voters();
         self
     }
 
@@ -129,70 +130,81 @@ impl<V: Value> Replica<V> {
         self.members.can_change() || self.quorums.members().contains(node)
     }
 
-    /// Called after the learner has delivered the slots from `before` on, while the acceptor still has its votes in
-    /// them and the proposer hasn't advanced its window. Returns `None` if the membership is fixed.
+    /// Called after the learner has delivered the slots from `first` on, while the acceptor still has its votes in them
+    /// and the proposer hasn't advanced its window. Returns `None` if the membership is fixed.
     #[inline(always)]
-    pub(crate) fn notify_learned(&mut self, before: Slot, out: &mut Effects<V>) -> Option<Transition> {
-        if self.members.can_change() { Some(self.begin_transition(before, out)) } else { None }
+    pub(crate) fn notify_learned(&mut self, first: Slot, out: &mut Effects<V>) -> Option<Transition> {
+        if self.members.can_change() { Some(self.start_transition(first, out)) } else { None }
     }
 
-    fn begin_transition(&mut self, before: Slot, out: &mut Effects<V>) -> Transition {
-        let (others, voters) = (self.others(), self.proposer.voters());
-        let has_new_voters = self.apply_changes(before);
-        self.record_overwritten(before, out);
-        let is_different = (others, voters) != (self.others(), self.proposer.voters());
-        Transition { to_inform: is_different.then(|| others.union(self.others())), has_new_voters }
+    /// Applies the changes in the slots from `first` on and returns their effect.
+    fn start_transition(&mut self, first: Slot, out: &mut Effects<V>) -> Transition {
+        let old_others = self.others();
+        let old_voters = self.proposer.voters();
+
+        let has_new_voters = self.apply_changes(first);
+        self.persist_overwritten_values(first, out);
+
+        let has_changed = (old_others, old_voters) != (self.others(), self.proposer.voters());
+        Transition { recipients: has_changed.then(|| old_others.union(self.others())), has_new_voters }
     }
 
     /// Sends a heartbeat, because a change can't proceed until other nodes know about this step. For removed nodes,
     /// this is the final heartbeat.
     pub(crate) fn announce_change(&mut self, transition: Transition, out: &mut Effects<V>) {
-        if let Some(nodes) = transition.to_inform {
-            self.send_heartbeat(nodes, out);
+        if let Some(recipients) = transition.recipients {
+            self.send_heartbeat(recipients, out);
         }
         if transition.has_new_voters {
-            self.voters_changed(out);
+            self.on_voters_changed(out);
         }
     }
 
-    /// Applies the changes in the newly learned slots, starting at `before`. Returns whether they specify different
+    /// Applies the changes in the newly learned slots, starting at `first`. Returns whether they specify different
     /// voters.
-    pub(crate) fn apply_changes(&mut self, before: Slot) -> bool {
+    pub(crate) fn apply_changes(&mut self, first: Slot) -> bool {
         let Some(members) = &mut self.members.0 else { return false };
-        for slot in before.max(self.learner.first()).and_later().take_while(|slot| *slot < self.learner.learned()) {
+
+        for slot in first.max(self.learner.first()).and_later().take_while(|slot| *slot < self.learner.learned()) {
             if let Some(change) = self.learner.chosen(slot).and_then(|entry| members.change(entry)) {
                 Arc::make_mut(members).apply(slot, &change);
             }
         }
-        let (then, now) = (&members.at(before).members, members.newest());
-        let window = now.members.window;
+
+        let previous = &members.at(first).members;
+        let newest = members.newest();
+        let window = newest.members.window;
         assert!(self.options.window <= window, "this log has a window of {window}, but this replica's is larger");
-        let is_new = then.number != now.members.number && (now.old.is_some() || then.quorums != now.members.quorums);
-        self.use_voters();
-        is_new
+        let has_new_voters = previous.number != newest.members.number
+            && (newest.old.is_some() || previous.quorums != newest.members.quorums);
+
+        self.propagate_voters();
+        has_new_voters
     }
 
     /// Tells the roles who votes in the unlearned slots: the old voters up to the switch, and the new ones from then
     /// on.
-    fn use_voters(&mut self) {
-        let Some(now) = self.members.0.as_deref().map(Membership::newest) else { return };
+    fn propagate_voters(&mut self) {
+        let Some(newest) = self.members.0.as_deref().map(Membership::newest) else { return };
         let learned = self.learner.learned();
-        let next = now.switch().filter(|switch| learned < *switch).map(|switch| (switch, now.members.quorums));
-        self.proposer.set_voters(now.voters(learned), next, now.nodes());
-        self.learner.set_voters(now.voters(learned));
+        let next_voters =
+            newest.switch().filter(|switch| *switch > learned).map(|switch| (switch, newest.members.quorums));
+
+        self.proposer.set_voters(newest.voters(learned), next_voters, newest.nodes());
+        self.learner.set_voters(newest.voters(learned));
         self.detector.set_voters(self.proposer.voters());
     }
 
-    /// The learner counts votes only in slots below this one, because later slots have, or may have, different voters.
-    /// Votes for such a slot can arrive if this node proposed there, then restarted and forgot how much of the log is
-    /// chosen.
-    pub(crate) fn counts_below(&self) -> Slot {
+    /// The first slot in which the learner doesn't count votes, because from there on the slots have, or may have,
+    /// different voters. Votes for such a slot can arrive if this node proposed there, then restarted and forgot how
+    /// much of the log is chosen.
+    pub(crate) fn first_uncounted_slot(&self) -> Slot {
         if self.members.can_change() { self.proposer.known_voters() } else { Slot::END }
     }
 
     /// Rule 2. The promises this node collected, its lease and its recovery all depend on the old voters, so it starts
     /// over.
-    fn voters_changed(&mut self, out: &mut Effects<V>) {
+    fn on_voters_changed(&mut self, out: &mut Effects<V>) {
         self.reset_recovery();
         if self.proposer.leads().is_some() || self.proposer.is_electing() {
             self.step_down(out);
@@ -203,25 +215,29 @@ impl<V: Value> Replica<V> {
     /// Whether this node may start elections. An old voter may do so until the change is settled, because it could be
     /// the only node that can tell the new voters about the change.
     pub(crate) fn may_lead(&self) -> bool {
-        let old = self.configuration().and_then(|now| now.old);
-        self.proposer.may_propose() || old.is_some_and(|old| old.members().contains(self.id))
+        let old_voters = self.configuration().and_then(|newest| newest.old);
+        self.proposer.may_propose() || old_voters.is_some_and(|quorums| quorums.members().contains(self.id))
     }
 
     /// Rules 3 and 4 on the leader. Call this whenever it learns more slots or hears that another node has.
     pub(crate) fn complete_change(&mut self, out: &mut Effects<V>) {
         let (Some(members), Some(ballot)) = (&self.members.0, self.proposer.leads()) else { return };
-        let (voters, learned) = (self.proposer.voters().first, self.learner.learned());
-        let has = |slot| voters.members().iter().filter(|node| slot <= self.progress.of(*node)).collect::<NodeSet>();
+
+        let voters = self.proposer.voters().first;
+        let learned = self.learner.learned();
+        let voters_caught_up_to =
+            |slot| voters.members().iter().filter(|node| self.progress.of(*node) >= slot).collect::<NodeSet>();
+
         if !self.proposer.may_propose() {
-            if let Some(node) = has(learned).iter().next() {
-                out.send(NodeSet::only(node), Message::Campaign);
+            if let Some(successor) = voters_caught_up_to(learned).iter().next() {
+                out.send(NodeSet::only(successor), Message::Campaign);
                 self.step_down(out);
             }
         } else if let Some(switch) = members.newest().switch()
             && self.settles.0 != Some(ballot)
             && self.proposer.has_room()
             // Later commands queue behind this one, so wait until a quorum can vote for it immediately.
-            && voters.is_phase2(has(switch).with(self.id))
+            && voters.is_phase2(voters_caught_up_to(switch).with(self.id))
         {
             self.settles.0 = Some(ballot);
             self.proposer.step(Event::Request(Request::Propose(members.command(&Change::Settle(switch)))), out);
@@ -238,6 +254,7 @@ impl<V: Value> Replica<V> {
         out: &mut Effects<V>,
     ) -> bool {
         let Some(members) = &self.members.0 else { return true };
+
         for value in values {
             if let Some(Change::Settle(switch)) = members.change(value) {
                 if self.learner.learned() < switch {
@@ -249,14 +266,16 @@ impl<V: Value> Replica<V> {
         true
     }
 
+    /// Writes a record for each newly learned value that the acceptor has overwritten with a vote in a higher ballot.
+    ///
     /// [`Record::Settled`] assumes that the latest vote in each slot holds the chosen value. But while a slot waits
     /// behind a gap, the acceptor can vote in a higher ballot for a different value that is never chosen. In that case,
     /// the chosen value needs its own record.
-    fn record_overwritten(&self, before: Slot, out: &mut Effects<V>) {
-        let first = before.max(self.learner.first());
-        for slot in first.and_later().take_while(|slot| *slot < self.learner.learned()) {
+    fn persist_overwritten_values(&self, first: Slot, out: &mut Effects<V>) {
+        let first_stored = first.max(self.learner.first());
+        for slot in first_stored.and_later().take_while(|slot| *slot < self.learner.learned()) {
             if let (Some(ballot), Some(vote)) = (self.learner.learned_in(slot), self.acceptor.accepted(slot))
-                && ballot < vote.ballot
+                && vote.ballot > ballot
                 && let Some(chosen) = self.learner.chosen(slot).filter(|chosen| **chosen != vote.value)
             {
                 out.persist(Record::Learned(slot, chosen.clone()));
@@ -272,15 +291,16 @@ impl<V: Value> Replica<V> {
 
     /// Whether the learner may count a vote in `slot`.
     pub(crate) fn may_count(&self, slot: Slot) -> bool {
-        slot < self.counts_below()
+        slot < self.first_uncounted_slot()
     }
 
-    /// Called after a part of the snapshot up to `upto` has arrived. Until then, this node had learned the slots below
-    /// `before`. If the part completed the snapshot, the node adopts the snapshot's configuration.
-    pub(crate) fn install_members(&mut self, before: Slot, upto: Slot, configuration: Configuration) {
+    /// Called after a part of the snapshot up to `upto` has arrived. If the part completed the snapshot, the node
+    /// adopts the snapshot's configuration. `learned_before` is this node's first unlearned slot before the part
+    /// arrived.
+    pub(crate) fn install_members(&mut self, learned_before: Slot, upto: Slot, configuration: Configuration) {
         if let Some(members) = &mut self.members.0
-            && before < upto
-            && upto <= self.learner.learned()
+            && learned_before < upto
+            && self.learner.learned() >= upto
         {
             Arc::make_mut(members).install(upto, configuration);
         }
@@ -290,9 +310,13 @@ impl<V: Value> Replica<V> {
 impl<V: Value> Changeable for Replica<V> {
     fn report(&self) -> Option<Report> {
         let configuration = self.configuration()?.clone();
+
+        // Only a leader that accepts requests reports the other nodes' progress.
         let others = self.others().iter().filter(|_| self.serves);
         let progress = others.map(|node| (node, self.progress.of(node))).collect();
-        let (learned, alive) = (self.learner.learned(), self.detector.all_alive());
+
+        let learned = self.learner.learned();
+        let alive = self.detector.all_alive();
         Some(Report { node: self.id, configuration, learned, progress, alive })
     }
 

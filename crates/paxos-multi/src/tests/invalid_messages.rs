@@ -13,14 +13,18 @@ type Effects = paxos_messages::multi::Effects<u64>;
 const OPTIONS: Options = Options { window: 4, retain: 2 };
 
 /// Messages that a correct member would not send now, with extreme slots, ballots, rounds and sizes.
-fn wrong_messages() -> Vec<Message<u64>> {
-    let (value, ballots) = (Entry::Command(666), [1, u64::MAX].map(|round| Ballot { round, node: NodeId(2) }));
-    let far = [Slot(0), Slot(1 << 40), Slot(u64::MAX - 1), Slot(u64::MAX)];
-    let mut wrong_messages = vec![Message::Campaign, Message::Recall { life: 0 }];
-    for (ballot, slot) in ballots.into_iter().flat_map(|ballot| far.map(|slot| (ballot, slot))) {
-        let (round, promised, chosen) = (u64::MAX, Some(ballot), slot);
+fn invalid_messages() -> Vec<Message<u64>> {
+    let value = Entry::Command(666);
+    let ballots = [1, u64::MAX].map(|round| Ballot { round, node: NodeId(2) });
+    let extreme_slots = [Slot(0), Slot(1 << 40), Slot(u64::MAX - 1), Slot(u64::MAX)];
+
+    let mut messages = vec![Message::Campaign, Message::Recall { life: 0 }];
+    for (ballot, slot) in ballots.into_iter().flat_map(|ballot| extreme_slots.map(|slot| (ballot, slot))) {
+        let round = u64::MAX;
+        let promised = Some(ballot);
+        let chosen = slot;
         let accepted = Some(Vote { ballot: ballots[0], value: value.clone() });
-        wrong_messages.extend([
+        messages.extend([
             Message::Probe { round },
             Message::Willing { round, promised },
             Message::Prepare { ballot, from: slot },
@@ -36,33 +40,41 @@ fn wrong_messages() -> Vec<Message<u64>> {
             Message::Remind { life: 7, highest: promised },
         ]);
         if slot != Slot(0) {
-            wrong_messages.push(Message::Learn { slot, value: value.clone() });
+            messages.push(Message::Learn { slot, value: value.clone() });
         }
     }
-    wrong_messages
+
+    messages
 }
 
 /// Invalid messages from members must not make a node panic or send too many messages. The test sends every pair of
 /// them to a follower, to a leader with a chosen value, and to a node that has lost its disk. It then fires the timers
 /// and sends requests.
 #[test]
-fn a_node_survives_a_wrong_member() {
+fn node_survives_invalid_messages_from_a_member() {
     let mut cluster = Cluster::led_by(majority(3), NodeId(1));
-    cluster.request(NodeId(1), Request::Propose(1)).settle();
+    cluster.request(NodeId(1), Request::Propose(1)).deliver_all();
     let follower = Replica::new(NodeId(1), majority(3), OPTIONS);
-    let lost = Replica::without_memory(NodeId(1), majority(3), OPTIONS, 8); // not started, so its life is 7
-    let wrong_messages = wrong_messages();
-    for before in [follower, cluster.node(NodeId(1)).clone(), lost] {
-        for (one, two) in wrong_messages.iter().flat_map(|one| wrong_messages.iter().map(move |two| (one, two))) {
-            let (mut node, mut out) = (before.clone(), Effects::new());
-            for (from, message) in [(2, one), (3, two), (2, one)] {
+    // The node isn't started, so its incarnation is 7.
+    let recovering = Replica::without_memory(NodeId(1), majority(3), OPTIONS, 8);
+
+    let messages = invalid_messages();
+    for initial in [follower, cluster.node(NodeId(1)).clone(), recovering] {
+        for (first, second) in messages.iter().flat_map(|first| messages.iter().map(move |second| (first, second))) {
+            let mut node = initial.clone();
+            let mut out = Effects::new();
+            for (from, message) in [(2, first), (3, second), (2, first)] {
                 node.step(Event::Receive { from: NodeId(from), message: message.clone() }, &mut out);
             }
+
             let timers = [Timer::Heartbeat, Timer::Election].map(Event::Timeout);
             let requests = [Request::Propose(2), Request::Read(1)].map(Event::Request);
-            timers.into_iter().chain(requests).for_each(|event| node.step(event, &mut out));
-            assert!(out.sends.len() + out.sends_after_sync.len() + out.records.len() < 150, "{one:?} {two:?}");
-            assert!(node.checkpoint().len() < 10, "{one:?} {two:?}");
+            for event in timers.into_iter().chain(requests) {
+                node.step(event, &mut out);
+            }
+
+            assert!(out.sends.len() + out.sends_after_sync.len() + out.records.len() < 150, "{first:?} {second:?}");
+            assert!(node.checkpoint().len() < 10, "{first:?} {second:?}");
         }
     }
 }

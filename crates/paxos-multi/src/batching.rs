@@ -19,11 +19,14 @@ use crate::Replica;
 impl<V: Value> Replica<V> {
     /// Phase 2a for several commands. If any of them is a membership change, they go through `on_propose` one by one.
     pub(crate) fn propose_all(&mut self, commands: Vec<V>, out: &mut Effects<V>) {
-        if self.proposer.leads().is_some() && !self.members.has_change(&commands) {
+        if self.proposer.leads().is_some() && !self.members.contains_change(&commands) {
             self.proposer.propose_all(commands, out);
         } else {
-            commands.into_iter().for_each(|command| self.on_propose(command, out));
+            for command in commands {
+                self.on_propose(command, out);
+            }
         }
+
         self.check_invariants();
     }
 
@@ -31,7 +34,8 @@ impl<V: Value> Replica<V> {
     #[inline(always)]
     pub(crate) fn on_accept_all(&mut self, from: NodeId, proposals: &Proposals<V>, chosen: Slot, out: &mut Effects<V>) {
         if self.may_vote_for(proposals.iter().map(|(_, value)| value), out) {
-            let (ballot, voted) = (proposals.ballot(), self.acceptor.accept_all(from, proposals, out));
+            let ballot = proposals.ballot();
+            let voted = self.acceptor.accept_all(from, proposals, out);
             self.after_vote(from, ballot, voted, chosen, out, |learner| learner.proposals(proposals, voted));
         }
     }
@@ -39,8 +43,8 @@ impl<V: Value> Replica<V> {
     /// Counts a vote in each of these slots.
     #[inline(always)]
     pub(crate) fn on_accepted_all(&mut self, from: NodeId, ballot: Ballot, slots: Range<Slot>, out: &mut Effects<V>) {
-        self.notify_vote(from, ballot, slots.start);
-        let slots = slots.start..slots.end.min(self.counts_below());
+        self.notify_vote_received(from, ballot, slots.start);
+        let slots = slots.start..slots.end.min(self.first_uncounted_slot());
         self.learn(out, |learner, out| learner.votes(from, slots, ballot, out));
     }
 }

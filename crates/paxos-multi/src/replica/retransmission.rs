@@ -1,0 +1,200 @@
+//! Retransmission of proposals and of replies to `Fetch`. A leader retransmits values that were lost, but not values
+//! that are still queued on a saturated link. It uses [`Receipts`] to tell them apart.
+
+use alloc::{collections::BTreeMap, vec::Vec};
+use core::hash::{Hash, Hasher};
+
+use paxos_leader::Receipts;
+use paxos_messages::{
+    Slot,
+    multi::{Effects, PART, PARTS},
+};
+use paxos_process::{NodeId, NodeSet, Value};
+
+use crate::Replica;
+
+/// What a leader has sent that may still be in flight.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct InFlight {
+    /// The receipts for proposals. If these are disabled, the other fields are unused.
+    proposal_receipts: Receipts,
+    /// The receipts for replies to `Fetch`.
+    page_receipts: Receipts,
+    /// For each node, the first slot after the last page sent to it.
+    page_ends: BTreeMap<NodeId, Slot>,
+    /// See [`Tuning::detects_loss`](paxos_messages::Tuning::detects_loss).
+    detects_loss: bool,
+    /// With loss detection, this replaces `page_ends`: for each node, the replies to `Fetch` that have no receipt yet.
+    replies: BTreeMap<NodeId, Vec<FetchReply>>,
+}
+
+/// A range of slots, or of a snapshot's bytes, that a leader has sent.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+struct FetchReply {
+    /// The slot of the snapshot, or `None` for a range of slots.
+    snapshot: Option<Slot>,
+    start: u64,
+    end: u64,
+    /// The round of the last heartbeat before this reply.
+    round: u64,
+}
+
+impl InFlight {
+    pub(crate) const NONE: Self = Self {
+        proposal_receipts: Receipts::OFF,
+        page_receipts: Receipts::OFF,
+        page_ends: BTreeMap::new(),
+        detects_loss: false,
+        replies: BTreeMap::new(),
+    };
+}
+
+impl<V: Value> Replica<V> {
+    /// Enables or disables [`Receipts`]. With receipts, a leader doesn't retransmit values that are still queued on a
+    /// saturated link. Enable them on a real network. They make heartbeats differ from one another, so a model checker
+    /// has more states to explore.
+    #[must_use]
+    pub fn with_receipts(mut self, is_enabled: bool) -> Self {
+        let receipts = if is_enabled { Receipts::ON } else { Receipts::OFF };
+        self.in_flight.proposal_receipts = receipts.clone();
+        self.in_flight.page_receipts = receipts;
+        self
+    }
+
+    pub(crate) const fn has_receipts(&self) -> bool {
+        self.in_flight.proposal_receipts.are_on()
+    }
+
+    pub(crate) fn with_loss_detection(mut self, is_enabled: bool) -> Self {
+        self.in_flight.detects_loss = is_enabled;
+        Self { learner: self.learner.with_loss_detection(is_enabled), ..self }
+    }
+
+    pub(crate) const fn detects_loss(&self) -> bool {
+        self.in_flight.detects_loss
+    }
+
+    /// Whether this leader is waiting only for votes on one of its own proposals, in which case retransmitting the
+    /// proposal is faster than a new election. Always false without loss detection.
+    pub(crate) fn is_only_awaiting_votes(&self) -> bool {
+        self.detects_loss() && !self.learner.is_behind() && self.proposer.proposed(self.learner.learned()).is_some()
+    }
+
+    /// Retransmits the proposals whose votes are overdue. Call this before each regular heartbeat.
+    ///
+    /// For the proposer, a heartbeat interval ends only when a quorum has replied to the heartbeat that started it. By
+    /// then, any proposal sent before that heartbeat should have received its votes.
+    pub(crate) fn retransmit_lost_proposals(&mut self, out: &mut Effects<V>) {
+        let ballot = self.proposer.leads();
+        let quorums = self.proposer.voters().first;
+        let others = self.others();
+        let has_proposals = self.proposer.proposed(self.learner.learned()).is_some();
+        let InFlight { proposal_receipts, page_receipts, detects_loss, .. } = &mut self.in_flight;
+        let is_idle = self.serves && !has_proposals && page_receipts.missing().is_empty();
+        let missing = proposal_receipts.missing();
+        let sends_before = out.sends.len();
+
+        if quorums.is_phase2(quorums.members().difference(missing)) {
+            // If a thrifty leader has selected a node that is slow or down, only the other nodes need the proposals.
+            let skipped = self.proposer.selected().filter(|selected| !selected.intersection(missing).is_empty());
+            let voted = |slot| self.learner.voters(slot, ballot).union(skipped.unwrap_or(NodeSet::EMPTY));
+            if *detects_loss {
+                self.proposer.retransmit_lost(voted, out);
+            } else {
+                self.proposer.again(voted, out);
+            }
+
+            if !is_idle || out.sends.len() > sends_before {
+                proposal_receipts.ask(others, self.reads.round());
+            }
+        }
+
+        if proposal_receipts.are_on() && (!is_idle || out.sends.len() > sends_before) {
+            self.reads.new_round();
+        }
+    }
+
+    /// Whether this node replies to a `Fetch`. A follower can't see its leader's send queue and asks again while the
+    /// reply is still waiting there, so the leader resends the same values only after it has a receipt.
+    pub(crate) fn may_send_page(&mut self, to: NodeId, first: Slot, partial: Option<(Slot, u64)>) -> bool {
+        let receives_heartbeats = self.proposer.leads().is_some() && self.others().contains(to);
+        if !self.has_receipts() || !receives_heartbeats {
+            return true;
+        }
+        if self.detects_loss() {
+            return self.may_send_range(to, first, partial);
+        }
+        if first < self.learner.first() {
+            return true; // the node needs a snapshot
+        }
+
+        let InFlight { page_receipts, page_ends, .. } = &mut self.in_flight;
+        // A node that has lost its disk doesn't reply to heartbeats, so its receipt would never arrive.
+        let awaits_receipt = self.detector.is_alive(to) && page_receipts.missing().contains(to);
+        if awaits_receipt && page_ends.get(&to).is_some_and(|end| first < *end) {
+            return false;
+        }
+
+        page_receipts.ask(NodeSet::only(to), self.reads.round());
+        page_ends.insert(to, self.learner.page_end(first, partial));
+        true
+    }
+
+    /// Like `may_send_page`, but tracks each reply separately, including those with parts of a snapshot. A learner that
+    /// detects loss retries an early gap while later pages are still in flight, and must not have to wait for them.
+    fn may_send_range(&mut self, to: NodeId, first: Slot, partial: Option<(Slot, u64)>) -> bool {
+        let (snapshot, start, end) = match partial {
+            _ if first >= self.learner.first() => (None, first.0, self.learner.page_end(first, partial).0),
+            Some((upto, bytes)) if bytes > 0 => (Some(upto), bytes, bytes.saturating_add((PART * PARTS) as u64)),
+            // A request for any slot that the snapshot has replaced gets the snapshot's beginning.
+            Some(_) | None => (None, 0, self.learner.first().0),
+        };
+
+        let replies = self.in_flight.replies.entry(to).or_default();
+        let is_in_flight =
+            replies.iter().any(|reply| reply.snapshot == snapshot && reply.start <= start && start < reply.end);
+        if is_in_flight && self.detector.is_alive(to) {
+            return false;
+        }
+
+        if replies.len() == MAX_TRACKED_REPLIES {
+            replies.remove(0);
+        }
+        let round = self.reads.round();
+        replies.push(FetchReply { snapshot, start, end, round });
+        self.in_flight.page_receipts.ask(NodeSet::only(to), round);
+        true
+    }
+
+    /// Records that `from` has replied to the heartbeat of this round.
+    pub(crate) fn record_receipt(&mut self, from: NodeId, round: u64) {
+        self.in_flight.proposal_receipts.answer(from, round);
+        self.in_flight.page_receipts.answer(from, round);
+        if let Some(replies) = self.in_flight.replies.get_mut(&from) {
+            replies.retain(|reply| reply.round >= round);
+        }
+    }
+
+    /// Called when `node` has lost its disk. It won't reply to heartbeats until it has fetched the values, so the
+    /// leader can't wait for its receipts.
+    pub(crate) fn forget_pages_sent_to(&mut self, node: NodeId) {
+        self.in_flight.page_ends.remove(&node);
+        self.in_flight.replies.remove(&node);
+    }
+}
+
+/// The maximum number of replies that a leader tracks for one node. A limit is needed because a node that has lost its
+/// disk fetches values but sends no receipts.
+const MAX_TRACKED_REPLIES: usize = 256;
+
+/// Hashes nothing if receipts are disabled, for the same reason as the hash of [`Receipts`].
+impl Hash for InFlight {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        if self.proposal_receipts.are_on() {
+            (&self.proposal_receipts, &self.page_receipts, &self.page_ends).hash(state);
+        }
+        if !self.replies.is_empty() {
+            self.replies.hash(state);
+        }
+    }
+}
