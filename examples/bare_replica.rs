@@ -31,12 +31,13 @@ type Result<T> = std::result::Result<T, Box<dyn Error>>;
 type Put = (String, u64);
 
 // ANCHOR: io
-struct Machine {
-    file: Wal,
+/// A node's disk and network.
+struct NodeIo {
+    wal: Wal,
     outbox: Vec<(NodeId, Message<Put>)>,
 }
 
-impl Io<Replica<Put>> for Machine {
+impl Io<Replica<Put>> for NodeIo {
     type Error = Box<dyn Error>;
 
     fn send(&mut self, to: NodeId, message: &Message<Put>) {
@@ -44,41 +45,44 @@ impl Io<Replica<Put>> for Machine {
     }
 
     fn append(&mut self, record: &Record<Put>) -> Result<()> {
-        Ok(self.file.append(&bytes(record)?)?)
+        Ok(self.wal.append(&encode_record(record)?)?)
     }
 
     fn sync(&mut self) -> Result<()> {
-        Ok(self.file.sync()?)
+        Ok(self.wal.sync()?)
     }
 }
 // ANCHOR_END: io
 
+/// A replica with its I/O and the application's state.
 struct Node {
     driver: Driver<Replica<Put>>,
-    machine: Machine,
+    io: NodeIo,
+    /// The application's state, which is built by applying the chosen commands.
     map: HashMap<String, u64>,
-    /// The length of the file after its last checkpoint.
-    checkpointed: u64,
+    /// The length of the file in bytes, right after its last checkpoint.
+    checkpoint_len: u64,
 }
 
 impl Node {
     // ANCHOR: start
-    fn start(id: NodeId, folder: &Path) -> Result<Self> {
-        let (file, found) = Wal::open(folder.join(id.to_string()))?;
-        let records: Vec<_> = found.records.iter().map(|record| Ok(decode(record)?)).collect::<Result<_>>()?;
+    fn start(id: NodeId, directory: &Path) -> Result<Self> {
+        let (wal, recovered) = Wal::open(directory.join(id.to_string()))?;
+        let records: Vec<_> = recovered.records.iter().map(|record| Ok(decode(record)?)).collect::<Result<_>>()?;
         println!("{id} starts (records on disk: {})", records.len());
+
         let driver = Driver::new(id, Replica::shipped(id, Quorums::majority(NodeSet::first(3))?), records);
-        Ok(Self { driver, machine: Machine { file, outbox: Vec::new() }, map: HashMap::new(), checkpointed: 0 })
+        Ok(Self { driver, io: NodeIo { wal, outbox: Vec::new() }, map: HashMap::new(), checkpoint_len: 0 })
     }
     // ANCHOR_END: start
 
     // ANCHOR: propose
     /// The size limit of `paxos-codec`, minus headroom for the message or record that wraps the command.
-    const MAX_COMMAND: usize = MAX_PAYLOAD - 128;
+    const MAX_COMMAND_BYTES: usize = MAX_PAYLOAD - 128;
 
     fn propose(&mut self, command: Put) -> Result<()> {
-        if encoded_len(&command)? > Self::MAX_COMMAND {
-            return Err(format!("the command exceeds the limit of {} bytes", Self::MAX_COMMAND).into());
+        if encoded_len(&command)? > Self::MAX_COMMAND_BYTES {
+            return Err(format!("the command exceeds the limit of {} bytes", Self::MAX_COMMAND_BYTES).into());
         }
         self.driver.request(Request::Propose(command));
         Ok(())
@@ -88,12 +92,13 @@ impl Node {
     // ANCHOR: tick
     fn tick(&mut self, now: Duration) -> Result<()> {
         let id = self.driver.process().id();
-        for output in self.driver.tick(now, &mut self.machine)? {
+        for output in self.driver.tick(now, &mut self.io)? {
             match output {
                 Output::Chosen { slot, value } => {
                     if let Entry::Command((key, value)) = value {
                         self.map.insert(key, value);
                     }
+                    // Take a snapshot every 20 slots, so that the log can be compacted.
                     if slot.next().0 % 20 == 0 {
                         let state = encode_long(&self.map)?.into();
                         self.driver.request(Request::Compact { upto: slot.next(), state });
@@ -107,37 +112,41 @@ impl Node {
                 _ => {}
             }
         }
+
         // A checkpoint includes the whole snapshot, so wait until the file has doubled in size before writing another.
-        if 2 * self.checkpointed + 1_000 < self.machine.file.len_bytes() {
-            let records = self.driver.process().checkpoint().iter().map(bytes).collect::<Result<Vec<_>>>()?;
-            self.machine.file.checkpoint(records.iter().map(Vec::as_slice))?;
-            self.checkpointed = self.machine.file.len_bytes();
+        if self.io.wal.len_bytes() > 2 * self.checkpoint_len + 1_000 {
+            let records = self.driver.process().checkpoint().iter().map(encode_record).collect::<Result<Vec<_>>>()?;
+            self.io.wal.checkpoint(records.iter().map(Vec::as_slice))?;
+            self.checkpoint_len = self.io.wal.len_bytes();
         }
         Ok(())
     }
     // ANCHOR_END: tick
 }
 
-fn bytes(record: &Record<Put>) -> Result<Vec<u8>> {
+fn encode_record(record: &Record<Put>) -> Result<Vec<u8>> {
     let mut bytes = Vec::new();
     encode(record, &mut bytes)?;
     Ok(bytes)
 }
 
 fn main() -> Result<()> {
-    let folder = tempfile::tempdir()?;
-    let mut nodes = NodeSet::first(3).iter().map(|id| Node::start(id, folder.path())).collect::<Result<Vec<_>>>()?;
+    let directory = tempfile::tempdir()?;
+    let mut nodes = NodeSet::first(3).iter().map(|id| Node::start(id, directory.path())).collect::<Result<Vec<_>>>()?;
+
+    // Each step stands for 10 ms.
     for step in 0..300_u64 {
         match step {
             60 => {
                 println!("n3 crashes");
                 nodes.pop();
             }
-            200 => nodes.push(Node::start(NodeId(3), folder.path())?),
+            200 => nodes.push(Node::start(NodeId(3), directory.path())?),
             _ => {}
         }
-        for position in 0..nodes.len() {
-            let node = &mut nodes[position];
+
+        for index in 0..nodes.len() {
+            let node = &mut nodes[index];
             if node.driver.process().serves() && step < 150 {
                 node.propose((format!("key {}", step % 7), step))?;
                 if step == 50 {
@@ -146,15 +155,19 @@ fn main() -> Result<()> {
                     println!("{} rejects a proposal: {error}", node.driver.process().id());
                 }
             }
+
             node.tick(Duration::from_millis(10 * step))?;
+
+            // Deliver the node's messages. Those for a node that is down are lost.
             let from = node.driver.process().id();
-            for (to, message) in std::mem::take(&mut node.machine.outbox) {
+            for (to, message) in std::mem::take(&mut node.io.outbox) {
                 if let Some(receiver) = nodes.get_mut(usize::from(to.0) - 1) {
                     receiver.driver.receive(from, message);
                 }
             }
         }
     }
+
     assert!(nodes.iter().all(|node| node.map == nodes[0].map && node.map["key 2"] == 149));
     println!("all three nodes have the same {} keys", nodes[0].map.len());
     Ok(())

@@ -45,42 +45,45 @@ fn main() {
     cluster.deliver(2, 2, "Promise");
 
     println!("n2's own promise reports a vote for blue, so n2 must propose blue. Every quorum includes such a voter.");
-    let adopted = cluster.flying(2, 3, "Accept").expect("n2 should have been elected");
-    assert!(matches!(cluster.mailbox[adopted].2, Message::Accept { value: "blue", .. }));
+    let position = cluster.find_in_flight(2, 3, "Accept").expect("n2 should have been elected");
+    assert!(matches!(cluster.in_flight[position].2, Message::Accept { value: "blue", .. }));
 
     println!("Now all the remaining messages arrive, including the delayed ones.");
-    while !cluster.mailbox.is_empty() {
-        cluster.arrive(0);
+    while !cluster.in_flight.is_empty() {
+        cluster.deliver_at(0);
     }
     for node in &cluster.nodes {
         assert_eq!(node.learner().learned(), Some(&"blue"));
     }
-    println!("After {} messages, all three nodes have learned blue.", cluster.delivered);
+    println!("After {} messages, all three nodes have learned blue.", cluster.messages_delivered);
 }
 
-/// Three replicas and the messages in flight, each with its sender and receiver.
+/// Three replicas and the messages between them.
 struct Cluster {
     nodes: Vec<Replica<&'static str>>,
-    mailbox: Vec<(NodeId, NodeId, Message<&'static str>)>,
-    delivered: usize,
+    /// The messages that haven't arrived yet, each with its sender and receiver.
+    in_flight: Vec<(NodeId, NodeId, Message<&'static str>)>,
+    messages_delivered: usize,
 }
 
 impl Cluster {
-    fn new(count: u8) -> Self {
-        let quorums = Quorums::majority(NodeSet::first(count)).expect("a cluster needs at least one node");
+    fn new(node_count: u8) -> Self {
+        let quorums = Quorums::majority(NodeSet::first(node_count)).expect("a cluster needs at least one node");
         let nodes = quorums.members().iter().map(|id| Replica::new(id, quorums)).collect();
-        Self { nodes, mailbox: Vec::new(), delivered: 0 }
+        Self { nodes, in_flight: Vec::new(), messages_delivered: 0 }
     }
 
-    /// Runs one step of a node, puts its messages into the mailbox, and prints its outputs.
+    /// Runs one step of a node, adds its messages to those in flight, and prints its outputs.
     fn step(&mut self, id: NodeId, event: Event<&'static str>) {
         let mut out = Effects::new();
         self.nodes[usize::from(id.0) - 1].step(event, &mut out);
+
         // A real driver sends `out.sends`, then writes and syncs `out.records`, and only then sends
         // `out.sends_after_sync`.
-        for sent in out.sends.into_iter().chain(out.sends_after_sync) {
-            self.mailbox.extend(sent.to.iter().map(|to| (id, to, sent.message.clone())));
+        for outgoing in out.sends.into_iter().chain(out.sends_after_sync) {
+            self.in_flight.extend(outgoing.to.iter().map(|to| (id, to, outgoing.message.clone())));
         }
+
         for output in out.outputs {
             println!("    {:<8} {id} {output}", "output");
         }
@@ -90,23 +93,25 @@ impl Cluster {
         self.step(NodeId(id), Event::Request(Request::Propose(value)));
     }
 
-    /// Delivers the message between the given nodes whose text starts with `name`.
-    fn deliver(&mut self, from: u8, to: u8, name: &str) {
-        let position = self.flying(from, to, name).expect("no such message is in flight");
-        self.arrive(position);
+    /// Delivers the message between the given nodes whose text starts with `prefix`.
+    fn deliver(&mut self, from: u8, to: u8, prefix: &str) {
+        let position = self.find_in_flight(from, to, prefix).expect("no such message is in flight");
+        self.deliver_at(position);
     }
 
-    /// Finds a message between the given nodes whose text starts with `name`, and returns its position in the mailbox.
-    fn flying(&self, from: u8, to: u8, name: &str) -> Option<usize> {
-        self.mailbox.iter().position(|(sender, receiver, message)| {
-            (sender.0, receiver.0) == (from, to) && message.to_string().starts_with(name)
+    /// Finds a message between the given nodes whose text starts with `prefix`, and returns its position in
+    /// `in_flight`.
+    fn find_in_flight(&self, from: u8, to: u8, prefix: &str) -> Option<usize> {
+        self.in_flight.iter().position(|(sender, receiver, message)| {
+            (sender.0, receiver.0) == (from, to) && message.to_string().starts_with(prefix)
         })
     }
 
-    fn arrive(&mut self, position: usize) {
-        let (from, to, message) = self.mailbox.remove(position);
+    /// Delivers the message at `position` in `in_flight`.
+    fn deliver_at(&mut self, position: usize) {
+        let (from, to, message) = self.in_flight.remove(position);
         println!("    {:<8} {from} → {to}  {message}", message.phase().name());
-        self.delivered += 1;
+        self.messages_delivered += 1;
         self.step(to, Event::Receive { from, message });
     }
 }

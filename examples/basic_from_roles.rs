@@ -4,9 +4,9 @@
 //! cargo run --example basic_from_roles
 //! ```
 //!
-//! The roles implement all the rules of Paxos. A node only routes each event to the right role, and `run` carries out
-//! the effects. This program has no clock. A real driver would also run the proposer's timer, so that failed ballots
-//! are retried.
+//! The roles implement all the rules of Paxos. A node only routes each event to the right role, and `run` performs the
+//! effects. This program has no clock. A real driver would also run the proposer's timer, so that failed ballots are
+//! retried.
 //!
 //! To see why an acceptor needs a disk, remove its `replay` call in `Node::start`. n1 then learns blue while n3 learns
 //! green.
@@ -65,7 +65,9 @@ impl Node {
     /// Starts one of three nodes. Each role replays its own records and skips the rest. The learner has no records.
     fn start(id: NodeId, disk: &[Record<Colour>]) -> Self {
         let quorums = Quorums::majority(NodeSet::first(3)).expect("three nodes have majorities");
-        let (mut proposer, mut acceptor) = (Proposer::new(id, quorums), Acceptor::new());
+        let mut proposer = Proposer::new(id, quorums);
+        let mut acceptor = Acceptor::new();
+
         for record in disk {
             proposer.replay(record.clone());
             acceptor.replay(record.clone());
@@ -73,6 +75,7 @@ impl Node {
         Self { proposer, acceptor, learner: Learner::new(id, quorums), disk: disk.to_vec() }
     }
 
+    /// Routes an event to the role that handles it.
     fn step(&mut self, event: Event<Colour>, out: &mut Effects<Colour>) {
         match event {
             Event::Receive { from, message } => self.receive(from, message, out),
@@ -88,23 +91,25 @@ impl Node {
             Message::Promise { .. } | Message::Refused { .. } => self.proposer.step(event, out),
             Message::Accepted { .. } | Message::Learn { .. } => self.learner.step(event, out),
         }
-        // The proposer doesn't count votes, so it would keep starting new ballots unless the learner told it the
-        // result.
+
+        // The proposer doesn't count votes. Pass it the result, or it would keep starting new ballots.
         if let Some(&value) = self.learner.learned() {
             self.proposer.step(Event::Receive { from, message: Message::Learn { value } }, out);
         }
     }
 }
 
-/// The driver: passes an event to node `at` and delivers all the resulting messages. Messages to nodes that aren't
-/// `reachable` are lost.
-fn run(nodes: &mut BTreeMap<NodeId, Node>, at: NodeId, event: Event<Colour>, reachable: &[NodeId]) {
-    let mut events = VecDeque::from([(at, event)]);
+/// The driver: passes an event to the node `target` and delivers all the resulting messages. Messages to nodes that
+/// aren't `reachable` are lost.
+fn run(nodes: &mut BTreeMap<NodeId, Node>, target: NodeId, event: Event<Colour>, reachable: &[NodeId]) {
+    let mut events = VecDeque::from([(target, event)]);
     while let Some((id, event)) = events.pop_front() {
         if let Event::Receive { from, message } = &event {
             println!("    {:<8} {from} → {id}  {message}", message.phase().name());
         }
-        let (node, mut out) = (nodes.get_mut(&id).expect("the node exists"), Effects::new());
+
+        let node = nodes.get_mut(&id).expect("the node exists");
+        let mut out = Effects::new();
         node.step(event, &mut out);
 
         // Store the records first, because a promise or vote may be sent only once it is on disk.
@@ -114,6 +119,7 @@ fn run(nodes: &mut BTreeMap<NodeId, Node>, at: NodeId, event: Event<Colour>, rea
                 events.push_back((receiver, Event::Receive { from: id, message: message.clone() }));
             }
         }
+
         for output in out.outputs {
             println!("    output   {id} {output}");
         }

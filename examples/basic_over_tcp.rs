@@ -42,12 +42,13 @@ use tracing::{Instrument, debug, error_span, info, level_filters::LevelFilter, w
 use tracing_subscriber::{filter::Targets, prelude::*};
 
 const MEMBERS: NodeSet = NodeSet::first(3);
-const QUEUE_LENGTH: usize = 64;
+const QUEUE_CAPACITY: usize = 64;
 const CONNECTION_TIMEOUT: Duration = Duration::from_secs(5);
-const FIRST_BACKOFF: Duration = Duration::from_millis(100);
+const INITIAL_BACKOFF: Duration = Duration::from_millis(100);
 const MAX_BACKOFF: Duration = Duration::from_secs(10);
 
-/// What the nodes agree on. `ask` rejects a value unless every message that carries it fits in `MAX_PAYLOAD`.
+/// The type of value that the nodes agree on. `Handle::submit` rejects a value unless every message that carries it
+/// fits in `MAX_PAYLOAD_BYTES`.
 pub(crate) type Value = String;
 /// A queue of encoded frames for each peer.
 pub(crate) type Outboxes = BTreeMap<NodeId, Sender<Vec<u8>>>;
@@ -58,49 +59,61 @@ type Call = (Request<Value>, oneshot::Sender<Output<Value>>);
 async fn main() -> io::Result<()> {
     start_tracing();
     let directory = tempfile::tempdir()?;
+
     // The listeners stay open, so that no other program can take a node's port while it restarts.
-    let (mut listeners, mut addresses) = (BTreeMap::new(), BTreeMap::new());
+    let mut listeners = BTreeMap::new();
+    let mut addresses = BTreeMap::new();
     for id in MEMBERS.iter() {
         listeners.insert(id, net::TcpListener::bind("127.0.0.1:0")?);
         addresses.insert(id, listeners[&id].local_addr()?);
     }
+
     let start = |id| Handle::start(id, directory.path(), &listeners[&id], &addresses);
-    let (mut n1, mut n2, mut n3) = (start(NodeId(1))?, start(NodeId(2))?, start(NodeId(3))?);
+    let mut n1 = start(NodeId(1))?;
+    let mut n2 = start(NodeId(2))?;
+    let mut n3 = start(NodeId(3))?;
 
     println!("n1 proposes A and n2 proposes B at the same time. Either value can win.");
-    let (chosen, at_n2) = tokio::try_join!(n1.ask(Request::Propose("A".into())), n2.ask(Request::Propose("B".into())))?;
-    let at_n3 = n3.ask(Request::Learn).await?; // a `Learn` message can be lost, so n3 asks instead of waiting
-    assert_eq!([&at_n2, &at_n3], [&chosen; 2]);
+    let (chosen, learned_by_n2) =
+        tokio::try_join!(n1.submit(Request::Propose("A".into())), n2.submit(Request::Propose("B".into())))?;
+    // A `Learn` message can be lost, so n3 asks for the result instead of waiting for it.
+    let learned_by_n3 = n3.submit(Request::Learn).await?;
+    assert_eq!([&learned_by_n2, &learned_by_n3], [&chosen; 2]);
     println!("All three nodes have learned the same value.");
 
     println!("n2 restarts from its file, which holds its promises and votes but not the result. It proposes C.");
     n2.stop().await?;
     let mut n2 = start(NodeId(2))?;
-    assert_eq!(n2.ask(Request::Propose("C".into())).await?, chosen);
+    assert_eq!(n2.submit(Request::Propose("C".into())).await?, chosen);
     println!("n2 learns the earlier value again, because a chosen value never changes.");
 
     tokio::try_join!(n1.stop(), n2.stop(), n3.stop())?;
     directory.close()
 }
 
-fn exit(error: impl fmt::Display) -> ! {
+fn exit_with_error(error: impl fmt::Display) -> ! {
     eprintln!("error: {error}");
     process::exit(1)
 }
 
+/// Logs to stderr. `RUST_LOG` can hold a comma-separated list of `LEVEL` or `TARGET=LEVEL` directives.
 fn start_tracing() {
     let mut filter = Targets::new().with_default(LevelFilter::INFO);
-    for part in env::var("RUST_LOG").unwrap_or_default().split(',').map(str::trim).filter(|part| !part.is_empty()) {
-        let (target, level) = part.split_once('=').unwrap_or(("", part)); // "" matches every target
-        let reject = |error| exit(format!("invalid RUST_LOG {part:?}: {error}"));
+    for directive in
+        env::var("RUST_LOG").unwrap_or_default().split(',').map(str::trim).filter(|directive| !directive.is_empty())
+    {
+        let (target, level) = directive.split_once('=').unwrap_or(("", directive)); // "" matches every target
+        let reject = |error| exit_with_error(format!("invalid RUST_LOG {directive:?}: {error}"));
         filter = filter.with_target(target, level.parse::<LevelFilter>().unwrap_or_else(reject));
     }
-    let colours = io::stderr().is_terminal() && env::var_os("NO_COLOR").is_none_or(|value| value.is_empty());
-    let log = tracing_subscriber::fmt::layer().with_writer(io::stderr).with_ansi(colours).with_target(false);
-    tracing_subscriber::registry().with(log).with(filter).init();
+
+    let use_colours = io::stderr().is_terminal() && env::var_os("NO_COLOR").is_none_or(|value| value.is_empty());
+    let stderr_layer =
+        tracing_subscriber::fmt::layer().with_writer(io::stderr).with_ansi(use_colours).with_target(false);
+    tracing_subscriber::registry().with(stderr_layer).with(filter).init();
 }
 
-/// The application's side of a running node.
+/// The handle through which the application talks to a running node.
 pub(crate) struct Handle {
     requests: Sender<Call>,
     task: JoinHandle<()>,
@@ -116,96 +129,114 @@ impl Handle {
     ) -> io::Result<Self> {
         let _span = error_span!("node", %id).entered(); // at the highest level, so that warnings also name their node
         if !MEMBERS.contains(id) {
-            return Err(invalid(format!("{id} is not a member")));
+            return Err(invalid_data(format!("{id} is not a member")));
         }
-        let (mut network, mut outboxes) = (JoinSet::new(), Outboxes::new());
-        let (to_inbox, inbox) = mpsc::channel(QUEUE_LENGTH);
+
+        let mut network_tasks = JoinSet::new();
+        let mut outboxes = Outboxes::new();
+        let (inbox_sender, inbox) = mpsc::channel(QUEUE_CAPACITY);
         listener.set_nonblocking(true)?;
-        network.spawn(listen(TcpListener::from_std(listener.try_clone()?)?, to_inbox).in_current_span());
+        network_tasks.spawn(listen(TcpListener::from_std(listener.try_clone()?)?, inbox_sender).in_current_span());
+
         // A node is also its own peer, so its own vote waits for the disk like any other.
         for peer in MEMBERS.iter() {
-            let address = *addresses.get(&peer).ok_or_else(|| invalid(format!("no address specified for {peer}")))?;
-            let (outbox, frames) = mpsc::channel(QUEUE_LENGTH);
-            network.spawn(write_to_peer(address, frames).in_current_span());
+            let address =
+                *addresses.get(&peer).ok_or_else(|| invalid_data(format!("no address specified for {peer}")))?;
+            let (outbox, frames) = mpsc::channel(QUEUE_CAPACITY);
+            network_tasks.spawn(write_to_peer(address, frames).in_current_span());
             outboxes.insert(peer, outbox);
         }
+
         let (log, records) = Log::open(directory, id)?;
         let node = Node::new(id, log, records, outboxes);
-        let (requests, from_application) = mpsc::channel(QUEUE_LENGTH);
+
+        let (requests, request_receiver) = mpsc::channel(QUEUE_CAPACITY);
         let task = async move {
-            // After a failed write or sync, the replica may hold a promise that the disk doesn't. It must not go on.
-            if let Err(error) = node.run(inbox, from_application).await {
-                exit(format!("{id}: {error}"));
+            // After a failed write or sync, the replica may hold a promise that isn't on disk, so it must not continue.
+            if let Err(error) = node.run(inbox, request_receiver).await {
+                exit_with_error(format!("{id}: {error}"));
             }
-            network.shutdown().await;
+            network_tasks.shutdown().await;
         };
         Ok(Self { requests, task: tokio::spawn(task.in_current_span()) })
     }
 
     /// Submits a request and waits for the chosen value. `Request::Learn` fails if nothing is chosen yet. You can
     /// stop waiting, for example after a timeout, but the node keeps trying, so an abandoned proposal may be chosen.
-    pub(crate) async fn ask(&mut self, request: Request<Value>) -> io::Result<Value> {
+    pub(crate) async fn submit(&mut self, request: Request<Value>) -> io::Result<Value> {
         if let Some(value) = request.wanted() {
-            check_encoding(value).map_err(|error| invalid(format!("cannot propose this value: {error}")))?;
+            check_encoding(value).map_err(|error| invalid_data(format!("cannot propose this value: {error}")))?;
         }
-        let (reply, output) = oneshot::channel();
-        self.requests.send((request, reply)).await.map_err(io::Error::other)?;
-        match output.await.map_err(io::Error::other)? {
+
+        let (reply_sender, reply_receiver) = oneshot::channel();
+        self.requests.send((request, reply_sender)).await.map_err(io::Error::other)?;
+        match reply_receiver.await.map_err(io::Error::other)? {
             Output::Learned(value) => Ok(value),
-            nothing @ Output::NothingChosen { .. } => Err(io::Error::other(nothing.to_string())),
+            output @ Output::NothingChosen { .. } => Err(io::Error::other(output.to_string())),
         }
     }
 
-    /// Stops the node between two steps. It saves nothing on the way out, so it loses the same state as in a crash.
+    /// Stops the node between two steps. It doesn't save anything first, so it loses the same state as in a crash.
     pub(crate) async fn stop(self) -> io::Result<()> {
         drop(self.requests);
         Ok(self.task.await?)
     }
 }
 
-/// What one node sends to another.
+/// A message and its sender, as transmitted between nodes.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct Envelope {
     pub(crate) from: NodeId,
     pub(crate) message: Message<Value>,
 }
 
-/// Once a value has a vote, later ballots must be able to report it. Of all messages and records, that `Promise` is the
-/// largest. Decoding it too catches types that bincode can write but not read.
+/// Checks that every message and record can carry `value`.
+///
+/// Once a value has a vote, later ballots must be able to report it in a `Promise`, which is the largest of all
+/// messages and records. Decoding the frame again catches types that bincode can write but not read.
 fn check_encoding(value: Value) -> io::Result<()> {
     let ballot = Ballot { round: u64::MAX, node: NodeId(1) }; // every ID takes one byte
     let message = Message::Promise { ballot, accepted: Some(Vote { ballot, value }) };
     let frame = encode(&Envelope { from: ballot.node, message })?;
-    decode::<Envelope>(frame.first_chunk().expect("a frame starts with a header"), &frame[HEADER..]).map(drop)
+    decode::<Envelope>(frame.first_chunk().expect("a frame starts with a header"), &frame[HEADER_BYTES..]).map(drop)
 }
 
+/// The driver of one replica, with its file, outgoing queues and retry timer.
 pub(crate) struct Node {
     replica: Replica<Value>,
     log: Log,
     outboxes: Outboxes,
+    /// When the proposer's retry timer fires, or `None` if it isn't set.
     retry_at: Option<Instant>,
+    /// The minimum delay before a retry. It doubles after each retry, up to `MAX_BACKOFF`.
     backoff: Duration,
 }
 
 impl Node {
     pub(crate) fn new(id: NodeId, log: Log, records: Vec<Record<Value>>, outboxes: Outboxes) -> Self {
         info!(records = records.len(), "starting");
+
         let mut replica = Replica::new(id, Quorums::majority(MEMBERS).expect("three nodes have majorities"));
-        records.into_iter().for_each(|record| replica.replay(record));
-        Self { replica, log, outboxes, retry_at: None, backoff: FIRST_BACKOFF }
+        for record in records {
+            replica.replay(record);
+        }
+
+        Self { replica, log, outboxes, retry_at: None, backoff: INITIAL_BACKOFF }
     }
 
     /// Handles one event at a time, until the application closes `requests`.
     async fn run(mut self, mut inbox: Receiver<Envelope>, mut requests: Receiver<Call>) -> io::Result<()> {
         let mut event = Event::Start;
-        let mut caller: Option<oneshot::Sender<_>> = None;
+        let mut waiting_caller: Option<oneshot::Sender<_>> = None;
+
         loop {
             for output in self.step(event).await? {
                 info!("{output}");
-                if let Some(caller) = caller.take() {
+                if let Some(caller) = waiting_caller.take() {
                     let _ = caller.send(output); // fails only if the caller has stopped waiting
                 }
             }
+
             event = tokio::select! {
                 Some(Envelope { from, message }) = inbox.recv() => {
                     info!(%from, phase = %message.phase().name(), "received {message}");
@@ -214,7 +245,7 @@ impl Node {
                 call = requests.recv() => {
                     let Some((request, reply)) = call else { return Ok(()) };
                     // Any earlier caller has given up. The replica merges the requests, and its output answers both.
-                    caller = Some(reply);
+                    waiting_caller = Some(reply);
                     Event::Request(request)
                 }
                 () = sleep_until(self.retry_at.unwrap_or_else(Instant::now)), if self.retry_at.is_some() => {
@@ -227,26 +258,29 @@ impl Node {
         }
     }
 
-    /// Passes one event to the roles and carries out the effects. The order is what makes Paxos safe across crashes.
+    /// Passes one event to the replica and performs the effects. Their order is what makes Paxos safe across crashes.
     pub(crate) async fn step(&mut self, event: Event<Value>) -> io::Result<Vec<Output<Value>>> {
         let mut out = Effects::new();
         self.replica.step(event, &mut out);
+
         self.send(out.sends)?;
         // Every step syncs its own records, so after this line all records so far are durable.
         self.log.append_and_sync(&out.records).await?;
         self.send(out.sends_after_sync)?;
+
         for operation in out.timers {
             // The delay is random, so that two proposers don't keep interrupting each other.
-            let fraction = RandomState::new().hash_one(()) as f64 / u64::MAX as f64; // each hasher has a random key
+            let jitter = RandomState::new().hash_one(()) as f64 / u64::MAX as f64; // each hasher has a random key
             self.retry_at = match operation {
-                TimerOp::Set(Timer::Retry) => Some(Instant::now() + self.backoff.mul_f64(1.0 + fraction)),
+                TimerOp::Set(Timer::Retry) => Some(Instant::now() + self.backoff.mul_f64(1.0 + jitter)),
                 TimerOp::Cancel(Timer::Retry) => None,
             };
         }
         Ok(out.outputs)
     }
 
-    /// Never waits: if a peer's queue is full, the message is dropped. Paxos tolerates loss, and the proposer retries.
+    /// Queues messages for their recipients without waiting. If a peer's queue is full, the message is dropped: Paxos
+    /// tolerates loss, and the proposer retries.
     fn send(&self, messages: Vec<Outgoing<Message<Value>>>) -> io::Result<()> {
         for Outgoing { to, message } in messages {
             let frame = encode(&Envelope { from: self.replica.id(), message: message.clone() })?;
@@ -261,9 +295,11 @@ impl Node {
     }
 }
 
-/// Each peer has its own task and queue, so a dead or slow peer delays only its own messages. Each message gets a new
-/// connection, which is affordable for a single decision. An old connection would lose messages once the peer has
-/// restarted. After a partition, it would also stall until TCP retransmits, which can take minutes.
+/// Sends the queued frames to one peer. Each peer has its own task and queue, so a dead or slow peer delays only its
+/// own messages.
+///
+/// Each message gets a new connection, which is affordable for a single decision. An old connection would lose messages
+/// once the peer has restarted. After a partition, it would also stall until TCP retransmits, which can take minutes.
 async fn write_to_peer(address: net::SocketAddr, mut frames: Receiver<Vec<u8>>) {
     while let Some(frame) = frames.recv().await {
         let write = async { TcpStream::connect(address).await?.write_all(&frame).await };
@@ -273,61 +309,69 @@ async fn write_to_peer(address: net::SocketAddr, mut frames: Receiver<Vec<u8>>) 
     }
 }
 
+/// Accepts connections from peers, and reads each one in its own task.
 async fn listen(listener: TcpListener, inbox: Sender<Envelope>) {
     loop {
         match listener.accept().await {
             Ok((stream, address)) => {
                 let reader = read_from_peer(stream, inbox.clone());
-                let report = move |error: io::Error| match error.kind() {
+                let log_error = move |error: io::Error| match error.kind() {
                     ErrorKind::InvalidData => warn!(%address, %error, "dropping the connection"),
                     _ => debug!(%address, %error, "connection closed"),
                 };
-                tokio::spawn(async move { reader.await.unwrap_or_else(report) }.in_current_span());
+                tokio::spawn(async move { reader.await.unwrap_or_else(log_error) }.in_current_span());
             }
             Err(error) => {
                 warn!(%error, "cannot accept a connection");
-                sleep(FIRST_BACKOFF).await; // the process may be out of file descriptors
+                sleep(INITIAL_BACKOFF).await; // the process may be out of file descriptors
             }
         }
     }
 }
 
+/// Reads one frame from a peer's connection and puts its message in the node's inbox.
 pub(crate) async fn read_from_peer(mut stream: impl AsyncRead + Unpin, inbox: Sender<Envelope>) -> io::Result<()> {
-    let mut header = [0; HEADER];
+    let mut header = [0; HEADER_BYTES];
     timeout(CONNECTION_TIMEOUT, stream.read_exact(&mut header)).await??; // the sender may have been cut off
     let mut payload = vec![0; payload_length(&header)?];
     timeout(CONNECTION_TIMEOUT, stream.read_exact(&mut payload)).await??;
+
     let envelope: Envelope = decode(&header, &payload)?;
     if !MEMBERS.contains(envelope.from) {
-        return Err(invalid(format!("{} is not a member", envelope.from)));
+        return Err(invalid_data(format!("{} is not a member", envelope.from)));
     }
     inbox.send(envelope).await.map_err(io::Error::other)
 }
 
-/// A node's append-only file of records, one frame each.
+/// A node's append-only file, which holds one frame for each record.
 pub(crate) struct Log(pub(crate) Arc<File>);
 
 impl Log {
     /// Opens or creates the node's file in an existing directory and returns its records. Blocks on the disk.
     ///
-    /// A crash during an append can leave an incomplete last frame, or zeros in its place. It was never synced, so no
-    /// message depends on it, and it is cut off. A wrong checksum is an error even in the last frame, because that may
-    /// be a synced promise.
+    /// A crash during an append can leave an incomplete last frame, or zeros in its place. That frame was never synced,
+    /// so no message depends on it and it is truncated. An incorrect checksum is an error even in the last frame,
+    /// because the frame may hold a synced promise.
     pub(crate) fn open(directory: &Path, id: NodeId) -> io::Result<(Self, Vec<Record<Value>>)> {
         let path = directory.join(format!("{id}.log"));
         let mut file = File::options().read(true).write(true).create(true).truncate(false).open(&path)?;
-        let (mut bytes, mut records, mut end) = (Vec::new(), Vec::new(), 0);
+        let mut bytes = Vec::new();
         file.read_to_end(&mut bytes)?;
-        while let Some((header, rest)) = bytes[end..].split_first_chunk() {
-            if bytes[end..].iter().all(|byte| *byte == 0) {
+
+        let mut records = Vec::new();
+        let mut valid_len = 0;
+        while let Some((header, rest)) = bytes[valid_len..].split_first_chunk() {
+            if bytes[valid_len..].iter().all(|byte| *byte == 0) {
                 break;
             }
-            let damaged = |error| invalid(format!("{} is corrupt at byte {end}: {error}", path.display()));
-            let Some(payload) = rest.get(..payload_length(header).map_err(damaged)?) else { break };
-            records.push(decode(header, payload).map_err(damaged)?);
-            end += HEADER + payload.len();
+            let corruption_error =
+                |error| invalid_data(format!("{} is corrupt at byte {valid_len}: {error}", path.display()));
+            let Some(payload) = rest.get(..payload_length(header).map_err(corruption_error)?) else { break };
+            records.push(decode(header, payload).map_err(corruption_error)?);
+            valid_len += HEADER_BYTES + payload.len();
         }
-        file.set_len(end as u64)?;
+
+        file.set_len(valid_len as u64)?;
         file.seek(io::SeekFrom::End(0))?;
         // The previous run may have crashed between a write and its sync, and replies will now rely on that record.
         file.sync_all()?;
@@ -340,7 +384,8 @@ impl Log {
 
     pub(crate) async fn append_and_sync(&mut self, records: &[Record<Value>]) -> io::Result<()> {
         for record in records {
-            let (file, frame) = (Arc::clone(&self.0), encode(record)?);
+            let file = Arc::clone(&self.0);
+            let frame = encode(record)?;
             // On a tokio worker thread, `fsync` would stall the other tasks.
             spawn_blocking(move || (&*file).write_all(&frame).and_then(|()| file.sync_all())).await??;
             debug!("synced {record}");
@@ -349,46 +394,55 @@ impl Log {
     }
 }
 
-/// A frame starts with three little-endian `u32`s: the payload's length, the length's checksum and the payload's
-/// checksum. Without its own checksum, a damaged length could point past the end of the file and pass for a torn write.
-pub(crate) const HEADER: usize = 12;
-pub(crate) const MAX_PAYLOAD: usize = 1024;
+/// The length of a frame's header, which consists of three little-endian `u32`s: the payload's length, the length's
+/// checksum and the payload's checksum. Without its own checksum, a damaged length could point past the end of the file
+/// and be mistaken for a torn write.
+pub(crate) const HEADER_BYTES: usize = 12;
+pub(crate) const MAX_PAYLOAD_BYTES: usize = 1024;
 
-/// The limit stops a length *inside* a payload, such as that of a `String`, from causing a huge allocation.
-fn format() -> impl bincode::config::Config {
-    bincode::config::standard().with_fixed_int_encoding().with_limit::<MAX_PAYLOAD>()
+/// The encoding of a payload. Its size limit stops a length *inside* the payload, such as that of a `String`, from
+/// causing a huge allocation.
+fn bincode_config() -> impl bincode::config::Config {
+    bincode::config::standard().with_fixed_int_encoding().with_limit::<MAX_PAYLOAD_BYTES>()
 }
 
+/// Encodes `value` as a frame: a header followed by the payload.
 pub(crate) fn encode(value: &impl Serialize) -> io::Result<Vec<u8>> {
-    let payload = bincode::serde::encode_to_vec(value, format()).map_err(invalid)?;
-    if payload.len() > MAX_PAYLOAD {
-        return Err(invalid(format!("a payload of {} bytes exceeds the limit of {MAX_PAYLOAD}", payload.len())));
+    let payload = bincode::serde::encode_to_vec(value, bincode_config()).map_err(invalid_data)?;
+    if payload.len() > MAX_PAYLOAD_BYTES {
+        return Err(invalid_data(format!(
+            "a payload of {} bytes exceeds the limit of {MAX_PAYLOAD_BYTES}",
+            payload.len()
+        )));
     }
+
     let length = (payload.len() as u32).to_le_bytes();
     Ok([&length[..], &checksum(&length), &checksum(&payload), &payload].concat())
 }
 
-/// Checks the length before the caller allocates memory for it.
-pub(crate) fn payload_length(header: &[u8; HEADER]) -> io::Result<usize> {
+/// Reads the payload's length from a header, and validates it before the caller allocates memory for the payload.
+pub(crate) fn payload_length(header: &[u8; HEADER_BYTES]) -> io::Result<usize> {
     let length = u32::from_le_bytes([header[0], header[1], header[2], header[3]]) as usize;
-    if header[4..8] != checksum(&header[..4]) || length > MAX_PAYLOAD {
-        return Err(invalid("invalid frame length"));
+    if header[4..8] != checksum(&header[..4]) || length > MAX_PAYLOAD_BYTES {
+        return Err(invalid_data("invalid frame length"));
     }
     Ok(length)
 }
 
-pub(crate) fn decode<T: DeserializeOwned>(header: &[u8; HEADER], payload: &[u8]) -> io::Result<T> {
+/// Verifies the payload's checksum and decodes it.
+pub(crate) fn decode<T: DeserializeOwned>(header: &[u8; HEADER_BYTES], payload: &[u8]) -> io::Result<T> {
     if header[8..] != checksum(payload) {
-        return Err(invalid("checksum mismatch"));
+        return Err(invalid_data("checksum mismatch"));
     }
-    let (value, used) = bincode::serde::decode_from_slice(payload, format()).map_err(invalid)?;
-    if used == payload.len() { Ok(value) } else { Err(invalid("extra bytes after the value")) }
+
+    let (value, bytes_read) = bincode::serde::decode_from_slice(payload, bincode_config()).map_err(invalid_data)?;
+    if bytes_read == payload.len() { Ok(value) } else { Err(invalid_data("extra bytes after the value")) }
 }
 
 pub(crate) fn checksum(bytes: &[u8]) -> [u8; 4] {
     crc32fast::hash(bytes).to_le_bytes()
 }
 
-fn invalid(error: impl fmt::Display) -> io::Error {
+fn invalid_data(error: impl fmt::Display) -> io::Error {
     io::Error::new(ErrorKind::InvalidData, error.to_string())
 }

@@ -19,27 +19,31 @@ use paxos_cas::{Edit, JUDGED, Replica, Request};
 
 fn main() -> Result<(), Box<dyn std::error::Error>> {
     let mut cluster = Cluster::new(Replica::<char, Edit, Vec<Edit>>::new)?;
-    let change = |text: &str| text.parse().map(|edit| Request::Change(JUDGED, edit));
+    // `JUDGED` is the key `x`.
+    let change_request = |text: &str| text.parse().map(|edit| Request::Change(JUDGED, edit));
 
     println!("n1 changes the register x twice.");
-    cluster.ask(1, change("put red")?).settle();
-    let first = cluster.travelled;
+    cluster.request(1, change_request("put red")?).settle();
+    let first_change_messages = cluster.messages_delivered;
     println!();
-    cluster.ask(1, change("append d")?).settle();
-    println!("The first change took {first} messages, and the second took only {}.", cluster.travelled - first);
+    cluster.request(1, change_request("append d")?).settle();
+    println!(
+        "The first change took {first_change_messages} messages, and the second took only {}.",
+        cluster.messages_delivered - first_change_messages
+    );
 
     println!("\nn2 changes x while n1 is cut off. n1's next proposal is based on its outdated cache, so the other");
     println!("nodes refuse it, and n1 retries with a higher ballot.");
     cluster.isolate(1);
-    cluster.ask(2, change("swap redd reddish")?).settle();
+    cluster.request(2, change_request("swap redd reddish")?).settle();
     cluster.heal();
-    cluster.ask(1, change("append !")?).settle();
+    cluster.request(1, change_request("append !")?).settle();
 
     println!(
         "\nn3 deletes x, which leaves an empty register on each node. Removing those needs a reply from every node."
     );
-    cluster.ask(3, change("delete")?).settle();
-    cluster.ask(3, Request::Collect(JUDGED)).settle();
+    cluster.request(3, change_request("delete")?).settle();
+    cluster.request(3, Request::Collect(JUDGED)).settle();
     for node in [1, 2, 3] {
         assert!(cluster.node(node).acceptors().of(&JUDGED).is_none(), "n{node} has removed it");
     }

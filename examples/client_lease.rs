@@ -34,7 +34,7 @@ use paxos_sim::Invariant;
 use serde::{Deserialize, Serialize};
 
 // ANCHOR: machine
-/// One lock.
+/// The replicated state of one lock.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 struct Lock {
     holder: Option<String>,
@@ -46,19 +46,19 @@ struct Lock {
 
 #[derive(Serialize, Deserialize)]
 enum Command {
-    /// Take the lock unless another client holds it.
+    /// Takes the lock unless another client holds it.
     Take { name: String },
-    /// This leader times the lease from now on.
+    /// Records that the leader of `ballot` times the lease from now on.
     Lead { ballot: Ballot },
-    /// This leader has waited long enough for the holder.
+    /// Ends `lease`, because the leader of `ballot` has seen it expire.
     End { lease: u64, ballot: Ballot },
 }
 
 #[derive(Serialize, Deserialize)]
 enum Query {
-    /// The holder is still alive. If the lease is renewed, the response is the holder's name.
+    /// Renews the holder's lease. If that succeeds, the response is the holder's name.
     Renew { name: String },
-    /// Wait until the lock's holder differs from `holder`.
+    /// Waits until the lock's holder differs from `holder`.
     Wait { holder: Option<String> },
 }
 
@@ -78,7 +78,9 @@ impl StateMachine for Lock {
             Command::Take { .. } => {}
             Command::Lead { ballot } => self.ballot = self.ballot.max(Some(ballot)),
             Command::End { lease, ballot } => {
-                self.holder.take_if(|_| (self.lease, self.ballot) == (lease, Some(ballot)));
+                if self.lease == lease && self.ballot == Some(ballot) {
+                    self.holder = None;
+                }
             }
         }
         self.holder.clone()
@@ -91,53 +93,60 @@ impl StateMachine for Lock {
 // ANCHOR_END: machine
 
 // ANCHOR: clerk
-/// The work that each node does outside the replicated log.
+/// The part of a node that isn't replicated. It times the lease and responds to queries.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 struct Clerk {
-    /// The ballot in which this node leads.
-    leads: Option<Ballot>,
-    /// The state when the lease was last renewed, and the number of ticks since then.
-    renewed: Lock,
-    ticks: u8,
-    /// Requests that are waiting for the holder to change, each with the holder that it knows.
-    waiting: Vec<(u64, Option<String>)>,
+    /// The ballot in which this node leads, if it is the leader.
+    leader_ballot: Option<Ballot>,
+    /// The lock as of the last applied command.
+    last_seen_lock: Lock,
+    ticks_since_renewal: u8,
+    /// The tokens of the `Wait` queries that have no response yet, each with the holder that its client knows.
+    waiting_queries: Vec<(u64, Option<String>)>,
 }
 
-const TICK: Duration = Duration::from_millis(500);
+const TICK_INTERVAL: Duration = Duration::from_millis(500);
 /// The length of a lease in ticks.
-const LEASE: u8 = 3;
-/// The longest that a request may wait. This is shorter than the timeout after which the client library tries another
-/// node.
-const WAIT: Duration = Duration::from_millis(750);
+const LEASE_TICKS: u8 = 3;
+/// How long a query may wait. This is shorter than the timeout after which the client library tries another node.
+const WAIT_TIMEOUT: Duration = Duration::from_millis(750);
 
 impl NodePart<Lock> for Clerk {
     fn leads(&mut self, ballot: Option<Ballot>, _: &Lock, out: &mut PartEffects<'_, Lock>) {
-        self.leads = ballot;
+        self.leader_ballot = ballot;
         if let Some(ballot) = ballot {
             out.propose(&Command::Lead { ballot });
-            out.wake_after(TICK);
+            out.wake_after(TICK_INTERVAL);
         }
     }
 
-    fn timeout(&mut self, length: Duration, lock: &Lock, out: &mut PartEffects<'_, Lock>) {
-        if length == WAIT {
-            return self.waiting.drain(..).for_each(|(token, _)| out.answer(token, &lock.holder));
+    fn timeout(&mut self, duration: Duration, lock: &Lock, out: &mut PartEffects<'_, Lock>) {
+        // Timers are identified by their duration.
+        if duration == WAIT_TIMEOUT {
+            for (token, _) in self.waiting_queries.drain(..) {
+                out.answer(token, &lock.holder);
+            }
+            return;
         }
-        let Some(ballot) = self.leads else { return };
-        out.wake_after(TICK);
-        self.ticks = self.ticks.saturating_add(1);
+
+        let Some(ballot) = self.leader_ballot else { return };
+        out.wake_after(TICK_INTERVAL);
+        self.ticks_since_renewal = self.ticks_since_renewal.saturating_add(1);
         if lock.ballot != Some(ballot) {
             out.propose(&Command::Lead { ballot });
-        } else if lock.holder.is_some() && LEASE <= self.ticks {
+        } else if lock.holder.is_some() && self.ticks_since_renewal >= LEASE_TICKS {
             out.propose(&Command::End { lease: lock.lease, ballot });
         }
     }
 
     fn applied(&mut self, _: &Option<String>, lock: &Lock, out: &mut PartEffects<'_, Lock>) {
-        if *lock != self.renewed {
-            (self.renewed, self.ticks) = (lock.clone(), 0); // a new holder or leader restarts the lease
+        if *lock != self.last_seen_lock {
+            // A new holder or leader restarts the lease.
+            self.last_seen_lock = lock.clone();
+            self.ticks_since_renewal = 0;
         }
-        for (token, _) in self.waiting.extract_if(.., |(_, holder)| *holder != lock.holder) {
+
+        for (token, _) in self.waiting_queries.extract_if(.., |(_, holder)| *holder != lock.holder) {
             out.answer(token, &lock.holder);
         }
     }
@@ -145,17 +154,18 @@ impl NodePart<Lock> for Clerk {
     fn asked(&mut self, token: u64, query: Query, is_confirmed: bool, lock: &Lock, out: &mut PartEffects<'_, Lock>) {
         match query {
             Query::Wait { holder } if holder == lock.holder => {
-                if self.waiting.is_empty() {
-                    out.wake_after(WAIT); // only for the first request, because this restarts the timer
+                if self.waiting_queries.is_empty() {
+                    out.wake_after(WAIT_TIMEOUT); // only for the first request, because this restarts the timer
                 }
-                self.waiting.push((token, holder));
+                self.waiting_queries.push((token, holder));
             }
             Query::Wait { .. } => out.answer(token, &lock.holder),
             Query::Renew { name } => {
-                let is_leader = is_confirmed && lock.ballot == self.leads;
-                let can_renew = is_leader && lock.holder.as_ref() == Some(&name) && self.ticks < LEASE;
+                let is_leader = is_confirmed && lock.ballot == self.leader_ballot;
+                let can_renew =
+                    is_leader && lock.holder.as_ref() == Some(&name) && self.ticks_since_renewal < LEASE_TICKS;
                 if can_renew {
-                    self.ticks = 0;
+                    self.ticks_since_renewal = 0;
                 }
                 out.answer(token, &can_renew.then_some(name));
             }
@@ -175,37 +185,39 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     cluster.show_output = show_output;
     // The leader proposes commands that no client has requested.
     cluster.invariants.retain(|invariant| *invariant != Invariant::Validity);
+
     let [election, heartbeat] = [LogTimer::Election, LogTimer::Heartbeat].map(Timer::Log);
-    let tick = Timer::Own(TICK);
+    let tick = Timer::Own(TICK_INTERVAL);
 
     println!(
         "n1 is elected, and ann takes the lock (request 1). bob asks n3 to tell him when she loses it (request 2)."
     );
     cluster.fire(1, election).settle();
-    cluster.ask(1, Request::client(0, Ask::Execute(paxos_kv::Command::Open { nonce: 7 }))).settle();
-    cluster.ask(1, command(1, "ann")?).settle();
+    cluster.request(1, Request::client(0, Ask::Execute(paxos_kv::Command::Open { nonce: 7 }))).settle();
+    cluster.request(1, take_request(1, "ann")?).settle();
     cluster.fire(1, heartbeat).settle(); // the followers learn that ann has the lock
-    cluster.ask(3, wait(2)?);
+    cluster.request(3, wait_request(2)?);
+
     // A second request must not restart the timer. Otherwise a steady stream of requests would keep all of them
     // waiting.
     let mut effects = Effects::new();
-    cluster.node(3).clone().step(Event::Request(wait(8)?), &mut effects);
+    cluster.node(3).clone().step(Event::Request(wait_request(8)?), &mut effects);
     assert!(effects.timers.is_empty() && effects.outputs.is_empty());
 
     println!("\nTime passes. ann renews her lease (request 3).");
     cluster.fire(1, tick).fire(1, tick);
-    cluster.ask(1, renew(3)?).settle();
+    cluster.request(1, renew_request(3)?).settle();
     println!("\nThe lease expires, so the leader ends it. ann's next renewal (request 4) comes too late, and n3");
     println!("tells bob that the lock is free.");
-    cluster.fire(1, tick).fire(1, tick).fire(1, tick).ask(1, renew(4)?).settle();
+    cluster.fire(1, tick).fire(1, tick).fire(1, tick).request(1, renew_request(4)?).settle();
     cluster.fire(1, heartbeat).settle();
-    assert_eq!(holder(&cluster, 3), None);
+    assert_eq!(lock_holder(&cluster, 3), None);
 
     println!(
         "\nann takes the lock again (request 5) but stops renewing. n1 is cut off just as it tries to end her lease."
     );
-    cluster.ask(1, command(5, "ann")?).settle();
-    cluster.fire(1, tick).fire(1, tick).ask(1, command(6, "bob")?);
+    cluster.request(1, take_request(5, "ann")?).settle();
+    cluster.fire(1, tick).fire(1, tick).request(1, take_request(6, "bob")?);
     cluster.fire(1, tick);
     println!("No other node receives bob's request for the lock (s5) or n1's command to end the lease (s6).");
     cluster.isolate(1);
@@ -213,7 +225,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     println!("\nn2 is elected and records its ballot in the log. ann then renews her lease with n2 (request 7).");
     cluster.fire(3, election).settle();
     cluster.fire(2, election).settle();
-    cluster.ask(2, renew(7)?).settle();
+    cluster.request(2, renew_request(7)?).settle();
 
     println!("\nn1 reconnects and n2 crashes. n3 is elected and must propose n1's old command to end the lease.");
     cluster.heal();
@@ -221,33 +233,33 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     cluster.crash(2);
     cluster.fire(1, election).settle();
     cluster.fire(3, election).settle();
-    assert_eq!(holder(&cluster, 3).as_deref(), Some("ann"));
+    assert_eq!(lock_holder(&cluster, 3).as_deref(), Some("ann"));
     println!("\nThat command is now chosen, but it has no effect because its ballot is outdated. ann keeps the lock.");
     Ok(())
 }
 
 /// Builds a request to take the lock. Its token doubles as the command's sequence number in the session.
-fn command(token: u64, name: &str) -> Result<Request, paxos_kv::Failure> {
+fn take_request(token: u64, name: &str) -> Result<Request, paxos_kv::Failure> {
     let operation: Operation = Custom::<Lock>::operation(&Command::Take { name: name.into() })?;
     let command = paxos_kv::Command::Do { session: SessionId(1), sequence: token, acknowledged: 0, operation };
     Ok(Request::client(token, Ask::Execute(command)))
 }
 
 /// Builds a request to wait until ann no longer holds the lock.
-fn wait(token: u64) -> Result<Request, paxos_kv::Failure> {
-    Ok(Request::client(token, Ask::ReadStale(query(Query::Wait { holder: Some("ann".into()) })?)))
+fn wait_request(token: u64) -> Result<Request, paxos_kv::Failure> {
+    Ok(Request::client(token, Ask::ReadStale(encode_query(Query::Wait { holder: Some("ann".into()) })?)))
 }
 
 /// Builds ann's request to renew her lease.
-fn renew(token: u64) -> Result<Request, paxos_kv::Failure> {
-    Ok(Request::client(token, Ask::Read(query(Query::Renew { name: "ann".into() })?)))
+fn renew_request(token: u64) -> Result<Request, paxos_kv::Failure> {
+    Ok(Request::client(token, Ask::Read(encode_query(Query::Renew { name: "ann".into() })?)))
 }
 
-fn query(query: Query) -> Result<paxos_kv::Query, paxos_kv::Failure> {
-    Custom::<Lock>::query(&query)
+fn encode_query(encode_query: Query) -> Result<paxos_kv::Query, paxos_kv::Failure> {
+    Custom::<Lock>::query(&encode_query)
 }
 
-fn holder(cluster: &Cluster<Node>, node: u8) -> Option<String> {
+fn lock_holder(cluster: &Cluster<Node>, node: u8) -> Option<String> {
     cluster.node(node).machine().state().machine().holder.clone()
 }
 
@@ -269,8 +281,9 @@ fn show_output(output: &Output) -> String {
         Output::Applied { slot, entry } => format!("{slot} is {}", show_entry(entry)),
         Output::Answer {
             token,
-            reply: Reply::Found(Found::Value(Some(answer))) | Reply::Done(Outcome::Found(Found::Value(Some(answer)))),
-        } => match decode::<Option<String>>(answer.as_slice()).expect("the lock's responses can be decoded") {
+            reply:
+                Reply::Found(Found::Value(Some(response))) | Reply::Done(Outcome::Found(Found::Value(Some(response)))),
+        } => match decode::<Option<String>>(response.as_slice()).expect("the lock's responses can be decoded") {
             Some(name) => format!("replies to request {token}: {name} has the lease"),
             None => format!("replies to request {token}: no lease"),
         },
@@ -285,6 +298,7 @@ fn show_entry(entry: &Entry<Batch>) -> String {
     else {
         return entry.to_string();
     };
+
     // A hash of the state machine's name precedes the command.
     let (_, command): (u64, Command) = decode(command).expect("the lock's commands can be decoded");
     match command {

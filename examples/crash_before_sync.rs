@@ -29,39 +29,42 @@ pub fn main() {
     println!(
         "The correct replica waits for its disk before replying. Here, n3 crashes between a write and its sync:\n"
     );
-    careful_replica_forgets_nothing_it_said();
+    show_harmless_crash();
 
     println!("Now the replica has a bug: it sends its messages without waiting for the disk.");
     println!("This is the shortest run in which a message depends on a record that isn't durable yet:\n");
-    let script = script(Invariant::DurableBeforeVote, &shortest(Invariant::DurableBeforeVote));
-    println!("{}", script.replay(world(Hasty), &mut ()).expect("the run violates this invariant").text);
+    let script = path_to_script(Invariant::DurableBeforeVote, &shortest_violation(Invariant::DurableBeforeVote));
+    println!("{}", script.replay(new_world(Hasty), &mut ()).expect("the run violates this invariant").text);
 
     println!("This is the shortest run in which the bug causes two values to be chosen:\n");
-    let path = shortest(Invariant::Agreement);
-    let (mut harmed, mut diagram) = (world(Hasty), Diagram::new(NodeSet::first(3), false));
+    let path = shortest_violation(Invariant::Agreement);
+    let mut hasty_world = new_world(Hasty);
+    let mut diagram = Diagram::new(NodeSet::first(3), false);
     for choice in &path {
-        harmed.apply(choice, &mut diagram);
+        hasty_world.apply(choice, &mut diagram);
     }
+
     println!("{}", diagram.text());
-    for (_, vote, voters) in harmed.history().votes() {
+    for (_, vote, voters) in hasty_world.history().votes() {
         println!("    {} in {}: voted for by {voters}", vote.value, vote.ballot);
     }
-    assert_eq!(harmed.violated(&[Invariant::Agreement]), Some(Invariant::Agreement));
+    assert_eq!(hasty_world.violated(&[Invariant::Agreement]), Some(Invariant::Agreement));
 
     println!("\nThe correct replica can't reproduce that run. Replaying it fails at the first message:\n");
-    let obstacle = self::script(Invariant::Agreement, &path)
-        .replay(world(careful), &mut ())
+    let error = path_to_script(Invariant::Agreement, &path)
+        .replay(new_world(correct_replica), &mut ())
         .expect_err("a vote waits for the disk");
-    println!("    {}", obstacle.to_string().replace('\n', "\n    "));
+    println!("    {}", error.to_string().replace('\n', "\n    "));
 
     println!("\nThe model checker explores every run of the correct replica with these requests and a crash of n3:\n");
-    let report = check(&world(careful), &bounds(), &Limits::default(), |_| {});
+    let report = check(&new_world(correct_replica), &bounds(), &Limits::default(), |_| {});
     assert_eq!(report.verdict, Verdict::Holds);
     println!("    all invariants hold in all {} states", report.progress.states);
 }
 
-/// Runs the `paxos-basic` replica from a script. In the output, the indented lines show each command's effects.
-fn careful_replica_forgets_nothing_it_said() {
+/// Runs a script in which the correct replica crashes between a write and its sync. In the output, the indented lines
+/// show each command's effects.
+fn show_harmless_crash() {
     let script = "\
 protocol basic
 nodes 3
@@ -80,12 +83,14 @@ deliver n2 n3 Prepare b1.2
 sync n3
 ";
     let script = Script::parse(script).expect("the script is valid");
-    let replayed = script.replay(world(careful), &mut ()).expect("every command can be executed");
+
+    let replayed = script.replay(new_world(correct_replica), &mut ()).expect("every command can be executed");
     println!("{}", replayed.text);
     assert!(replayed.violated.is_empty());
-    let promised_low = |fact: &Message<char>| fact.to_string().starts_with("Promise b1.1");
+
+    let is_lost_promise = |message: &Message<char>| message.to_string().starts_with("Promise b1.1");
     let from_n3 = replayed.world.network().iter().filter(|packet| packet.from == NodeId(3));
-    assert!(!from_n3.map(|packet| &packet.message).any(promised_low), "a promise is sent only once it is on disk");
+    assert!(!from_n3.map(|packet| &packet.message).any(is_lost_promise), "a promise is sent only once it is on disk");
 }
 
 /// A replica that doesn't wait for its disk. This is the only bug in the example.
@@ -128,32 +133,32 @@ fn bounds() -> Bounds<Request<char>> {
     Bounds { crashes: 1, may_crash: NodeSet::only(NodeId(3)), ..Bounds::requests(requests) }
 }
 
-/// The shortest run that violates `invariant`.
-fn shortest(invariant: Invariant) -> Vec<ChoiceOf<Hasty>> {
+/// Returns the shortest run of `Hasty` that violates `invariant`.
+fn shortest_violation(invariant: Invariant) -> Vec<ChoiceOf<Hasty>> {
     let limits = Limits { invariants: vec![invariant], ..Limits::default() };
-    match check(&world(Hasty), &bounds(), &limits, |_| {}).verdict {
+    match check(&new_world(Hasty), &bounds(), &limits, |_| {}).verdict {
         Verdict::Violated { path, .. } => path,
         verdict => panic!("{invariant} should fail: {verdict:?}"),
     }
 }
 
 /// Converts a run of `Hasty` into a script, which you can also try on the correct replica.
-fn script(expect: Invariant, path: &[ChoiceOf<Hasty>]) -> Script {
+fn path_to_script(violated: Invariant, path: &[ChoiceOf<Hasty>]) -> Script {
     let header = Header::new("basic", 3).expect("three nodes are a valid cluster");
     let header =
-        Header { loopback: Loopback::AtOnce, mutant: Some("hasty".to_owned()), expect: Some(expect), ..header };
-    let text = write_path(&header, "Messages are sent without waiting for the disk.", world(Hasty), path);
+        Header { loopback: Loopback::AtOnce, mutant: Some("hasty".to_owned()), expect: Some(violated), ..header };
+    let text = write_path(&header, "Messages are sent without waiting for the disk.", new_world(Hasty), path);
     Script::parse(&text).expect("a generated script is valid")
 }
 
 /// Creates a cluster of three nodes. `wrap` can put each replica into a wrapper. Every sync is a separate choice.
-fn world<P: Scriptable>(wrap: impl Fn(Replica<char>) -> P) -> World<P> {
+fn new_world<P: Scriptable>(wrap: impl Fn(Replica<char>) -> P) -> World<P> {
     let quorums = Quorums::majority(NodeSet::first(3)).expect("three nodes have majorities");
     let setting = Setting { loopback: Loopback::AtOnce, ..Setting::new(quorums) };
     World::new(setting, |id| wrap(Replica::new(id, quorums)))
 }
 
-/// Returns the replica unchanged.
-const fn careful(replica: Replica<char>) -> Replica<char> {
+/// Returns the replica without a wrapper, for `new_world`.
+const fn correct_replica(replica: Replica<char>) -> Replica<char> {
     replica
 }

@@ -26,27 +26,31 @@ use paxos_process::{NodeId, NodeSet, Process};
 use paxos_quorums::Quorums;
 use paxos_sim::{Choice, Disk, Happening, Invariant, Loopback, Packet, Setting, World};
 
+/// The nodes that propose a value, each with its value.
 type Proposals<'a> = &'a [(u8, &'static str)];
 
 fn main() -> Result<(), Box<dyn std::error::Error>> {
-    let (quick, majority) = (Quorums::fast(NodeSet::first(3))?, Quorums::majority(NodeSet::first(3))?);
-    let fast =
-        |proposals: Proposals<'_>, down| delays(quick, |id| paxos_fast::Replica::new(id, quick), proposals, down, true);
-    let basic = |proposals: Proposals<'_>, down| {
-        delays(majority, |id| paxos_basic::Replica::new(id, majority), proposals, down, false)
+    let fast_quorums = Quorums::fast(NodeSet::first(3))?;
+    let majority = Quorums::majority(NodeSet::first(3))?;
+    let fast_delays = |proposals: Proposals<'_>, crashed_node| {
+        count_delays(fast_quorums, |id| paxos_fast::Replica::new(id, fast_quorums), proposals, crashed_node, true)
     };
-    let (alone, both) = ([(2, "red")], [(2, "red"), (3, "blue")]);
+    let basic_delays = |proposals: Proposals<'_>, crashed_node| {
+        count_delays(majority, |id| paxos_basic::Replica::new(id, majority), proposals, crashed_node, false)
+    };
+    let one_proposer = [(2, "red")];
+    let two_proposers = [(2, "red"), (3, "blue")];
 
     println!("Fast Paxos with one proposer: n2 proposes red.");
-    assert_eq!((fast(&alone, None), basic(&alone, None)), (Some(2), Some(4)));
+    assert_eq!((fast_delays(&one_proposer, None), basic_delays(&one_proposer, None)), (Some(2), Some(4)));
     println!("n2 learns the result after 2 message delays. Basic Paxos takes 4.");
 
     println!("\nA collision: n2 proposes red and n3 proposes blue at the same time.");
-    assert_eq!((fast(&both, None), basic(&both, None)), (Some(4), Some(5)));
+    assert_eq!((fast_delays(&two_proposers, None), basic_delays(&two_proposers, None)), (Some(4), Some(5)));
     println!("n2 learns the result after 4 message delays. Basic Paxos takes 5.");
 
     println!("\nA failed node: n2 proposes red while n3 is down.");
-    assert_eq!((fast(&alone, Some(3)), basic(&alone, Some(3))), (None, Some(4)));
+    assert_eq!((fast_delays(&one_proposer, Some(3)), basic_delays(&one_proposer, Some(3))), (None, Some(4)));
     println!("Two votes aren't a fast quorum, so n2 has to wait for its timer and then ask for promises.");
     println!("Basic Paxos is unaffected and still takes 4 message delays.");
     Ok(())
@@ -54,25 +58,28 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
 
 /// Returns the number of message delays until the first node in `proposals` learns the chosen value, or `None` if it
 /// still hasn't learned it when no more messages can arrive.
-fn delays<P>(
+fn count_delays<P>(
     quorums: Quorums,
-    make: impl Fn(NodeId) -> P,
+    make_replica: impl Fn(NodeId) -> P,
     proposals: Proposals<'_>,
-    down: Option<u8>,
-    tell: bool,
+    crashed_node: Option<u8>,
+    verbose: bool,
 ) -> Option<u32>
 where
     P: Observed<Message: Display> + Clone + Hash,
     P: Process<Timer = Timer, Request = Request<&'static str>, Output = Output<&'static str>>,
 {
     let setting = Setting { quorums, disk: Disk::AtOnce, loopback: Loopback::AtOnce };
-    let (mut world, mut told) = (World::new(setting, make), false);
-    if let Some(id) = down {
+    let mut world = World::new(setting, make_replica);
+    let mut has_learned = false;
+
+    if let Some(id) = crashed_node {
         world.apply(&Choice::Crash(NodeId(id)), &mut ());
     }
     for (id, value) in proposals {
         world.apply(&Choice::Request(NodeId(*id), Request::Propose(value)), &mut ());
     }
+
     for delay in 1.. {
         // Messages sent from now on arrive after the next delay.
         let arriving: Vec<Packet<P::Message>> =
@@ -80,18 +87,21 @@ where
         if arriving.is_empty() {
             break;
         }
+
         for packet in arriving {
-            if tell {
+            if verbose {
                 let Packet { from, to, message } = &packet;
                 println!("    delay {delay}  {:<8} {from} → {to}  {message}", P::phase(message).name());
             }
-            let index = world.network().iter().position(|flying| *flying == packet).expect("the message is in flight");
+            let index =
+                world.network().iter().position(|in_flight| *in_flight == packet).expect("the message is in flight");
             world.apply(&Choice::Deliver(index), &mut |happening: Happening<'_, P>| {
-                told |= matches!(happening, Happening::Told(id, _) if id.0 == proposals[0].0);
+                has_learned |= matches!(happening, Happening::Told(id, _) if id.0 == proposals[0].0);
             });
         }
+
         assert_eq!(world.violated(&Invariant::ALL), None);
-        if told {
+        if has_learned {
             return Some(delay);
         }
     }

@@ -10,8 +10,8 @@
 //! no votes, because the values are already chosen. The second time, the other nodes have replaced the slots with a
 //! snapshot of their state, so they send the snapshot instead.
 //!
-//! To keep the slots available for n3, set `RETAIN` to 100. The last assertion then fails, because n3 receives `Learn`
-//! messages.
+//! To keep the slots available for n3, set `RETAINED_SLOTS` to 100. The last assertion then fails, because n3 receives
+//! `Learn` messages.
 
 use examples::Cluster;
 use paxos_messages::{
@@ -21,37 +21,39 @@ use paxos_messages::{
 use paxos_multi::{Options, Replica, Tunable, Tuning};
 
 /// After a snapshot, a node keeps this many of the older slots for members that have not learned them.
-const RETAIN: u64 = 0;
+const RETAINED_SLOTS: u64 = 0;
 
 fn main() -> Result<(), Box<dyn std::error::Error>> {
-    let options = Options { retain: RETAIN, ..Options::default() };
+    let options = Options { retain: RETAINED_SLOTS, ..Options::default() };
     let mut cluster = Cluster::new(|id, quorums| Replica::new(id, quorums, options).tuned(Tuning::SHIPPED))?;
+
     println!("n1 is elected. n3 is then cut off, and three commands are chosen without it.");
     cluster.fire(1, Timer::Election).settle();
     cluster.isolate(3);
     for command in ["red", "green", "blue"] {
-        cluster.ask(1, Request::Propose(command)).settle();
+        cluster.request(1, Request::Propose(command)).settle();
     }
     let learned = |cluster: &Cluster<Replica<_>>, node| cluster.node(node).learner().learned();
     assert_eq!((learned(&cluster, 1), learned(&cluster, 3)), (Slot(3), Slot(0)));
 
     println!("\nn3 reconnects. The next heartbeat tells it that three slots are chosen, so it fetches them.");
     cluster.heal();
-    cluster.quiet.retain(|word| *word != "Heartbeat");
+    cluster.hidden_prefixes.retain(|prefix| *prefix != "Heartbeat");
     cluster.fire(1, Timer::Heartbeat).settle();
     assert_eq!(learned(&cluster, 3), Slot(3));
 
     println!("\nn3 is cut off again while three more commands are chosen. n1 and n2 then take snapshots.");
     cluster.isolate(3);
     for command in ["cyan", "pink", "gold"] {
-        cluster.ask(1, Request::Propose(command)).settle();
+        cluster.request(1, Request::Propose(command)).settle();
     }
     cluster.fire(1, Timer::Heartbeat).settle();
+
     for node in [1, 2] {
         let state = b"six colours up to gold"[..].into(); // the log treats the application's state as opaque bytes
-        cluster.ask(node, Request::Compact { upto: Slot(6), state });
-        let first = cluster.node(node).learner().first();
-        println!("    n{node} has discarded the slots below {first}");
+        cluster.request(node, Request::Compact { upto: Slot(6), state });
+        let first_slot = cluster.node(node).learner().first();
+        println!("    n{node} has discarded the slots below {first_slot}");
     }
 
     println!("\nn3 reconnects and asks for slots that the others have discarded, so it receives a snapshot instead.");
@@ -61,7 +63,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     assert_eq!(learned(&cluster, 3), Slot(6));
 
     println!("\nn3 has caught up and learns the next command in the usual way.");
-    cluster.ask(1, Request::Propose("grey")).settle();
+    cluster.request(1, Request::Propose("grey")).settle();
     cluster.fire(1, Timer::Heartbeat).settle();
     assert_eq!(learned(&cluster, 3), Slot(7));
     let learner = cluster.node(3).learner();

@@ -27,13 +27,14 @@ use paxos_multi::Replica;
 
 fn main() -> Result<(), Box<dyn std::error::Error>> {
     let mut cluster = Cluster::new(Replica::shipped)?;
+
     println!("n1 is elected, and red is chosen in s0.");
     cluster.fire(1, Timer::Election).settle();
-    cluster.ask(1, Request::Propose("red")).settle();
+    cluster.request(1, Request::Propose("red")).settle();
 
     println!("\nn1 proposes green and blue at once. Both messages for green are lost, and blue reaches only n2.");
-    cluster.ask(1, Request::Propose("green"));
-    cluster.ask(1, Request::Propose("blue"));
+    cluster.request(1, Request::Propose("green"));
+    cluster.request(1, Request::Propose("blue"));
     cluster.lose(1, 2, "Accept b1.1 s1");
     cluster.lose(1, 3, "Accept b1.1 s1");
     cluster.deliver(1, 2, "Accept b1.1 s2");
@@ -45,8 +46,8 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     println!("n3 hasn't seen either command. It asks n2 for a promise and is elected.");
     cluster.fire(2, Timer::Election).settle();
     cluster.fire(3, Timer::Election);
-    for (from, to, text) in [(3, 2, "Probe"), (2, 3, "Willing"), (3, 2, "Prepare")] {
-        cluster.deliver(from, to, text);
+    for (from, to, prefix) in [(3, 2, "Probe"), (2, 3, "Willing"), (3, 2, "Prepare")] {
+        cluster.deliver(from, to, prefix);
     }
     // n2's promise arrives in several pages.
     while cluster.node(3).leads().is_none() {
@@ -55,21 +56,24 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
 
     println!("\nn3 can't serve clients yet, because commands that may already be chosen must come first.");
     assert!(!cluster.node(3).serves());
-    cluster.ask(3, Request::Propose("pink"));
+    cluster.request(3, Request::Propose("pink"));
+
     println!("\nn3 repairs the log by filling the hole with a no-op and proposing blue again, as n2 reported it.");
     cluster.settle();
     assert!(cluster.node(3).serves());
+
     println!("\nNow n3 can serve clients, and the client retries pink.");
-    cluster.ask(3, Request::Propose("pink")).settle();
+    cluster.request(3, Request::Propose("pink")).settle();
 
     println!("\nn1 restarts and still has its vote for green in s1. It replaces that with a vote for the no-op in");
     println!("n3's higher ballot, and learns from n3 that the no-op is chosen.");
     cluster.restart(1);
     cluster.fire(3, Timer::Heartbeat).settle();
-    let log = [Entry::Command("red"), Entry::Noop, Entry::Command("blue"), Entry::Command("pink")];
+
+    let expected_log = [Entry::Command("red"), Entry::Noop, Entry::Command("blue"), Entry::Command("pink")];
     for node in [1, 2, 3] {
         let learner = cluster.node(node).learner();
-        for (slot, entry) in (0..).map(Slot).zip(&log) {
+        for (slot, entry) in (0..).map(Slot).zip(&expected_log) {
             assert_eq!(learner.chosen(slot), Some(entry), "n{node}, {slot}");
         }
     }

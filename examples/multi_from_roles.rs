@@ -36,8 +36,8 @@ use paxos_quorums::Quorums;
 type Colour = &'static str;
 
 fn main() {
-    let all @ [n1, n2, n3] = [1, 2, 3].map(NodeId);
-    let mut nodes = BTreeMap::from(all.map(|id| (id, Node::new(id))));
+    let all_nodes @ [n1, n2, n3] = [1, 2, 3].map(NodeId);
+    let mut nodes = BTreeMap::from(all_nodes.map(|id| (id, Node::new(id))));
     let propose = |colour| Event::Request(Request::Propose(colour));
 
     println!("n1 is elected once for all slots, and red is chosen in s0. n3 misses all these messages.");
@@ -45,7 +45,7 @@ fn main() {
     run(&mut nodes, n1, propose("red"), &[n1, n2]);
 
     println!("Only n1 knows that red is chosen. n2 learns it from the next heartbeat, and n3 has to fetch it.");
-    run(&mut nodes, n1, Event::Timeout(Timer::Heartbeat), &all);
+    run(&mut nodes, n1, Event::Timeout(Timer::Heartbeat), &all_nodes);
     assert!(nodes.values().all(|node| node.learner.learned() == Slot(1)));
 
     println!("Only n1 votes for green in s1. In s2, blue is chosen, but it can't be delivered before s1.");
@@ -64,8 +64,8 @@ fn main() {
 
     println!("n1 reconnects and is elected again. The other nodes' promises report the chosen slots without");
     println!("including their votes, so n1 has to fetch those values.");
-    run(&mut nodes, n1, Event::Request(Request::Campaign), &all);
-    run(&mut nodes, n1, Event::Timeout(Timer::Heartbeat), &all);
+    run(&mut nodes, n1, Event::Request(Request::Campaign), &all_nodes);
+    run(&mut nodes, n1, Event::Timeout(Timer::Heartbeat), &all_nodes);
 
     for node in nodes.values() {
         let log: Vec<_> = (0..).map_while(|slot| node.learner.chosen(Slot(slot)).cloned()).collect();
@@ -74,36 +74,39 @@ fn main() {
     println!("All nodes have the same log: red, no-op, blue, green.");
 }
 
-/// The three Multi-Paxos roles.
+/// A node that combines the three Multi-Paxos roles.
 pub(crate) struct Node {
     proposer: Proposer<Colour>,
     acceptor: Acceptor<Colour>,
     learner: Learner<Colour>,
     /// The first slot that this leader had not learned at its last heartbeat.
-    learned_before: Slot,
+    learned_at_last_heartbeat: Slot,
     /// The number of heartbeats for which this leader has been waiting for a missing value.
-    waited: u32,
-    /// The sender and first slot of each `Prepare` and `Promise` received in the promised ballot.
-    pages: BTreeSet<(NodeId, Slot)>,
+    stalled_heartbeats: u32,
+    /// The sender and first slot of each `Prepare` and `Promise` received in the promised ballot. A long promise is
+    /// split into several messages, called pages.
+    pages_seen: BTreeSet<(NodeId, Slot)>,
 }
 
 /// A leader starts another election if a missing value hasn't arrived after this many heartbeats.
-const PATIENCE: u32 = 5;
+const MAX_STALLED_HEARTBEATS: u32 = 5;
 
 impl Node {
     pub(crate) fn new(id: NodeId) -> Self {
         let quorums = Quorums::majority(NodeSet::first(3)).expect("three nodes have majorities");
-        let (window, retain) = (8, 0); // how many slots may be in flight, and how many are kept after a snapshot
+        let window = 8; // how many slots may be in flight
+        let retain = 0; // how many slots are kept after a snapshot
         let proposer = Proposer::new(id, quorums, window);
         // Without loss detection, every lost value would stall the learner until a timeout.
         let learner = Learner::new(quorums, retain).with_loss_detection(true);
+
         Self {
             proposer,
             acceptor: Acceptor::new(),
             learner,
-            learned_before: Slot(0),
-            waited: 0,
-            pages: BTreeSet::new(),
+            learned_at_last_heartbeat: Slot(0),
+            stalled_heartbeats: 0,
+            pages_seen: BTreeSet::new(),
         }
     }
 
@@ -112,20 +115,20 @@ impl Node {
 
         // Each role ignores the events that are not meant for it.
         if event != Event::Timeout(Timer::Heartbeat) {
-            self.proposer.step(event.clone(), out); // requests, Promise, Refused; `lead` handles the timer
+            self.proposer.step(event.clone(), out); // requests, Promise, Refused; the heartbeat timer is handled below
         }
         self.acceptor.step(event.clone(), out); // Prepare, Accept
         self.learner.step(event.clone(), out); // Accept, Accepted, Heartbeat, Fetch, Learn
 
-        // The proposer doesn't count votes. This call frees up room in its window, or stops it if another value was
-        // chosen.
+        // The proposer doesn't count votes, so pass it the chosen values. This frees space in its window, or stops it
+        // if another value was chosen.
         self.proposer.learned(self.learner.learned(), |slot| self.learner.chosen(slot), out);
 
         // Without this call, the acceptor would keep all its votes.
         self.acceptor.forget_below(self.learner.learned());
 
         if self.acceptor.promised() != promised_before {
-            self.pages.clear();
+            self.pages_seen.clear();
         }
 
         match event {
@@ -142,7 +145,7 @@ impl Node {
             }
             Event::Timeout(Timer::Heartbeat) => {
                 self.proposer.ask_again(out); // during an election, requests the pages that are still missing
-                self.lead(out);
+                self.perform_leader_duties(out);
                 out.set_timer(Timer::Heartbeat);
             }
             Event::Receive { from, message: Message::Heartbeat { ballot, .. } } => {
@@ -152,15 +155,15 @@ impl Node {
                 self.learner.fetch_again(NodeSet::only(from), out); // does nothing unless values are missing
                 out.set_timer(Timer::Election);
             }
-            // An election can take many round trips, and a new ballot would start again from the first page. So the
-            // next election waits while this node's election, or another node's, reaches new pages. A first or
-            // retransmitted `Prepare` doesn't count, because its sender may be unable to receive the replies.
+            // An election can take many round trips, and a new ballot would start again from the first page. Postpone
+            // the next election for as long as the current one, whether this node's or another's, reaches new pages. A
+            // first or retransmitted `Prepare` doesn't count, because its sender may be unable to receive the replies.
             Event::Receive {
                 from,
                 message: Message::Prepare { ballot, from: slot } | Message::Promise { ballot, from: slot, .. },
             } if self.acceptor.promised() == Some(ballot) => {
-                let is_first = self.pages.is_empty();
-                if self.pages.insert((from, slot)) && !is_first {
+                let is_first_page = self.pages_seen.is_empty();
+                if self.pages_seen.insert((from, slot)) && !is_first_page {
                     out.set_timer(Timer::Election);
                 }
             }
@@ -175,12 +178,13 @@ impl Node {
         }
     }
 
-    /// Performs the leader's periodic work.
-    fn lead(&mut self, out: &mut Effects<Colour>) {
+    /// Does the leader's periodic work: it retransmits proposals, sends heartbeats and fetches missing values.
+    fn perform_leader_duties(&mut self, out: &mut Effects<Colour>) {
         let Some(ballot) = self.proposer.leads() else { return };
-        let (followers, chosen) = (NodeSet::first(3).without(ballot.node), self.learner.learned());
+        let followers = NodeSet::first(3).without(ballot.node);
+        let chosen = self.learner.learned();
 
-        // The learner's votes show which proposals have been overtaken, and so are probably lost.
+        // A proposal is probably lost if the learner has counted votes for later ones, so retransmit it.
         self.proposer.retransmit_lost(|slot| self.learner.voters(slot, Some(ballot)), out);
 
         // None of the roles sends heartbeats. Without them, the followers would never learn the last command.
@@ -193,25 +197,27 @@ impl Node {
 
         // The only node that has the value may have failed. In that case the others still have their votes, and a new
         // election will find them.
-        let is_stalled = chosen < self.proposer.known_chosen() && chosen == self.learned_before;
-        self.learned_before = chosen;
-        self.waited = if is_stalled { self.waited + 1 } else { 0 };
-        if self.waited == PATIENCE {
-            self.waited = 0;
+        let is_stalled = chosen < self.proposer.known_chosen() && chosen == self.learned_at_last_heartbeat;
+        self.learned_at_last_heartbeat = chosen;
+        self.stalled_heartbeats = if is_stalled { self.stalled_heartbeats + 1 } else { 0 };
+        if self.stalled_heartbeats == MAX_STALLED_HEARTBEATS {
+            self.stalled_heartbeats = 0;
             self.proposer.step(Event::Request(Request::Campaign), out);
         }
     }
 }
 
-/// The driver: passes an event to node `at` and delivers all the resulting messages. Messages to nodes that aren't
-/// `reachable` are lost.
-fn run(nodes: &mut BTreeMap<NodeId, Node>, at: NodeId, event: Event<Colour>, reachable: &[NodeId]) {
-    let mut events = VecDeque::from([(at, event)]);
+/// The driver: passes an event to the node `target` and delivers all the resulting messages. Messages to nodes that
+/// aren't `reachable` are lost.
+fn run(nodes: &mut BTreeMap<NodeId, Node>, target: NodeId, event: Event<Colour>, reachable: &[NodeId]) {
+    let mut events = VecDeque::from([(target, event)]);
     while let Some((id, event)) = events.pop_front() {
         if let Event::Receive { from, message } = &event {
             println!("    {:<8} {from} → {id}  {message}", message.phase().name());
         }
-        let (node, mut out) = (nodes.get_mut(&id).expect("the node exists"), Effects::new());
+
+        let node = nodes.get_mut(&id).expect("the node exists");
+        let mut out = Effects::new();
         node.step(event, &mut out);
 
         // No node restarts in this run. A real driver must sync `out.records` before it sends `out.sends_after_sync`.
@@ -220,6 +226,7 @@ fn run(nodes: &mut BTreeMap<NodeId, Node>, at: NodeId, event: Event<Colour>, rea
                 events.push_back((receiver, Event::Receive { from: id, message: message.clone() }));
             }
         }
+
         for output in out.outputs {
             println!("    output   {id} {output}");
         }

@@ -34,64 +34,65 @@ fn main() {
     let mut log = Vec::new();
 
     println!("The acceptor hasn't made any promise yet, so it promises the first ballot that it sees.");
-    let answer = ask(&mut acceptor, &mut log, Message::Prepare { ballot: SECOND });
-    assert_eq!(answer, Message::Promise { ballot: SECOND, accepted: None });
+    let reply = send(&mut acceptor, &mut log, Message::Prepare { ballot: SECOND });
+    assert_eq!(reply, Message::Promise { ballot: SECOND, accepted: None });
 
     println!("A lower ballot arrives late, and the acceptor refuses it.");
-    let answer = ask(&mut acceptor, &mut log, Message::Prepare { ballot: FIRST });
-    assert!(matches!(answer, Message::Refused { promised: SECOND, .. }));
+    let reply = send(&mut acceptor, &mut log, Message::Prepare { ballot: FIRST });
+    assert!(matches!(reply, Message::Refused { promised: SECOND, .. }));
 
     println!("The proposer of the promised ballot asks for a vote.");
-    let answer = ask(&mut acceptor, &mut log, Message::Accept { ballot: SECOND, value: "blue" });
-    assert_eq!(answer, Message::Accepted { ballot: SECOND, value: "blue" });
+    let reply = send(&mut acceptor, &mut log, Message::Accept { ballot: SECOND, value: "blue" });
+    assert_eq!(reply, Message::Accepted { ballot: SECOND, value: "blue" });
 
     println!("A duplicate of that message arrives. The acceptor sends the same reply and writes nothing new.");
-    let again = ask(&mut acceptor, &mut log, Message::Accept { ballot: SECOND, value: "blue" });
-    assert_eq!((again, log.len()), (answer, 2));
+    let second_reply = send(&mut acceptor, &mut log, Message::Accept { ballot: SECOND, value: "blue" });
+    assert_eq!((second_reply, log.len()), (reply, 2));
 
     println!("The acceptor promises a higher ballot and reports its vote, because blue may already be chosen.");
-    let answer = ask(&mut acceptor, &mut log, Message::Prepare { ballot: THIRD });
-    assert_eq!(answer, Message::Promise { ballot: THIRD, accepted: Some(Vote { ballot: SECOND, value: "blue" }) });
+    let reply = send(&mut acceptor, &mut log, Message::Prepare { ballot: THIRD });
+    assert_eq!(reply, Message::Promise { ballot: THIRD, accepted: Some(Vote { ballot: SECOND, value: "blue" }) });
 
     println!("The acceptor crashes. After restarting, it replays the records on its disk and has the same state.");
-    let mut again = Acceptor::new();
+    let mut restarted = Acceptor::new();
     for record in &log {
-        again.replay(record.clone());
+        restarted.replay(record.clone());
     }
-    show_state(&again);
-    assert_eq!(again, acceptor);
+    show_state(&restarted);
+    assert_eq!(restarted, acceptor);
 
     println!("It remembers promising b1.3, so it now refuses the same Accept for b1.2 that it voted for earlier.");
-    let answer = ask(&mut again, &mut log, Message::Accept { ballot: SECOND, value: "blue" });
-    assert!(matches!(answer, Message::Refused { promised: THIRD, .. }));
+    let reply = send(&mut restarted, &mut log, Message::Accept { ballot: SECOND, value: "blue" });
+    assert!(matches!(reply, Message::Refused { promised: THIRD, .. }));
 
     println!(
         "A checkpoint can replace the whole log: these {} records restore the same state.",
-        again.checkpoint().len()
+        restarted.checkpoint().len()
     );
-    println!("    disk     {}", list(&again.checkpoint()));
+    println!("    disk     {}", format_records(&restarted.checkpoint()));
 }
 
 /// Sends a message to the acceptor, writes its records to `log`, and returns its reply.
-fn ask(
+fn send(
     acceptor: &mut Acceptor<&'static str>,
     log: &mut Vec<Record<&'static str>>,
-    question: Message<&'static str>,
+    request: Message<&'static str>,
 ) -> Message<&'static str> {
-    println!("    {:<8} {question}", question.phase().name());
+    println!("    {:<8} {request}", request.phase().name());
     let mut out = Effects::new();
-    acceptor.step(Event::Receive { from: NodeId(9), message: question }, &mut out);
+    acceptor.step(Event::Receive { from: NodeId(9), message: request }, &mut out);
 
     if !out.records.is_empty() {
-        println!("    disk     {}", list(&out.records));
+        println!("    disk     {}", format_records(&out.records));
     }
     log.append(&mut out.records); // a real driver waits here until the records are on disk
-    let lane = if out.sends.is_empty() { "sent once the records are on disk" } else { "sent immediately" };
-    let answer =
+
+    let timing = if out.sends.is_empty() { "sent once the records are on disk" } else { "sent immediately" };
+    let reply =
         out.sends.into_iter().chain(out.sends_after_sync).next().expect("the acceptor replies to every message");
-    println!("    {:<8} {}    ({lane})", answer.message.phase().name(), answer.message);
+    println!("    {:<8} {}    ({timing})", reply.message.phase().name(), reply.message);
     show_state(acceptor);
-    answer.message
+    reply.message
 }
 
 fn show_state(acceptor: &Acceptor<&'static str>) {
@@ -101,6 +102,6 @@ fn show_state(acceptor: &Acceptor<&'static str>) {
     println!("    state    promised {promised}, accepted {accepted}\n");
 }
 
-fn list(records: &[impl Display]) -> String {
+fn format_records(records: &[impl Display]) -> String {
     records.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ")
 }

@@ -23,7 +23,7 @@ use paxos_process::Process;
 fn main() -> Result<(), Box<dyn std::error::Error>> {
     println!("Multi-Paxos");
     let mut paxos = Cluster::new(paxos_multi::Replica::shipped)?;
-    until_n3_asks(&mut paxos);
+    run_until_n3_campaigns(&mut paxos);
     let leader = paxos.node(3);
     assert!(leader.serves(), "any node that has asked a quorum may lead");
     assert_eq!(leader.learner().chosen(Slot(1)), Some(&Entry::Command("b")));
@@ -31,30 +31,34 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
 
     println!("\nRaft");
     let mut raft = Cluster::new(paxos_raft::Replica::shipped)?;
-    until_n3_asks(&mut raft);
+    run_until_n3_campaigns(&mut raft);
     assert_eq!(raft.node(3).leads(), None, "its log is too short");
+
     println!("n2 doesn't vote for n3, whose log is missing b. n2 then starts an election of its own.");
-    raft.ask(2, Request::Campaign).settle();
-    let (leader, other) = (raft.node(2), raft.node(3));
-    assert!(leader.serves() && other.log().last() == leader.log().last(), "n3 has the same log as the leader");
+    raft.request(2, Request::Campaign).settle();
+    let leader = raft.node(2);
+    let follower = raft.node(3);
+    assert!(leader.serves() && follower.log().last() == leader.log().last(), "n3 has the same log as the leader");
     println!("n2 is the leader and has replicated b to n3.");
     Ok(())
 }
 
 /// Runs the same requests and the same faults with either protocol, until n3 has started an election.
-fn until_n3_asks<P>(cluster: &mut Cluster<P>)
+fn run_until_n3_campaigns<P>(cluster: &mut Cluster<P>)
 where
     P: Observed<Message: std::fmt::Display> + Clone + std::hash::Hash,
     P: Process<Timer = Timer, Request = Request<&'static str>, Output = Output<&'static str>>,
 {
     println!("n1 is elected and replicates the command a to all three nodes.");
-    cluster.ask(1, Request::Campaign).settle();
-    cluster.ask(1, Request::Propose("a")).settle();
+    cluster.request(1, Request::Campaign).settle();
+    cluster.request(1, Request::Propose("a")).settle();
+
     println!("\nn3 is cut off while the other nodes choose b. Then n1 crashes and n3 reconnects.");
     cluster.isolate(3);
-    cluster.ask(1, Request::Propose("b")).settle();
+    cluster.request(1, Request::Propose("b")).settle();
     cluster.crash(1);
     cluster.heal();
+
     println!("\nn3 starts an election.");
-    cluster.ask(3, Request::Campaign).settle();
+    cluster.request(3, Request::Campaign).settle();
 }

@@ -24,12 +24,13 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     let options = Options { batch_commands: 1, ..Options::default() };
     let mut cluster = Cluster::<Store>::new(|id, quorums| Service::new(Replica::shipped(id, quorums), options))?;
     cluster.show_output = show_store_output;
+
     println!("n1 is elected, and a client opens a session. That changes the state, so it goes through the log.");
     cluster.fire(1, Timer::Election).settle();
-    cluster.ask(1, Request::client(1, Ask::Execute(Command::Open { nonce: 7 }))).settle();
+    cluster.request(1, Request::client(1, Ask::Execute(Command::Open { nonce: 7 }))).settle();
 
     println!("\nThe client appends x to the key `colors`. n2 and n3 vote for it, but n1 crashes before responding.");
-    cluster.ask(1, Request::client(2, Ask::Execute(append(0))));
+    cluster.request(1, Request::client(2, Ask::Execute(append(0))));
     cluster.deliver(1, 2, "Accept");
     cluster.deliver(1, 3, "Accept");
     cluster.crash(1);
@@ -39,20 +40,21 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     cluster.fire(2, Timer::Election).settle();
 
     println!("\nThe client retries the command at n2, with the same session and sequence number.");
-    cluster.ask(2, Request::client(3, Ask::Execute(append(0)))).settle();
+    cluster.request(2, Request::client(3, Ask::Execute(append(0)))).settle();
+
     println!("\nThen the client reads the value.");
     let get = Query::Get { key: b"colors"[..].into() };
-    cluster.ask(2, Request::client(4, Ask::Read(get.clone()))).settle();
+    cluster.request(2, Request::client(4, Ask::Read(get.clone()))).settle();
 
     println!("\nn1 restarts and catches up. All nodes then have the same state, as their digests show:");
     cluster.restart(1);
     cluster.fire(2, Timer::Heartbeat).settle();
-    let first = cluster.node(1).status();
+    let first_status = cluster.node(1).status();
     for node in [1, 2, 3] {
         let store = cluster.node(node);
         let status = store.status();
         println!("    n{node} has applied {} slots; digest {:016x}", status.applied.0, status.digest);
-        assert_eq!((status.applied, status.digest), (first.applied, first.digest));
+        assert_eq!((status.applied, status.digest), (first_status.applied, first_status.digest));
         assert_eq!(store.machine().read(&get), Ok(paxos_kv::Found::Value(Some(b"x"[..].into()))));
     }
     println!("\nThe command occupies two slots of the log, but it was executed only once: the value is x, not xx.");

@@ -28,22 +28,26 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
 
     println!("n1's election timer expires. It first checks that the others have no leader either (pre-vote),");
     println!("and then asks them for promises that cover all slots.");
-    cluster.quiet.clear();
+    cluster.hidden_prefixes.clear();
     cluster.fire(1, Timer::Election).settle();
     println!("n1 is now the leader. This one election covers every slot.\n");
 
     for (slot, command) in COMMANDS.iter().enumerate() {
-        let before = cluster.travelled;
+        let delivered_before = cluster.messages_delivered;
         println!("n1 receives the command {command}.");
-        cluster.ask(1, Request::Propose(*command)).settle();
-        assert_eq!(cluster.travelled - before, 4, "2(N-1): an Accept and a vote for each other node");
+        cluster.request(1, Request::Propose(*command)).settle();
+        assert_eq!(
+            cluster.messages_delivered - delivered_before,
+            4,
+            "2(N-1): an Accept and a vote for each other node"
+        );
         assert_eq!(cluster.node(1).learner().learned(), Slot(slot as u64 + 1));
     }
 
     println!("\nn1 knows that all five commands are chosen. The others learn about the fifth from the next heartbeat.");
     assert_eq!(cluster.node(2).learner().learned(), Slot(4));
     cluster.fire(1, Timer::Heartbeat).settle();
-    same_everywhere(&cluster);
+    assert_all_logs_match(&cluster);
 
     println!("\nAll three nodes crash and restart from their disks. n1 hadn't yet recorded that pink is chosen, which");
     println!("is safe because no message depends on that record. The other nodes did record it, and even if they");
@@ -54,15 +58,17 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     for node in [1, 2, 3] {
         cluster.restart(node);
     }
-    cluster.quiet.extend(examples::BACKGROUND);
+
+    cluster.hidden_prefixes.extend(examples::FAILURE_DETECTOR_MESSAGES);
     cluster.fire(3, Timer::Election).settle();
-    same_everywhere(&cluster);
+    assert_all_logs_match(&cluster);
+
     println!("\nEven after the restart, all three nodes have the same five commands in the same order.");
     Ok(())
 }
 
 /// Checks that all nodes have the same commands in the same slots.
-fn same_everywhere(cluster: &Cluster<Replica<&'static str>>) {
+fn assert_all_logs_match(cluster: &Cluster<Replica<&'static str>>) {
     for node in [1, 2, 3] {
         let learner = cluster.node(node).learner();
         for (slot, command) in (0..).map(Slot).zip(COMMANDS) {

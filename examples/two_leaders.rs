@@ -21,6 +21,7 @@ use paxos_multi::Replica;
 
 fn main() -> Result<(), Box<dyn std::error::Error>> {
     let mut cluster = Cluster::new(Replica::shipped)?;
+
     println!("n1 is elected. A partition then cuts it off from the others, but n1 doesn't notice.");
     cluster.fire(1, Timer::Election).settle();
     cluster.isolate(1);
@@ -29,18 +30,22 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     cluster.fire(3, Timer::Election).settle();
     cluster.fire(2, Timer::Election).settle();
 
-    let leads = |node| cluster.node(node).leads();
-    let (old, new) = (leads(1).expect("n1 leads"), leads(2).expect("n2 leads"));
-    println!("\nNow two nodes believe that they are the leader: n1 in ballot {old} and n2 in ballot {new}.");
+    let leader_ballot = |node| cluster.node(node).leads();
+    let old_ballot = leader_ballot(1).expect("n1 leads");
+    let new_ballot = leader_ballot(2).expect("n2 leads");
+    println!(
+        "\nNow two nodes believe that they are the leader: n1 in ballot {old_ballot} and n2 in ballot {new_ballot}."
+    );
+
     println!("They propose different commands for the same slot.");
-    cluster.ask(1, Request::Propose("red"));
-    cluster.ask(2, Request::Propose("blue")).settle();
+    cluster.request(1, Request::Propose("red"));
+    cluster.request(2, Request::Propose("blue")).settle();
     let learned = |node| cluster.node(node).learner().learned();
     assert_eq!((learned(1), learned(2)), (Slot(0), Slot(1)), "only one of them has a quorum");
 
     println!("\nThe partition heals, and both leaders send heartbeats. n1 learns of the higher ballot and steps down.");
     cluster.heal();
-    cluster.quiet.retain(|word| *word != "Heartbeat");
+    cluster.hidden_prefixes.retain(|prefix| *prefix != "Heartbeat");
     cluster.fire(1, Timer::Heartbeat).settle();
     cluster.fire(2, Timer::Heartbeat).settle();
     assert_eq!(cluster.node(1).leads(), None);

@@ -1,6 +1,6 @@
 //! The process that runs on every node. With no rules enabled it is the article's sketch, and with all six it is Paxos.
 //!
-//! Search for `self.rules.keep(`, which marks every difference between the sketch and Paxos.
+//! Search for `self.rules.is_enabled(`, which marks every difference between the sketch and Paxos.
 
 use std::{collections::BTreeMap, convert::Infallible};
 
@@ -13,11 +13,11 @@ use paxos_quorums::Quorums;
 
 use super::rules::{Rule, Rules};
 
-type Effect = Effects<Message<char>, Record<char>, Infallible, Output<char>>;
+type ToyEffects = Effects<Message<char>, Record<char>, Infallible, Output<char>>;
 
 /// A node of the sketch.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub(crate) struct Toy {
+pub(crate) struct ToyNode {
     id: NodeId,
     rules: Rules,
     quorums: Quorums,
@@ -40,12 +40,11 @@ pub(crate) struct Toy {
 struct Election {
     value: char,
     promised_by: NodeSet,
-    highest: Option<Vote<char>>,
+    highest_vote: Option<Vote<char>>,
 }
 
-impl Toy {
+impl ToyNode {
     pub(crate) const fn new(id: NodeId, quorums: Quorums, rules: Rules) -> Self {
-        let voters = BTreeMap::new();
         Self {
             id,
             rules,
@@ -54,99 +53,113 @@ impl Toy {
             election: None,
             promised: None,
             accepted: None,
-            voters,
+            voters: BTreeMap::new(),
             learned: None,
         }
     }
 
-    /// In the article, each node numbers its proposals with its own counter. The article's `propose` stores the value
-    /// under that number and returns the number.
-    fn propose(&mut self, value: char, out: &mut Effect) {
-        let number = if self.rules.keep(Rule::UniqueNumbers) {
+    /// Starts a new proposal. In the article, each node numbers its proposals with its own counter, and `propose`
+    /// stores the value under that number and returns the number.
+    fn propose(&mut self, value: char, out: &mut ToyEffects) {
+        let number = if self.rules.is_enabled(Rule::UniqueNumbers) {
             Ballot::above(self.proposed.max(self.promised), self.id).expect("a short run cannot use up all rounds")
         } else {
-            Ballot { round: self.proposed.map_or(1, |last| last.round + 1), node: NOBODY }
+            Ballot { round: self.proposed.map_or(1, |last| last.round + 1), node: NO_PROPOSER }
         };
         self.proposed = Some(number);
-        let message = if self.rules.keep(Rule::PromiseAndRefuse) {
-            self.election = Some(Election { value, promised_by: NodeSet::EMPTY, highest: None });
+
+        let message = if self.rules.is_enabled(Rule::PromiseAndRefuse) {
+            self.election = Some(Election { value, promised_by: NodeSet::EMPTY, highest_vote: None });
             Message::Prepare { ballot: number }
         } else {
             Message::Accept { ballot: number, value }
         };
-        self.say(Record::Round(number), self.quorums.members(), message, out);
+        self.persist_and_send(Record::Round(number), self.quorums.members(), message, out);
     }
 
-    /// The article has no such step, so any node can make itself the leader.
-    fn promise(&mut self, from: NodeId, number: Ballot, out: &mut Effect) {
+    /// Promises to refuse all numbers below `number`. The article has no such step, so any node can make itself the
+    /// leader.
+    fn on_prepare(&mut self, from: NodeId, number: Ballot, out: &mut ToyEffects) {
         if self.promised > Some(number) {
             return; // refused
         }
+
         self.promised = Some(number);
         let message = Message::Promise { ballot: number, accepted: self.accepted.clone() };
-        self.say(Record::Promised(number), NodeSet::only(from), message, out);
+        self.persist_and_send(Record::Promised(number), NodeSet::only(from), message, out);
     }
 
-    fn promised_by(&mut self, from: NodeId, number: Ballot, accepted: Option<Vote<char>>, out: &mut Effect) {
+    /// Counts a promise. Once a quorum has promised, asks all nodes to vote for a value.
+    fn on_promise(&mut self, from: NodeId, number: Ballot, accepted: Option<Vote<char>>, out: &mut ToyEffects) {
         let Some(election) = self.election.as_mut().filter(|_| self.proposed == Some(number)) else { return };
+
         election.promised_by.insert(from);
-        if accepted.as_ref().map(|vote| vote.ballot) > election.highest.as_ref().map(|vote| vote.ballot) {
-            election.highest = accepted;
+        if accepted.as_ref().map(|vote| vote.ballot) > election.highest_vote.as_ref().map(|vote| vote.ballot) {
+            election.highest_vote = accepted;
         }
         if !self.quorums.is_phase1(election.promised_by) {
             return;
         }
-        let value = match &election.highest {
-            Some(vote) if self.rules.keep(Rule::AdoptTheHighest) => vote.value,
+
+        let value = match &election.highest_vote {
+            Some(vote) if self.rules.is_enabled(Rule::AdoptHighestVote) => vote.value,
             _ => election.value,
         };
         self.election = None;
         out.send(self.quorums.members(), Message::Accept { ballot: number, value });
     }
 
-    /// In the article, `decide` refuses an unknown number and otherwise stores the caller's value as accepted.
-    fn decide(&mut self, from: NodeId, value: char, number: Ballot, out: &mut Effect) {
-        if self.rules.keep(Rule::PromiseAndRefuse) && self.promised > Some(number) {
+    /// Votes for a value. In the article, `decide` rejects an unknown number and otherwise stores the caller's value as
+    /// accepted.
+    fn decide(&mut self, from: NodeId, value: char, number: Ballot, out: &mut ToyEffects) {
+        if self.rules.is_enabled(Rule::PromiseAndRefuse) && self.promised > Some(number) {
             return; // refused
         }
-        if self.rules.keep(Rule::VotesRaiseThePromise) {
+        if self.rules.is_enabled(Rule::VotesRaisePromise) {
             self.promised = Some(number);
         }
+
         // This vote replaces the previous one. Without the fifth fix its number may be lower, in which case the
         // higher-numbered vote is lost. (If you keep the highest vote instead, the promise can still decrease, but the
         // checker finds no run that chooses a second value.)
         let vote = Vote { ballot: number, value };
         self.accepted = Some(vote.clone());
-        self.say(Record::Accepted(vote), NodeSet::only(from), Message::Accepted { ballot: number, value }, out);
+        let message = Message::Accepted { ballot: number, value };
+        self.persist_and_send(Record::Accepted(vote), NodeSet::only(from), message, out);
     }
 
-    /// The article's text says that votes are collected, that a proposal passes with a majority, and that all nodes are
-    /// then informed. Its code, however, never collects votes.
-    fn decided_by(&mut self, from: NodeId, value: char, number: Ballot, out: &mut Effect) {
+    /// Counts a vote, and announces the value once this node considers it chosen. The article's text says that votes
+    /// are collected, that a proposal passes with a majority, and that all nodes are then informed. Its code, however,
+    /// never collects votes.
+    fn on_accepted(&mut self, from: NodeId, value: char, number: Ballot, out: &mut ToyEffects) {
         if self.learned.is_some() {
             return;
         }
-        if self.rules.keep(Rule::QuorumLearns) {
+
+        if self.rules.is_enabled(Rule::LearnFromQuorum) {
             let voters = self.voters.entry(Vote { ballot: number, value }).or_default();
             voters.insert(from);
             if !self.quorums.is_phase2(*voters) {
                 return;
             }
         }
+
         self.learn(value, out);
         out.send(self.quorums.members().without(self.id), Message::Learn { value });
     }
 
-    /// In the article, `learn` also stores the caller's value as accepted under this number.
-    fn learn(&mut self, value: char, out: &mut Effect) {
+    /// Reports the chosen value to the application. In the article, `learn` also stores the caller's value as accepted
+    /// under its number.
+    fn learn(&mut self, value: char, out: &mut ToyEffects) {
         self.voters.clear();
         self.learned = Some(value);
         out.emit(Output::Learned(value));
     }
 
-    /// Sends a message that must wait until its record is on disk. The article's version never writes to disk.
-    fn say(&self, record: Record<char>, to: NodeSet, message: Message<char>, out: &mut Effect) {
-        if self.rules.keep(Rule::StableBeforeSaid) {
+    /// Writes `record` and sends `message` once the record is durable. The article's version never writes to disk, so
+    /// it sends the message immediately.
+    fn persist_and_send(&self, record: Record<char>, to: NodeSet, message: Message<char>, out: &mut ToyEffects) {
+        if self.rules.is_enabled(Rule::SyncBeforeSending) {
             out.persist(record);
             out.send_after_sync(to, message);
         } else {
@@ -155,21 +168,21 @@ impl Toy {
     }
 }
 
-impl Process for Toy {
+impl Process for ToyNode {
     type Message = Message<char>;
     type Record = Record<char>;
     type Timer = Infallible; // there are no timers, so the application retries by resending its request
     type Request = Request<char>;
     type Output = Output<char>;
 
-    fn step(&mut self, event: Event<Message<char>, Infallible, Request<char>>, out: &mut Effect) {
+    fn step(&mut self, event: Event<Message<char>, Infallible, Request<char>>, out: &mut ToyEffects) {
         match event {
             Event::Request(Request::Propose(value)) => self.propose(value, out),
             Event::Receive { from, message } => match message {
-                Message::Prepare { ballot } => self.promise(from, ballot, out),
-                Message::Promise { ballot, accepted } => self.promised_by(from, ballot, accepted, out),
+                Message::Prepare { ballot } => self.on_prepare(from, ballot, out),
+                Message::Promise { ballot, accepted } => self.on_promise(from, ballot, accepted, out),
                 Message::Accept { ballot, value } => self.decide(from, value, ballot, out),
-                Message::Accepted { ballot, value } => self.decided_by(from, value, ballot, out),
+                Message::Accepted { ballot, value } => self.on_accepted(from, value, ballot, out),
                 Message::Learn { value } => self.learn(value, out),
                 Message::Refused { .. } => {} // a node that refuses doesn't reply
             },
@@ -183,7 +196,7 @@ impl Process for Toy {
             Record::Round(number) => self.proposed = Some(number),
             Record::Promised(number) => self.promised = Some(number),
             Record::Accepted(vote) => {
-                if self.rules.keep(Rule::VotesRaiseThePromise) {
+                if self.rules.is_enabled(Rule::VotesRaisePromise) {
                     self.promised = Some(vote.ballot);
                 }
                 self.accepted = Some(vote);
@@ -199,7 +212,7 @@ impl Process for Toy {
 }
 
 /// Tells the checker how to interpret a node's messages and state.
-impl Observed for Toy {
+impl Observed for ToyNode {
     type Decree = char;
 
     fn said(&self, message: &Message<char>) -> Option<Fact<char>> {
@@ -227,4 +240,4 @@ impl Observed for Toy {
 }
 
 /// The node ID used in proposal numbers that don't belong to any one proposer.
-const NOBODY: NodeId = NodeId(0);
+const NO_PROPOSER: NodeId = NodeId(0);

@@ -1,6 +1,6 @@
-//! The two examples that run the model checker. Their searches need an optimised build, and cargo can enable
-//! optimisation only for a whole package. This package therefore compiles them and the programs in `start` call them,
-//! which lets all the other examples build faster without optimisation.
+//! Compiles the two examples that run the model checker. Their searches need an optimised build, and cargo can enable
+//! optimisation only for a whole package. The examples are therefore modules of this library, and the programs in
+//! `start` call them. This lets all the other examples build faster, without optimisation.
 
 #[path = "../article_sketch/main.rs"]
 pub mod article_sketch;

@@ -20,15 +20,15 @@ pub use self::{network::Network, store::show_store_output};
 /// cluster prints the effects.
 ///
 /// Each line shows a message that arrives or is lost, a node's output to its application, or a fault. An arriving
-/// message isn't printed if the node sent it to itself or if it starts with one of the words in `quiet`.
+/// message isn't printed if the node sent it to itself or if it starts with one of the `hidden_prefixes`.
 #[derive(Debug)]
 pub struct Cluster<P: Observed> {
     /// The nodes, their disks and the network.
     pub world: World<P>,
     /// Arriving messages that start with one of these words aren't printed.
-    pub quiet: Vec<&'static str>,
+    pub hidden_prefixes: Vec<&'static str>,
     /// The number of messages that have arrived from another node, including those that were not printed.
-    pub travelled: usize,
+    pub messages_delivered: usize,
     /// The invariants to check after each step. The default is all of them.
     pub invariants: Vec<Invariant>,
     /// How a message is printed. The default is its `Display` text.
@@ -37,55 +37,55 @@ pub struct Cluster<P: Observed> {
     pub show_output: fn(&P::Output) -> String,
 }
 
-/// The failure detector's messages. Most examples hide them to focus on other messages.
-pub const BACKGROUND: [&str; 4] = ["Probe", "Willing", "Heartbeat", "Alive"];
+/// The names of the failure detector's messages. Most examples hide them to focus on other messages.
+pub const FAILURE_DETECTOR_MESSAGES: [&str; 4] = ["Probe", "Willing", "Heartbeat", "Alive"];
 
 impl<P> Cluster<P>
 where
     P: Observed<Message: std::fmt::Display, Output: std::fmt::Display> + Clone + Hash,
 {
-    /// Creates a three-node cluster with `make`. Every write is durable immediately, because these examples aren't
-    /// about disks.
+    /// Creates a three-node cluster, calling `make_process` for each node. Every write is durable immediately, because
+    /// these examples aren't about disks.
     ///
     /// # Errors
     ///
     /// Never fails, because majority quorums are always valid for three nodes.
-    pub fn new(make: impl Fn(NodeId, Quorums) -> P) -> Result<Self, QuorumError> {
-        Ok(Self::of(Quorums::majority(NodeSet::first(3))?, make))
+    pub fn new(make_process: impl Fn(NodeId, Quorums) -> P) -> Result<Self, QuorumError> {
+        Ok(Self::with_quorums(Quorums::majority(NodeSet::first(3))?, make_process))
     }
 
     /// Creates a cluster whose nodes are the members of `quorums`.
-    pub fn of(quorums: Quorums, make: impl Fn(NodeId, Quorums) -> P) -> Self {
+    pub fn with_quorums(quorums: Quorums, make_process: impl Fn(NodeId, Quorums) -> P) -> Self {
         let setting = Setting { disk: Disk::AtOnce, loopback: Loopback::AtOnce, quorums };
-        let world = World::new(setting, |id| make(id, quorums));
+        let world = World::new(setting, |id| make_process(id, quorums));
         Self {
             world,
-            quiet: BACKGROUND.to_vec(),
-            travelled: 0,
+            hidden_prefixes: FAILURE_DETECTOR_MESSAGES.to_vec(),
+            messages_delivered: 0,
             invariants: Invariant::ALL.to_vec(),
             show_message: ToString::to_string,
             show_output: ToString::to_string,
         }
     }
 
-    /// The state of a node.
+    /// Returns a node's process.
     #[must_use]
     pub fn node(&self, node: u8) -> &P {
         self.world.process(NodeId(node))
     }
 
-    /// Executes one choice, prints its effects, and checks all invariants.
+    /// Executes one choice, prints its effects, and checks the `invariants`.
     pub fn apply(&mut self, choice: &ChoiceOf<P>) {
-        let Self { world, quiet, travelled, show_message, show_output, .. } = self;
+        let Self { world, hidden_prefixes, messages_delivered, show_message, show_output, .. } = self;
         world.apply(choice, &mut |happening: Happening<'_, P>| {
-            tell(&happening, quiet, travelled, *show_message, *show_output);
+            print_happening(&happening, hidden_prefixes, messages_delivered, *show_message, *show_output);
         });
         assert_eq!(self.world.violated(&self.invariants), None, "an invariant was violated");
     }
 
     /// Submits a request from a node's application to that node. Call [`settle`](Self::settle) to deliver the resulting
     /// messages.
-    pub fn ask(&mut self, node: u8, request: P::Request) -> &mut Self {
+    pub fn request(&mut self, node: u8, request: P::Request) -> &mut Self {
         self.apply(&Choice::Request(NodeId(node), request));
         self
     }
@@ -108,36 +108,36 @@ where
 
     /// Delivers messages until no more can arrive.
     pub fn settle(&mut self) {
-        let Self { world, quiet, travelled, show_message, show_output, .. } = self;
+        let Self { world, hidden_prefixes, messages_delivered, show_message, show_output, .. } = self;
         world.stabilize(&mut |happening: Happening<'_, P>| {
-            tell(&happening, quiet, travelled, *show_message, *show_output);
+            print_happening(&happening, hidden_prefixes, messages_delivered, *show_message, *show_output);
         });
         assert_eq!(self.world.violated(&self.invariants), None, "an invariant was violated");
     }
 
-    /// Delivers the message between the given nodes that starts with `text`.
+    /// Delivers the message between the given nodes whose text starts with `prefix`.
     ///
     /// # Panics
     ///
     /// If no such message is in flight.
-    pub fn deliver(&mut self, from: u8, to: u8, text: &str) {
-        self.apply(&Choice::Deliver(self.flying(from, to, text)));
+    pub fn deliver(&mut self, from: u8, to: u8, prefix: &str) {
+        self.apply(&Choice::Deliver(self.find_in_flight(from, to, prefix)));
     }
 
-    /// Drops the message between the given nodes that starts with `text`.
+    /// Drops the message between the given nodes whose text starts with `prefix`.
     ///
     /// # Panics
     ///
     /// If no such message is in flight.
-    pub fn lose(&mut self, from: u8, to: u8, text: &str) {
-        self.apply(&Choice::Drop(self.flying(from, to, text)));
+    pub fn lose(&mut self, from: u8, to: u8, prefix: &str) {
+        self.apply(&Choice::Drop(self.find_in_flight(from, to, prefix)));
     }
 
-    fn flying(&self, from: u8, to: u8, text: &str) -> usize {
-        let like = |packet: &Packet<P::Message>| {
-            (packet.from.0, packet.to.0) == (from, to) && packet.message.to_string().starts_with(text)
+    fn find_in_flight(&self, from: u8, to: u8, prefix: &str) -> usize {
+        let is_match = |packet: &Packet<P::Message>| {
+            (packet.from.0, packet.to.0) == (from, to) && packet.message.to_string().starts_with(prefix)
         };
-        self.world.network().iter().position(like).expect("no such message is in flight")
+        self.world.network().iter().position(is_match).expect("no such message is in flight")
     }
 
     /// Cuts the links between a node and all other nodes. Messages in flight on these links are lost.
@@ -147,9 +147,10 @@ where
             self.world.apply(&Choice::Cut(NodeId(node), other), &mut ());
             self.world.apply(&Choice::Cut(other, NodeId(node)), &mut ());
         }
-        let concerned = |packet: &Packet<P::Message>| [packet.from, packet.to].contains(&NodeId(node));
-        while let Some(lost) = self.world.network().iter().position(concerned) {
-            self.world.apply(&Choice::Drop(lost), &mut ());
+
+        let involves_node = |packet: &Packet<P::Message>| [packet.from, packet.to].contains(&NodeId(node));
+        while let Some(index) = self.world.network().iter().position(involves_node) {
+            self.world.apply(&Choice::Drop(index), &mut ());
         }
     }
 
@@ -162,18 +163,19 @@ where
     }
 }
 
-fn tell<P: Observed>(
+/// Prints one line for something that happened in the cluster, and counts the messages that arrive from another node.
+fn print_happening<P: Observed>(
     happening: &Happening<'_, P>,
-    quiet: &[&str],
-    travelled: &mut usize,
+    hidden_prefixes: &[&str],
+    messages_delivered: &mut usize,
     show_message: fn(&P::Message) -> String,
     show_output: fn(&P::Output) -> String,
 ) {
     match happening {
         Happening::Delivered(Packet { from, to, message }) if from != to => {
-            *travelled += 1;
+            *messages_delivered += 1;
             let text = show_message(message);
-            if !quiet.iter().any(|word| text.starts_with(word)) {
+            if !hidden_prefixes.iter().any(|prefix| text.starts_with(prefix)) {
                 println!("    {:<8} {from} → {to}  {text}", P::phase(message).name());
             }
         }

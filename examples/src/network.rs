@@ -12,18 +12,20 @@ use rand_chacha::ChaCha8Rng;
 /// A set of machines and the messages between them. Each message has a random delay, so messages can be reordered.
 pub struct Network<P: Process> {
     /// The probability that a message is lost.
-    pub loss: f64,
+    pub loss_rate: f64,
     /// The probability that a message is duplicated. The copy arrives up to a second later.
-    pub repetition: f64,
-    make: fn(NodeId) -> P,
+    pub duplication_rate: f64,
+    make_process: fn(NodeId) -> P,
     rng: ChaCha8Rng,
-    milliseconds: u64,
-    running: BTreeMap<NodeId, Driver<P>>,
+    now_ms: u64,
+    /// The drivers of the nodes that are up.
+    drivers: BTreeMap<NodeId, Driver<P>>,
     machines: BTreeMap<NodeId, Machine<P>>,
-    /// The messages in flight with their senders and receivers, keyed by arrival time.
+    /// The messages in flight with their senders and receivers, keyed by arrival time in milliseconds.
     in_flight: BTreeMap<u64, Vec<(NodeId, NodeId, P::Message)>>,
 }
 
+/// A node's disk and outgoing messages. A machine outlives the crashes of its process.
 struct Machine<P: Process> {
     synced: Vec<P::Record>,
     unsynced: Vec<P::Record>,
@@ -49,32 +51,35 @@ impl<P: Process> Io<P> for Machine<P> {
 }
 
 impl<P: Process<Timer: Timed>> Network<P> {
-    /// Starts the process that `make` creates on each of `nodes`. The same seed gives the same run.
-    pub fn new(nodes: NodeSet, make: fn(NodeId) -> P, seed: u64) -> Self {
-        let machine = |id| (id, Machine { synced: Vec::new(), unsynced: Vec::new(), outbox: Vec::new() });
+    /// Creates a machine for each of `nodes` and starts a process on it. The same seed gives the same run.
+    pub fn new(nodes: NodeSet, make_process: fn(NodeId) -> P, seed: u64) -> Self {
+        let new_machine = |id| (id, Machine { synced: Vec::new(), unsynced: Vec::new(), outbox: Vec::new() });
         let mut network = Self {
-            loss: 0.0,
-            repetition: 0.0,
-            make,
+            loss_rate: 0.0,
+            duplication_rate: 0.0,
+            make_process,
             rng: ChaCha8Rng::seed_from_u64(seed),
-            milliseconds: 0,
-            running: BTreeMap::new(),
-            machines: nodes.iter().map(machine).collect(),
+            now_ms: 0,
+            drivers: BTreeMap::new(),
+            machines: nodes.iter().map(new_machine).collect(),
             in_flight: BTreeMap::new(),
         };
-        nodes.iter().for_each(|id| network.start(id));
+
+        for id in nodes.iter() {
+            network.start(id);
+        }
         network
     }
 
     /// Returns a node's process, or `None` if the node is down.
     #[must_use]
     pub fn node(&self, id: NodeId) -> Option<&P> {
-        self.running.get(&id).map(Driver::process)
+        self.drivers.get(&id).map(Driver::process)
     }
 
     /// Cuts the power to a node, which loses any records that it hasn't synced.
     pub fn crash(&mut self, id: NodeId) {
-        self.running.remove(&id);
+        self.drivers.remove(&id);
         self.machine(id).unsynced.clear();
     }
 
@@ -82,7 +87,7 @@ impl<P: Process<Timer: Timed>> Network<P> {
     pub fn start(&mut self, id: NodeId) {
         if self.node(id).is_none() {
             let records = self.machine(id).synced.clone();
-            self.running.insert(id, Driver::new(id, (self.make)(id), records));
+            self.drivers.insert(id, Driver::new(id, (self.make_process)(id), records));
         }
     }
 
@@ -96,45 +101,50 @@ impl<P: Process<Timer: Timed>> Network<P> {
 
     /// Passes an application request to a node, unless the node is down.
     pub fn request(&mut self, id: NodeId, request: P::Request) {
-        if let Some(driver) = self.running.get_mut(&id) {
+        if let Some(driver) = self.drivers.get_mut(&id) {
             driver.request(request);
         }
     }
 
-    /// Advances the clock by the given time and returns the outputs of all nodes.
-    pub fn run(&mut self, milliseconds: u64) -> Vec<(NodeId, P::Output)> {
+    /// Advances the clock by `duration_ms` milliseconds and returns the outputs of all nodes.
+    pub fn run(&mut self, duration_ms: u64) -> Vec<(NodeId, P::Output)> {
         let mut outputs = Vec::new();
-        for _ in 0..milliseconds.div_ceil(TICK) {
-            self.milliseconds += TICK;
-            self.deliver();
-            let now = Duration::from_millis(self.milliseconds);
+        for _ in 0..duration_ms.div_ceil(TICK_MS) {
+            self.now_ms += TICK_MS;
+            self.deliver_due_messages();
+
+            let now = Duration::from_millis(self.now_ms);
             for (id, machine) in &mut self.machines {
-                let Some(driver) = self.running.get_mut(id) else { continue };
-                if driver.next_tick().is_some_and(|next| next <= now) {
-                    let Ok(new) = driver.tick(now, machine);
-                    outputs.extend(new.into_iter().map(|output| (*id, output)));
+                let Some(driver) = self.drivers.get_mut(id) else { continue };
+                if driver.next_tick().is_some_and(|next_tick| next_tick <= now) {
+                    let Ok(new_outputs) = driver.tick(now, machine);
+                    outputs.extend(new_outputs.into_iter().map(|output| (*id, output)));
                 }
             }
-            self.send();
+
+            self.flush_outboxes();
         }
         outputs
     }
 
-    fn deliver(&mut self) {
-        for (from, to, message) in self.in_flight.remove(&self.milliseconds).unwrap_or_default() {
-            if let Some(driver) = self.running.get_mut(&to) {
+    fn deliver_due_messages(&mut self) {
+        for (from, to, message) in self.in_flight.remove(&self.now_ms).unwrap_or_default() {
+            if let Some(driver) = self.drivers.get_mut(&to) {
                 driver.receive(from, message);
             }
         }
     }
 
-    fn send(&mut self) {
+    /// Puts the messages in all outboxes in flight, losing or duplicating some of them.
+    fn flush_outboxes(&mut self) {
         for (from, machine) in &mut self.machines {
             for (to, message) in mem::take(&mut machine.outbox) {
-                let first = (!self.rng.random_bool(self.loss)).then(|| self.rng.random_range(1..=3));
-                let second = self.rng.random_bool(self.repetition).then(|| self.rng.random_range(1..=1_000 / TICK));
-                for ticks in first.into_iter().chain(second) {
-                    let arrivals = self.in_flight.entry(self.milliseconds + ticks * TICK).or_default();
+                // Each delay is in ticks, and is `None` if that copy of the message never arrives.
+                let original_delay = (!self.rng.random_bool(self.loss_rate)).then(|| self.rng.random_range(1..=3));
+                let duplicate_delay =
+                    self.rng.random_bool(self.duplication_rate).then(|| self.rng.random_range(1..=1_000 / TICK_MS));
+                for ticks in original_delay.into_iter().chain(duplicate_delay) {
+                    let arrivals = self.in_flight.entry(self.now_ms + ticks * TICK_MS).or_default();
                     arrivals.push((*from, to, message.clone()));
                 }
             }
@@ -147,4 +157,4 @@ impl<P: Process<Timer: Timed>> Network<P> {
 }
 
 /// The clock's resolution in milliseconds.
-const TICK: u64 = 10;
+const TICK_MS: u64 = 10;

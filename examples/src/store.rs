@@ -1,4 +1,4 @@
-//! The key-value store's replies in plain words.
+//! Formats the key-value store's replies as readable text.
 
 use paxos_kv::{Found, Outcome, Output, Reply, Written};
 
@@ -7,7 +7,8 @@ use paxos_kv::{Found, Outcome, Output, Reply, Written};
 #[must_use]
 pub fn show_store_output(output: &Output) -> String {
     let Output::Answer { token, reply } = output else { return output.to_string() };
-    let words = match reply {
+
+    let description = match reply {
         Reply::Done(Outcome::Opened(session)) => format!("opened {session}"),
         Reply::Done(Outcome::Wrote(Written::Put { existed: false })) => "stored a new key".to_owned(),
         Reply::Done(Outcome::Wrote(Written::Put { existed: true })) => "replaced the value".to_owned(),
@@ -18,5 +19,6 @@ pub fn show_store_output(output: &Output) -> String {
         Reply::NotLeader { .. } => "not the leader".to_owned(),
         other => format!("{other:?}"),
     };
-    format!("replies to request {token}: {words}")
+
+    format!("replies to request {token}: {description}")
 }

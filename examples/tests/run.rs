@@ -1,25 +1,29 @@
-//! Every example must run to completion and print exactly what its file in `output` contains. The examples check their
-//! own claims with assertions. To regenerate the files, run `UPDATE_GOLDEN=1 cargo test -p examples -p searches`
-//! and review the diff.
+//! Runs the examples and checks their output.
+//!
+//! Every example must run to completion and print exactly what its file in `tests/output` contains. The examples check
+//! their own results with assertions. To regenerate the files, run `UPDATE_GOLDEN=1 run_cargo test -p examples -p
+//! searches` and review the diff.
 
 mod common;
 
 use std::{collections::BTreeSet, fs, process::Command};
 
-use common::{example, run};
+use common::{example_command, run};
 
 /// The examples that run the model checker take much longer, so `searches/tests/output.rs` tests them.
 #[test]
-fn every_example_prints_its_results() {
+fn examples_print_the_expected_output() {
     common::check_outputs(|source| !source.starts_with("searches/"));
 }
 
 #[test]
 fn rust_log_controls_the_log_of_basic_over_tcp() {
-    let run_with = |filter: &str| {
-        let output = example("basic_over_tcp").env("RUST_LOG", filter).output().expect("the program can be started");
+    let run_with_filter = |filter: &str| {
+        let output =
+            example_command("basic_over_tcp").env("RUST_LOG", filter).output().expect("the program can be started");
         (output.status.success(), String::from_utf8_lossy(&output.stderr).into_owned())
     };
+
     for (filter, has_info, has_debug) in [
         ("", true, false),
         ("debug", true, true),
@@ -27,16 +31,18 @@ fn rust_log_controls_the_log_of_basic_over_tcp() {
         ("warn", false, false),
         ("off", false, false),
     ] {
-        let (succeeded, log) = run_with(filter);
+        let (succeeded, log) = run_with_filter(filter);
         assert!(succeeded && !log.contains('\x1b'), "RUST_LOG={filter}:\n{log}");
-        let parts = ["node{id=n", "received Prepare b", "phase=elect"];
-        let has_message = log.lines().any(|line| parts.iter().all(|part| line.contains(part)));
+
+        let expected_parts = ["node{id=n", "received Prepare b", "phase=elect"];
+        let has_message = log.lines().any(|line| expected_parts.iter().all(|part| line.contains(part)));
         assert_eq!((has_message, log.contains(" DEBUG ")), (has_info, has_debug), "RUST_LOG={filter}:\n{log}");
         assert!(!log.contains(" WARN "), "an ordinary run has nothing to warn about:\n{log}");
         assert!(filter != "off" || !log.contains("node{"), "{log}");
     }
+
     for filter in ["degub", "basic_over_tcp=loud"] {
-        let (succeeded, log) = run_with(filter);
+        let (succeeded, log) = run_with_filter(filter);
         assert!(!succeeded && log.contains(&format!("error: invalid RUST_LOG {filter:?}")), "{log}");
     }
 }
@@ -46,8 +52,8 @@ fn the_readme_lists_every_example() {
     for entry in fs::read_dir(".").expect("the folder of the examples") {
         let path = entry.expect("an entry").path();
         let name = path.file_name().expect("a name").to_string_lossy();
-        let is_folder = path.is_dir() && !name.starts_with('.') && !["src", "tests", "target"].contains(&&*name);
-        if is_folder || name.ends_with(".rs") {
+        let is_example_dir = path.is_dir() && !name.starts_with('.') && !["src", "tests", "target"].contains(&&*name);
+        if is_example_dir || name.ends_with(".rs") {
             assert!(include_str!("../README.md").contains(&format!("]({name})")), "README.md has no link to {name}");
         }
     }
@@ -57,14 +63,15 @@ fn the_readme_lists_every_example() {
 /// its driver.
 #[test]
 fn a_program_with_one_role_depends_on_three_crates() {
-    let output = cargo(&["run", "--quiet", "--package", "import_one_role"]);
+    let output = run_cargo(&["run", "--quiet", "--package", "import_one_role"]);
     assert!(output.contains("prepare 2 1        → promise 2 1 blue of 1 2"), "{output}");
-    let tree = cargo(&["tree", "--package", "import_one_role", "--prefix", "none", "--target", "all"]);
-    let names: BTreeSet<_> = tree.lines().filter_map(|line| line.split_whitespace().next()).collect();
-    assert_eq!(names, BTreeSet::from(["import_one_role", "paxos-acceptor", "paxos-messages", "paxos-process"]));
+
+    let tree = run_cargo(&["tree", "--package", "import_one_role", "--prefix", "none", "--target", "all"]);
+    let package_names: BTreeSet<_> = tree.lines().filter_map(|line| line.split_whitespace().next()).collect();
+    assert_eq!(package_names, BTreeSet::from(["import_one_role", "paxos-acceptor", "paxos-messages", "paxos-process"]));
 }
 
 /// Runs cargo and returns its output. Cargo holds no lock while it runs tests, so a test can invoke it again.
-fn cargo(arguments: &[&str]) -> String {
+fn run_cargo(arguments: &[&str]) -> String {
     run(Command::new(env!("CARGO")).args(arguments))
 }

@@ -1,5 +1,5 @@
-//! Measures the latency of one `apply`, both on a handle and through a client. The measurements alternate so that they
-//! see the same disk conditions and load.
+//! Measures the latency of a single `apply`, both through a node's handle and through a client. The measurements
+//! alternate so that they see the same disk conditions and load.
 
 use std::time::Instant;
 
@@ -12,37 +12,47 @@ use super::{Bank, Command};
 
 #[tokio::test]
 #[ignore = "measures: cargo test --release -p bank latency -- --ignored --nocapture"]
-async fn one_apply() -> anyhow::Result<()> {
-    let (place, mut nodes) = (tempfile::tempdir()?, Vec::new());
-    let configs = Config::on_loopback(&place, 3)?;
+async fn measure_apply_latency() -> anyhow::Result<()> {
+    let directory = tempfile::tempdir()?;
+    let mut nodes = Vec::new();
+    let configs = Config::on_loopback(&directory, 3)?;
     for config in &configs {
         nodes.push(Replicated::<Bank>::start(config.clone()).await?);
     }
+
     let addresses = configs[0].peers().map(|(id, address)| (id, address.parse().unwrap())).collect();
     let client = Client::new(client::Config::new(addresses, "paxos".into()));
     let leader = client.members().await?.node;
-    nodes.sort_by_key(|node| node.id() != leader);
-    let mut ways =
+    nodes.sort_by_key(|node| node.id() != leader); // the leader comes first
+
+    let mut access_paths =
         [("the leader's handle", Some(&nodes[0])), ("a follower's handle", Some(&nodes[1])), ("a client", None)]
             .map(|(name, handle)| (name, handle, Vec::new()));
     for _ in 0..ROUNDS {
-        for (_, handle, times) in &mut ways {
-            let (command, begin) = (Command::Deposit { to: "ann".into(), amount: 1 }, Instant::now());
-            let answer = match handle {
+        for (_, handle, latencies) in &mut access_paths {
+            let command = Command::Deposit { to: "ann".into(), amount: 1 };
+            let start = Instant::now();
+            let response = match handle {
                 Some(handle) => handle.apply(command).await?,
                 None => client.apply::<Bank>(&command).await?,
             };
-            times.push(begin.elapsed());
-            assert!(answer.is_ok());
+            latencies.push(start.elapsed());
+            assert!(response.is_ok());
         }
     }
+
     assert_eq!(client.members().await?.node, leader, "the leader has changed: measure again");
     println!("| `apply` through | median | 99th percentile |\n|---|---:|---:|");
-    for (name, _, mut times) in ways {
-        times.sort();
-        println!("| {name} | {} µs | {} µs |", times[ROUNDS / 2].as_micros(), times[ROUNDS * 99 / 100].as_micros());
+    for (name, _, mut latencies) in access_paths {
+        latencies.sort();
+        println!(
+            "| {name} | {} µs | {} µs |",
+            latencies[ROUNDS / 2].as_micros(),
+            latencies[ROUNDS * 99 / 100].as_micros()
+        );
     }
     Ok(())
 }
 
+/// The number of measurements for each access path.
 const ROUNDS: usize = 2_000;

@@ -54,8 +54,9 @@ impl StateMachine for Bank {
                 (to, amount)
             }
         };
+
         let balance = self.0.entry(to).or_default();
-        *balance += u128::from(amount); // `u128` is too wide to overflow here
+        *balance += u128::from(amount); // a `u128` is wide enough that this can't overflow
         Ok(*balance)
     }
 
@@ -67,7 +68,7 @@ impl StateMachine for Bank {
 
 /// A replicated bank.
 #[derive(Parser)]
-enum Program {
+enum Cli {
     /// Run three nodes on this machine
     Cluster {
         /// The directory for the cluster's data
@@ -104,23 +105,24 @@ enum Program {
     },
 }
 
-fn open(dir: &Path) -> anyhow::Result<Client> {
+fn open_client(dir: &Path) -> anyhow::Result<Client> {
     Client::open(dir).with_context(|| format!("cannot open the cluster in the directory `{}`", dir.display()))
 }
 
 fn main() -> anyhow::Result<ExitCode> {
-    let answer = match Program::parse() {
-        Program::Cluster { dir } => return cluster::run::<Bank>(&dir).map(|()| ExitCode::SUCCESS),
-        Program::Node(node) => return node.run_with::<Bank>(),
-        Program::Deposit { dir, to, amount } => open(&dir)?.apply::<Bank>(&Command::Deposit { to, amount })?,
-        Program::Transfer { dir, from, to, amount } => {
-            open(&dir)?.apply::<Bank>(&Command::Transfer { from, to, amount })?
+    let response = match Cli::parse() {
+        Cli::Cluster { dir } => return cluster::run::<Bank>(&dir).map(|()| ExitCode::SUCCESS),
+        Cli::Node(node) => return node.run_with::<Bank>(),
+        Cli::Deposit { dir, to, amount } => open_client(&dir)?.apply::<Bank>(&Command::Deposit { to, amount })?,
+        Cli::Transfer { dir, from, to, amount } => {
+            open_client(&dir)?.apply::<Bank>(&Command::Transfer { from, to, amount })?
         }
-        Program::Balance { dir, account } => open(&dir)?.ask::<Bank>(&account)?,
+        Cli::Balance { dir, account } => open_client(&dir)?.ask::<Bank>(&account)?,
     };
-    match answer {
+
+    match response {
         Ok(balance) => println!("{balance}"),
-        Err(problem) => anyhow::bail!(problem),
+        Err(reason) => anyhow::bail!(reason),
     }
     Ok(ExitCode::SUCCESS)
 }

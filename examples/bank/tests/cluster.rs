@@ -7,13 +7,13 @@ use std::{
     process::{Child, Command, Output, Stdio},
 };
 
-/// The running cluster. Its nodes exit when it does.
+/// The process that runs `bank cluster`. Its nodes exit when it does.
 struct Cluster(Child);
 
 impl Cluster {
     /// Starts the cluster and waits until all three nodes are ready.
     fn start(dir: &Path) -> Self {
-        let mut child = program("cluster", dir).stderr(Stdio::piped()).spawn().unwrap();
+        let mut child = bank_command("cluster", dir).stderr(Stdio::piped()).spawn().unwrap();
         let lines = BufReader::new(child.stderr.take().unwrap()).lines().map(Result::unwrap);
         assert_eq!(lines.filter(|line| line.contains("is ready")).take(3).count(), 3);
         Self(child)
@@ -27,31 +27,34 @@ impl Drop for Cluster {
     }
 }
 
-fn program(command: &str, dir: &Path) -> Command {
-    let mut program = Command::new(env!("CARGO_BIN_EXE_bank"));
-    program.arg(command).arg(dir);
-    program
+fn bank_command(subcommand: &str, dir: &Path) -> Command {
+    let mut command = Command::new(env!("CARGO_BIN_EXE_bank"));
+    command.arg(subcommand).arg(dir);
+    command
 }
 
-fn run(dir: &Path, words: &str) -> String {
-    let (command, arguments) = words.split_once(' ').unwrap();
-    let Output { stdout, stderr, .. } = program(command, dir).args(arguments.split(' ')).output().unwrap();
+/// Runs `command_line`, a subcommand and its arguments, against the cluster in `dir`. Returns stdout followed by
+/// stderr.
+fn run_bank(dir: &Path, command_line: &str) -> String {
+    let (subcommand, arguments) = command_line.split_once(' ').unwrap();
+    let Output { stdout, stderr, .. } = bank_command(subcommand, dir).args(arguments.split(' ')).output().unwrap();
     String::from_utf8([stdout, stderr].concat()).unwrap()
 }
 
 /// A node that has lost its disk must not vote as if it were new, because an acknowledged transfer could be lost.
 #[test]
 fn no_transfer_is_lost_when_all_nodes_stop_and_one_loses_its_disk() {
-    let place = tempfile::tempdir().unwrap();
-    let dir = place.path().join("bank");
+    let temp_dir = tempfile::tempdir().unwrap();
+    let dir = temp_dir.path().join("bank");
+
     let cluster = Cluster::start(&dir);
-    assert_eq!(run(&dir, "deposit ann 100"), "100\n");
-    assert_eq!(run(&dir, "transfer ann bob 30"), "30\n");
-    assert!(run(&dir, "transfer ann bob 300").contains("ann has only 70"));
+    assert_eq!(run_bank(&dir, "deposit ann 100"), "100\n");
+    assert_eq!(run_bank(&dir, "transfer ann bob 30"), "30\n");
+    assert!(run_bank(&dir, "transfer ann bob 300").contains("ann has only 70"));
     drop(cluster);
 
     fs::remove_dir_all(dir.join("n1")).unwrap();
     let _cluster = Cluster::start(&dir);
-    assert_eq!(run(&dir, "balance ann"), "70\n");
-    assert_eq!(run(&dir, "deposit ann 1"), "71\n");
+    assert_eq!(run_bank(&dir, "balance ann"), "70\n");
+    assert_eq!(run_bank(&dir, "deposit ann 1"), "71\n");
 }

@@ -34,6 +34,7 @@ impl OwnLog for PrimaryBackup {
 
 const PRIMARY: NodeId = NodeId(1);
 
+/// One node of the log, either the primary or a backup.
 struct PrimaryBackup {
     id: NodeId,
     quorums: Quorums,
@@ -46,9 +47,9 @@ struct PrimaryBackup {
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 enum Message {
-    /// "These commands start at slot `from`, and the slots below `chosen` are chosen."
+    /// Replicates `commands`, which start at slot `from`, and announces that the slots below `chosen` are chosen.
     Append { from: usize, commands: Vec<Batch>, chosen: usize },
-    /// "I have this many commands on my disk."
+    /// Reports how many commands the sender has on its disk.
     Stored(usize),
 }
 
@@ -78,6 +79,7 @@ impl Process for PrimaryBackup {
                     out.records.extend(commands.iter().skip(known).cloned());
                     self.log.extend(commands.into_iter().skip(known));
                 }
+
                 out.send_after_sync(NodeSet::only(PRIMARY), Message::Stored(self.log.len()));
                 self.deliver(chosen.min(self.log.len()), out);
             }
@@ -109,12 +111,13 @@ impl Process for PrimaryBackup {
 // ANCHOR_END: process
 
 impl PrimaryBackup {
-    /// Sends some of the commands starting at slot `from`, once they are on the primary's disk.
+    /// Sends up to 256 commands starting at slot `from`, once they are on the primary's disk.
     fn send(&self, to: NodeSet, from: usize, out: &mut EffectsOf<Self>) {
         let commands = self.log[from..].iter().take(256).cloned().collect();
         out.send_after_sync(to, Message::Append { from, commands, chosen: self.delivered });
     }
 
+    /// Delivers the commands below slot `chosen` that the application hasn't received yet.
     fn deliver(&mut self, chosen: usize, out: &mut EffectsOf<Self>) {
         for slot in self.delivered..chosen {
             out.emit(Output::Chosen { slot: Slot(slot as u64), value: Entry::Command(self.log[slot].clone()) });

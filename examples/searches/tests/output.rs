@@ -5,6 +5,6 @@
 mod common;
 
 #[test]
-fn every_search_prints_its_results() {
+fn model_checking_examples_print_the_expected_output() {
     common::check_outputs(|source| source.starts_with("searches/"));
 }

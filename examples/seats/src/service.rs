@@ -44,24 +44,24 @@ pub async fn main() -> anyhow::Result<()> {
     let config = Config::new(NodeId(flags.id), flags.data, peers).cluster(flags.cluster).start(start);
     let node = Replicated::start(config).await?;
 
-    let take = async |node: Node, Path((seat, guest))| json(node.apply((seat, guest)).await);
-    let replace = async |node: Node, Path((old, new)), at: String| json(node.replace_member(old, new, at).await);
+    let reserve = async |node: Node, Path((seat, guest))| json(node.apply((seat, guest)).await);
+    let replace = async |node: Node, Path((old, new)), addr: String| json(node.replace_member(old, new, addr).await);
     let routes = Router::new()
         .route("/seats", get(async |node: Node| json(node.read(|seats| seats.clone()).await)))
-        .route("/seats/{seat}/{guest}", post(take))
+        .route("/seats/{seat}/{guest}", post(reserve))
         .route("/leader", get(async |node: Node| Json(*node.leader().borrow())))
         .route("/replace/{old}/{new}", post(replace));
     let listener = tokio::net::TcpListener::bind(flags.http).await?;
     tokio::select! {
         served = axum::serve(listener, routes.with_state(node.clone())) => Ok(served?),
-        why = node.ended() => Err(why.into()),
+        reason = node.ended() => Err(reason.into()),
         _ = tokio::signal::ctrl_c() => Ok(node.shutdown().await?),
     }
 }
 
 fn json<T>(result: Result<T, Error>) -> Result<Json<T>, (StatusCode, String)> {
     result.map(Json).map_err(|error| match error {
-        Error::Unknown(_) => (StatusCode::GATEWAY_TIMEOUT, error.to_string()), // it may have been executed
+        Error::Unknown(_) => (StatusCode::GATEWAY_TIMEOUT, error.to_string()), // the command may have run
         Error::Failed(_) | Error::Encoding(_) | Error::Refused(_) => (StatusCode::BAD_REQUEST, error.to_string()),
         _ => (StatusCode::SERVICE_UNAVAILABLE, error.to_string()),
     })

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use paxos_server::StateMachine;
 use serde::{Deserialize, Serialize};
 
+/// The guest who holds each reserved seat.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Seats {
     pub owners: BTreeMap<u32, String>,

@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::v1;
 
+/// The guest who holds each reserved seat, and the guests who asked for a seat that was already taken.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Seats {
     owners: BTreeMap<u32, String>,

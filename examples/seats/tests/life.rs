@@ -1,4 +1,4 @@
-//! Takes a cluster of this service through its life cycle while a guest keeps reserving seats, one after another.
+//! Takes a cluster of this service through its lifecycle while a guest keeps reserving seats, one after another.
 #![cfg(unix)]
 
 use std::{
@@ -16,51 +16,64 @@ use std::{
 use paxos_server::{Config, backup::Backup};
 use tempfile::TempDir;
 
-const OLD: &str = env!("CARGO_BIN_EXE_seats-v1");
-const NEW: &str = env!("CARGO_BIN_EXE_seats");
+const V1_BINARY: &str = env!("CARGO_BIN_EXE_seats-v1");
+const V2_BINARY: &str = env!("CARGO_BIN_EXE_seats");
 
 #[test]
 fn no_acknowledged_seat_is_lost() {
     let mut cluster = Cluster::new();
-    (1..=3).for_each(|id| cluster.start(OLD, id, &["--new-cluster"]));
-    cluster.check("the start");
+    for id in 1..=3 {
+        cluster.start(V1_BINARY, id, &["--new-cluster"]);
+    }
+    cluster.check_no_seat_is_lost("the start");
 
-    let leader = until("a leader", || cluster.ask(1, "GET /leader", "")?.parse().ok());
+    // The leader crashes and restarts.
+    let leader = wait_for("a leader", || cluster.http_request(1, "GET /leader", "")?.parse().ok());
     cluster.kill(leader);
-    cluster.check("the end of the leader");
-    cluster.start(OLD, leader, &[]);
-    cluster.check("its restart");
+    cluster.check_no_seat_is_lost("the end of the leader");
+    cluster.start(V1_BINARY, leader, &[]);
+    cluster.check_no_seat_is_lost("its restart");
 
+    // A node loses its disk.
     cluster.wipe(2);
-    cluster.start(OLD, 2, &[]);
-    cluster.check("a lost disk");
+    cluster.start(V1_BINARY, 2, &[]);
+    cluster.check_no_seat_is_lost("a lost disk");
 
-    cluster.start(OLD, 4, &["--join"]);
-    until("the replacement", || cluster.ask(1, "POST /replace/3/4", &cluster.peers[&4]));
-    assert_eq!(cluster.exit_code(3), Some(1), "the service decides what follows from its removal");
-    cluster.check("a replacement");
+    // n4 replaces n3.
+    cluster.start(V1_BINARY, 4, &["--join"]);
+    wait_for("the replacement", || cluster.http_request(1, "POST /replace/3/4", &cluster.peer_addresses[&4]));
+    assert_eq!(cluster.wait_for_exit(3), Some(1), "the service decides what follows from its removal");
+    cluster.check_no_seat_is_lost("a replacement");
 
+    // A rolling upgrade adds the waiting list.
     for id in [1, 2, 4] {
         cluster.interrupt(id);
-        cluster.start(NEW, id, &[]);
-        cluster.check("an update");
+        cluster.start(V2_BINARY, id, &[]);
+        cluster.check_no_seat_is_lost("an update");
     }
-    until("the new field", || {
-        assert_eq!(cluster.ask(1, &format!("POST /seats/{}/bob", cluster.taken[0]), "")?, "false");
-        cluster.ask(4, "GET /seats", "").filter(|seats| seats.contains(r#""waiting":["bob""#))
+    wait_for("the new field", || {
+        assert_eq!(
+            cluster.http_request(1, &format!("POST /seats/{}/bob", cluster.acknowledged_seats[0]), "")?,
+            "false"
+        );
+        cluster.http_request(4, "GET /seats", "").filter(|seats| seats.contains(r#""waiting":["bob""#))
     });
 
-    // The third disk may be missing the newest seats, but it holds every seat that its node has shown.
+    // Two of the three disks are lost, and a new cluster is restored from the third. That disk may be missing the
+    // newest seats, but it holds every seat that its node has shown.
     cluster.wipe(1);
     cluster.wipe(2);
     cluster.interrupt(4);
-    let file = cluster.place.path().join("backup");
-    Backup::of_directory(cluster.data(4)).unwrap().save(&file).unwrap();
-    fs::remove_dir_all(cluster.data(3)).unwrap();
-    cluster.answers = guest(&cluster.http, 1 << 30);
-    (1..=3).for_each(|id| cluster.start(NEW, id, &["--name=second", "--from-backup", file.to_str().unwrap()]));
-    cluster.check("the restore");
-    assert!(until("the seats", || cluster.ask(3, "GET /seats", "")).contains("bob"));
+    let backup_file = cluster.temp_dir.path().join("backup");
+    Backup::of_directory(cluster.data_dir(4)).unwrap().save(&backup_file).unwrap();
+    fs::remove_dir_all(cluster.data_dir(3)).unwrap();
+
+    cluster.responses = spawn_guest(&cluster.http_addresses, 1 << 30);
+    for id in 1..=3 {
+        cluster.start(V2_BINARY, id, &["--name=second", "--from-backup", backup_file.to_str().unwrap()]);
+    }
+    cluster.check_no_seat_is_lost("the restore");
+    assert!(wait_for("the seats", || cluster.http_request(3, "GET /seats", "")).contains("bob"));
 }
 
 #[test]
@@ -70,119 +83,143 @@ fn the_service_has_at_most_80_lines() {
 
 type Addresses = BTreeMap<u8, String>;
 
+/// The nodes of the service, each in its own process, and a guest who keeps reserving seats.
 struct Cluster {
-    place: TempDir,
-    peers: Addresses,
-    http: Addresses,
+    temp_dir: TempDir,
+    peer_addresses: Addresses,
+    http_addresses: Addresses,
     running: BTreeMap<u8, Child>,
-    answers: Receiver<(u32, Option<String>)>,
-    /// The acknowledged seats.
-    taken: Vec<u32>,
+    /// Each seat that the guest has requested, with the response if the request succeeded.
+    responses: Receiver<(u32, Option<String>)>,
+    acknowledged_seats: Vec<u32>,
 }
 
 impl Cluster {
     fn new() -> Self {
-        let place = tempfile::tempdir().unwrap();
-        let free = || Config::on_loopback(&place, 4).unwrap()[0].peers().map(|(id, at)| (id.0, at.into())).collect();
-        let (peers, http) = (free(), free());
-        Self { answers: guest(&http, 0), place, peers, http, running: BTreeMap::new(), taken: Vec::new() }
+        let temp_dir = tempfile::tempdir().unwrap();
+        let free_addresses = || {
+            Config::on_loopback(&temp_dir, 4).unwrap()[0].peers().map(|(id, address)| (id.0, address.into())).collect()
+        };
+        let peer_addresses = free_addresses();
+        let http_addresses = free_addresses();
+        Self {
+            responses: spawn_guest(&http_addresses, 0),
+            temp_dir,
+            peer_addresses,
+            http_addresses,
+            running: BTreeMap::new(),
+            acknowledged_seats: Vec::new(),
+        }
     }
 
-    fn data(&self, id: u8) -> PathBuf {
-        self.place.path().join(id.to_string())
+    fn data_dir(&self, id: u8) -> PathBuf {
+        self.temp_dir.path().join(id.to_string())
     }
 
+    /// Starts node `id`. Its peers are the three initial members and, for n4, the node itself.
     fn start(&mut self, program: &str, id: u8, flags: &[&str]) {
-        let peers = self.peers.range(..=id.max(3)).map(|(id, address)| format!("{id}={address}"));
+        let peers = self.peer_addresses.range(..=id.max(3)).map(|(id, address)| format!("{id}={address}"));
         let mut command = Command::new(program);
-        command.arg(id.to_string()).arg(self.data(id)).arg(&self.http[&id]).args(peers).args(flags);
+        command.arg(id.to_string()).arg(self.data_dir(id)).arg(&self.http_addresses[&id]).args(peers).args(flags);
         self.running.insert(id, command.spawn().unwrap());
     }
 
     fn kill(&mut self, id: u8) {
         self.running.get_mut(&id).unwrap().kill().unwrap();
-        assert_eq!(self.exit_code(id), None);
+        assert_eq!(self.wait_for_exit(id), None);
     }
 
+    /// Kills a node and deletes its data.
     fn wipe(&mut self, id: u8) {
         self.kill(id);
-        fs::remove_dir_all(self.data(id)).unwrap();
+        fs::remove_dir_all(self.data_dir(id)).unwrap();
     }
 
+    /// Stops a node with SIGINT, as Ctrl-C would.
     fn interrupt(&mut self, id: u8) {
         Command::new("sh").args(["-c", &format!("kill -INT {}", self.running[&id].id())]).status().unwrap();
-        assert_eq!(self.exit_code(id), Some(0), "the signal reaches the handler of the service");
+        assert_eq!(self.wait_for_exit(id), Some(0), "the signal reaches the handler of the service");
     }
 
-    fn exit_code(&mut self, id: u8) -> Option<i32> {
-        let status = until("the end of a node", || self.running.get_mut(&id)?.try_wait().unwrap());
+    /// Waits for a node to exit. Returns its exit code, or `None` if a signal killed it.
+    fn wait_for_exit(&mut self, id: u8) -> Option<i32> {
+        let status = wait_for("the end of a node", || self.running.get_mut(&id)?.try_wait().unwrap());
         self.running.remove(&id);
         status.code()
     }
 
-    fn ask(&self, id: u8, request: &str, body: &str) -> Option<String> {
-        ask(&self.http[&id], request, body)
+    fn http_request(&self, id: u8, request: &str, body: &str) -> Option<String> {
+        http_request(&self.http_addresses[&id], request, body)
     }
 
     /// Waits for ten more reservations, and then checks that every running node shows all the acknowledged ones.
-    fn check(&mut self, step: &str) {
-        let goal = self.collect() + 10;
-        until(&format!("seats after {step}"), || (goal <= self.collect()).then_some(()));
+    fn check_no_seat_is_lost(&mut self, step: &str) {
+        let target_count = self.collect_responses() + 10;
+        wait_for(&format!("seats after {step}"), || (self.collect_responses() >= target_count).then_some(()));
+
         for id in self.running.keys() {
-            let seats = until(&format!("n{id} after {step}"), || self.ask(*id, "GET /seats", ""));
-            let lost = self.taken.iter().find(|seat| !seats.contains(&format!(r#""{seat}":"ann""#)));
+            let seats = wait_for(&format!("n{id} after {step}"), || self.http_request(*id, "GET /seats", ""));
+            let lost = self.acknowledged_seats.iter().find(|seat| !seats.contains(&format!(r#""{seat}":"ann""#)));
             assert_eq!(lost, None, "n{id} after {step}");
         }
     }
 
     /// Collects the responses that the guest has received, and returns the total number of acknowledged seats.
-    fn collect(&mut self) -> usize {
-        for (seat, answer) in self.answers.try_iter().filter_map(|(seat, answer)| Some((seat, answer?))) {
-            assert_eq!(answer, "true", "the command for seat {seat} was executed twice");
-            self.taken.push(seat);
+    fn collect_responses(&mut self) -> usize {
+        for (seat, response) in self.responses.try_iter().filter_map(|(seat, response)| Some((seat, response?))) {
+            assert_eq!(response, "true", "the command for seat {seat} was executed twice");
+            self.acknowledged_seats.push(seat);
         }
-        self.taken.len()
+        self.acknowledged_seats.len()
     }
 }
 
 impl Drop for Cluster {
     fn drop(&mut self) {
-        self.running.values_mut().for_each(|node| drop((node.kill(), node.wait())));
+        for node in self.running.values_mut() {
+            let _ = node.kill();
+            let _ = node.wait();
+        }
     }
 }
 
-/// Requests each seat once, starting at `first` and rotating through the nodes, until the returned receiver is dropped.
-fn guest(nodes: &Addresses, first: u32) -> Receiver<(u32, Option<String>)> {
-    let (nodes, (sender, answers)) = (nodes.clone(), channel());
+/// Starts a thread that requests each seat once, beginning with `first_seat` and rotating through the nodes. It runs
+/// until the returned receiver is dropped.
+fn spawn_guest(nodes: &Addresses, first_seat: u32) -> Receiver<(u32, Option<String>)> {
+    let nodes = nodes.clone();
+    let (sender, responses) = channel();
     thread::spawn(move || {
-        (first..).zip(nodes.values().cycle()).try_for_each(|(seat, node)| {
+        (first_seat..).zip(nodes.values().cycle()).try_for_each(|(seat, node)| {
             thread::sleep(Duration::from_millis(1)); // leaves CPU time for nodes that are starting
-            sender.send((seat, ask(node, &format!("POST /seats/{seat}/ann"), "")))
+            sender.send((seat, http_request(node, &format!("POST /seats/{seat}/ann"), "")))
         })
     });
-    answers
+    responses
 }
 
-/// Returns the body of a successful response.
-fn ask(address: &str, request: &str, body: &str) -> Option<String> {
-    let (mut connection, mut response) = (TcpStream::connect(address).ok()?, String::new());
-    connection.set_read_timeout(Some(WAIT_LIMIT)).ok()?;
+/// Sends an HTTP request and returns the body of the response, or `None` if the request fails.
+fn http_request(address: &str, request: &str, body: &str) -> Option<String> {
+    let mut connection = TcpStream::connect(address).ok()?;
+    let mut response = String::new();
+    connection.set_read_timeout(Some(WAIT_TIMEOUT)).ok()?;
     connection
         .write_all(format!("{request} HTTP/1.0\r\nContent-Length: {}\r\n\r\n{body}", body.len()).as_bytes())
         .ok()?;
+
     connection.read_to_string(&mut response).ok()?;
     Some(response.strip_prefix("HTTP/1.0 200")?.split_once("\r\n\r\n")?.1.to_owned())
 }
 
-fn until<T>(what: &str, mut attempt: impl FnMut() -> Option<T>) -> T {
-    let begin = Instant::now();
+/// Retries `attempt` until it returns a value. Panics if that takes longer than `WAIT_TIMEOUT`.
+fn wait_for<T>(description: &str, mut attempt: impl FnMut() -> Option<T>) -> T {
+    let start = Instant::now();
     loop {
         if let Some(result) = attempt() {
             return result;
         }
-        assert!(begin.elapsed() < WAIT_LIMIT, "the test still waits for {what}");
+        assert!(start.elapsed() < WAIT_TIMEOUT, "the test still waits for {description}");
         thread::sleep(Duration::from_millis(10));
     }
 }
 
-const WAIT_LIMIT: Duration = Duration::from_secs(60);
+const WAIT_TIMEOUT: Duration = Duration::from_secs(60);

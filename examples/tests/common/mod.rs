@@ -1,4 +1,4 @@
-//! Runs the examples and compares what they print with their files in `output`.
+//! Runs the examples and compares what they print with the golden files in `tests/output`.
 
 use std::{
     env::{self, consts::EXE_SUFFIX, current_exe},
@@ -8,13 +8,14 @@ use std::{
     thread,
 };
 
-/// Checks the output of each example for which `is_selected` accepts the path of its source file.
+/// Checks the output of every example in `Cargo.toml` whose source path satisfies `is_selected`.
 pub(crate) fn check_outputs(is_selected: fn(&str) -> bool) {
     let mut names = Vec::new();
     for entry in include_str!("../../Cargo.toml").split("[[example]]").skip(1) {
-        let mut strings = entry.split('"').skip(1).step_by(2);
-        let name = strings.next().expect("a name");
-        if is_selected(strings.next().expect("a path")) {
+        // The first two quoted strings of an entry are the example's name and path.
+        let mut quoted_strings = entry.split('"').skip(1).step_by(2);
+        let name = quoted_strings.next().expect("a name");
+        if is_selected(quoted_strings.next().expect("a path")) {
             names.push(name);
         }
     }
@@ -27,20 +28,22 @@ pub(crate) fn check_outputs(is_selected: fn(&str) -> bool) {
     });
 }
 
+/// Compares an example's output with its golden file. If `UPDATE_GOLDEN` is set, it overwrites the file first.
 fn check_output(name: &str) {
-    let output = run(&mut example(name));
-    let file = folder().join(format!("tests/output/{name}.txt"));
+    let output = run(&mut example_command(name));
+    let golden_file = examples_dir().join(format!("tests/output/{name}.txt"));
     if env::var_os("UPDATE_GOLDEN").is_some() {
-        fs::write(&file, &output).expect("the file can be written");
+        fs::write(&golden_file, &output).expect("the file can be written");
     }
-    let is_same = fs::read_to_string(&file).is_ok_and(|known| known == output);
-    assert!(is_same, "{} differs from:\n{output}", file.display());
+
+    let is_match = fs::read_to_string(&golden_file).is_ok_and(|expected| expected == output);
+    assert!(is_match, "{} differs from:\n{output}", golden_file.display());
 }
 
-/// The folder of the `examples` package, which also contains the `searches` package.
-fn folder() -> &'static Path {
-    let mut folders = Path::new(env!("CARGO_MANIFEST_DIR")).ancestors();
-    folders.find(|folder| folder.ends_with("examples")).expect("the package is inside `examples`")
+/// Returns the directory of the `examples` package, which also contains the `searches` package.
+fn examples_dir() -> &'static Path {
+    let mut ancestors = Path::new(env!("CARGO_MANIFEST_DIR")).ancestors();
+    ancestors.find(|dir| dir.ends_with("examples")).expect("the package is inside `examples`")
 }
 
 /// Returns the command that runs the example `name`.
@@ -48,11 +51,13 @@ fn folder() -> &'static Path {
 /// Usually `cargo test` has just built the example, so this runs the existing binary. `cargo run` would rebuild half of
 /// the workspace, because the examples alone need fewer features. It is therefore used only if a source file has
 /// changed since the last build, which can happen when only these tests were built.
-pub(crate) fn example(name: &str) -> Command {
-    let tests = current_exe().expect("this test is a file");
-    let built = tests.parent().expect("target/…/deps").with_file_name("examples").join(format!("{name}{EXE_SUFFIX}"));
-    let mut command = Command::new(&built);
-    if !is_new(&built) {
+pub(crate) fn example_command(name: &str) -> Command {
+    let test_binary = current_exe().expect("this test is a file");
+    let binary =
+        test_binary.parent().expect("target/…/deps").with_file_name("examples").join(format!("{name}{EXE_SUFFIX}"));
+
+    let mut command = Command::new(&binary);
+    if !is_up_to_date(&binary) {
         command = Command::new(env!("CARGO"));
         command.args(["run", "--quiet", "--package", "examples", "--example", name]);
     }
@@ -60,6 +65,7 @@ pub(crate) fn example(name: &str) -> Command {
     command
 }
 
+/// Runs `command`, checks that it succeeds, and returns its stdout.
 pub(crate) fn run(command: &mut Command) -> String {
     let output = command.output().expect("the program can be started");
     let text = String::from_utf8_lossy(&output.stdout);
@@ -68,9 +74,13 @@ pub(crate) fn run(command: &mut Command) -> String {
 }
 
 /// Whether the binary is at least as new as all its source files, which cargo lists in a file next to it.
-fn is_new(built: &Path) -> bool {
-    let changed = |file: &Path| fs::metadata(file).and_then(|file| file.modified()).ok();
-    let sources = fs::read_to_string(built.with_extension("d")).unwrap_or_default();
-    let (Some(when), Some((_, sources))) = (changed(built), sources.split_once(": ")) else { return false };
-    sources.split_whitespace().all(|source| changed(source.as_ref()).is_some_and(|changed| changed <= when))
+fn is_up_to_date(binary: &Path) -> bool {
+    let modified_time = |file: &Path| fs::metadata(file).and_then(|metadata| metadata.modified()).ok();
+    let dep_info = fs::read_to_string(binary.with_extension("d")).unwrap_or_default();
+    let (Some(build_time), Some((_, sources))) = (modified_time(binary), dep_info.split_once(": ")) else {
+        return false;
+    };
+    sources
+        .split_whitespace()
+        .all(|source| modified_time(source.as_ref()).is_some_and(|modified| modified <= build_time))
 }

@@ -1,4 +1,5 @@
-//! The same service before a second field was added to its state. The test upgrades a cluster from this version.
+//! The seat reservation service with the first version of its state machine, which has no waiting list. The test
+//! upgrades a cluster from this version.
 
 #[path = "../service.rs"]
 mod service;
