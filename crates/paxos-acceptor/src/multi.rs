@@ -148,6 +148,7 @@ impl<V: Value> Acceptor<V> {
         if let Some(promised) = self.promised.filter(|promised| ballot < *promised) {
             return refuse(from, ballot, promised, Phase::Elect, out);
         }
+
         if self.promised == Some(ballot) {
             if self.voted == Some(ballot) {
                 return; // the proposer is already elected, and a second promise would report different votes
@@ -157,6 +158,7 @@ impl<V: Value> Acceptor<V> {
             out.persist(Record::Promised(ballot));
             self.check_invariants();
         }
+
         // A resent promise must also wait for the disk, because the original's record may not be synced yet.
         pages::send(&self.votes, self.from, (NodeSet::only(from), ballot, first), out);
     }
@@ -166,23 +168,27 @@ impl<V: Value> Acceptor<V> {
         if self.mute || slot < self.from || slot == Slot::END {
             return false; // the acceptor has lost its data, or no vote is needed in this slot
         }
+
         if let Some(promised) = self.promised.filter(|promised| ballot < *promised) {
             refuse(from, ballot, promised, Phase::Decide, out);
             return false;
         }
+
         match self.votes.get(slot) {
             // A duplicate request. The vote still stands, so the acceptor resends it.
-            Some(cast) if cast.ballot == ballot && cast.value == *value => {}
+            Some(previous) if previous.ballot == ballot && previous.value == *value => {}
             // A correct proposer never proposes two values for the same slot in the same ballot.
-            Some(cast) if cast.ballot == ballot => return false,
+            Some(previous) if previous.ballot == ballot => return false,
             Some(_) | None => {
                 // A vote in one slot promises the ballot in all slots.
-                (self.promised, self.voted) = (Some(ballot), Some(ballot));
+                self.promised = Some(ballot);
+                self.voted = Some(ballot);
                 out.persist(Record::Accepted(slot, Vote { ballot, value: value.clone() }));
                 self.votes.insert(slot, Vote { ballot, value: value.clone() });
                 self.check_invariants();
             }
         }
+
         out.send_after_sync(NodeSet::only(from), Message::Accepted { ballot, slot });
         true
     }
@@ -194,14 +200,15 @@ impl<V: Value> Acceptor<V> {
             "PromisesOnlyGrow: voted in {ballot} after {:?}. {OUT_OF_ORDER}",
             self.promised
         );
-        (self.promised, self.voted) = (Some(ballot), Some(ballot));
+        self.promised = Some(ballot);
+        self.voted = Some(ballot);
     }
 
     /// Every function that changes the state ends with this check, because a replica may call those functions directly,
     /// without going through `step`.
     fn check_invariants(&self) {
         debug_assert!(self.voted <= self.promised, "PromisesOnlyGrow: voted above the promise in {self:?}");
-        debug_assert!(self.votes.iter().next().is_none_or(|(slot, _)| self.from <= slot), "a vote below {}", self.from);
+        debug_assert!(self.votes.iter().next().is_none_or(|(slot, _)| slot >= self.from), "a vote below {}", self.from);
     }
 }
 
@@ -278,6 +285,7 @@ impl<V: Value> Process for Acceptor<V> {
             }
             _ => {} // other roles' records
         }
+
         self.votes.forget_below(self.from);
         self.check_invariants();
     }
@@ -293,10 +301,12 @@ impl<V: Value> Process for Acceptor<V> {
     fn checkpoint(&self) -> Vec<Record<V>> {
         let mut votes: Vec<_> = self.votes.iter().collect();
         votes.sort_by_key(|(slot, vote)| (vote.ballot, *slot));
-        let votes = votes.into_iter().map(|(slot, vote)| Record::Accepted(slot, vote.clone()));
-        let removed = (Slot(0) < self.from).then_some(Record::Recalled(self.voted, self.from));
-        let promise = self.promised.filter(|_| self.voted < self.promised).map(Record::Promised);
-        votes.chain(removed).chain(promise).chain(self.mute.then_some(Record::Forgotten(0))).collect()
+
+        let accepted = votes.into_iter().map(|(slot, vote)| Record::Accepted(slot, vote.clone()));
+        let recalled = (self.from > Slot(0)).then_some(Record::Recalled(self.voted, self.from));
+        let promised = self.promised.filter(|_| self.promised > self.voted).map(Record::Promised);
+        let forgotten = self.mute.then_some(Record::Forgotten(0));
+        accepted.chain(recalled).chain(promised).chain(forgotten).collect()
     }
 }
 

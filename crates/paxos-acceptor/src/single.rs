@@ -54,6 +54,7 @@ impl<V: Value> Acceptor<V> {
         if let Some(promised) = self.promised.filter(|promised| ballot < *promised) {
             return refuse(from, ballot, promised, Phase::Elect, out);
         }
+
         if self.promised == Some(ballot) {
             // This is a duplicate `Prepare`. If the acceptor has since voted in the ballot, it doesn't reply: the
             // proposer is already elected, and a second promise would report a different vote from the first.
@@ -65,6 +66,7 @@ impl<V: Value> Acceptor<V> {
             out.persist(Record::Promised(ballot));
             self.check_invariants();
         }
+
         // A resent promise must also wait for the disk, because the original's record may not be synced yet.
         out.send_after_sync(NodeSet::only(from), Message::Promise { ballot, accepted: self.accepted.clone() });
     }
@@ -77,12 +79,13 @@ impl<V: Value> Acceptor<V> {
         if let Some(promised) = self.promised.filter(|promised| vote.ballot < *promised) {
             return refuse(from, vote.ballot, promised, Phase::Decide, out);
         }
+
         match &self.accepted {
             // A duplicate request. The vote still stands, so the acceptor resends it.
-            Some(cast) if *cast == vote => {}
+            Some(previous) if *previous == vote => {}
             // A request for a different value in the same ballot, so the first vote stands. Correct proposers send such
             // requests only in the fast ballot of Fast Paxos.
-            Some(cast) if cast.ballot == vote.ballot => return,
+            Some(previous) if previous.ballot == vote.ballot => return,
             Some(_) | None => {
                 // A vote also promises its ballot: `Phase2b` in Lamport's `Paxos.tla` sets maxBal and maxVBal.
                 self.promised = Some(vote.ballot);
@@ -91,6 +94,7 @@ impl<V: Value> Acceptor<V> {
                 self.check_invariants();
             }
         }
+
         let Vote { ballot, value } = vote;
         out.send_after_sync(NodeSet::only(from), Message::Accepted { ballot, value });
     }
@@ -144,7 +148,8 @@ impl<V: Value> Process for Acceptor<V> {
             }
             Record::Accepted(vote) => {
                 assert!(
-                    self.promised <= Some(vote.ballot) && self.accepted.as_ref().is_none_or(|v| v.ballot < vote.ballot),
+                    self.promised <= Some(vote.ballot)
+                        && self.accepted.as_ref().is_none_or(|previous| previous.ballot < vote.ballot),
                     "PromisesOnlyGrow: voted in {} after {self:?}",
                     vote.ballot
                 );
@@ -153,6 +158,7 @@ impl<V: Value> Process for Acceptor<V> {
             }
             Record::Round(_) => {} // the proposer's record
         }
+
         self.check_invariants();
     }
 

@@ -9,7 +9,7 @@ use paxos_messages::{
 use paxos_process::{NodeId, Process};
 
 /// Sends a `Prepare` and an `Accept` for each round's ballot, and then clears the effects as a driver would.
-fn run(acceptor: &mut Acceptor<u64>, out: &mut Effects<u64>, rounds: std::ops::Range<u64>) {
+fn run_rounds(acceptor: &mut Acceptor<u64>, out: &mut Effects<u64>, rounds: std::ops::Range<u64>) {
     let from = NodeId(1);
     for round in rounds {
         let ballot = Ballot { round, node: from };
@@ -21,10 +21,13 @@ fn run(acceptor: &mut Acceptor<u64>, out: &mut Effects<u64>, rounds: std::ops::R
 }
 
 #[test]
-fn an_acceptor_allocates_no_memory_in_normal_operation() {
-    let (mut acceptor, mut out) = (Acceptor::new(), Effects::new());
-    let first = allocation_counter::measure(|| run(&mut acceptor, &mut out, 1..2));
-    assert!(first.count_total > 0, "the first step allocates memory for the effects");
-    let steady = allocation_counter::measure(|| run(&mut acceptor, &mut out, 2..1_000));
-    assert_eq!((steady.count_total, steady.bytes_total), (0, 0));
+fn does_not_allocate_in_steady_state() {
+    let mut acceptor = Acceptor::new();
+    let mut out = Effects::new();
+
+    let warm_up = allocation_counter::measure(|| run_rounds(&mut acceptor, &mut out, 1..2));
+    assert!(warm_up.count_total > 0, "the first step allocates memory for the effects");
+
+    let steady_state = allocation_counter::measure(|| run_rounds(&mut acceptor, &mut out, 2..1_000));
+    assert_eq!((steady_state.count_total, steady_state.bytes_total), (0, 0));
 }

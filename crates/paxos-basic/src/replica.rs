@@ -56,10 +56,11 @@ impl<V: Value> Replica<V> {
 
     /// Passes a vote to the learner. If the vote completes a quorum, also tells the local proposer the chosen value so
     /// that it stops.
-    fn accepted(&mut self, event: Event<V>, out: &mut Effects<V>) {
-        let knew = self.learner.learned().is_some();
+    fn on_accepted(&mut self, event: Event<V>, out: &mut Effects<V>) {
+        let had_learned = self.learner.learned().is_some();
         self.learner.step(event, out);
-        if let (false, Some(value)) = (knew, self.learner.learned()) {
+
+        if !had_learned && let Some(value) = self.learner.learned() {
             let message = Message::Learn { value: value.clone() };
             self.proposer.step(Event::Receive { from: self.id, message }, out);
         }
@@ -83,7 +84,7 @@ impl<V: Value> Process for Replica<V> {
             Event::Receive { message, .. } => match message {
                 Message::Prepare { .. } | Message::Accept { .. } => self.acceptor.step(event, out),
                 Message::Promise { .. } | Message::Refused { .. } => self.proposer.step(event, out),
-                Message::Accepted { .. } => self.accepted(event, out),
+                Message::Accepted { .. } => self.on_accepted(event, out),
                 Message::Learn { .. } => {
                     self.proposer.step(event.clone(), out);
                     self.learner.step(event, out);

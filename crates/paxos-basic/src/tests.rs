@@ -12,9 +12,10 @@ use paxos_quorums::Quorums;
 
 use crate::Replica;
 
-const B: Ballot = Ballot { round: 1, node: NodeId(1) };
+const BALLOT: Ballot = Ballot { round: 1, node: NodeId(1) };
 
-fn replica() -> Replica<char> {
+/// Node 1 of a three-node cluster.
+fn new_replica() -> Replica<char> {
     Replica::new(NodeId(1), Quorums::majority(NodeSet::first(3)).unwrap())
 }
 
@@ -25,15 +26,19 @@ fn receive(replica: &mut Replica<char>, from: u8, message: Message<char>) -> Eff
 }
 
 #[test]
-fn a_quorum_of_votes_stops_the_proposer() {
-    let mut replica = replica();
+fn quorum_of_votes_stops_the_proposer() {
+    let mut replica = new_replica();
     replica.step(Event::Request(Request::Propose('a')), &mut Effects::new());
-    assert!(receive(&mut replica, 1, Message::Accepted { ballot: B, value: 'a' }).is_empty());
-    let out = receive(&mut replica, 3, Message::Accepted { ballot: B, value: 'a' });
+
+    // The second of three votes completes the quorum.
+    assert!(receive(&mut replica, 1, Message::Accepted { ballot: BALLOT, value: 'a' }).is_empty());
+    let out = receive(&mut replica, 3, Message::Accepted { ballot: BALLOT, value: 'a' });
     assert_eq!(out.outputs, [Output::Learned('a')]);
     assert_eq!(out.timers, [TimerOp::Cancel(Timer::Retry)]);
     assert_eq!(out.sends.len(), 1);
-    assert!(receive(&mut replica, 2, Message::Accepted { ballot: B, value: 'a' }).is_empty());
+
+    // A late vote has no effect.
+    assert!(receive(&mut replica, 2, Message::Accepted { ballot: BALLOT, value: 'a' }).is_empty());
 
     // The node responds to later requests with the learned value, without opening a ballot.
     let mut out = Effects::new();
@@ -43,22 +48,32 @@ fn a_quorum_of_votes_stops_the_proposer() {
 
 #[test]
 fn one_log_restores_all_roles() {
-    let mut original = replica();
+    let mut original = new_replica();
     let mut log = Vec::new();
     let mut out = Effects::new();
+
     original.step(Event::Request(Request::Propose('a')), &mut out);
     log.append(&mut out.records);
-    log.append(&mut receive(&mut original, 1, Message::Prepare { ballot: B }).records);
-    log.append(&mut receive(&mut original, 1, Message::Accept { ballot: B, value: 'a' }).records);
-    let vote = Vote { ballot: B, value: 'a' };
-    assert_eq!(log, [Record::Round(B), Record::Promised(B), Record::Accepted(vote.clone())]);
+    log.append(&mut receive(&mut original, 1, Message::Prepare { ballot: BALLOT }).records);
+    log.append(&mut receive(&mut original, 1, Message::Accept { ballot: BALLOT, value: 'a' }).records);
+
+    let vote = Vote { ballot: BALLOT, value: 'a' };
+    assert_eq!(log, [Record::Round(BALLOT), Record::Promised(BALLOT), Record::Accepted(vote.clone())]);
 
     for records in [log, original.checkpoint()] {
-        let mut again = replica();
-        records.into_iter().for_each(|record| again.replay(record));
-        assert_eq!(again.acceptor(), original.acceptor());
-        assert_eq!(again.proposer().opened(), original.proposer().opened());
-        assert_eq!(again.checkpoint(), original.checkpoint());
+        let mut restarted = new_replica();
+        for record in records {
+            restarted.replay(record);
+        }
+
+        assert_eq!(restarted.acceptor(), original.acceptor());
+        assert_eq!(restarted.proposer().opened(), original.proposer().opened());
+        assert_eq!(restarted.checkpoint(), original.checkpoint());
     }
-    assert_eq!(original.checkpoint(), [Record::Round(B), Record::Accepted(vote)], "the promise is part of the vote");
+
+    assert_eq!(
+        original.checkpoint(),
+        [Record::Round(BALLOT), Record::Accepted(vote)],
+        "the promise is part of the vote"
+    );
 }

@@ -6,8 +6,9 @@ use paxos_basic::Replica;
 use paxos_sim::{World, golden};
 
 #[test]
-fn scripts_give_their_stored_results() {
-    let folder = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/scripts");
-    let count = golden(folder, |header| World::new(header.setting(), |id| Replica::<String>::new(id, header.quorums)));
-    assert!(9 <= count, "scripts are missing: {count}");
+fn scripts_match_their_golden_output() {
+    let directory = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/scripts");
+    let script_count =
+        golden(directory, |header| World::new(header.setting(), |id| Replica::<String>::new(id, header.quorums)));
+    assert!(script_count >= 9, "scripts are missing: {script_count}");
 }

@@ -158,6 +158,7 @@ impl<V: Value> Proposer<V> {
         let Some(ballot) = Ballot::above(self.opened.max(self.outbid), self.id) else {
             return self.stop(); // there is no higher round
         };
+
         self.opened = Some(ballot);
         self.stage = Stage::Electing(Election::new(self.chosen, needed));
         out.persist(Record::Round(ballot));
@@ -191,9 +192,11 @@ impl<V: Value> Proposer<V> {
         let (Stage::Electing(election), Some(ballot)) = (&mut self.stage, self.opened) else {
             return; // already elected or stopped, so further promises change nothing
         };
-        if let Some(rest) = election.promise(from, message) {
-            out.send(NodeSet::only(from), Message::Prepare { ballot, from: rest });
+
+        if let Some(next_slot) = election.promise(from, message) {
+            out.send(NodeSet::only(from), Message::Prepare { ballot, from: next_slot });
         }
+
         let elected_by = election.complete();
         if self.voters.quorums.is_phase1(elected_by) && election.needed.is_subset(elected_by) {
             let (recovered, chosen) = election.outcome(elected_by);
@@ -234,7 +237,7 @@ impl<V: Value> Process for Proposer<V> {
     fn step(&mut self, event: Event<V>, out: &mut Effects<V>) {
         match event {
             Event::Receive { from, message } => self.receive(from, message, out),
-            Event::Request(Request::Propose(value)) => self.request(value, out),
+            Event::Request(Request::Propose(value)) => self.on_propose(value, out),
             Event::Request(Request::Campaign) => self.open(NodeSet::EMPTY, out),
             Event::Timeout(Timer::Heartbeat) => self.again(|_| NodeSet::EMPTY, out),
             Event::Start | Event::Timeout(Timer::Election | Timer::Suspicion | Timer::Lease(_)) | Event::Request(_) => {
@@ -265,8 +268,9 @@ impl<V: Value> Process for Proposer<V> {
     /// Records this node's ballot just below the one it would open next. That can be higher than `opened`, because a
     /// lost disk may have held any ballot up to the one in `Recalled`.
     fn checkpoint(&self) -> Vec<Record<V>> {
-        let round = Ballot::above(self.opened.max(self.outbid), self.id).map_or(u64::MAX, |b| b.round.max(1) - 1);
-        (0 < round).then_some(Record::Round(Ballot { round, node: self.id })).into_iter().collect()
+        let next_ballot = Ballot::above(self.opened.max(self.outbid), self.id);
+        let round = next_ballot.map_or(u64::MAX, |ballot| ballot.round.max(1) - 1);
+        (round > 0).then_some(Record::Round(Ballot { round, node: self.id })).into_iter().collect()
     }
 }
 

@@ -170,13 +170,17 @@ impl<V: Value> Proposer<V> {
         if self.stage != Stage::Idle {
             out.cancel_timer(Timer::Retry);
         }
-        (self.stage, self.pending, self.outbid) = (Stage::Idle, PendingRequest::Nothing, None);
+
+        self.stage = Stage::Idle;
+        self.pending = PendingRequest::Nothing;
+        self.outbid = None;
     }
 
     fn receive(&mut self, from: NodeId, message: Message<V>, out: &mut Effects<V>) {
         if !self.quorums.members().contains(from) {
             return; // only messages from members count
         }
+
         // Only replies to the current ballot count.
         let current = self.opened.filter(|_| self.stage != Stage::Idle);
         match message {
@@ -193,7 +197,7 @@ impl<V: Value> Proposer<V> {
 
     /// Every function that opens or continues a ballot ends with this check.
     fn check_invariants(&self) {
-        debug_assert!(self.outbid.is_none() || self.opened < self.outbid, "refused for a lower ballot: {self:?}");
+        debug_assert!(self.outbid.is_none() || self.outbid > self.opened, "refused for a lower ballot: {self:?}");
         if let Stage::Proposing { elected_by } = self.stage {
             debug_assert!(self.quorums.is_phase1(elected_by), "{elected_by} is not a phase-1 quorum");
         }

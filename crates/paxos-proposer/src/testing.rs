@@ -4,14 +4,16 @@ use paxos_messages::Ballot;
 use paxos_process::{Effects, EffectsOf, Event, EventOf, NodeId, NodeSet, Process};
 use paxos_quorums::Quorums;
 
-pub(crate) const ME: NodeId = NodeId(2);
-/// The ballot that the proposers under test open after [`ME`] has used b1.2 (round 1 of node 2).
-pub(crate) const CURRENT: Ballot = ballot(2, 2);
+/// The node whose proposer is under test.
+pub(crate) const PROPOSER_ID: NodeId = NodeId(2);
+/// The ballot that the proposers under test open after [`PROPOSER_ID`] has used b1.2 (round 1 of node 2).
+pub(crate) const CURRENT_BALLOT: Ballot = ballot(2, 2);
 
 pub(crate) const fn ballot(round: u64, node: u8) -> Ballot {
     Ballot { round, node: NodeId(node) }
 }
 
+/// Majority quorums over nodes 1, 2 and 3.
 pub(crate) fn quorums() -> Quorums {
     Quorums::majority(NodeSet::first(3)).unwrap()
 }

@@ -34,35 +34,39 @@ impl<V: Value> Changing<V> {
     /// If `alpha` is 0.
     #[must_use]
     pub fn new(log: Replica<V>, alpha: u64, commands: Commands<V>) -> Self {
-        assert!(0 < alpha, "alpha must be at least 1, because a change cannot set the voters of its own slot");
+        assert!(alpha > 0, "alpha must be at least 1, because a change cannot set the voters of its own slot");
         Self { members: Membership::new(Configuration::first(log.quorums, alpha), commands), log }
     }
 
     /// The voters of `slot`, which are unknown until every slot that could change them has been delivered.
     fn voters(&self, slot: Slot) -> Option<Quorums> {
         let alpha = self.members.first().members.window;
-        (slot.0 < self.log.delivered.0.saturating_add(alpha)).then(|| self.members.at(slot).voters(slot))
+        let first_unknown = self.log.delivered.0.saturating_add(alpha);
+        (slot.0 < first_unknown).then(|| self.members.at(slot).voters(slot))
     }
 
-    /// Proposing in the next slot requires promises from that slot's own voters, because earlier voters know nothing
-    /// about the votes cast there.
+    /// Whether the leader may propose in its next slot. That requires promises from the slot's own voters, because
+    /// earlier voters know nothing about the votes cast there.
     fn may_propose(&self) -> bool {
         let Some(lead) = &self.log.lead else { return false };
         self.voters(lead.next).is_some_and(|voters| voters.is_phase1(lead.promises.keys().copied().collect()))
     }
 
-    /// A node votes to let the old voters stop only if it has the values of all their slots.
+    /// Whether this node may vote for `value`. It votes for `Settle`, which lets the old voters stop, only if it has
+    /// the values of all their slots.
     fn may_vote_for(&self, value: &Entry<V>) -> bool {
-        !matches!(self.members.change(value), Some(Change::Settle(first)) if self.log.delivered < first)
+        !matches!(self.members.change(value), Some(Change::Settle(switch_slot)) if self.log.delivered < switch_slot)
     }
 
-    /// A candidate that has missed a change asks voters that may have stopped. It can't win, but its ballots can keep
-    /// everyone else from winning. Whichever node is behind, the candidate or this one, is therefore sent the values
-    /// that it is missing.
+    /// Handles a `Prepare`. A candidate that has missed a change asks voters that may have stopped. It can't win, but
+    /// its ballots can keep everyone else from winning. Whichever node is behind, the candidate or this one, is
+    /// therefore sent the values that it is missing.
     fn on_prepare(&mut self, from: NodeId, ballot: Ballot, first: Slot, out: &mut Effects<V>) {
         if self.log.delivered < first {
             out.send(NodeSet::only(from), Message::Alive { missing: self.log.delivered });
         }
+
+        // The log treats `Alive` as a request for the chosen values from `missing` on.
         let is_outdated = self.members.at(first) != self.members.newest();
         let message = if is_outdated { Message::Alive { missing: first } } else { Message::Prepare { ballot, first } };
         self.log.step(Event::Receive { from, message }, out);
@@ -77,26 +81,28 @@ impl<V: Value> Changing<V> {
     fn on_command(&mut self, command: V, out: &mut Effects<V>) {
         let is_valid = self.members.recognise(&command).is_none_or(|change| self.members.newest().may_propose(&change));
         let result = if is_valid { self.append(Entry::Command(command.clone()), out) } else { Err(Refusal::Busy) };
-        if let Err(why) = result {
-            out.emit(Output::Refused { value: command, why });
+        if let Err(reason) = result {
+            out.emit(Output::Refused { value: command, why: reason });
         }
     }
 
     /// Sends `Prepare` to the nodes that haven't promised, because new members never received the original one.
-    fn ask_for_promises(&self, out: &mut Effects<V>) {
+    fn request_missing_promises(&self, out: &mut Effects<V>) {
         if let Some(lead) = &self.log.lead {
-            let silent = self.log.nodes.difference(lead.promises.keys().copied().collect());
-            out.send(silent, Message::Prepare { ballot: lead.ballot, first: lead.next });
+            let recipients = self.log.nodes.difference(lead.promises.keys().copied().collect());
+            out.send(recipients, Message::Prepare { ballot: lead.ballot, first: lead.next });
         }
     }
 
-    /// A change takes effect only once it is delivered. Until then, another value can replace it.
+    /// Applies the membership changes that have been delivered from slot `first` on. A change takes effect only once it
+    /// is delivered, because until then another value can replace it.
     fn apply_changes(&mut self, first: Slot) {
         for (slot, value) in self.log.chosen.range(first..self.log.delivered) {
             if let Some(change) = self.members.change(value) {
                 self.members.apply(*slot, &change);
             }
         }
+
         // A leader skips the slots that it has already delivered, because their voters may have stopped.
         if let Some(lead) = &mut self.log.lead {
             lead.next = lead.next.max(self.log.delivered);
@@ -104,8 +110,9 @@ impl<V: Value> Changing<V> {
         }
     }
 
-    /// Sends removed nodes a final heartbeat so that they learn of their removal. A removed leader then steps down.
-    fn follow_members(&mut self, out: &mut Effects<V>) {
+    /// Makes the log send to the nodes of the newest configuration. Removed nodes first get a final heartbeat so that
+    /// they learn of their removal. A removed leader then steps down.
+    fn update_nodes(&mut self, out: &mut Effects<V>) {
         let nodes = self.members.newest().nodes();
         if self.log.leads().is_some() && !self.log.nodes.is_subset(nodes) {
             self.log.step(Event::Timeout(Timer::Heartbeat), out);
@@ -118,16 +125,17 @@ impl<V: Value> Changing<V> {
 
     /// Takes over as many slots as possible, and then completes any pending change by proposing no-ops up to the new
     /// voters' first slot, followed by `Settle`.
-    fn propose_what_is_due(&mut self, out: &mut Effects<V>) {
+    fn take_over_and_finish_change(&mut self, out: &mut Effects<V>) {
         while let (true, Some(lead)) = (self.may_propose(), &mut self.log.lead) {
             if !lead.is_elected {
-                Replica::begin_to_lead(lead, out);
+                Replica::become_leader(lead, out);
             }
+
             let value = match (Replica::take_over(lead.next, &lead.promises), self.members.newest().switch()) {
                 (Some(value), _) => value,
-                (None, Some(first)) if lead.next < first => Entry::Noop,
-                (None, Some(first)) => {
-                    let settle = Entry::Command(self.members.command(&Change::Settle(first)));
+                (None, Some(switch_slot)) if lead.next < switch_slot => Entry::Noop,
+                (None, Some(switch_slot)) => {
+                    let settle = Entry::Command(self.members.command(&Change::Settle(switch_slot)));
                     if lead.open.values().any(|(value, _)| *value == settle) {
                         return;
                     }
@@ -135,6 +143,7 @@ impl<V: Value> Changing<V> {
                 }
                 (None, None) => return,
             };
+
             Replica::propose(lead, self.log.nodes, value, out);
         }
     }
@@ -148,7 +157,7 @@ impl<V: Value> Process for Changing<V> {
     type Output = Output<V>;
 
     fn step(&mut self, event: EventOf<Self>, out: &mut Effects<V>) {
-        let before = self.log.delivered;
+        let delivered_before = self.log.delivered;
         match event {
             Event::Request(Request::Propose(command)) => self.on_command(command, out),
             Event::Receive { from, message: Message::Promise { ballot, votes } } => {
@@ -164,22 +173,25 @@ impl<V: Value> Process for Changing<V> {
                 self.on_prepare(from, ballot, first, out);
             }
             // A lagging proposer may depend on voters that have stopped, so it yields to a node that knows more.
-            Event::Receive { message: Message::Learn { slot, .. }, .. } if before <= slot => {
+            Event::Receive { message: Message::Learn { slot, .. }, .. } if slot >= delivered_before => {
                 self.log.step_down(out);
                 self.log.step(event, out);
             }
-            Event::Receive { message: Message::Alive { missing }, .. } if before < missing => self.log.step_down(out),
+            Event::Receive { message: Message::Alive { missing }, .. } if missing > delivered_before => {
+                self.log.step_down(out);
+            }
             // A non-member receives no heartbeats, so if it campaigned it would depose one leader after another.
             Event::Timeout(Timer::Election) if !self.log.nodes.contains(self.log.id) => out.set_timer(Timer::Election),
             Event::Timeout(Timer::Heartbeat) => {
-                self.ask_for_promises(out);
+                self.request_missing_promises(out);
                 self.log.step(event, out);
             }
             event => self.log.step(event, out),
         }
-        self.apply_changes(before);
-        self.follow_members(out);
-        self.propose_what_is_due(out);
+
+        self.apply_changes(delivered_before);
+        self.update_nodes(out);
+        self.take_over_and_finish_change(out);
     }
 
     fn replay(&mut self, record: Record<V>) {

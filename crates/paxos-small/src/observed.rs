@@ -115,8 +115,8 @@ impl<V: Value> Observed for Changing<V> {
     /// stored.
     fn memory_of(&self, first: Slot, last: Slot) -> Memory<Entry<V>> {
         let log = self.replica();
-        let from = log.delivered.and_later().find(|slot| !log.chosen.contains_key(slot)).unwrap_or(Slot::END);
-        Memory { from, ..log.memory_of(first.max(from), last) }
+        let first_missing = log.delivered.and_later().find(|slot| !log.chosen.contains_key(slot)).unwrap_or(Slot::END);
+        Memory { from: first_missing, ..log.memory_of(first.max(first_missing), last) }
     }
 
     fn phase(message: &Message<V>) -> Phase {

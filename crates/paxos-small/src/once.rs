@@ -43,12 +43,12 @@ impl<S, A: Clone> Once<S, A> {
     /// that arrives so late that its client has already sent a newer command.
     pub fn apply(&mut self, client: u64, number: u64, execute: impl FnOnce(&mut S) -> A) -> Option<A> {
         match self.last.get(&client) {
-            Some((last, _)) if number < *last => None,
-            Some((last, answer)) if number == *last => Some(answer.clone()),
+            Some((latest_number, _)) if number < *latest_number => None,
+            Some((latest_number, reply)) if number == *latest_number => Some(reply.clone()),
             _ => {
-                let answer = execute(&mut self.state);
-                self.last.insert(client, (number, answer.clone()));
-                Some(answer)
+                let reply = execute(&mut self.state);
+                self.last.insert(client, (number, reply.clone()));
+                Some(reply)
             }
         }
     }

@@ -39,25 +39,27 @@ impl<L: Log> Reads<L> {
         &self.log
     }
 
-    /// Each read needs a fresh no-op, because votes cast before the read don't show that this node still leads.
+    /// Starts a read by proposing a no-op. Each read needs a fresh one, because votes cast before the read don't show
+    /// that this node still leads.
     fn on_read(&mut self, read: u64, out: &mut Effects<L::Command>) {
         match self.log.append(Entry::Noop, out) {
             Ok(slot) => _ = self.waiting.insert(slot, read),
-            Err(why) => out.emit(Output::Unreadable { read, why }),
+            Err(reason) => out.emit(Output::Unreadable { read, why: reason }),
         }
     }
 
-    /// A read waits until its no-op is delivered, not just chosen, because the state must reflect all earlier slots.
-    fn answer(&mut self, out: &mut Effects<L::Command>) {
+    /// Completes the reads whose no-ops have been delivered. Being chosen isn't enough, because the state must reflect
+    /// all earlier slots.
+    fn complete_reads(&mut self, out: &mut Effects<L::Command>) {
         let Replica { delivered, .. } = self.log.replica();
-        while let Some(first) = self.waiting.first_entry().filter(|first| first.key() < delivered) {
-            out.emit(Output::Readable(first.remove()));
+        while let Some(oldest) = self.waiting.first_entry().filter(|entry| entry.key() < delivered) {
+            out.emit(Output::Readable(oldest.remove()));
         }
     }
 
     /// Fails the pending reads. A former leader may still learn their slots, but that proves nothing: another leader
     /// may have filled those slots before the reads began.
-    fn give_up(&mut self, out: &mut Effects<L::Command>) {
+    fn fail_reads(&mut self, out: &mut Effects<L::Command>) {
         for read in mem::take(&mut self.waiting).into_values() {
             out.emit(Output::Unreadable { read, why: Refusal::NotLeader(None) });
         }
@@ -76,7 +78,8 @@ impl<L: Log> Process for Reads<L> {
             Event::Request(Request::Read(read)) => self.on_read(read, out),
             event => self.log.step(event, out),
         }
-        if self.log.replica().leads().is_some() { self.answer(out) } else { self.give_up(out) }
+
+        if self.log.replica().leads().is_some() { self.complete_reads(out) } else { self.fail_reads(out) }
     }
 
     fn replay(&mut self, record: Self::Record) {

@@ -25,6 +25,7 @@ pub struct Replica<V> {
     pub(crate) delivered: Slot,
 }
 
+/// The proposer's state for one ballot.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct Lead<V> {
     pub(crate) ballot: Ballot,
@@ -60,6 +61,7 @@ impl<V: Value> Process for Replica<V> {
                 Message::Learn { slot, value } => self.on_learn(slot, value, out),
             },
         }
+
         self.deliver(out);
     }
 
@@ -82,7 +84,9 @@ impl<V: Value> Replica<V> {
     /// Creates a node. After a restart, replay its records before using it.
     #[must_use]
     pub fn new(id: NodeId, quorums: Quorums) -> Self {
-        let (nodes, votes, chosen) = (quorums.members(), BTreeMap::new(), BTreeMap::new());
+        let nodes = quorums.members();
+        let votes = BTreeMap::new();
+        let chosen = BTreeMap::new();
         Self { id, nodes, quorums, promised: None, votes, lead: None, chosen, delivered: Slot(0) }
     }
 
@@ -98,6 +102,7 @@ impl<V: Value> Replica<V> {
     fn campaign(&mut self, out: &mut Effects<V>) {
         let Some(ballot) = Ballot::above(self.promised, self.id) else { return };
         self.promise(ballot, out); // synced before `Prepare` is sent, so a restart never reuses the ballot
+
         let next = self.delivered;
         self.lead = Some(Lead { ballot, promises: BTreeMap::new(), is_elected: false, next, open: BTreeMap::new() });
         out.send_after_sync(self.nodes, Message::Prepare { ballot, first: next });
@@ -140,15 +145,16 @@ impl<V: Value> Replica<V> {
     fn on_promise(&mut self, from: NodeId, ballot: Ballot, votes: Votes<V>, out: &mut Effects<V>) {
         let Some(lead) = self.lead.as_mut().filter(|lead| lead.ballot == ballot && !lead.is_elected) else { return };
         lead.promises.insert(from, votes);
+
         if self.quorums.is_phase1(lead.promises.keys().copied().collect()) {
-            Self::begin_to_lead(lead, out);
+            Self::become_leader(lead, out);
             while let Some(value) = Self::take_over(lead.next, &lead.promises) {
                 Self::propose(lead, self.nodes, value, out);
             }
         }
     }
 
-    pub(crate) fn begin_to_lead(lead: &mut Lead<V>, out: &mut Effects<V>) {
+    pub(crate) fn become_leader(lead: &mut Lead<V>, out: &mut Effects<V>) {
         lead.is_elected = true;
         out.emit(Output::Leads { ballot: lead.ballot });
         out.cancel_timer(Timer::Election);
@@ -161,6 +167,7 @@ impl<V: Value> Replica<V> {
     pub(crate) fn take_over(slot: Slot, promises: &BTreeMap<NodeId, Votes<V>>) -> Option<Entry<V>> {
         let highest = promises.values().filter_map(|votes| votes.get(&slot)).max_by_key(|vote| vote.ballot);
         let has_later_vote = promises.values().any(|votes| votes.range(slot..).next().is_some());
+
         match highest {
             Some(vote) => Some(vote.value.clone()), // this value may already be chosen (§2.2, P2c)
             None if has_later_vote => Some(Entry::Noop), // a gap would block delivery of later slots (§3)

@@ -18,20 +18,26 @@ impl<V: Value> Acceptor<V> {
     /// acceptor has no votes from the batch's first slot onwards, the outcome is therefore the same in every slot, and
     /// one record and one message cover the whole batch.
     pub fn accept_all(&mut self, from: NodeId, proposals: &Proposals<V>, out: &mut Effects<V>) -> bool {
-        let (Range { start, end }, ballot) = (proposals.slots(), proposals.ballot());
-        let is_new = self.votes.end() <= start && self.from <= start;
-        if is_new && !self.mute && !self.refuses(ballot) {
-            (self.promised, self.voted) = (Some(ballot), Some(ballot));
+        let Range { start, end } = proposals.slots();
+        let ballot = proposals.ballot();
+
+        let are_slots_unused = start >= self.votes.end() && start >= self.from;
+        if are_slots_unused && !self.mute && !self.refuses(ballot) {
+            self.promised = Some(ballot);
+            self.voted = Some(ballot);
             out.persist(Record::AcceptedAll(proposals.clone()));
             self.votes.insert_all(start, proposals.votes());
             self.check_invariants();
             out.send_after_sync(NodeSet::only(from), Message::AcceptedAll { ballot, from: start, until: end });
             return true;
         }
-        // A ballot that is refused in one slot is refused in all of them, so one reply is enough.
-        let answers = if self.refuses(ballot) { 1 } else { usize::MAX };
-        let (first, mut voted) = (self.from, self.from < end);
-        for (slot, value) in proposals.iter().skip_while(|(slot, _)| *slot < first).take(answers) {
+
+        // Otherwise, vote slot by slot. A ballot that is refused in one slot is refused in all of them, so one reply is
+        // enough.
+        let max_replies = if self.refuses(ballot) { 1 } else { usize::MAX };
+        let first = self.from;
+        let mut voted = end > self.from; // false if the whole batch is already chosen
+        for (slot, value) in proposals.iter().skip_while(|(slot, _)| *slot < first).take(max_replies) {
             voted &= self.accept(from, slot, ballot, value, out);
         }
         voted

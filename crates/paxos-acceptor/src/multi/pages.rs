@@ -17,15 +17,19 @@ pub(super) fn send<V: Value>(
     let mut page = |from, until, accepted| {
         out.send_after_sync(to, Message::Promise { ballot, from, until, chosen, accepted });
     };
-    let (mut from, mut accepted) = (first, None);
+
+    // `from` and `accepted` describe the current page, which is sent once the next vote shows where it ends.
+    let mut from = first;
+    let mut accepted = None;
     for (sent, (slot, vote)) in votes.from(first).enumerate() {
         if sent == PAGE {
             return page(from, Until::Ask(slot), accepted);
         }
-        if first < slot {
+        if slot > first {
             page(from, Until::Next(slot), accepted);
         }
-        (from, accepted) = (slot, Some(vote.clone()));
+        from = slot;
+        accepted = Some(vote.clone());
     }
     page(from, Until::End, accepted);
 }

@@ -15,8 +15,9 @@ impl<V: Value> Acceptor<V> {
             return Past::ALL;
         }
         let Some(promised) = self.promised else { return Past::NONE };
-        let last = self.votes.iter().filter(|(_, vote)| vote.ballot == promised).last();
-        promised.as_voted(last.map_or(self.from, |(slot, _)| slot.next()))
+
+        let last_vote = self.votes.iter().filter(|(_, vote)| vote.ballot == promised).last();
+        promised.as_voted(last_vote.map_or(self.from, |(slot, _)| slot.next()))
     }
 
     /// The ballot of the latest vote, if that ballot belongs to `proposer`. Promises don't count, because a proposer

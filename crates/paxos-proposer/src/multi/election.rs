@@ -18,6 +18,7 @@ use paxos_messages::{
 };
 use paxos_process::{NodeId, NodeSet, Value};
 
+/// The replies that a proposer has received in phase 1 of its current ballot.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize))]
 pub(super) struct Election<V> {
@@ -25,16 +26,19 @@ pub(super) struct Election<V> {
     from: Slot,
     /// Nodes that must be among the acceptors that elect the proposer.
     pub(super) needed: NodeSet,
-    /// Each acceptor's reply: its pages, and the first slot that it doesn't know to be chosen.
+    /// Each acceptor's reply so far.
     answers: BTreeMap<NodeId, Answer>,
     /// For each slot and acceptor, the reported vote with the highest ballot.
     reports: BTreeMap<(Slot, NodeId), Vote<Entry<V>>>,
 }
 
+/// One acceptor's reply to a `Prepare`, assembled from its pages.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize))]
 struct Answer {
+    /// Where each page ends, keyed by the slot at which it starts.
     pages: BTreeMap<Slot, Until>,
+    /// The highest `chosen` in any page. The acceptor knows that all slots below it are chosen.
     chosen: Option<Slot>,
     /// The first missing slot, or `None` if the reply is complete.
     gap: Option<Slot>,
@@ -47,15 +51,18 @@ impl Answer {
 
     /// Adds a page. Returns false if the same page has arrived before.
     fn take(&mut self, from: Slot, until: Until) -> bool {
-        let new = self.pages.insert(from, until) != Some(until);
+        let is_new = self.pages.insert(from, until) != Some(until);
+
+        // Move the gap past all the pages that now follow on from it.
         while let Some(gap) = self.gap {
             match self.pages.get(&gap) {
                 Some(Until::End) => self.gap = None,
-                Some(Until::Next(next) | Until::Ask(next)) if gap < *next => self.gap = Some(*next),
+                Some(Until::Next(next) | Until::Ask(next)) if *next > gap => self.gap = Some(*next),
                 Some(_) | None => break,
             }
         }
-        new
+
+        is_new
     }
 }
 
@@ -72,6 +79,7 @@ impl<V: Value> Election<V> {
         if !answer.take(from, until) {
             return None; // a duplicate message
         }
+
         answer.chosen = answer.chosen.max(Some(chosen));
         if let Some(vote) = accepted.filter(|_| from < Slot::END) {
             let reported = self.reports.entry((from, acceptor)).or_insert_with(|| vote.clone());
@@ -80,8 +88,9 @@ impl<V: Value> Election<V> {
                 *reported = vote;
             }
         }
+
         match until {
-            Until::Ask(rest) => Some(rest),
+            Until::Ask(next_slot) => Some(next_slot),
             Until::Next(_) | Until::End => None,
         }
     }
@@ -109,14 +118,17 @@ impl<V: Value> Election<V> {
     /// the leader proposes                  b         no-op  d         new commands
     /// ```
     pub(super) fn outcome(&self, quorum: NodeSet) -> (Slots<Entry<V>>, Slot) {
-        let answers = self.answers.iter().filter(|(acceptor, _)| quorum.contains(**acceptor));
-        let first = answers.filter_map(|(_, answer)| answer.chosen).max().map_or(self.from, |to| to.max(self.from));
+        let quorum_replies = self.answers.iter().filter(|(acceptor, _)| quorum.contains(**acceptor));
+        let highest_chosen = quorum_replies.filter_map(|(_, answer)| answer.chosen).max();
+        let first = highest_chosen.map_or(self.from, |chosen| chosen.max(self.from));
+
         let mut highest = Slots::<&Vote<Entry<V>>>::new();
         for ((slot, acceptor), vote) in self.reports.range((first, NodeId(0))..) {
             if quorum.contains(*acceptor) && highest.get(*slot).is_none_or(|other| other.ballot < vote.ballot) {
                 highest.insert(*slot, vote);
             }
         }
+
         let mut values = Slots::new();
         // The reported value may already be chosen, so this ballot must not propose a different one. Any quorum that
         // chose it shares an acceptor with this ballot's quorum, and that acceptor has reported it (Lamport, *Paxos

@@ -9,9 +9,11 @@ use paxos_quorums::Quorums;
 
 use super::{Proposer, Stage};
 
+/// The state that a proposer keeps while it leads.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize))]
 pub(super) struct Lead<V> {
+    /// The acceptors whose promises elected this leader.
     pub(super) elected_by: NodeSet,
     /// All slots below this one are chosen. Their values are known to this node or to an acceptor that elected it.
     pub(super) chosen: Slot,
@@ -27,6 +29,7 @@ pub(super) struct Lead<V> {
     stale: Slot,
     /// The first slot that was not known to be chosen at the last heartbeat.
     progress: Slot,
+    /// The backoff that decides when overdue proposals are retransmitted.
     patience: Patience,
     /// Acceptors that the leader doesn't ask to vote, because the others form a quorum and are responding.
     pub(super) spared: NodeSet,
@@ -43,13 +46,14 @@ pub(super) struct Terms {
     pub(super) chosen: Slot,
     /// The first slot in which the leader may not propose yet.
     pub(super) end: Slot,
+    /// The nodes that receive proposals.
     pub(super) to: NodeSet,
 }
 
 /// Which of its proposals in flight a leader retransmits at a heartbeat.
 #[derive(Clone, Copy)]
 enum Repeat {
-    /// The first [`AGAIN`] proposals whose votes are overdue.
+    /// The first [`MAX_RETRANSMITTED_SLOTS`] proposals whose votes are overdue.
     Overdue,
     /// All proposals, because the spared acceptors haven't received any of them.
     All,
@@ -82,13 +86,13 @@ impl<V: Value> Lead<V> {
     where
         V: 'a,
     {
-        let mut below = self.proposed.iter().take_while(|(proposed, _)| *proposed < slot);
-        below.all(|(slot, vote)| chosen(slot) == Some(&vote.value))
+        let mut earlier_proposals = self.proposed.iter().take_while(|(proposal_slot, _)| *proposal_slot < slot);
+        earlier_proposals.all(|(slot, vote)| chosen(slot) == Some(&vote.value))
     }
 
     /// Notes that all slots below `slot` are chosen, with the values that this leader proposed for them. Returns
     /// whether the leader is still recovering.
-    fn learned(&mut self, slot: Slot) -> bool {
+    fn note_chosen_below(&mut self, slot: Slot) -> bool {
         self.recovered.forget_below(slot);
         self.next = self.next.max(slot);
         self.proposed.forget_below(slot);
@@ -99,28 +103,30 @@ impl<V: Value> Lead<V> {
     /// Re-proposes the values that may already be chosen, as far as the window allows. Slots without a reported vote
     /// are filled with no-ops (*Paxos Made Simple*, §3), because a gap would block the delivery of all later values.
     fn recover(&mut self, terms: &Terms, out: &mut Effects<V>) {
-        while self.next < self.serves_from && 0 < self.room(terms) {
-            let reported = self.recovered.first().is_some_and(|(slot, _)| slot == self.next);
+        while self.next < self.serves_from && self.free_slots(terms) > 0 {
+            let is_reported = self.recovered.first().is_some_and(|(slot, _)| slot == self.next);
             // A reported value may already be chosen, so the leader must propose it: see `Election::outcome`.
-            let value = if reported { self.recovered.pop_first() } else { None };
+            let value = if is_reported { self.recovered.pop_first() } else { None };
             self.propose(value.map_or(Entry::Noop, |(_, value)| value), terms, out);
         }
     }
 
     /// The number of slots in which this leader can propose values now.
-    fn room(&self, terms: &Terms) -> u64 {
+    fn free_slots(&self, terms: &Terms) -> u64 {
         terms.end.0.min(u64::MAX - 1).saturating_sub(self.next.0)
     }
 
     /// Whether the leader can propose a command, which requires all recovered values to be chosen and the window to
     /// have room.
-    fn serves(&self, terms: &Terms) -> bool {
-        self.serves_from <= terms.chosen && 0 < self.room(terms)
+    fn can_serve(&self, terms: &Terms) -> bool {
+        terms.chosen >= self.serves_from && self.free_slots(terms) > 0
     }
 
     /// Phase 2a for the next slot.
     fn propose(&mut self, value: Entry<V>, terms: &Terms, out: &mut Effects<V>) {
-        let (slot, Terms { ballot, chosen, to, .. }) = (self.next, *terms);
+        let slot = self.next;
+        let Terms { ballot, chosen, to, .. } = *terms;
+
         self.next = slot.next();
         self.proposed.insert(slot, Vote { ballot, value: value.clone() });
         out.send(to.difference(self.spared), Message::Accept { ballot, slot, value, chosen });
@@ -131,6 +137,7 @@ impl<V: Value> Lead<V> {
     fn propose_all(&mut self, values: impl Iterator<Item = Entry<V>>, terms: &Terms, out: &mut Effects<V>) {
         let Terms { ballot, chosen, to, .. } = *terms;
         let Some(proposals) = Proposals::new(self.next, ballot, values) else { return };
+
         self.proposed.insert_all(self.next, proposals.votes());
         self.next = proposals.slots().end;
         out.send(to.difference(self.spared), Message::AcceptAll { proposals, chosen });
@@ -140,42 +147,49 @@ impl<V: Value> Lead<V> {
     /// Every function that moves `next` or changes a proposal ends with this check.
     fn check_invariants(&self) {
         let next = self.next;
-        let is_recovered = || self.recovered.first().is_none_or(|(slot, _)| next <= slot);
-        debug_assert!(self.proposed.end() <= next && is_recovered(), "OneValuePerBallot: {next} gets two proposals");
+        let recovered_slots_are_ahead = || self.recovered.first().is_none_or(|(slot, _)| slot >= next);
+        debug_assert!(
+            self.proposed.end() <= next && recovered_slots_are_ahead(),
+            "OneValuePerBallot: {next} gets two proposals"
+        );
     }
 
     /// A thrifty leader sends its proposals to only some of the acceptors. If a proposal has been waiting for votes
     /// since before the last heartbeat, one of those acceptors isn't responding. The leader then goes back to sending
     /// all proposals to all acceptors, including the proposals already in flight.
-    fn ask_all_in_silence(&mut self) -> Repeat {
-        let silence = self.proposed.first().is_some_and(|slot| slot < self.stale);
-        if silence && !self.spared.is_empty() {
-            (self.spared, self.stale) = (NodeSet::EMPTY, self.next);
+    fn stop_sparing_if_stalled(&mut self) -> Repeat {
+        let is_stalled = self.proposed.first().is_some_and(|slot| slot < self.stale);
+        if is_stalled && !self.spared.is_empty() {
+            self.spared = NodeSet::EMPTY;
+            self.stale = self.next;
             return Repeat::All;
         }
         Repeat::Overdue
     }
 
     /// Retransmits the proposals that have been waiting since before the last heartbeat, unless their votes may still
-    /// be on the way (see [`Patience`]). Each proposal goes only to the acceptors that haven't voted for it.
-    fn again(&mut self, repeat: Repeat, voted: impl Fn(Slot) -> NodeSet, terms: &Terms, out: &mut Effects<V>) {
+    /// be in flight (see [`Patience`]). Each proposal goes only to the acceptors that haven't voted for it.
+    fn retransmit(&mut self, selection: Repeat, voted: impl Fn(Slot) -> NodeSet, terms: &Terms, out: &mut Effects<V>) {
         let Terms { ballot, chosen, to, .. } = *terms;
         let has_progressed = core::mem::replace(&mut self.progress, chosen) != chosen;
-        let waits = self.proposed.first().is_some_and(|slot| slot < self.stale);
-        if !waits {
+        let has_overdue = self.proposed.first().is_some_and(|slot| slot < self.stale);
+        if !has_overdue {
             self.patience = Patience::default();
         }
-        let most = match repeat {
+
+        let limit = match selection {
             Repeat::All => self.proposed.iter().count(),
-            Repeat::Overdue if waits && self.patience.is_over(has_progressed) => AGAIN,
+            Repeat::Overdue if has_overdue && self.patience.is_over(has_progressed) => MAX_RETRANSMITTED_SLOTS,
             Repeat::Overdue => 0,
         };
-        for (slot, Vote { value, .. }) in self.proposed.iter().take_while(|(slot, _)| *slot < self.stale).take(most) {
-            let missing = to.difference(voted(slot));
-            if !missing.is_empty() {
-                out.send(missing, Message::Accept { ballot, slot, value: value.clone(), chosen });
+        let overdue = self.proposed.iter().take_while(|(slot, _)| *slot < self.stale);
+        for (slot, Vote { value, .. }) in overdue.take(limit) {
+            let recipients = to.difference(voted(slot));
+            if !recipients.is_empty() {
+                out.send(recipients, Message::Accept { ballot, slot, value: value.clone(), chosen });
             }
         }
+
         self.stale = self.next;
     }
 
@@ -208,13 +222,13 @@ impl<V: Value> Lead<V> {
         }
         self.stale = self.next;
 
-        while let Some(number) = self.outstanding.pop_due() {
-            let slot = Slot(number);
-            let missing = to.difference(voted(slot));
+        while let Some(slot_number) = self.outstanding.pop_due() {
+            let slot = Slot(slot_number);
+            let recipients = to.difference(voted(slot));
             if let Some(Vote { value, .. }) = self.proposed.get(slot)
-                && !missing.is_empty()
+                && !recipients.is_empty()
             {
-                out.send(missing, Message::Accept { ballot, slot, value: value.clone(), chosen });
+                out.send(recipients, Message::Accept { ballot, slot, value: value.clone(), chosen });
             }
         }
     }
@@ -246,7 +260,8 @@ impl<V: Value> Proposer<V> {
     pub fn learned_own(&mut self, slot: Slot, out: &mut Effects<V>) {
         self.chosen = slot;
         let Stage::Leading(lead) = &mut self.stage else { return };
-        if lead.learned(slot)
+
+        if lead.note_chosen_below(slot)
             && let (Some(terms), Stage::Leading(lead)) = (self.terms(), &mut self.stage)
         {
             lead.recover(&terms, out);
@@ -269,15 +284,16 @@ impl<V: Value> Proposer<V> {
     /// Whether this proposer would propose a command now.
     #[must_use]
     pub fn has_room(&self) -> bool {
-        matches!((self.terms(), &self.stage), (Some(terms), Stage::Leading(lead)) if lead.serves(&terms))
+        matches!((self.terms(), &self.stage), (Some(terms), Stage::Leading(lead)) if lead.can_serve(&terms))
     }
 
     /// Proposes a command in the next slot, or rejects it if that isn't currently possible.
-    pub(super) fn request(&mut self, value: V, out: &mut Effects<V>) {
+    pub(super) fn on_propose(&mut self, value: V, out: &mut Effects<V>) {
         let (Some(terms), Stage::Leading(lead)) = (self.terms(), &mut self.stage) else {
             return out.emit(Output::Refused { value, why: Refusal::NotLeader(None) });
         };
-        if lead.serves(&terms) {
+
+        if lead.can_serve(&terms) {
             lead.propose(Entry::Command(value), &terms, out);
         } else {
             out.emit(Output::Refused { value, why: Refusal::Busy });
@@ -288,12 +304,15 @@ impl<V: Value> Proposer<V> {
     pub fn propose_all(&mut self, commands: impl IntoIterator<Item = V>, out: &mut Effects<V>) {
         let mut commands = commands.into_iter();
         if let (Some(terms), Stage::Leading(lead)) = (self.terms(), &mut self.stage)
-            && lead.serves(&terms)
+            && lead.can_serve(&terms)
         {
-            let room = usize::try_from(lead.room(&terms)).unwrap_or(usize::MAX);
-            lead.propose_all(commands.by_ref().take(room).map(Entry::Command), &terms, out);
+            let free_slots = usize::try_from(lead.free_slots(&terms)).unwrap_or(usize::MAX);
+            lead.propose_all(commands.by_ref().take(free_slots).map(Entry::Command), &terms, out);
         }
-        commands.for_each(|command| self.request(command, out));
+
+        for command in commands {
+            self.on_propose(command, out);
+        }
     }
 
     /// Retransmits proposals that have been waiting for votes since before the last heartbeat, in case messages were
@@ -301,8 +320,8 @@ impl<V: Value> Proposer<V> {
     /// again.
     pub fn again(&mut self, voted: impl Fn(Slot) -> NodeSet, out: &mut Effects<V>) {
         if let (Some(terms), Stage::Leading(lead)) = (self.terms(), &mut self.stage) {
-            let repeat = lead.ask_all_in_silence();
-            lead.again(repeat, voted, &terms, out);
+            let selection = lead.stop_sparing_if_stalled();
+            lead.retransmit(selection, voted, &terms, out);
         }
     }
 
@@ -311,8 +330,8 @@ impl<V: Value> Proposer<V> {
     /// `voted` must return the votes that the local learner has counted, from `Learner::voters`.
     pub fn retransmit_lost(&mut self, voted: impl Fn(Slot) -> NodeSet, out: &mut Effects<V>) {
         if let (Some(terms), Stage::Leading(lead)) = (self.terms(), &mut self.stage) {
-            match lead.ask_all_in_silence() {
-                Repeat::All => lead.again(Repeat::All, voted, &terms, out),
+            match lead.stop_sparing_if_stalled() {
+                Repeat::All => lead.retransmit(Repeat::All, voted, &terms, out),
                 // A leader proposes only in the slots of the first set of voters: see `set_voters`.
                 Repeat::Overdue => lead.retransmit_lost(&self.voters.quorums.first, voted, &terms, out),
             }
@@ -339,4 +358,4 @@ impl<V: Value> Proposer<V> {
 }
 
 /// The usual limit on the number of proposals retransmitted at one heartbeat.
-pub(super) const AGAIN: usize = 16;
+pub(super) const MAX_RETRANSMITTED_SLOTS: usize = 16;

@@ -7,6 +7,7 @@ use paxos_quorums::{Joint, Quorums};
 
 use super::{Proposer, Stage, lead::Terms};
 
+/// A proposer's view of the membership.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize))]
 pub(super) struct Voters {
@@ -45,11 +46,15 @@ impl<V: Value> Proposer<V> {
     /// After a change, you must therefore call [`open`](Self::open), and then call this method again once the first
     /// set's slots are chosen.
     pub fn set_voters(&mut self, quorums: Quorums, next: Option<(Slot, Quorums)>, nodes: NodeSet) {
-        if let (true, Stage::Leading(lead)) = (quorums != self.voters.quorums.first, &mut self.stage) {
+        if quorums != self.voters.quorums.first
+            && let Stage::Leading(lead) = &mut self.stage
+        {
             lead.spared = NodeSet::EMPTY;
         }
+
         self.voters.quorums = Joint { first: quorums, next: next.map(|(_, next)| next) };
-        (self.voters.switch, self.voters.nodes) = (next.map(|(slot, _)| slot), nodes);
+        self.voters.switch = next.map(|(slot, _)| slot);
+        self.voters.nodes = nodes;
         self.voters.may_propose = quorums.members().contains(self.id);
     }
 

@@ -1,0 +1,105 @@
+//! Tests which nodes receive which proposals, covering learners, batches, spared acceptors and changes of voters.
+
+use paxos_messages::multi::Proposals;
+
+use super::*;
+
+const NODE_3: NodeSet = NodeSet::only(NodeId(3));
+
+/// The recipients of the messages that a leader retransmits at its next heartbeat.
+fn retransmission_recipients(proposer: &mut Proposer<char>) -> Vec<NodeSet> {
+    step(proposer, Event::Timeout(Timer::Heartbeat)).sends.iter().map(|sent| sent.to).collect()
+}
+
+/// Majority quorums over nodes 2, 3 and 4.
+fn new_voters() -> Quorums {
+    Quorums::majority(NodeSet::first(4).without(NodeId(1))).unwrap()
+}
+
+#[test]
+fn learners_receive_proposals_but_do_not_count_in_elections() {
+    let learners = NodeSet::only(NodeId(8)).with(NodeId(9));
+    let mut proposer = proposer_with_one_promise(WINDOW).with_learners(learners);
+
+    let mut out = Effects::new();
+    proposer.ask_again(&mut out);
+    assert!(out.sends_after_sync.iter().all(|sent| sent.to.is_subset(quorums().members())));
+
+    receive_all(&mut proposer, 9, reply(&[], 0));
+    assert!(proposer.is_electing());
+
+    receive_all(&mut proposer, 3, reply(&[], 0));
+    assert_eq!(propose(&mut proposer).sends[0].to, quorums().members().union(learners));
+}
+
+#[test]
+fn batch_fills_the_window_and_the_remaining_commands_are_rejected() {
+    let mut proposer = new_leader(2);
+    let mut out = Effects::new();
+    proposer.propose_all(['a', 'b', 'c'], &mut out);
+
+    let proposals = Proposals::new(Slot(0), CURRENT_BALLOT, [command('a'), command('b')]).unwrap();
+    let message = Message::AcceptAll { proposals, chosen: Slot(0) };
+    assert_eq!(out.sends, [Outgoing { to: NodeSet::first(3), message }]);
+    assert_eq!(out.outputs, [Output::Refused { value: 'c', why: Refusal::Busy }]);
+    assert_eq!(proposer.proposed(Slot(1)), Some(&command('b')));
+
+    mark_chosen_below(&mut proposer, 1);
+    assert!(matches!(propose(&mut proposer).sends[0].message, Message::Accept { slot: Slot(2), .. }));
+}
+
+/// The leader resends even the last proposal, which isn't overdue, and exceeds its usual limit on retransmissions.
+#[test]
+fn stalled_thrifty_leader_sends_all_proposals_to_all_acceptors() {
+    let mut proposer = new_leader(WINDOW);
+    proposer.spare(NODE_3);
+    for _ in 0..MAX_RETRANSMITTED_SLOTS {
+        assert_eq!(propose(&mut proposer).sends[0].to, NodeSet::first(2));
+    }
+    assert_eq!(retransmission_recipients(&mut proposer), []);
+
+    propose(&mut proposer);
+    assert_eq!(retransmission_recipients(&mut proposer), [NodeSet::first(3); MAX_RETRANSMITTED_SLOTS + 1]);
+    assert_eq!(proposer.selected(), None);
+}
+
+#[test]
+fn backoff_resets_once_no_proposal_is_overdue() {
+    let mut proposer = new_leader(WINDOW);
+    propose(&mut proposer);
+    for _ in 0..20 {
+        retransmission_recipients(&mut proposer);
+    }
+
+    mark_chosen_below(&mut proposer, 1);
+    propose(&mut proposer);
+    assert_eq!([1, 2].map(|_| retransmission_recipients(&mut proposer).len()), [0, 1]);
+}
+
+/// The voters change at slot 2. The old ones know nothing about later slots, and the new ones know nothing about
+/// earlier slots.
+#[test]
+fn membership_change_needs_both_quorums_and_fills_the_old_slots() {
+    let mut proposer = electing_proposer(WINDOW);
+    proposer.set_voters(quorums(), Some((Slot(2), new_voters())), NodeSet::first(4));
+
+    receive_all(&mut proposer, 1, reply(&[], 0));
+    receive_all(&mut proposer, 3, reply(&[], 0));
+    assert!(proposer.is_electing(), "only one new voter has promised");
+
+    assert_eq!(proposals_in(receive_all(&mut proposer, 4, reply(&[], 0))), [(0, Entry::Noop), (1, Entry::Noop)]);
+    mark_chosen_below(&mut proposer, 2);
+    assert!(!proposer.has_room(), "s2 has other voters");
+
+    proposer.spare(NODE_3);
+    proposer.set_voters(new_voters(), None, NodeSet::first(5));
+    assert_eq!(propose(&mut proposer).sends[0].to, NodeSet::first(5), "the new voters may need n3");
+}
+
+#[test]
+fn leader_stops_proposing_once_it_is_not_a_voter() {
+    let mut proposer = new_leader(WINDOW);
+    let other_members = quorums().members().without(PROPOSER_ID);
+    proposer.set_voters(Quorums::majority(other_members).unwrap(), None, other_members);
+    assert!(propose(&mut proposer).sends.is_empty());
+}
