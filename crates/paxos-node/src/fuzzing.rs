@@ -17,7 +17,7 @@ use crate::{
     Identity, Key, Leases, Stats,
     clients::Answer,
     http::Request,
-    link::{Caller, Channel, Own, Pasts, ReadError, Role, Versions},
+    link::{CallerHandshake, Channel, NodeContext, PeerVersions, ReadError, Role, SharedPasts},
 };
 
 /// The result of reading the bytes.
@@ -43,19 +43,19 @@ where
     M: DeserializeOwned,
     Q: DeserializeOwned,
 {
-    let own = Own {
+    let own = NodeContext {
         identity: own.clone(),
         key: key.cloned(),
-        known: None,
+        known_nodes: None,
         leases: Leases::default(),
         roster: None,
-        versions: Versions::default(),
-        pasts: Pasts::new(own.node, None),
+        versions: PeerVersions::default(),
+        pasts: SharedPasts::new(own.node, None),
         stats: Stats::new([]),
     };
     received(async |heard| {
         let mut channel = Channel::new(join(Input { bytes, piece }, sink()));
-        let role = channel.accept(&own, |hello| hello.check(&own.identity).cloned()).await?;
+        let role = channel.accept_handshake(&own, |hello| hello.check_cluster(&own.identity).cloned()).await?;
         heard.admitted = true;
         match role {
             Role::Peer { .. } => count_values::<M>(&mut channel, heard).await,
@@ -71,10 +71,10 @@ where
 /// If the system has no random bytes. Never because of `bytes`.
 #[must_use]
 pub fn heard_by_client<R: DeserializeOwned>(key: Option<&Key>, bytes: &[u8], piece: usize) -> Heard {
-    let caller = Caller::new("ours", key, Role::Client, None).expect("the system provides random bytes");
+    let caller = CallerHandshake::new("ours", key, Role::Client, None).expect("the system provides random bytes");
     received(async |heard| {
         let mut channel = Channel::new(join(Input { bytes, piece }, sink()));
-        let (node, _) = channel.call(&caller).await?;
+        let (node, _) = channel.initiate_handshake(&caller).await?;
         assert!(node.0 < NodeId::LIMIT, "decoding must reject an invalid node ID");
         heard.admitted = true;
         count_values::<Answer<R>>(&mut channel, heard).await
@@ -92,7 +92,7 @@ pub fn heard_by_http_server(bytes: &[u8], piece: usize, longest: usize) -> Optio
 fn received(read: impl AsyncFnOnce(&mut Heard) -> Result<(), ReadError>) -> Heard {
     let mut heard = Heard::default();
     let ended = pin!(read(&mut heard)).poll(&mut Context::from_waker(Waker::noop()));
-    if let Poll::Ready(Err(ReadError::Wrong(reason))) = ended {
+    if let Poll::Ready(Err(ReadError::Protocol(reason))) = ended {
         heard.wrong = Some(reason);
     }
     heard
@@ -103,7 +103,7 @@ async fn count_values<T: DeserializeOwned>(
     heard: &mut Heard,
 ) -> Result<(), ReadError> {
     loop {
-        channel.inbound.values(|_: T, _| heard.values += 1)?;
+        channel.inbound.for_each_value(|_: T, _| heard.values += 1)?;
         channel.inbound.read_from(&mut channel.stream).await?;
     }
 }

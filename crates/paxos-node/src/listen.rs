@@ -32,7 +32,10 @@ use tracing::{debug, info, warn};
 use crate::{
     Key,
     clients::TimeLimits,
-    link::{Channel, HEARTBEAT, Hello, Outbound, Own, PAST_HEARTBEAT, Pong, ReadError, Role, Stream, is_about_tls},
+    link::{
+        Channel, HEARTBEAT_INTERVAL, Hello, NodeContext, Outbound, PAST_REPORT_INTERVAL, Pong, ReadError, Role, Stream,
+        is_tls_error,
+    },
 };
 
 mod log_limit;
@@ -46,7 +49,7 @@ use recipient::{Heard, Passed};
 
 /// Accepts connections, and passes their messages and requests to the process.
 pub(crate) struct Listener {
-    own: Own,
+    own: NodeContext,
     peers: NodeSet,
     process: Arc<dyn Recipient>,
     limits: TimeLimits,
@@ -74,14 +77,14 @@ pub(crate) struct Listener {
 type Admitted = (Hello, Option<OwnedSemaphorePermit>);
 
 impl Listener {
-    pub(crate) fn new(own: Own, peers: NodeSet, process: Arc<dyn Recipient>, keeps_file_limit: bool) -> Self {
+    pub(crate) fn new(own: NodeContext, peers: NodeSet, process: Arc<dyn Recipient>, keeps_file_limit: bool) -> Self {
         let places = Places::of_node(peers.len(), keeps_file_limit);
         Self {
             own,
             peers,
             process,
             limits: TimeLimits::default(),
-            heartbeat: HEARTBEAT,
+            heartbeat: HEARTBEAT_INTERVAL,
             delay: Duration::ZERO,
             unfinished: Mutex::default(),
             clients: Arc::new(Semaphore::new(places.clients)),
@@ -128,7 +131,7 @@ impl Listener {
         let crowded = "the handshake hadn't finished, and the node needed room for newer connections";
         let accepted = select! {
             accepted = self.accept(stream) => accepted,
-            _ = evicted => Err(ReadError::Wrong(crowded.into())),
+            _ = evicted => Err(ReadError::Protocol(crowded.into())),
         };
         self.unfinished.lock().expect("the lock is never poisoned").retain(|(other, _)| *other != connection);
         let is_admitted = accepted.is_ok();
@@ -139,7 +142,7 @@ impl Listener {
         let ended = match accepted {
             Ok(((Hello { role: Role::Peer { id, membership, .. }, fields, .. }, _), channel)) => {
                 let (_limits_leases, longer_leases_end) = self.own.leases.connected(connection, &membership);
-                let reads_last_sync = fields.is_some_and(|fields| fields.reads_last_sync());
+                let reads_last_sync = fields.is_some_and(|fields| fields.wants_last_sync());
                 self.receive_messages(id, reads_last_sync, channel, longer_leases_end).await
             }
             Ok(((Hello { role, .. }, _place), channel)) => {
@@ -151,11 +154,11 @@ impl Listener {
         match ended {
             Ok(()) | Err(ReadError::Closed) => debug!(%node, %from, "a connection has ended"),
             Err(error @ ReadError::Io(_)) => debug!(%node, %from, %error, "a connection has ended"),
-            Err(error @ (ReadError::Wrong(_) | ReadError::RefusedByPeer(_))) => {
+            Err(error @ (ReadError::Protocol(_) | ReadError::RejectedByPeer(_))) => {
                 stats.lock().strangers_refused += u64::from(!is_admitted);
                 let reason = error.to_string();
                 let now = Instant::now();
-                let untold = if is_about_tls(&reason) {
+                let untold = if is_tls_error(&reason) {
                     self.log_limit.once(from.ip(), reason, now)
                 } else {
                     self.log_limit.next(now)
@@ -198,7 +201,7 @@ impl Listener {
     async fn accept(&self, stream: TcpStream) -> Result<(Admitted, Channel<Stream>), ReadError> {
         stream.set_nodelay(true)?;
         let deadline = (Instant::now() + HANDSHAKE).into();
-        let late = |_| ReadError::Wrong(format!("the handshake did not finish within {HANDSHAKE:?}"));
+        let late = |_| ReadError::Protocol(format!("the handshake did not finish within {HANDSHAKE:?}"));
         let (stream, rights) =
             timeout_at(deadline, Stream::accept(stream, self.own.key.as_ref())).await.map_err(late)??;
         let mut channel = Channel::new(stream);
@@ -207,12 +210,12 @@ impl Listener {
             self.admit(hello)
         };
         let accepting = async {
-            rights.check_stream()?;
-            channel.accept(&self.own, admit).await
+            rights.check_may_connect()?;
+            channel.accept_handshake(&self.own, admit).await
         };
         let accepted = timeout_at(deadline, accepting).await.map_err(late)?;
-        if let Err(ReadError::Wrong(reason)) = &accepted {
-            channel.refuse(reason).await;
+        if let Err(ReadError::Protocol(reason)) = &accepted {
+            channel.reject(reason).await;
         }
         Ok((accepted?, channel))
     }
@@ -220,7 +223,7 @@ impl Listener {
     /// Checks that the caller belongs to this cluster, and that a peer has the same data as before. Takes a permit for
     /// a client or an operator.
     fn admit(&self, hello: &Hello) -> Result<Admitted, ReadError> {
-        self.own.admit(hello, self.peers)?;
+        self.own.admit_caller(hello, self.peers)?;
         let place = match hello.role {
             Role::Peer { .. } => None,
             Role::Client => Some(self.place(&self.clients, self.places.clients, "clients")?),
@@ -231,7 +234,7 @@ impl Listener {
 
     fn place(&self, of: &Arc<Semaphore>, most: usize, roles: &str) -> Result<OwnedSemaphorePermit, ReadError> {
         let node = self.own.identity.node;
-        let full = |_| ReadError::Wrong(format!("{node} already has {most} {roles}, which is the limit"));
+        let full = |_| ReadError::Protocol(format!("{node} already has {most} {roles}, which is the limit"));
         Arc::clone(of).try_acquire_owned().map_err(full)
     }
 
@@ -249,12 +252,12 @@ impl Listener {
         let node = self.own.identity.node;
         let stats = &self.own.stats;
         info!(target: "paxos::link", %node, from = %peer, "a peer has connected");
-        let Channel { mut stream, mut inbound, seal, .. } = channel;
+        let Channel { mut stream, mut inbound, authenticator: seal, .. } = channel;
         let (mut reader, mut writer) = stream.split();
         let pinged = Notify::new();
         let heartbeats = self.send_heartbeats(peer, reads_last_sync, &pinged, &mut writer, Outbound::new(seal));
         let heard = |Heard { count, bytes, past }| {
-            self.own.pasts.heard(peer, past);
+            self.own.pasts.record_peer_past(peer, past);
             stats.peer(peer, |counts| {
                 counts.received += count;
                 counts.bytes_received += bytes as u64;
@@ -283,7 +286,7 @@ impl Listener {
             end = receiving => end,
             end = heartbeats => end,
             _ = replaced => return Ok(()),
-            () = self.own.parted(peer) => return Ok(()),
+            () = self.own.wait_until_must_disconnect(peer) => return Ok(()),
         };
         self.process.closed(peer);
         end
@@ -305,7 +308,7 @@ impl Listener {
         loop {
             select! {
                 _ = next.tick() => out.push_frame(&[]),
-                () = sleep(PAST_HEARTBEAT), if is_read => {}
+                () = sleep(PAST_REPORT_INTERVAL), if is_read => {}
                 () = pinged.notified() => {
                     let pong = Pong { sync: self.own.stats.pace().sync(), delay: self.delay };
                     let pushed = if reads_last_sync {

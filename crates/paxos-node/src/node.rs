@@ -170,14 +170,14 @@ where
         let own = postbox.clone();
         let run = move || {
             // Also a panic drops `local`, which closes the connections.
-            let (mut local, mut disk, mut net) = (local, measured, net.proving(pasts.clone()));
+            let (mut local, mut disk, mut net) = (local, measured, net.with_pasts(pasts.clone()));
             recovered.into_iter().for_each(|record| process.replay(record));
-            pasts.replayed(&|node| process.past(node), receivers);
+            pasts.finish_replay(&|node| process.past(node), receivers);
             let desk = Desk::new(&mut disk);
             with_disk_thread(id, &|| desk.work(), &|| own.put_always(Input::DiskIsDone), &mut |thread| {
                 drive::run(&mut process, &desk, Some(thread), Around::new(id, &mut net, &mut local, &mut observer))
             })?;
-            process.missing_past().into_iter().for_each(|missing| pasts.found(missing));
+            process.missing_past().into_iter().for_each(|missing| pasts.report_missing(missing));
             pasts.old_copy().map_or(Ok(()), |old_copy| Err(old_copy.into()))
         };
         let driving = spawn(id, Box::new(run))?;

@@ -18,12 +18,15 @@ use serde::{Serialize, de::DeserializeOwned};
 use super::batch::Answer;
 use crate::{
     ClientError, Fingerprint, Key,
-    link::{Admission, Blocking, Caller, Fields, Inbound, Outbound, Role, host_at, is_about_tls, is_older},
+    link::{
+        Admission, BlockingStream, CallerHandshake, Fields, Inbound, Outbound, Role, is_tls_error,
+        is_version_rejection, remembered_host,
+    },
 };
 
 /// A connection to one node. `Q` is the type of requests, and `O` the type of answers.
 pub struct Client<Q, O> {
-    stream: Blocking,
+    stream: BlockingStream,
     inbound: Inbound,
     out: Outbound,
     node: NodeId,
@@ -72,27 +75,28 @@ impl<Q: Serialize, O: DeserializeOwned> Client<Q, O> {
         key: Option<&Key>,
         deadline: Instant,
     ) -> Result<Self, ClientError> {
-        let host = host_at(address); // while this call waits, another thread can find the address under another name
+        let host = remembered_host(address); // while this call waits, another thread can find the address under another name
         let attempt = |key| {
-            let call =
-                |fields| Self::call(&Caller::new(cluster, key, role.clone(), fields)?, address, &host, key, deadline);
+            let call = |fields| {
+                Self::call(&CallerHandshake::new(cluster, key, role.clone(), fields)?, address, &host, key, deadline)
+            };
             let client = match call(Some(Fields::default())) {
-                Err(ClientError::Refused(reason)) if is_older(&reason) => call(None),
+                Err(ClientError::Refused(reason)) if is_version_rejection(&reason) => call(None),
                 connected => connected,
             }?;
-            Key::admit(key, *role == Role::Operator, &client.fingerprint).map(|()| client)
+            Key::check_binding(key, *role == Role::Operator, &client.fingerprint).map(|()| client)
         };
         let first = attempt(key).map_err(ClientError::while_connecting);
         let Err(ClientError::Refused(reason)) = &first else { return first };
-        let Some(plain) = Key::fallback(key, reason) else { return first };
+        let Some(plain) = Key::plaintext_fallback(key, reason) else { return first };
         match attempt(Some(&plain)) {
-            Err(ClientError::Refused(second)) if is_about_tls(&second) => first,
+            Err(ClientError::Refused(second)) if is_tls_error(&second) => first,
             second => second,
         }
     }
 
     fn call(
-        caller: &Caller,
+        caller: &CallerHandshake,
         address: SocketAddr,
         host: &str,
         key: Option<&Key>,
@@ -100,21 +104,21 @@ impl<Q: Serialize, O: DeserializeOwned> Client<Q, O> {
     ) -> Result<Self, ClientError> {
         let stream = TcpStream::connect_timeout(&address, left(deadline)?).map_err(ClientError::Unreachable)?;
         stream.set_nodelay(true)?;
-        let mut stream = Blocking::call(stream, host, key, deadline)?;
+        let mut stream = BlockingStream::connect(stream, host, key, deadline)?;
         let mut inbound = Inbound::new();
-        write(&mut stream, caller.hello(), deadline)?;
+        write(&mut stream, caller.hello_frame(), deadline)?;
         let greeting = loop {
-            if let Some(answer) = inbound.payload()? {
-                break caller.greeting(answer)?;
+            if let Some(answer) = inbound.next_payload()? {
+                break caller.decode_reply(answer)?;
             }
             read(&mut stream, &mut inbound, deadline)?;
         };
-        let reached = caller.check(greeting).map_err(ClientError::Refused)?;
-        if let Some(proof) = &reached.proof {
+        let reached = caller.verify_reply(greeting).map_err(ClientError::Refused)?;
+        if let Some(proof) = &reached.proof_frame {
             write(&mut stream, proof, deadline)?;
             pull::<Admission>(&mut stream, &mut inbound, deadline)?.map_err(ClientError::Refused)?;
         }
-        inbound.admit(reached.incoming);
+        inbound.finish_handshake(reached.incoming);
         let (out, fingerprint) = (Outbound::new(reached.outgoing), Fields::fingerprint(reached.fields.as_ref()));
         Ok(Self {
             stream,
@@ -154,7 +158,7 @@ impl<Q: Serialize, O: DeserializeOwned> Client<Q, O> {
         let id = self.send(request, deadline)?;
         loop {
             let mut result = None;
-            self.inbound.values(|answer: Answer<O>, _| match answer.result() {
+            self.inbound.for_each_value(|answer: Answer<O>, _| match answer.result() {
                 Ok((of, answer)) if of == id => result = Some(answer),
                 Ok(_) => {} // the answer to an earlier request, whose deadline has passed
                 Err(closing) => result = Some(Err(closing)),
@@ -186,35 +190,35 @@ impl<Q: Serialize, O: DeserializeOwned> Client<Q, O> {
             let _ = self.stream.socket.shutdown(Shutdown::Both); // it may be closed already
             return Err(error);
         }
-        self.out.written(length);
+        self.out.mark_written(length);
         Ok(())
     }
 }
 
-fn write(stream: &mut Blocking, bytes: &[u8], deadline: Instant) -> Result<(), ClientError> {
+fn write(stream: &mut BlockingStream, bytes: &[u8], deadline: Instant) -> Result<(), ClientError> {
     stream.socket.set_write_timeout(Some(left(deadline)?))?;
     Ok(stream.write_all(bytes)?)
 }
 
 fn pull<T: DeserializeOwned>(
-    stream: &mut Blocking,
+    stream: &mut BlockingStream,
     inbound: &mut Inbound,
     deadline: Instant,
 ) -> Result<T, ClientError> {
     loop {
-        if let Some(value) = inbound.pull()? {
+        if let Some(value) = inbound.decode_next_frame()? {
             return Ok(value);
         }
         read(stream, inbound, deadline)?;
     }
 }
 
-fn read(stream: &mut Blocking, inbound: &mut Inbound, deadline: Instant) -> Result<(), ClientError> {
+fn read(stream: &mut BlockingStream, inbound: &mut Inbound, deadline: Instant) -> Result<(), ClientError> {
     stream.socket.set_read_timeout(Some(left(deadline)?))?;
-    match stream.read(inbound.room()) {
+    match stream.read(inbound.read_buffer()) {
         // This happens when a stopped process continues, for example after Ctrl-Z and `fg`. The caller reads again.
         Err(error) if error.kind() == ErrorKind::Interrupted => Ok(()),
-        length => Ok(inbound.filled(length?)?),
+        length => Ok(inbound.mark_filled(length?)?),
     }
 }
 
@@ -229,15 +233,15 @@ mod tests {
     use std::net::TcpListener;
 
     use super::*;
-    use crate::link::Seal;
+    use crate::link::Authenticator;
 
     /// A client after its handshake, and the end of the node.
     pub(super) fn connected() -> (Client<String, u8>, TcpStream) {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let stream = TcpStream::connect(listener.local_addr().unwrap()).unwrap();
-        let stream = Blocking::call(stream, "", None, Instant::now()).unwrap();
+        let stream = BlockingStream::connect(stream, "", None, Instant::now()).unwrap();
         let (node, _) = listener.accept().unwrap();
-        let (inbound, out, kinds) = (Inbound::new(), Outbound::new(Seal::none()), PhantomData);
+        let (inbound, out, kinds) = (Inbound::new(), Outbound::new(Authenticator::disabled()), PhantomData);
         let client = Client {
             stream,
             inbound,
@@ -265,7 +269,7 @@ mod tests {
 
         let mut received = Vec::new();
         node.read_to_end(&mut received).unwrap();
-        let mut all = Outbound::new(Seal::none());
+        let mut all = Outbound::new(Authenticator::disabled());
         (0..client.next).for_each(|id| all.push(&(id, &request)).unwrap());
         assert!(all.unwritten().starts_with(&received), "{} bytes in {} requests", received.len(), client.next);
         assert!(received.len() < all.unwritten().len(), "the last one was not written to its end");

@@ -32,8 +32,8 @@ use super::{batch::Answer, serve::OPEN_REQUESTS};
 use crate::{
     Address, ClientError, Fingerprint, Key,
     link::{
-        Caller, Channel, Fields, MAX_VALUES, Outbound, Role, Stream, host, host_at, is_about_tls, is_older,
-        more_telling, shares,
+        CallerHandshake, Channel, Fields, MAX_VALUE_BYTES, Outbound, Role, Stream, host_part, is_tls_error,
+        is_version_rejection, more_useful_error, remembered_host, with_deadlines,
     },
 };
 
@@ -95,7 +95,7 @@ impl<Q: Serialize, O: DeserializeOwned + Send + 'static> Connection<Q, O> {
         key: Option<&Key>,
         deadline: Instant,
     ) -> Result<Self, ClientError> {
-        Self::connect_to(address, &host_at(address), cluster, key, deadline).await
+        Self::connect_to(address, &remembered_host(address), cluster, key, deadline).await
     }
 
     /// With TLS, the certificate of the node must name `host`.
@@ -108,9 +108,9 @@ impl<Q: Serialize, O: DeserializeOwned + Send + 'static> Connection<Q, O> {
     ) -> Result<Self, ClientError> {
         let first = Self::attempt(address, host, cluster, key, deadline).await;
         let Err(ClientError::Refused(reason)) = &first else { return first };
-        let Some(plain) = Key::fallback(key, reason) else { return first };
+        let Some(plain) = Key::plaintext_fallback(key, reason) else { return first };
         match Self::attempt(address, host, cluster, Some(&plain), deadline).await {
-            Err(ClientError::Refused(second)) if is_about_tls(&second) => first,
+            Err(ClientError::Refused(second)) if is_tls_error(&second) => first,
             second => second,
         }
     }
@@ -125,17 +125,18 @@ impl<Q: Serialize, O: DeserializeOwned + Send + 'static> Connection<Q, O> {
         let call = |fields| async move {
             let stream = TcpStream::connect(address).await.map_err(ClientError::Unreachable)?;
             stream.set_nodelay(true)?;
-            let stream = Stream::call(stream, host, key, false).await;
-            let mut channel = Channel::new(stream.map_err(|error| ClientError::of_handshake(error.into()))?);
-            let caller = Caller::new(cluster, key, Role::Client, fields)?;
-            let (node, fields) = channel.call(&caller).await.map_err(ClientError::of_handshake)?;
+            let stream = Stream::connect(stream, host, key, false).await;
+            let mut channel = Channel::new(stream.map_err(|error| ClientError::from_handshake_error(error.into()))?);
+            let caller = CallerHandshake::new(cluster, key, Role::Client, fields)?;
+            let (node, fields) =
+                channel.initiate_handshake(&caller).await.map_err(ClientError::from_handshake_error)?;
             let fingerprint = Fields::fingerprint(fields.as_ref());
-            Key::admit(key, false, &fingerprint)?;
+            Key::check_binding(key, false, &fingerprint)?;
             Ok(Self::begin(channel, node, fingerprint))
         };
         let connecting = async {
             match call(Some(Fields::default())).await {
-                Err(ClientError::Refused(reason)) if is_older(&reason) => call(None).await,
+                Err(ClientError::Refused(reason)) if is_version_rejection(&reason) => call(None).await,
                 connected => connected,
             }
         };
@@ -168,8 +169,10 @@ impl<Q: Serialize, O: DeserializeOwned + Send + 'static> Connection<Q, O> {
         deadline: Instant,
     ) -> Result<Self, ClientError> {
         let (mut failed, text) = (None, address.to_string());
-        let host = text.parse().map_or_else(|_| host(&text), host_at);
-        for (address, until) in shares(address.resolved(deadline).await.map_err(ClientError::Unreachable)?, deadline) {
+        let host = text.parse().map_or_else(|_| host_part(&text), remembered_host);
+        for (address, until) in
+            with_deadlines(address.resolve_async(deadline).await.map_err(ClientError::Unreachable)?, deadline)
+        {
             let error = match (Self::connect_to(address, &host, cluster, key, until).await, wanted) {
                 (Ok(other), Some(wanted)) if other.node() != wanted => {
                     ClientError::Unsent(format!("expected {wanted} at {text}, but found {}", other.node()))
@@ -177,7 +180,7 @@ impl<Q: Serialize, O: DeserializeOwned + Send + 'static> Connection<Q, O> {
                 (Ok(connection), _) => return Ok(connection),
                 (Err(error), _) => error,
             };
-            failed = Some(more_telling(failed, error));
+            failed = Some(more_useful_error(failed, error));
         }
         Err(failed.expect("a host has at least one address"))
     }
@@ -253,7 +256,7 @@ impl<Q: Serialize, O: DeserializeOwned + Send + 'static> Connection<Q, O> {
         let id = self.shared.next.fetch_add(1, Relaxed);
         let mut bytes = Vec::with_capacity(encoded_len(&(id, request)).map_err(|error| unsent(&error))?);
         encode(&(id, request), &mut bytes).map_err(|error| unsent(&error))?;
-        if MAX_VALUES < bytes.len() {
+        if MAX_VALUE_BYTES < bytes.len() {
             return Err(unsent(&EncodeError::TooLong));
         }
         let (answer, answered) = oneshot::channel();
@@ -290,18 +293,18 @@ impl<O: DeserializeOwned> Task<O> {
             self.open.insert(id, answer);
         }
         for (caller, _) in self.open.into_values() {
-            let _ = caller.send(Err(error.again())); // the caller may have stopped waiting
+            let _ = caller.send(Err(error.duplicate())); // the caller may have stopped waiting
         }
     }
 
     async fn serve(&mut self, channel: Channel<Stream>) -> Result<Infallible, ClientError> {
-        let Channel { mut stream, mut inbound, seal, .. } = channel;
+        let Channel { mut stream, mut inbound, authenticator: seal, .. } = channel;
         let (mut reader, mut writer) = stream.split();
         let (mut out, mut batch) = (Outbound::new(seal), Vec::new());
         let mut heartbeat = interval_at(tokio::time::Instant::now() + HEARTBEAT, HEARTBEAT);
         loop {
             let mut closing = Ok(());
-            inbound.values(|answer: Answer<O>, _| match answer.result() {
+            inbound.for_each_value(|answer: Answer<O>, _| match answer.result() {
                 // The caller may have stopped waiting.
                 Ok((id, result)) => drop(self.open.remove(&id).map(|(caller, _)| caller.send(result))),
                 Err(error) => closing = Err(error),
@@ -321,8 +324,8 @@ impl<O: DeserializeOwned> Task<O> {
                         self.open.insert(id, answer);
                     }
                 }
-                length = writer.write(out.unwritten()), if 0 < out.waiting() => {
-                    out.written(length.map_err(ClientError::Lost)?);
+                length = writer.write(out.unwritten()), if 0 < out.unwritten_len() => {
+                    out.mark_written(length.map_err(ClientError::Lost)?);
                 }
                 read = inbound.read_from(&mut reader) => {
                     read?;

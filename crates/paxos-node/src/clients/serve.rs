@@ -33,7 +33,7 @@ use super::{
 };
 use crate::{
     Stats,
-    link::{Channel, Outbound, ReadError, Seal, Stream},
+    link::{Authenticator, Channel, Outbound, ReadError, Stream},
 };
 
 /// The time limits after which a client is disconnected.
@@ -68,12 +68,12 @@ pub(crate) async fn serve<Q: DeserializeOwned, R: Serialize>(
     }
     let clients = usize::from(!is_operator);
     stats.lock().clients += clients;
-    let writer = AnswerWriter::new(mem::replace(&mut channel.seal, Seal::none()));
+    let writer = AnswerWriter::new(mem::replace(&mut channel.authenticator, Authenticator::disabled()));
     let mut serving = Serving { connection, postbox, channel, is_operator, writer, requests: Vec::new() };
     let ended = serving.run(answers, limits).await;
     postbox.disconnected(connection);
     stats.lock().clients -= clients;
-    if let Err(ReadError::Wrong(reason)) = &ended {
+    if let Err(ReadError::Protocol(reason)) = &ended {
         serving.close(reason).await;
     }
     ended
@@ -103,7 +103,7 @@ impl<Q: DeserializeOwned, R: Serialize> Serving<'_, Q, R> {
         loop {
             self.writer.fill()?;
             let Self { channel: Channel { stream, inbound, .. }, writer: answering, .. } = self;
-            let (is_writing, is_full) = (answering.out.waiting() > 0, answering.is_full());
+            let (is_writing, is_full) = (answering.out.unwritten_len() > 0, answering.is_full());
             let (mut reader, mut writer) = stream.split();
             select! {
                 batch = answers.recv(), if !is_full => {
@@ -117,7 +117,7 @@ impl<Q: DeserializeOwned, R: Serialize> Serving<'_, Q, R> {
                 written = writer.write(answering.out.unwritten()), if is_writing => {
                     match written? {
                         0 => return Err(ReadError::Closed),
-                        length => answering.out.written(length),
+                        length => answering.out.mark_written(length),
                     }
                     progress = Instant::now();
                 }
@@ -134,10 +134,10 @@ impl<Q: DeserializeOwned, R: Serialize> Serving<'_, Q, R> {
                         received = Instant::now(); // the node does not read its requests now
                     }
                     if idle < received.elapsed() {
-                        return Err(ReadError::Wrong(format!("the client has sent nothing for {idle:?}")));
+                        return Err(ReadError::Protocol(format!("the client has sent nothing for {idle:?}")));
                     }
                     if is_writing && stalled < progress.elapsed() {
-                        return Err(ReadError::Wrong(format!("the client has not read its responses for {stalled:?}")));
+                        return Err(ReadError::Protocol(format!("the client has not read its responses for {stalled:?}")));
                     }
                 }
             }
@@ -149,13 +149,13 @@ impl<Q: DeserializeOwned, R: Serialize> Serving<'_, Q, R> {
         let most = if self.is_operator { OPERATOR_REQUESTS } else { OPEN_REQUESTS };
         let Self { channel, writer, requests, .. } = self;
         let mut total = 0;
-        let read = channel.inbound.values(|(id, request), bytes| {
+        let read = channel.inbound.for_each_value(|(id, request), bytes| {
             total += bytes;
             requests.push(ClientRequest { id, request, bytes });
         });
         // Released `backup` clients look for the decoder's words, so the reason must still contain them.
         read.map_err(|error| match error {
-            ReadError::Wrong(why) => ReadError::Wrong(format!(
+            ReadError::Protocol(why) => ReadError::Protocol(format!(
                 "cannot read the client's request ({why}). This can happen if the client expects another kind or \
                  version of node. For example, a key-value client can't use a node that decides a single value"
             )),
@@ -185,8 +185,8 @@ impl<Q: DeserializeOwned, R: Serialize> Serving<'_, Q, R> {
     /// Sends the reason why the connection is closed.
     async fn close(&mut self, reason: &str) {
         let (message, out) = (Answer::<()>::Closing(reason.to_owned()), &mut self.writer.out);
-        if out.waiting() < UNREAD && out.push(&message).is_ok() {
-            self.channel.end_with(out.unwritten()).await;
+        if out.unwritten_len() < UNREAD && out.push(&message).is_ok() {
+            self.channel.send_and_shut_down(out.unwritten()).await;
         }
     }
 }
@@ -205,13 +205,13 @@ struct AnswerWriter<R> {
 }
 
 impl<R: Serialize> AnswerWriter<R> {
-    fn new(seal: Seal) -> Self {
+    fn new(seal: Authenticator) -> Self {
         Self { out: Outbound::new(seal), waiting: vec::IntoIter::default(), room: Vec::new(), open_requests: 0 }
     }
 
     /// Whether `out` has reached its limit, so that further answers must wait.
     fn is_full(&self) -> bool {
-        UNREAD <= self.out.waiting()
+        UNREAD <= self.out.unwritten_len()
     }
 
     /// Moves waiting answers into `out`, as long as there is room.
@@ -230,9 +230,9 @@ impl<R: Serialize> AnswerWriter<R> {
     fn push(&mut self, answer: &Answer<R>) -> Result<(), ReadError> {
         // If an answer cannot be encoded, its request must not be refused, because it was executed. So the connection
         // ends, and the client knows that the outcome is unknown.
-        self.out
-            .push(answer)
-            .map_err(|error| ReadError::Wrong(format!("cannot send a response ({error}), so the outcome is unknown")))
+        self.out.push(answer).map_err(|error| {
+            ReadError::Protocol(format!("cannot send a response ({error}), so the outcome is unknown"))
+        })
     }
 }
 
@@ -262,7 +262,7 @@ mod tests {
     #[test]
     fn answers_wait_until_the_client_has_read_earlier_ones() {
         let (length, count) = (300 << 10, 50);
-        let mut writer = AnswerWriter::new(Seal::none());
+        let mut writer = AnswerWriter::new(Authenticator::disabled());
         writer.open_requests = count;
         let answers: Vec<_> = (0..count as u64).map(|id| Answer::Reply(id, "x".repeat(length))).collect();
         writer.waiting = answers.into_iter();
@@ -271,14 +271,14 @@ mod tests {
         let mut sent = 0;
         loop {
             writer.fill().unwrap();
-            assert!(writer.out.waiting() < UNREAD + length + 1024, "{} bytes", writer.out.waiting());
+            assert!(writer.out.unwritten_len() < UNREAD + length + 1024, "{} bytes", writer.out.unwritten_len());
             assert_eq!(writer.open_requests, writer.waiting.len());
             assert!(writer.is_full() || writer.open_requests == 0, "there was room for more");
-            if writer.out.waiting() == 0 {
+            if writer.out.unwritten_len() == 0 {
                 break;
             }
             let written = writer.out.unwritten().len().min(100_000);
-            writer.out.written(written);
+            writer.out.mark_written(written);
             sent += written;
         }
         assert!(count * length < sent, "{sent} bytes");

@@ -1,8 +1,8 @@
-//! The address of a node: an IP address, or a host name that is resolved again for each connection.
+//! Node addresses, which are either IP addresses or host names that are resolved again for every connection.
 //!
-//! A host name is kept as text, because its addresses can change. A container gets another address when it is started
-//! again, and the name server can be down while a node starts. Lookups run on their own thread, because the functions
-//! of the operating system block, often for longer than a caller can wait.
+//! A host name is stored as text because its IP addresses can change: a container gets a new address when it restarts.
+//! The name server may also be down while a node is starting. Lookups run on a separate thread because the operating
+//! system's resolver blocks, often for longer than the caller can wait.
 
 use std::{
     fmt, io, mem,
@@ -18,42 +18,45 @@ use tokio::{sync::oneshot, time::timeout_at};
 
 use super::{error::ClientError, hosts};
 
-/// The address of a node, as `HOST:PORT`. A host name is resolved again for each new connection, and its addresses are
-/// tried in turn until one of them works. So if a node moves to another machine and keeps its name, other nodes and
-/// clients find it again.
+/// The address of a node, in the form `HOST:PORT`.
+///
+/// A host name is resolved again for every new connection, and its IP addresses are tried in turn until one works. This
+/// lets peers and clients find a node that has moved to another machine under the same name.
 #[derive(Clone)]
 pub struct Address {
     text: Arc<str>,
-    /// The addresses of the last successful lookup. They are used when the name server does not answer.
-    known: Arc<Mutex<Vec<SocketAddr>>>,
-    /// The callers that wait for the running lookup. There is at most one lookup, because a name server that never
-    /// answers would otherwise cost a thread for each attempt to connect.
-    waiting: Arc<Mutex<Vec<Done>>>,
+    /// The result of the last successful lookup, which is used if the name server doesn't respond.
+    cached: Arc<Mutex<Vec<SocketAddr>>>,
+    /// Callbacks waiting for the lookup in progress. Only one lookup runs at a time, because an unresponsive name
+    /// server would otherwise tie up a thread for every connection attempt.
+    waiters: Arc<Mutex<Vec<LookupCallback>>>,
 }
 
-/// Takes the result of a lookup.
-type Done = Box<dyn FnOnce(io::Result<Vec<SocketAddr>>) + Send>;
+/// Receives the result of a lookup.
+type LookupCallback = Box<dyn FnOnce(io::Result<Vec<SocketAddr>>) + Send>;
 
 impl Address {
-    /// For tools: the host name under which this program has [found](Self::resolve) `address`, or else the address
-    /// itself.
+    /// Returns the host name that this program [resolved](Self::resolve) to `address`, or `address` itself if there is
+    /// none. Intended for tools.
     #[doc(hidden)]
     #[must_use]
     pub fn behind(address: SocketAddr) -> Self {
         Self {
-            text: hosts::name_of(address).into(),
-            known: Arc::new(Mutex::new(vec![address])),
-            waiting: Arc::default(),
+            text: hosts::remembered_name(address).into(),
+            cached: Arc::new(Mutex::new(vec![address])),
+            waiters: Arc::default(),
         }
     }
 
-    /// For tools: calls `connect` with the addresses of a node that was found at `address`, until one call succeeds.
-    /// These are `address` and those that the name [behind](Self::behind) it has now. A name server that is slow or
-    /// down delays the caller only for a moment.
+    /// Connects to a node that was last seen at `address` but may have moved. Intended for tools.
+    ///
+    /// Calls `connect` with each candidate address until a call succeeds. The candidates are `address` and the current
+    /// addresses of the host name [behind](Self::behind) it. A slow or unreachable name server causes only a short
+    /// delay.
     ///
     /// # Errors
     ///
-    /// The error of the first call, if none succeeds.
+    /// Returns the first call's error if all calls fail.
     #[doc(hidden)]
     pub fn follow<T, E>(
         address: SocketAddr,
@@ -61,148 +64,168 @@ impl Address {
         mut connect: impl FnMut(SocketAddr) -> Result<T, E>,
     ) -> Result<T, E> {
         let name = Self::behind(address);
-        let mut all = name.resolve(deadline.min(Instant::now() + MOMENT)).unwrap_or_default();
-        // A silent address takes all the time. So the old one comes first only if the name still has it.
-        match all.iter().position(|it| *it == address) {
-            Some(position) => all[..=position].rotate_right(1),
-            None => all.push(address),
+        let mut candidates = name.resolve(deadline.min(Instant::now() + FOLLOW_LOOKUP_TIMEOUT)).unwrap_or_default();
+
+        // An unresponsive address would use up all the time, so try the old address first only if the name still
+        // resolves to it.
+        match candidates.iter().position(|candidate| *candidate == address) {
+            Some(position) => candidates[..=position].rotate_right(1),
+            None => candidates.push(address),
         }
-        let first = connect(all[0]);
-        first.or_else(|error| all[1..].iter().find_map(|address| connect(*address).ok()).ok_or(error))
+
+        let first_attempt = connect(candidates[0]);
+        first_attempt.or_else(|error| candidates[1..].iter().find_map(|address| connect(*address).ok()).ok_or(error))
     }
 
-    /// Whether the host is `0.0.0.0` or `[::]`. A node can listen at such an address, but other machines cannot use it.
+    /// Whether the host is `0.0.0.0` or `[::]`. A node can listen on such an address, but other machines can't connect
+    /// to it.
     #[must_use]
     pub fn is_unspecified(&self) -> bool {
         routes::Address::is_unspecified(self)
     }
 
-    /// The port of the node.
+    /// Returns the port number.
     #[must_use]
     pub fn port(&self) -> u16 {
-        port(&self.text).expect("every address has a port")
+        parse_port(&self.text).expect("every address has a port")
     }
 
-    /// Resolves the host name. If the lookup fails or takes too long, the result is that of the last successful lookup.
+    /// Resolves the host name. If the lookup fails or times out, this returns the result of the last successful lookup.
     ///
     /// # Errors
     ///
-    /// If this lookup fails or takes too long, and no earlier one was successful.
+    /// Fails if the lookup fails or times out and no earlier lookup has succeeded.
     pub fn resolve(&self, deadline: Instant) -> io::Result<Vec<SocketAddr>> {
-        self.find(deadline).inspect(|found| hosts::note(&self.text, found))
+        self.resolve_blocking(deadline).inspect(|addresses| hosts::remember(&self.text, addresses))
     }
 
-    fn find(&self, deadline: Instant) -> io::Result<Vec<SocketAddr>> {
+    fn resolve_blocking(&self, deadline: Instant) -> io::Result<Vec<SocketAddr>> {
         if let Ok(address) = self.text.parse() {
             return Ok(vec![address]);
         }
-        let (found, lookup) = mpsc::channel();
-        self.look_up(Box::new(move |result| drop(found.send(result)))); // the caller may have stopped waiting
-        let patience = self.patience(deadline).saturating_duration_since(Instant::now());
-        self.or_known(lookup.recv_timeout(patience).unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into())))
+
+        let (sender, receiver) = mpsc::channel();
+        self.start_lookup(Box::new(move |result| drop(sender.send(result)))); // the caller may have stopped waiting
+        let timeout = self.lookup_deadline(deadline).saturating_duration_since(Instant::now());
+        self.or_cached(receiver.recv_timeout(timeout).unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into())))
     }
 
-    /// The same as [`resolve`](Self::resolve), for callers that must not block their thread.
-    pub(crate) async fn resolved(&self, deadline: Instant) -> io::Result<Vec<SocketAddr>> {
+    /// Like [`resolve`](Self::resolve), but doesn't block the thread or record the name in [`hosts`].
+    pub(crate) async fn resolve_async(&self, deadline: Instant) -> io::Result<Vec<SocketAddr>> {
         if let Ok(address) = self.text.parse() {
             return Ok(vec![address]);
         }
-        let (found, lookup) = oneshot::channel();
-        self.look_up(Box::new(move |result| drop(found.send(result))));
-        let lookup = timeout_at(self.patience(deadline).into(), lookup).await;
-        self.or_known(lookup.ok().and_then(Result::ok).unwrap_or_else(|| Err(io::ErrorKind::TimedOut.into())))
+
+        let (sender, receiver) = oneshot::channel();
+        self.start_lookup(Box::new(move |result| drop(sender.send(result))));
+        let lookup_result = timeout_at(self.lookup_deadline(deadline).into(), receiver).await;
+        self.or_cached(lookup_result.ok().and_then(Result::ok).unwrap_or_else(|| Err(io::ErrorKind::TimedOut.into())))
     }
 
-    /// Calls `connect` with each address of the host until one call succeeds. Each call gets an equal share of the time
-    /// that is left until `deadline`.
+    /// Calls `connect` with each of the host's addresses until a call succeeds. Each call gets an equal share of the
+    /// time remaining until `deadline`.
     ///
     /// # Errors
     ///
-    /// If the name cannot be resolved, or no call succeeds.
+    /// Fails if the name can't be resolved or if all calls fail.
     pub fn reach<T>(
         &self,
         deadline: Instant,
         mut connect: impl FnMut(SocketAddr, Instant) -> Result<T, ClientError>,
     ) -> Result<T, ClientError> {
-        let mut failed = None;
-        for (address, until) in shares(self.resolve(deadline).map_err(ClientError::Unreachable)?, deadline) {
-            match connect(address, until) {
-                Ok(connected) => return Ok(connected),
-                Err(error) => failed = Some(more_telling(failed, error)),
+        let mut best_error = None;
+        for (address, attempt_deadline) in
+            with_deadlines(self.resolve(deadline).map_err(ClientError::Unreachable)?, deadline)
+        {
+            match connect(address, attempt_deadline) {
+                Ok(connection) => return Ok(connection),
+                Err(error) => best_error = Some(more_useful_error(best_error, error)),
             }
         }
-        Err(failed.expect("a host has at least one address"))
+        Err(best_error.expect("a host has at least one address"))
     }
 
-    /// Calls `done` with the result of a lookup. Starts a lookup, unless one is already running. The result is stored
-    /// even if it comes too late for the caller.
-    fn look_up(&self, done: Done) {
-        let mut callers = self.waiting.lock().expect("the lock is never poisoned");
-        callers.push(done);
-        if callers.len() > 1 {
+    /// Starts a lookup unless one is already in progress, and calls `callback` with the result. The result is cached
+    /// even if it arrives too late for the caller.
+    fn start_lookup(&self, callback: LookupCallback) {
+        let mut pending_callbacks = self.waiters.lock().expect("the lock is never poisoned");
+        pending_callbacks.push(callback);
+        if pending_callbacks.len() > 1 {
             return;
         }
-        let Self { text, known, waiting } = self.clone();
-        let look_up = move || {
-            let found = text.to_socket_addrs().map(Vec::from_iter).and_then(|found| match found.len() {
+
+        let Self { text, cached, waiters } = self.clone();
+        let run_lookup = move || {
+            let result = text.to_socket_addrs().map(Vec::from_iter).and_then(|addresses| match addresses.len() {
                 0 => Err(io::Error::new(io::ErrorKind::NotFound, "the host has no address")),
-                _ => Ok(found),
+                _ => Ok(addresses),
             });
-            if let Ok(found) = &found {
-                known.lock().expect("the lock is never poisoned").clone_from(found);
+            if let Ok(addresses) = &result {
+                cached.lock().expect("the lock is never poisoned").clone_from(addresses);
             }
-            for done in mem::take(&mut *waiting.lock().expect("the lock is never poisoned")) {
-                done(found.as_ref().map(Clone::clone).map_err(|error| io::Error::new(error.kind(), error.to_string())));
+
+            for callback in mem::take(&mut *waiters.lock().expect("the lock is never poisoned")) {
+                let copy_error = |error: &io::Error| io::Error::new(error.kind(), error.to_string());
+                callback(result.as_ref().map(Clone::clone).map_err(copy_error));
             }
         };
-        if let Err(error) = thread::Builder::new().name("look up".into()).spawn(look_up)
-            && let Some(done) = callers.pop()
+
+        if let Err(error) = thread::Builder::new().name("look up".into()).spawn(run_lookup)
+            && let Some(callback) = pending_callbacks.pop()
         {
-            done(Err(error));
+            callback(Err(error));
         }
     }
 
-    /// When to stop waiting for a lookup. If older addresses are known, half of the time is kept for trying them.
-    fn patience(&self, deadline: Instant) -> Instant {
+    /// Returns when to stop waiting for a lookup. If there are cached addresses, half of the time is reserved for
+    /// trying them.
+    fn lookup_deadline(&self, deadline: Instant) -> Instant {
         let now = Instant::now();
-        let left = deadline.saturating_duration_since(now);
-        if self.known.lock().expect("the lock is never poisoned").is_empty() { deadline } else { now + left / 2 }
+        let remaining = deadline.saturating_duration_since(now);
+        let is_cache_empty = self.cached.lock().expect("the lock is never poisoned").is_empty();
+        if is_cache_empty { deadline } else { now + remaining / 2 }
     }
 
-    fn or_known(&self, found: io::Result<Vec<SocketAddr>>) -> io::Result<Vec<SocketAddr>> {
-        found.or_else(|error| {
-            let known = self.known.lock().expect("the lock is never poisoned").clone();
-            let why = || io::Error::new(error.kind(), format!("cannot resolve the host name in {self}: {error}"));
-            if known.is_empty() { Err(why()) } else { Ok(known) }
+    /// Falls back to the cached addresses, if there are any, after a failed lookup.
+    fn or_cached(&self, result: io::Result<Vec<SocketAddr>>) -> io::Result<Vec<SocketAddr>> {
+        result.or_else(|error| {
+            let cached = self.cached.lock().expect("the lock is never poisoned").clone();
+            let resolve_error =
+                || io::Error::new(error.kind(), format!("cannot resolve the host name in {self}: {error}"));
+            if cached.is_empty() { Err(resolve_error()) } else { Ok(cached) }
         })
     }
 }
 
-/// The addresses of a host, each with the time at which its attempt must end. All addresses get an equal share of the
-/// time until `deadline`.
-pub(crate) fn shares(addresses: Vec<SocketAddr>, deadline: Instant) -> impl Iterator<Item = (SocketAddr, Instant)> {
-    let mut untried = u32::try_from(addresses.len()).expect("a host has few addresses");
+/// Pairs each of a host's addresses with a deadline for connecting to it, giving each an equal share of the time
+/// remaining until `deadline`.
+pub(crate) fn with_deadlines(
+    addresses: Vec<SocketAddr>,
+    deadline: Instant,
+) -> impl Iterator<Item = (SocketAddr, Instant)> {
+    let mut untried_count = u32::try_from(addresses.len()).expect("a host has few addresses");
     addresses.into_iter().map(move |address| {
         let now = Instant::now();
-        let share = deadline.saturating_duration_since(now) / untried;
-        untried -= 1;
+        let share = deadline.saturating_duration_since(now) / untried_count;
+        untried_count -= 1;
         (address, now + share)
     })
 }
 
-/// Returns the more useful error, after the connections to two addresses of a host have failed. Often no program
-/// listens at one of them, so any other error says more.
-pub(crate) fn more_telling(before: Option<ClientError>, now: ClientError) -> ClientError {
-    match (before, now) {
-        (Some(before), ClientError::Unreachable(_)) => before,
-        (_, now) => now,
+/// Picks the more informative error after connections to two of a host's addresses have failed. It is common for
+/// nothing to be listening on one of the addresses, so any other error takes priority.
+pub(crate) fn more_useful_error(previous: Option<ClientError>, latest: ClientError) -> ClientError {
+    match (previous, latest) {
+        (Some(previous), ClientError::Unreachable(_)) => previous,
+        (_, latest) => latest,
     }
 }
 
-/// A lookup for a known name waits for half of this time.
-const MOMENT: Duration = Duration::from_millis(200);
+/// The timeout for resolving a name in [`Address::follow`]. Only half of it is spent waiting, because there is always a
+/// cached address.
+const FOLLOW_LOOKUP_TIMEOUT: Duration = Duration::from_millis(200);
 
-fn port(text: &str) -> Option<u16> {
+fn parse_port(text: &str) -> Option<u16> {
     let (host, port) = text.rsplit_once(':')?;
     if host.is_empty() { None } else { port.parse().ok() }
 }
@@ -215,24 +238,24 @@ impl routes::Address for Address {
 
 impl From<SocketAddr> for Address {
     fn from(address: SocketAddr) -> Self {
-        Self { text: address.to_string().into(), known: Arc::default(), waiting: Arc::default() }
+        Self { text: address.to_string().into(), cached: Arc::default(), waiters: Arc::default() }
     }
 }
 
-/// Does not resolve the name, so a name server that is down is not an error.
+/// Parsing doesn't resolve the name, so it succeeds even if the name server is down.
 impl FromStr for Address {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
         let text = text.trim();
-        match port(text).filter(|_| !text.contains("://")) {
-            Some(_) => Ok(Self { text: text.into(), known: Arc::default(), waiting: Arc::default() }),
-            None => Err(format!("invalid address {text:?}: expected HOST:PORT")),
+        if parse_port(text).is_none() || text.contains("://") {
+            return Err(format!("invalid address {text:?}: expected HOST:PORT"));
         }
+        Ok(Self { text: text.into(), cached: Arc::default(), waiters: Arc::default() })
     }
 }
 
-/// Compares the texts, and resolves no name.
+/// Compares addresses as text, without resolving them.
 impl PartialEq for Address {
     fn eq(&self, other: &Self) -> bool {
         self.text == other.text
@@ -255,15 +278,15 @@ impl fmt::Debug for Address {
 
 #[cfg(test)]
 impl Address {
-    /// An address with a host name that cannot be resolved now, but had the addresses `known` before.
-    pub(crate) fn of_name(known: &[SocketAddr]) -> Self {
+    /// Creates an address whose host name can't be resolved now, but previously resolved to `cached`.
+    pub(crate) fn unresolvable(cached: &[SocketAddr]) -> Self {
         let address: Self = "no..such..host:7001".parse().expect("it has a host and a port");
-        address.moves_to(known);
+        address.set_cached(cached);
         address
     }
 
-    pub(crate) fn moves_to(&self, known: &[SocketAddr]) {
-        *self.known.lock().expect("the lock is never poisoned") = known.to_vec();
+    pub(crate) fn set_cached(&self, addresses: &[SocketAddr]) {
+        *self.cached.lock().expect("the lock is never poisoned") = addresses.to_vec();
     }
 }
 
@@ -271,72 +294,88 @@ impl Address {
 mod tests {
     use super::*;
 
-    fn soon() -> Instant {
+    fn generous_deadline() -> Instant {
         Instant::now() + Duration::from_secs(20)
     }
 
     #[test]
     fn an_address_needs_a_host_and_a_port() {
-        for right in ["127.0.0.1:7001", "[::1]:7001", " n1.example:7001", "no..such..host:7001"] {
-            assert_eq!(right.parse::<Address>().unwrap().port(), 7001, "{right}");
+        for valid in ["127.0.0.1:7001", "[::1]:7001", " n1.example:7001", "no..such..host:7001"] {
+            assert_eq!(valid.parse::<Address>().unwrap().port(), 7001, "{valid}");
         }
-        for wrong in ["", "127.0.0.1", ":7001", "n1:", "n1:x", "n1:70000"] {
-            assert!(wrong.parse::<Address>().unwrap_err().contains("expected HOST:PORT"), "{wrong}");
+        for invalid in ["", "127.0.0.1", ":7001", "n1:", "n1:x", "n1:70000"] {
+            assert!(invalid.parse::<Address>().unwrap_err().contains("expected HOST:PORT"), "{invalid}");
         }
     }
 
     #[test]
-    fn the_last_known_addresses_are_used_while_a_name_cannot_be_resolved() {
+    fn cached_addresses_are_used_while_a_name_cannot_be_resolved() {
         let address: Address = "no..such..host:7001".parse().unwrap();
-        assert!(address.resolve(soon()).unwrap_err().to_string().contains("no..such..host:7001"));
-        let before = vec![SocketAddr::from(([127, 0, 0, 1], 7001))];
-        address.moves_to(&before);
-        assert_eq!(address.resolve(soon()).unwrap(), before);
+        assert!(address.resolve(generous_deadline()).unwrap_err().to_string().contains("no..such..host:7001"));
+
+        let cached = vec![SocketAddr::from(([127, 0, 0, 1], 7001))];
+        address.set_cached(&cached);
+        assert_eq!(address.resolve(generous_deadline()).unwrap(), cached);
+
         let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build().unwrap();
-        assert_eq!(runtime.block_on(address.resolved(soon())).unwrap(), before);
+        assert_eq!(runtime.block_on(address.resolve_async(generous_deadline())).unwrap(), cached);
     }
 
     #[test]
-    fn a_tool_follows_the_name_under_which_it_has_found_a_node() {
-        let [old, new, other] = [9, 1, 8].map(|host| SocketAddr::from(([127, 0, 0, host], 7009)));
-        hosts::note("localhost:7009", &[old]);
+    fn follow_tries_the_current_addresses_of_a_remembered_name() {
+        let [old, new, unrelated] = [9, 1, 8].map(|host| SocketAddr::from(([127, 0, 0, host], 7009)));
+        hosts::remember("localhost:7009", &[old]);
         assert_eq!(Address::behind(old).to_string(), "localhost:7009");
-        let tried = |address| {
-            let mut tried = Vec::new();
-            let refuse = |at| {
-                tried.push(at);
-                Err::<(), _>(at)
+
+        let attempts_for = |address| {
+            let mut attempts = Vec::new();
+            let always_fail = |candidate| {
+                attempts.push(candidate);
+                Err::<(), _>(candidate)
             };
-            assert_eq!(Address::follow(address, soon(), refuse), Err(tried[0]));
-            tried
+            assert_eq!(Address::follow(address, generous_deadline(), always_fail), Err(attempts[0]));
+            attempts
         };
-        // After a lookup that takes too long, only the old address is tried.
-        assert!((0..200).any(|_| tried(old).contains(&new)));
-        assert_eq!((tried(old).last(), tried(new)[0], tried(other)), (Some(&old), new, vec![other]));
-        hosts::note("no..such..host:7009", &[other]);
-        assert_eq!(tried(other), [other]);
+
+        // If a lookup times out, only the old address is tried, so allow several tries.
+        assert!((0..200).any(|_| attempts_for(old).contains(&new)));
+        assert_eq!(attempts_for(old).last(), Some(&old));
+        assert_eq!(attempts_for(new)[0], new);
+        assert_eq!(attempts_for(unrelated), vec![unrelated]);
+
+        hosts::remember("no..such..host:7009", &[unrelated]);
+        assert_eq!(attempts_for(unrelated), [unrelated]);
     }
 
     #[test]
-    fn a_name_server_that_never_answers_gets_one_request() {
-        let known = [SocketAddr::from(([127, 0, 0, 1], 7001))];
-        let address = Address::of_name(&known);
-        address.waiting.lock().unwrap().push(Box::new(|_| {})); // as if a lookup were running
+    fn an_unresponsive_name_server_gets_only_one_request() {
+        let cached = [SocketAddr::from(([127, 0, 0, 1], 7001))];
+        let address = Address::unresolvable(&cached);
+        address.waiters.lock().unwrap().push(Box::new(|_| {})); // as if a lookup were running
+
         for _ in 0..3 {
-            assert_eq!(address.resolve(Instant::now() + Duration::from_millis(20)).unwrap(), known);
+            assert_eq!(address.resolve(Instant::now() + Duration::from_millis(20)).unwrap(), cached);
         }
-        assert_eq!(address.waiting.lock().unwrap().len(), 1 + 3, "a second lookup would have answered them");
+        assert_eq!(address.waiters.lock().unwrap().len(), 1 + 3, "a second lookup would have answered them");
     }
 
     #[test]
     fn every_address_of_a_host_is_tried() {
-        let (first, second) = (SocketAddr::from(([127, 0, 0, 1], 1)), SocketAddr::from(([127, 0, 0, 1], 2)));
-        let address = Address::of_name(&[first, second]);
-        let refused = || ClientError::Unreachable(io::ErrorKind::ConnectionRefused.into());
-        let reached = address.reach(soon(), |at, until| if at == second { Ok(until) } else { Err(refused()) });
-        assert!(Instant::now() < reached.unwrap());
-        let wrong = |at| if at == first { ClientError::Refused("another cluster".into()) } else { refused() };
-        let error = address.reach(soon(), |at, _| Err::<(), _>(wrong(at))).unwrap_err();
+        let first = SocketAddr::from(([127, 0, 0, 1], 1));
+        let second = SocketAddr::from(([127, 0, 0, 1], 2));
+        let address = Address::unresolvable(&[first, second]);
+        let unreachable = || ClientError::Unreachable(io::ErrorKind::ConnectionRefused.into());
+
+        let attempt_deadline =
+            address.reach(
+                generous_deadline(),
+                |candidate, deadline| if candidate == second { Ok(deadline) } else { Err(unreachable()) },
+            );
+        assert!(attempt_deadline.unwrap() > Instant::now());
+
+        let error_for =
+            |candidate| if candidate == first { ClientError::Refused("another cluster".into()) } else { unreachable() };
+        let error = address.reach(generous_deadline(), |candidate, _| Err::<(), _>(error_for(candidate))).unwrap_err();
         assert!(matches!(error, ClientError::Refused(_)), "{error}");
     }
 }

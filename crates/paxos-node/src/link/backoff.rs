@@ -1,38 +1,37 @@
-//! The time between two attempts to connect.
+//! Exponential backoff between connection attempts.
 
 use std::time::Duration;
 
 use chacha20::{ChaCha8Rng, rand_core::SeedableRng};
 use rand::RngExt;
 
-/// The delay before the next attempt to connect. It doubles after each failure, up to a maximum, and is partly random.
+/// Computes the delay before each connection attempt. The delay doubles after every failure, up to a maximum, and
+/// includes random jitter.
 pub(crate) struct Backoff {
     rng: ChaCha8Rng,
-    next: Duration,
+    current: Duration,
 }
 
 impl Backoff {
     pub(crate) fn new(seed: u64) -> Self {
-        Self { rng: ChaCha8Rng::seed_from_u64(seed), next: SHORTEST }
+        Self { rng: ChaCha8Rng::seed_from_u64(seed), current: INITIAL_BACKOFF }
     }
 
     pub(crate) fn reset(&mut self) {
-        self.next = SHORTEST;
+        self.current = INITIAL_BACKOFF;
     }
 
-    /// Returns a random time between half of the current delay and all of it. So nodes that have lost the same peer do
-    /// not reconnect at the same moment.
-    pub(crate) fn next(&mut self) -> Duration {
-        let longest = self.next;
-        self.next = (longest * 2).min(LONGEST);
-        self.rng.random_range(longest / 2..=longest)
+    /// Returns a random delay between half of the current backoff and all of it, so that nodes that have lost the same
+    /// peer don't all reconnect at once.
+    pub(crate) fn next_delay(&mut self) -> Duration {
+        let max_delay = self.current;
+        self.current = (max_delay * 2).min(MAX_BACKOFF);
+        self.rng.random_range(max_delay / 2..=max_delay)
     }
 }
 
-/// The first delay of a [`Backoff`].
-const SHORTEST: Duration = Duration::from_millis(20);
-/// The longest delay.
-const LONGEST: Duration = Duration::from_secs(1);
+const INITIAL_BACKOFF: Duration = Duration::from_millis(20);
+const MAX_BACKOFF: Duration = Duration::from_secs(1);
 
 #[cfg(test)]
 mod tests {
@@ -41,14 +40,16 @@ mod tests {
     #[test]
     fn the_random_delay_doubles_up_to_a_maximum() {
         let mut backoff = Backoff::new(1);
-        let mut longest = SHORTEST;
+        let mut max_delay = INITIAL_BACKOFF;
+
         for _ in 0..12 {
-            let wait = backoff.next();
-            assert!(longest / 2 <= wait && wait <= longest, "{wait:?} of at most {longest:?}");
-            longest = (longest * 2).min(LONGEST);
+            let delay = backoff.next_delay();
+            assert!(max_delay / 2 <= delay && delay <= max_delay, "{delay:?} of at most {max_delay:?}");
+            max_delay = (max_delay * 2).min(MAX_BACKOFF);
         }
-        assert_eq!(longest, LONGEST);
+        assert_eq!(max_delay, MAX_BACKOFF);
+
         backoff.reset();
-        assert!(backoff.next() <= SHORTEST);
+        assert!(backoff.next_delay() <= INITIAL_BACKOFF);
     }
 }

@@ -1,45 +1,47 @@
-//! Why there is no connection, why a connection returns no more values, and why a request has no answer.
+//! The errors that can occur when opening a connection, reading from it or sending a request.
 
 use std::{error::Error, fmt, io};
 
 use paxos_codec::{DecodeError, FrameError};
 use paxos_host::peers::OTHER_NAME;
 
-use super::tls::is_about_tls;
+use super::tls::is_tls_error;
 
-/// Why a connection was not opened, or returns no more values.
+/// An error while opening a connection or reading from it.
 #[derive(Debug)]
 pub(crate) enum ReadError {
-    /// The other end has closed the connection, between two frames.
+    /// The other end closed the connection cleanly, between frames.
     Closed,
-    /// The connection has failed.
+    /// The connection failed.
     Io(io::Error),
-    /// The other end has sent invalid data, or one end has refused the connection. The text gives the reason.
-    Wrong(String),
-    /// The expected peer has refused this node, for this reason. If there is a key, the peer has proved that it has the
-    /// key. A node may act on no other refusal.
-    RefusedByPeer(String),
+    /// The other end sent invalid data, or either end rejected or deliberately dropped the connection. Contains the
+    /// reason.
+    Protocol(String),
+    /// The expected peer rejected this node for the given reason. If the cluster has a key, the peer has proved that it
+    /// holds the key. This is the only kind of rejection that a node may act on.
+    RejectedByPeer(String),
 }
 
 impl ReadError {
-    /// A refusal by the other end. The other end chooses the length of the text, so only the beginning is kept.
-    pub(crate) fn refused(reason: String) -> Self {
-        Self::Wrong(reason.chars().take(REASON).collect())
+    /// Creates the error for a rejection by the other end. The reason is truncated, because the other end controls its
+    /// length.
+    pub(crate) fn rejected(reason: String) -> Self {
+        Self::Protocol(reason.chars().take(MAX_REASON_CHARS).collect())
     }
 
-    /// The same for a refusal that is known to come from the expected peer.
-    pub(crate) fn refused_by_peer(reason: String) -> Self {
-        Self::RefusedByPeer(reason.chars().take(REASON).collect())
+    /// Like [`rejected`](Self::rejected), for a rejection that is known to come from the expected peer.
+    pub(crate) fn rejected_by_peer(reason: String) -> Self {
+        Self::RejectedByPeer(reason.chars().take(MAX_REASON_CHARS).collect())
     }
 
-    /// The same error, for a caller that waits for an answer in the handshake. There, a closed connection is a failure
-    /// too.
-    pub(crate) fn in_handshake(self) -> Self {
+    /// Adapts the error for a caller that is waiting for a handshake reply. At that point, even a clean close is a
+    /// failure.
+    pub(crate) fn during_handshake(self) -> Self {
         match self {
             Self::Closed => Self::Io(io::ErrorKind::ConnectionAborted.into()),
-            Self::Io(_) | Self::RefusedByPeer(_) => self,
-            Self::Wrong(ref what) if is_about_tls(what) => self,
-            Self::Wrong(what) => Self::Wrong(format!("invalid reply in the handshake: {what}")),
+            Self::Io(_) | Self::RejectedByPeer(_) => self,
+            Self::Protocol(ref reason) if is_tls_error(reason) => self,
+            Self::Protocol(reason) => Self::Protocol(format!("invalid reply in the handshake: {reason}")),
         }
     }
 }
@@ -49,7 +51,7 @@ impl fmt::Display for ReadError {
         match self {
             Self::Closed => f.write_str("the connection was closed"),
             Self::Io(error) => error.fmt(f),
-            Self::Wrong(what) | Self::RefusedByPeer(what) => f.write_str(what),
+            Self::Protocol(reason) | Self::RejectedByPeer(reason) => f.write_str(reason),
         }
     }
 }
@@ -57,62 +59,62 @@ impl fmt::Display for ReadError {
 impl From<io::Error> for ReadError {
     fn from(error: io::Error) -> Self {
         let reason = error.to_string();
-        if is_about_tls(&reason) { Self::Wrong(reason) } else { Self::Io(error) }
+        if is_tls_error(&reason) { Self::Protocol(reason) } else { Self::Io(error) }
     }
 }
 
 impl From<FrameError> for ReadError {
     fn from(error: FrameError) -> Self {
-        Self::Wrong(error.to_string())
+        Self::Protocol(error.to_string())
     }
 }
 
 impl From<DecodeError> for ReadError {
     fn from(error: DecodeError) -> Self {
-        Self::Wrong(error.to_string())
+        Self::Protocol(error.to_string())
     }
 }
 
-/// Why a request has no answer.
+/// The reason why a request didn't get a response.
 #[derive(Debug)]
 pub enum ClientError {
-    /// The client cannot connect: the host name cannot be resolved, or no program accepts connections at the address.
+    /// The client couldn't connect, because the host name can't be resolved or nothing is listening at the address.
     Unreachable(io::Error),
-    /// The node has rejected the connection or the request, or the node and the client do not have the same cluster
-    /// key. The text gives the reason. The request will not be executed.
+    /// The node rejected the connection or the request, or the node and the client have different cluster keys.
+    /// Contains the reason. The request will not be executed.
     Refused(String),
-    /// The node or the connection has too many open requests. The request will not be executed. You can send it again.
+    /// The node or the connection has too many pending requests. The request will not be executed, so it is safe to
+    /// retry.
     Busy,
-    /// The node has dropped the answer, because this client, or all clients together, have too many unread answers. The
-    /// request was executed. Send it again only if the process recognizes repeated requests, or if it may be executed
-    /// twice.
+    /// The node dropped the response, because this client, or all clients combined, had too many unread responses. The
+    /// request was executed. Retry it only if the process deduplicates requests or if executing it twice is harmless.
     Withheld,
-    /// The request cannot be sent. The text gives the reason.
+    /// The request couldn't be sent. Contains the reason.
     Unsent(String),
-    /// The deadline has passed.
+    /// The deadline passed.
     TimedOut,
-    /// The node has closed the connection. The text gives the reason.
+    /// The node closed the connection. Contains the reason.
     Dismissed(String),
     /// The connection was interrupted or closed.
     Lost(io::Error),
-    /// The node has sent an invalid answer. The text gives the reason.
+    /// The node sent an invalid response. Contains the reason.
     Misunderstood(String),
 }
 
-/// Why a client and a node refuse each other, if only other options can repair this.
+/// A configuration mismatch that makes a client and a node reject each other until their options are changed.
 #[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Mismatch {
-    /// Their certificates do not fit, or only one side has some.
+    /// Their certificates are incompatible, or only one side has certificates.
     Tls,
-    /// The node belongs to a cluster with another name.
+    /// The node belongs to a cluster with a different name.
     Name,
 }
 
 impl ClientError {
-    /// Whether the request may have been executed, or may still be. If this returns false, it was not executed and
-    /// never will be.
+    /// Whether the outcome is unknown, meaning that the request may have been executed or may be executed later. If
+    /// this returns false, the request was not executed and never will be.
     #[must_use]
     pub const fn is_unknown(&self) -> bool {
         match self {
@@ -121,42 +123,46 @@ impl ClientError {
         }
     }
 
-    /// Whether one side has refused the other because of TLS. A node says this only in the text of its refusal.
+    /// Whether either side rejected the other because of a TLS problem. A node indicates this only in the text of its
+    /// rejection.
     #[doc(hidden)]
     #[must_use]
     pub fn is_about_tls(&self) -> bool {
-        matches!(self, Self::Refused(reason) if is_about_tls(reason))
+        matches!(self, Self::Refused(reason) if is_tls_error(reason))
     }
 
-    /// The cause of a refusal. The released handshake carries it only as text, and this is where it becomes a value.
+    /// Returns the configuration mismatch that caused a rejection, if any. The released handshake carries the cause
+    /// only as text, which this method parses.
     #[doc(hidden)]
     #[must_use]
     pub fn mismatch(&self) -> Option<Mismatch> {
         match self {
-            Self::Refused(reason) if is_about_tls(reason) => Some(Mismatch::Tls),
+            Self::Refused(reason) if is_tls_error(reason) => Some(Mismatch::Tls),
             Self::Refused(reason) if reason.contains(OTHER_NAME) => Some(Mismatch::Name),
             _ => None,
         }
     }
 
-    /// Why a client is not connected, if the handshake has failed.
-    pub(crate) fn of_handshake(error: ReadError) -> Self {
+    /// Converts an error from a failed handshake.
+    pub(crate) fn from_handshake_error(error: ReadError) -> Self {
         match error {
-            ReadError::Wrong(reason) => Self::Refused(reason),
+            ReadError::Protocol(reason) => Self::Refused(reason),
             error => error.into(),
         }
     }
 
-    /// The same error while a client connects. Only then does an error of TLS mean that no request was executed.
+    /// Adapts an error that occurred while the client was connecting. Only at that point does a TLS error guarantee
+    /// that no request was executed.
     pub(crate) fn while_connecting(self) -> Self {
-        if let Self::Lost(error) = self { Self::of_handshake(error.into()) } else { self }
+        if let Self::Lost(error) = self { Self::from_handshake_error(error.into()) } else { self }
     }
 
-    /// The same reason for another request, after a connection has ended. An [`io::Error`] cannot be cloned.
-    pub(crate) fn again(&self) -> Self {
+    /// Copies the error that ended a connection, so that it can be reported for another request. Deriving `Clone` isn't
+    /// possible, because [`io::Error`] doesn't implement it.
+    pub(crate) fn duplicate(&self) -> Self {
         match self {
             Self::Dismissed(reason) => Self::Dismissed(reason.clone()),
-            Self::Misunderstood(what) => Self::Misunderstood(what.clone()),
+            Self::Misunderstood(reason) => Self::Misunderstood(reason.clone()),
             Self::Lost(error) => Self::Lost(io::Error::new(error.kind(), error.to_string())),
             other => Self::Lost(io::Error::other(other.to_string())),
         }
@@ -176,7 +182,7 @@ impl fmt::Display for ClientError {
             Self::TimedOut => f.write_str("timed out waiting for a response"),
             Self::Dismissed(reason) => write!(f, "the node closed the connection: {reason}"),
             Self::Lost(error) => write!(f, "the connection was lost: {error}"),
-            Self::Misunderstood(what) => write!(f, "the node sent an invalid response: {what}"),
+            Self::Misunderstood(reason) => write!(f, "the node sent an invalid response: {reason}"),
         }
     }
 }
@@ -197,24 +203,24 @@ impl From<ReadError> for ClientError {
         match error {
             ReadError::Closed => Self::Lost(io::Error::new(io::ErrorKind::UnexpectedEof, "closed by the node")),
             ReadError::Io(error) => Self::Lost(error),
-            ReadError::Wrong(what) | ReadError::RefusedByPeer(what) => Self::Misunderstood(what),
+            ReadError::Protocol(reason) | ReadError::RejectedByPeer(reason) => Self::Misunderstood(reason),
         }
     }
 }
 
-/// The maximum length of the reason that the other end gives for a refusal, in characters. The rest is dropped.
-const REASON: usize = 400;
+/// The length at which a rejection reason from the other end is truncated.
+const MAX_REASON_CHARS: usize = 400;
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::link::tls::failure;
+    use crate::link::tls::tls_error;
 
-    /// Other versions send and compare these texts, so the test spells them out instead of sharing the constants.
+    /// Other versions send and match these exact strings, so the test spells them out instead of using the constants.
     #[test]
-    fn refusals_keep_the_words_that_other_versions_compare() {
+    fn rejections_keep_the_text_that_other_versions_match() {
         let mismatch = |reason: &str| ClientError::Refused(reason.into()).mismatch();
-        assert_eq!(ReadError::from(failure("why")).in_handshake().to_string(), "TLS: why");
+        assert_eq!(ReadError::from(tls_error("why")).during_handshake().to_string(), "TLS: why");
         assert_eq!(mismatch("TLS: why"), Some(Mismatch::Tls));
         assert_eq!(mismatch("the caller wants cluster \"other\""), Some(Mismatch::Name));
         assert_eq!(mismatch("the caller does not have the cluster key"), None);

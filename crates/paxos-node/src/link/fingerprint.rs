@@ -1,4 +1,5 @@
-//! Tells a client which cluster and which process it has reached. Two clusters can have the same name and the same key.
+//! Lets a client identify the cluster and the node incarnation that it has connected to. The name and the key aren't
+//! enough, because two clusters can share both.
 
 use std::path::Path;
 
@@ -6,50 +7,53 @@ use paxos_host::{belief::Claim, cluster_id::ClusterId};
 
 use crate::store::cluster_file;
 
-/// What a node says about itself in the handshake with a client. An earlier version says nothing.
+/// The identifying information that a node sends to a client in the handshake. It is empty if the node runs an older
+/// version.
 #[derive(Clone, Debug, Default)]
 pub struct Fingerprint {
-    /// `None` if the version of the node has no cluster IDs.
-    pub(super) cluster: Option<ClusterId>,
+    /// `None` if the node's version doesn't support cluster IDs.
+    pub(super) cluster_id: Option<ClusterId>,
     pub(super) run: Option<u64>,
 }
 
 impl Fingerprint {
-    /// The fingerprint of the cluster to which a data directory belongs. It says nothing if the directory has no valid
-    /// ID.
+    /// Returns the fingerprint of the cluster that a data directory belongs to. The fingerprint is empty if the
+    /// directory has no valid cluster ID.
     #[must_use]
     pub fn of_directory(directory: &Path) -> Self {
-        Self { cluster: cluster_file::read(directory).ok().flatten(), run: None }
+        Self { cluster_id: cluster_file::read(directory).ok().flatten(), run: None }
     }
 
-    /// Whether the two nodes certainly belong to different clusters. A copy of the files counts as the same cluster.
+    /// Whether the two nodes definitely belong to different clusters. A copy of a cluster's files counts as the same
+    /// cluster.
     #[must_use]
     pub fn is_foreign(&self, other: &Self) -> bool {
-        self.marks().zip(other.marks()).is_some_and(|(own, other)| own.contradicts(other) || own.is_twin(other))
+        let ids = self.non_empty_cluster_id().zip(other.non_empty_cluster_id());
+        ids.is_some_and(|(ours, theirs)| ours.contradicts(theirs) || ours.is_twin(theirs))
     }
 
-    /// Whether the two nodes certainly belong to the same cluster, or to copies of it.
+    /// Whether the two nodes definitely belong to the same cluster or to copies of it.
     #[must_use]
     pub fn is_same_cluster(&self, other: &Self) -> bool {
-        self.marks().zip(other.marks()).is_some_and(|(own, other)| own.is_same(other))
+        let ids = self.non_empty_cluster_id().zip(other.non_empty_cluster_id());
+        ids.is_some_and(|(ours, theirs)| ours.is_same(theirs))
     }
 
-    /// A random number that the node has drawn at its start, if its members can change. A copy of the node has another
-    /// one.
+    /// Returns the node's incarnation number, which it picks at random on startup if its cluster supports membership
+    /// changes. A copy of the node has a different number.
     #[must_use]
     pub const fn run(&self) -> Option<u64> {
         self.run
     }
 
-    /// What the node says about its cluster, for the rules in `paxos-host`.
+    /// Returns the cluster ID that the node claims, in the form that the rules in `paxos-host` expect.
     #[doc(hidden)]
     #[must_use]
     pub fn claim(&self) -> Claim {
-        Claim(self.cluster.clone())
+        Claim(self.cluster_id.clone())
     }
 
-    /// The cluster ID, unless it is empty.
-    fn marks(&self) -> Option<&ClusterId> {
-        self.cluster.as_ref().filter(|id| !id.is_empty())
+    fn non_empty_cluster_id(&self) -> Option<&ClusterId> {
+        self.cluster_id.as_ref().filter(|id| !id.is_empty())
     }
 }

@@ -1,20 +1,20 @@
-//! The frames of a connection after the handshake. Each frame contains values, one after another.
+//! Reads and writes the frames that a connection carries after the handshake. Each frame holds a sequence of values.
 //!
-//! | from | to | the values of its frames |
+//! | from | to | values |
 //! |---|---|---|
-//! | a peer | a node | the messages of the process |
-//! | a node | a peer | a heartbeat, at least every second. It is empty, or has the past of the node: see `paxos_host::peers` |
-//! | a client | a node | `(id u64, Ask)`: many at a time, with IDs that the client chooses |
-//! | a node | a client | `Answer`s in any order, each with the ID of its request |
+//! | a peer | a node | the process's messages |
+//! | a node | a peer | a heartbeat at least once a second, either empty or with the node's past (see `paxos_host::peers`) |
+//! | a client | a node | `(id u64, Ask)`. The client chooses the IDs and can have many requests in flight |
+//! | a node | a client | `Answer`s in any order, each with its request's ID |
 //!
 //! ```text
-//! frame:   the 16 bytes of a header of paxos-codec │ payload
+//! frame:   16-byte paxos-codec header │ payload
 //! payload: value │ value │ …                         without a key
-//!          value │ value │ … │ tag, 16 bytes         with a key; see seal.rs
+//!          value │ value │ … │ 16-byte tag           with a key; see auth.rs
 //! ```
 //!
-//! Several values share a frame, because a header, a tag and a system call each cost more than a small value. A frame
-//! without values is a heartbeat. The handshake is in `hello.rs`.
+//! Values are batched into frames because a header, an authentication tag and a system call each cost more than a small
+//! value does. An empty frame is a heartbeat. `hello.rs` describes the handshake.
 
 use std::{io, ops::Range};
 
@@ -25,211 +25,230 @@ use serde::{Serialize, de::DeserializeOwned};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 
 use super::{
+    auth::{Authenticator, TAG_BYTES},
     error::ReadError,
-    seal::{Seal, TAG},
 };
 
-/// Returns `value` as a frame without a tag.
-pub(crate) fn framed<T: Serialize>(value: &T) -> Result<Vec<u8>, EncodeError> {
+/// Encodes `value` as a frame without an authentication tag.
+pub(crate) fn to_frame<T: Serialize>(value: &T) -> Result<Vec<u8>, EncodeError> {
     let mut bytes = Vec::new();
     encode_frame(value, &mut bytes)?;
     Ok(bytes)
 }
 
-/// Outgoing values, in frames with tags. The caller writes the bytes to the connection.
+/// Packs outgoing values into authenticated frames and buffers them until the caller writes them to the connection.
 pub(crate) struct Outbound {
-    seal: Seal,
+    authenticator: Authenticator,
     bytes: Vec<u8>,
-    /// The start of the frame that can take more values.
-    open: Option<usize>,
-    /// The number of bytes that are already written to the connection.
-    written: usize,
+    /// The offset in `bytes` of the frame that is still open for more values, if there is one.
+    open_frame_start: Option<usize>,
+    /// The number of bytes at the start of `bytes` that have already been written to the connection.
+    written_len: usize,
 }
 
 impl Outbound {
-    pub(crate) const fn new(seal: Seal) -> Self {
-        Self { seal, bytes: Vec::new(), open: None, written: 0 }
+    pub(crate) const fn new(authenticator: Authenticator) -> Self {
+        Self { authenticator, bytes: Vec::new(), open_frame_start: None, written_len: 0 }
     }
 
-    /// Adds one value, to the open frame if it has room.
+    /// Appends a value to the open frame, or to a new frame if it doesn't fit.
     ///
     /// # Errors
     ///
-    /// If the value cannot be encoded or does not fit into a frame. Nothing is added then.
+    /// Fails without appending anything if the value can't be encoded or is too large for a frame.
     pub(crate) fn push<T: Serialize>(&mut self, value: &T) -> Result<(), EncodeError> {
-        self.open();
-        let start = self.bytes.len();
+        self.ensure_open_frame();
+        let value_start = self.bytes.len();
         encode(value, &mut self.bytes)?;
-        if MAX_VALUES < self.bytes.len() - start {
-            self.bytes.truncate(start);
+
+        if self.bytes.len() - value_start > MAX_VALUE_BYTES {
+            self.bytes.truncate(value_start);
             return Err(EncodeError::TooLong);
         }
-        self.added(start);
+
+        self.enforce_frame_limits(value_start);
         Ok(())
     }
 
-    /// Adds one encoded value, of at most [`MAX_VALUES`] bytes, to the open frame if it has room.
+    /// Like [`push`](Self::push), for a value that is already encoded. It must not be longer than [`MAX_VALUE_BYTES`].
     pub(crate) fn push_encoded(&mut self, value: &[u8]) {
-        self.open();
-        let start = self.bytes.len();
+        self.ensure_open_frame();
+        let value_start = self.bytes.len();
         self.bytes.extend_from_slice(value);
-        self.added(start);
+        self.enforce_frame_limits(value_start);
     }
 
-    /// Closes the open frame if it is long enough. If the last value, which begins at `start`, makes it too long, the
-    /// value gets the next frame.
-    fn added(&mut self, start: usize) {
-        let mut frame = self.open();
-        if frame + FRAME_HEADER + MAX_VALUES < self.bytes.len() {
-            let value = self.bytes.split_off(start);
-            self.close();
-            frame = self.open();
+    /// Moves the value that was just appended to a new frame if it overflows the open one, then finishes the open frame
+    /// if it has reached its target size.
+    fn enforce_frame_limits(&mut self, value_start: usize) {
+        let mut frame_start = self.ensure_open_frame();
+        if self.bytes.len() > frame_start + FRAME_HEADER + MAX_VALUE_BYTES {
+            let value = self.bytes.split_off(value_start);
+            self.finish_frame();
+            frame_start = self.ensure_open_frame();
             self.bytes.extend_from_slice(&value);
         }
-        if frame + FRAME < self.bytes.len() {
-            self.close();
+
+        if self.bytes.len() > frame_start + TARGET_FRAME_BYTES {
+            self.finish_frame();
         }
     }
 
-    /// Adds a frame of encoded values, with at most [`MAX_VALUES`] bytes. A frame without values is a heartbeat.
+    /// Appends a complete frame of encoded values, which must not exceed [`MAX_VALUE_BYTES`] in total. An empty frame
+    /// is a heartbeat.
     pub(crate) fn push_frame(&mut self, values: &[u8]) {
-        assert!(values.len() <= MAX_VALUES, "{} bytes of values do not fit into a frame", values.len());
-        self.close();
-        self.open();
+        assert!(values.len() <= MAX_VALUE_BYTES, "{} bytes of values do not fit into a frame", values.len());
+        self.finish_frame();
+        self.ensure_open_frame();
         self.bytes.extend_from_slice(values);
-        self.close();
+        self.finish_frame();
     }
 
-    /// The number of bytes that are not written yet.
-    pub(crate) fn waiting(&self) -> usize {
-        self.bytes.len() - self.written
+    /// Returns the number of bytes that haven't been written yet.
+    pub(crate) fn unwritten_len(&self) -> usize {
+        self.bytes.len() - self.written_len
     }
 
-    /// The bytes that must be written next.
+    /// Finishes the open frame and returns the bytes to write next.
     pub(crate) fn unwritten(&mut self) -> &[u8] {
-        self.close();
-        &self.bytes[self.written..]
+        self.finish_frame();
+        &self.bytes[self.written_len..]
     }
 
-    /// Removes the first `length` bytes of `unwritten`, because they are now written to the connection.
-    pub(crate) fn written(&mut self, length: usize) {
-        self.written += length;
-        if self.written == self.bytes.len() {
+    /// Records that the first `length` bytes of [`unwritten`](Self::unwritten) have been written to the connection.
+    pub(crate) fn mark_written(&mut self, length: usize) {
+        self.written_len += length;
+        if self.written_len == self.bytes.len() {
             self.bytes.clear();
-            self.bytes.shrink_to(KEPT);
-            self.written = 0;
-        } else if KEPT < self.written {
-            self.bytes.drain(..self.written);
-            self.open = self.open.map(|open| open - self.written);
-            self.written = 0;
+            self.bytes.shrink_to(MAX_RETAINED_BYTES);
+            self.written_len = 0;
+        } else if self.written_len > MAX_RETAINED_BYTES {
+            self.bytes.drain(..self.written_len);
+            self.open_frame_start = self.open_frame_start.map(|start| start - self.written_len);
+            self.written_len = 0;
         }
     }
 
-    /// Writes everything to a connection.
+    /// Writes all buffered frames to a connection.
     pub(crate) async fn write_to(&mut self, writer: &mut (impl AsyncWrite + Unpin)) -> io::Result<()> {
         let length = self.unwritten().len();
         writer.write_all(self.unwritten()).await?;
-        self.written(length);
+        self.mark_written(length);
         Ok(())
     }
 
-    fn open(&mut self) -> usize {
-        let Self { bytes, open, .. } = self;
-        *open.get_or_insert_with(|| {
+    /// Returns the offset of the open frame, first starting a new frame if none is open.
+    fn ensure_open_frame(&mut self) -> usize {
+        let Self { bytes, open_frame_start, .. } = self;
+        *open_frame_start.get_or_insert_with(|| {
             let start = bytes.len();
             bytes.extend_from_slice(&[0; FRAME_HEADER]);
             start
         })
     }
 
-    fn close(&mut self) {
-        if let Some(frame) = self.open.take() {
-            self.seal.close(&mut self.bytes, frame + FRAME_HEADER);
-            close_frame(&mut self.bytes[frame..]);
+    /// Completes the open frame, if any, by appending its authentication tag and filling in its header.
+    fn finish_frame(&mut self) {
+        if let Some(frame_start) = self.open_frame_start.take() {
+            self.authenticator.append_tag(&mut self.bytes, frame_start + FRAME_HEADER);
+            close_frame(&mut self.bytes[frame_start..]);
         }
     }
 }
 
-/// Incoming values of a connection. The caller reads the bytes, so blocking and asynchronous sockets can both use this
-/// type. It holds at most one frame and a buffer. Both are small until [`Inbound::admit`].
+/// Decodes a connection's incoming bytes into frames and values.
+///
+/// The caller performs the reads, so this type works with both blocking and asynchronous sockets. It holds at most one
+/// frame and a read buffer, both of which stay small until [`Inbound::finish_handshake`] is called.
 pub(crate) struct Inbound {
     frames: Frames,
-    seal: Seal,
+    authenticator: Authenticator,
     buffer: Vec<u8>,
-    /// The maximum size of the buffer.
-    longest_buffer: usize,
+    max_buffer_len: usize,
+    /// The part of `buffer` that has been received but not yet parsed.
     unread: Range<usize>,
 }
 
 impl Inbound {
     pub(crate) fn new() -> Self {
         let mut frames = Frames::new();
-        frames.limit(HANDSHAKE);
-        Self { frames, seal: Seal::none(), buffer: vec![0; HANDSHAKE], longest_buffer: HANDSHAKE, unread: 0..0 }
+        frames.limit(MAX_HANDSHAKE_BYTES);
+        Self {
+            frames,
+            authenticator: Authenticator::disabled(),
+            buffer: vec![0; MAX_HANDSHAKE_BYTES],
+            max_buffer_len: MAX_HANDSHAKE_BYTES,
+            unread: 0..0,
+        }
     }
 
-    /// Ends the handshake. From now on, incoming frames have the tags of `seal`, and can be long.
-    pub(crate) fn admit(&mut self, seal: Seal) {
+    /// Marks the end of the handshake. Later frames may be full size and are verified by `authenticator`.
+    pub(crate) fn finish_handshake(&mut self, authenticator: Authenticator) {
         self.frames.limit(MAX_PAYLOAD);
-        self.seal = seal;
-        self.longest_buffer = BUFFER;
+        self.authenticator = authenticator;
+        self.max_buffer_len = MAX_READ_BYTES;
     }
 
-    /// The payload of the next frame, if it has arrived. If not, all received bytes are used up, and the caller must
-    /// read more into `room`.
-    pub(crate) fn payload(&mut self) -> Result<Option<&[u8]>, ReadError> {
+    /// Returns the payload of the next frame. `None` means that all received bytes have been consumed and the caller
+    /// must read more into [`read_buffer`](Self::read_buffer).
+    pub(crate) fn next_payload(&mut self) -> Result<Option<&[u8]>, ReadError> {
         let mut unread = &self.buffer[self.unread.clone()];
         let payload = self.frames.pull(&mut unread)?;
         self.unread.start = self.unread.end - unread.len();
-        payload.map(|payload| self.seal.open(payload)).transpose()
+        payload.map(|payload| self.authenticator.verify(payload)).transpose()
     }
 
-    /// The next frame, if it has arrived, decoded as a single value.
-    pub(crate) fn pull<T: DeserializeOwned>(&mut self) -> Result<Option<T>, ReadError> {
-        Ok(self.payload()?.map(decode).transpose()?)
+    /// Decodes the next frame as a single value, if the frame has arrived.
+    pub(crate) fn decode_next_frame<T: DeserializeOwned>(&mut self) -> Result<Option<T>, ReadError> {
+        Ok(self.next_payload()?.map(decode).transpose()?)
     }
 
-    /// Calls `each` with every value that has arrived, and with its size in bytes. Then the caller must read more into
-    /// `room`.
-    /// Returns whether a frame was empty.
-    pub(crate) fn values<T: DeserializeOwned>(&mut self, mut each: impl FnMut(T, usize)) -> Result<bool, ReadError> {
+    /// Calls `on_value` with every value that has arrived and its size in bytes, and returns whether any frame was
+    /// empty. Afterwards, the caller must read more into [`read_buffer`](Self::read_buffer).
+    pub(crate) fn for_each_value<T: DeserializeOwned>(
+        &mut self,
+        mut on_value: impl FnMut(T, usize),
+    ) -> Result<bool, ReadError> {
         let mut has_empty_frame = false;
-        while let Some(mut payload) = self.payload()? {
+        while let Some(mut payload) = self.next_payload()? {
             has_empty_frame |= payload.is_empty();
             while !payload.is_empty() {
-                let before = payload.len();
+                let len_before = payload.len();
                 let value = decode_first(&mut payload)?;
-                if before == payload.len() {
-                    return Err(ReadError::Wrong("a frame contains a value of zero length".into()));
+                if payload.len() == len_before {
+                    return Err(ReadError::Protocol("a frame contains a value of zero length".into()));
                 }
-                each(value, before - payload.len());
+                on_value(value, len_before - payload.len());
             }
         }
         Ok(has_empty_frame)
     }
 
-    /// The buffer for the next read. Use it only when there is nothing more to pull. The buffer grows while reads fill
-    /// it, so a sender of much data needs few reads, and a sender of little data needs little memory.
-    pub(crate) fn room(&mut self) -> &mut [u8] {
-        if self.unread.end == self.buffer.len() && self.buffer.len() < self.longest_buffer {
-            let length = (4 * self.buffer.len()).min(self.longest_buffer);
+    /// Returns the buffer for the next read. Call this only after all received bytes have been consumed.
+    ///
+    /// The buffer grows whenever a read fills it, so a busy connection needs few reads and a quiet one needs little
+    /// memory.
+    pub(crate) fn read_buffer(&mut self) -> &mut [u8] {
+        if self.unread.end == self.buffer.len() && self.buffer.len() < self.max_buffer_len {
+            let length = (4 * self.buffer.len()).min(self.max_buffer_len);
             self.buffer.resize(length, 0);
         }
         &mut self.buffer
     }
 
-    /// Reads from a connection, once.
+    /// Performs a single read from a connection.
     pub(crate) async fn read_from(&mut self, reader: &mut (impl AsyncRead + Unpin)) -> Result<(), ReadError> {
-        let length = reader.read(self.room()).await?;
-        self.filled(length)
+        let length = reader.read(self.read_buffer()).await?;
+        self.mark_filled(length)
     }
 
-    /// Notes that this many bytes were read into `room`. 0 means that the other end has closed the connection.
-    pub(crate) fn filled(&mut self, length: usize) -> Result<(), ReadError> {
+    /// Records that `length` bytes were read into [`read_buffer`](Self::read_buffer). A length of 0 means that the
+    /// other end has closed the connection.
+    pub(crate) fn mark_filled(&mut self, length: usize) -> Result<(), ReadError> {
         self.unread = 0..length;
         match length {
             0 if self.frames.is_mid_frame() => {
-                Err(ReadError::Wrong("the connection was closed in the middle of a frame".into()))
+                Err(ReadError::Protocol("the connection was closed in the middle of a frame".into()))
             }
             0 => Err(ReadError::Closed),
             _ => Ok(()),
@@ -237,83 +256,100 @@ impl Inbound {
     }
 }
 
-/// The longest payload and the size of the buffer before the end of the handshake, in bytes.
-pub(crate) const HANDSHAKE: usize = 1024;
-/// The maximum size of the values in a frame, in bytes: a payload without its tag.
-pub(crate) const MAX_VALUES: usize = MAX_PAYLOAD - TAG;
-/// A frame with this many bytes takes no more values. Longer frames would hardly reduce the cost of headers and tags,
-/// and the receiver would wait longer for the first value.
-pub(super) const FRAME: usize = 64 * 1024;
-/// The memory that is kept when everything is written, in bytes.
-const KEPT: usize = 256 * 1024;
-/// The maximum number of bytes in one read.
-const BUFFER: usize = 256 * 1024;
+/// The maximum payload size, and the size of the read buffer, until the handshake has finished.
+pub(crate) const MAX_HANDSHAKE_BYTES: usize = 1024;
+/// The maximum total size of the values in a frame, which is the maximum payload size minus the tag.
+pub(crate) const MAX_VALUE_BYTES: usize = MAX_PAYLOAD - TAG_BYTES;
+/// A frame is finished once it exceeds this size. Larger frames would barely reduce the overhead of headers and tags,
+/// and would make the receiver wait longer for the first value.
+pub(super) const TARGET_FRAME_BYTES: usize = 64 * 1024;
+/// The most memory that the write buffer keeps allocated once everything has been written.
+const MAX_RETAINED_BYTES: usize = 256 * 1024;
+/// The maximum size of the read buffer, and therefore of a single read.
+const MAX_READ_BYTES: usize = 256 * 1024;
 
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::link::{
+        auth::{Secret, Side, new_nonce},
         key::Key,
-        seal::{Secret, Side, nonce},
     };
 
-    fn ends() -> (Outbound, Inbound) {
+    fn authenticated_pair() -> (Outbound, Inbound) {
         let secret = Secret::new(&Key::from_bytes([1; 32]), [b"hello", b"node"]);
         let mut inbound = Inbound::new();
-        inbound.admit(secret.seals(Side::Node, &nonce().unwrap()).1);
-        (Outbound::new(secret.seals(Side::Caller, &nonce().unwrap()).0), inbound)
+        inbound.finish_handshake(secret.authenticators(Side::Node, &new_nonce().unwrap()).1);
+        (Outbound::new(secret.authenticators(Side::Caller, &new_nonce().unwrap()).0), inbound)
     }
 
-    /// Passes `bytes` to `inbound` in pieces that fit, and returns the values.
-    fn received<T: DeserializeOwned>(inbound: &mut Inbound, bytes: &[u8], piece: usize) -> Result<Vec<T>, ReadError> {
-        let mut received = Vec::new();
+    /// Feeds `bytes` to `inbound` in chunks of at most `chunk_len` bytes, and returns the decoded values.
+    fn receive_in_chunks<T: DeserializeOwned>(
+        inbound: &mut Inbound,
+        bytes: &[u8],
+        chunk_len: usize,
+    ) -> Result<Vec<T>, ReadError> {
+        let mut values = Vec::new();
         let mut rest = bytes;
         while !rest.is_empty() {
-            let room = inbound.room();
-            let length = piece.min(rest.len()).min(room.len());
-            room[..length].copy_from_slice(&rest[..length]);
+            let buffer = inbound.read_buffer();
+            let length = chunk_len.min(rest.len()).min(buffer.len());
+            buffer[..length].copy_from_slice(&rest[..length]);
             rest = &rest[length..];
-            inbound.filled(length)?;
-            inbound.values(|value, _| received.push(value))?;
+
+            inbound.mark_filled(length)?;
+            inbound.for_each_value(|value, _| values.push(value))?;
         }
-        Ok(received)
+        Ok(values)
     }
 
     #[test]
-    fn values_come_out_of_any_pieces() {
-        for piece in 1..70 {
-            let (mut outbound, mut inbound) = ends();
+    fn values_are_decoded_whatever_the_chunk_size() {
+        for chunk_len in 1..70 {
+            let (mut outbound, mut inbound) = authenticated_pair();
             outbound.push(&1_u64).unwrap();
             outbound.push(&2_u64).unwrap();
             let mut bytes = outbound.unwritten().to_vec();
-            outbound.written(bytes.len());
-            assert_eq!(bytes.len(), FRAME_HEADER + 8 + 8 + TAG, "two values share a frame");
+            outbound.mark_written(bytes.len());
+            assert_eq!(bytes.len(), FRAME_HEADER + 8 + 8 + TAG_BYTES, "two values share a frame");
+
             outbound.push_frame(&[]);
             outbound.push(&3_u64).unwrap();
             bytes.extend_from_slice(outbound.unwritten());
-            assert_eq!(received::<u64>(&mut inbound, &bytes, piece).unwrap(), [1, 2, 3]);
-            assert!(matches!(inbound.filled(0), Err(ReadError::Closed)));
-            received::<u64>(&mut inbound, &bytes[..1], piece).unwrap();
-            assert!(matches!(inbound.filled(0), Err(ReadError::Wrong(_))), "closed in the middle of a frame");
+            assert_eq!(receive_in_chunks::<u64>(&mut inbound, &bytes, chunk_len).unwrap(), [1, 2, 3]);
+
+            assert!(matches!(inbound.mark_filled(0), Err(ReadError::Closed)));
+            receive_in_chunks::<u64>(&mut inbound, &bytes[..1], chunk_len).unwrap();
+            assert!(matches!(inbound.mark_filled(0), Err(ReadError::Protocol(_))), "closed in the middle of a frame");
         }
     }
 
     #[test]
-    fn long_and_many_values_are_cut_into_frames() {
-        let (mut outbound, mut inbound) = ends();
-        let longest = "x".repeat(MAX_VALUES - 8);
-        let words = ["a".to_owned(), longest, "b".to_owned(), "y".repeat(FRAME), "z".repeat(FRAME), "c".to_owned()];
+    fn large_values_are_spread_over_several_frames() {
+        let (mut outbound, mut inbound) = authenticated_pair();
+        let largest_value = "x".repeat(MAX_VALUE_BYTES - 8);
+        let values = [
+            "a".to_owned(),
+            largest_value,
+            "b".to_owned(),
+            "y".repeat(TARGET_FRAME_BYTES),
+            "z".repeat(TARGET_FRAME_BYTES),
+            "c".to_owned(),
+        ];
         let mut bytes = Vec::new();
-        for word in &words {
-            outbound.push(word).unwrap();
+
+        for value in &values {
+            outbound.push(value).unwrap();
         }
-        assert_eq!(outbound.push(&"x".repeat(MAX_VALUES - 7)), Err(EncodeError::TooLong));
-        while outbound.waiting() > 0 {
+        assert_eq!(outbound.push(&"x".repeat(MAX_VALUE_BYTES - 7)), Err(EncodeError::TooLong));
+
+        while outbound.unwritten_len() > 0 {
             let length = outbound.unwritten().len().min(50_000);
             bytes.extend_from_slice(&outbound.unwritten()[..length]);
-            outbound.written(length);
+            outbound.mark_written(length);
         }
-        assert!(received::<String>(&mut inbound, &bytes, usize::MAX).unwrap() == words);
-        assert!(inbound.room().len() <= BUFFER);
+
+        assert!(receive_in_chunks::<String>(&mut inbound, &bytes, usize::MAX).unwrap() == values);
+        assert!(inbound.read_buffer().len() <= MAX_READ_BYTES);
     }
 }

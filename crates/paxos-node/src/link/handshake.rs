@@ -1,4 +1,5 @@
-//! Both sides of the handshake in `hello.rs`, over any stream of bytes.
+//! Performs the handshake over any byte stream, either as the *caller*, which opened the connection, or as the node
+//! that accepted it. `hello.rs` describes the messages.
 
 use std::{io, time::Duration};
 
@@ -10,243 +11,277 @@ use tokio::{
 };
 
 use super::{
+    auth::{Authenticator, Nonce, Proof, Secret, Side, new_nonce},
+    context::NodeContext,
     error::ReadError,
-    frames::{Inbound, framed},
-    hello::{Admission, Challenge, Fields, Greeting, Hello, Role},
+    frames::{Inbound, to_frame},
+    hello::{Admission, Challenge, Fields, Hello, HelloReply, Role},
     key::Key,
-    own::Own,
-    seal::{Nonce, Proof, Seal, Secret, Side, nonce},
 };
 
-/// One end of a connection.
+/// One end of a connection: a byte stream and the state needed to exchange frames over it.
 pub(crate) struct Channel<S> {
     pub(crate) stream: S,
     pub(crate) inbound: Inbound,
-    /// The seal for outgoing frames.
-    pub(crate) seal: Seal,
-    /// On the node: the secret for the proof of the admission, if the caller expects one.
-    proving: Option<Box<Secret>>,
+    /// Authenticates outgoing frames.
+    pub(crate) authenticator: Authenticator,
+    /// The secret with which the node authenticates its [`Admission`]. It is set only on the accepting side, and only
+    /// if the caller expects that proof.
+    admission_secret: Option<Box<Secret>>,
 }
 
 impl<S: AsyncRead + AsyncWrite + Unpin> Channel<S> {
-    /// A connection that has not begun its handshake.
+    /// Wraps a stream on which the handshake hasn't started yet.
     pub(crate) fn new(stream: S) -> Self {
-        Self { stream, inbound: Inbound::new(), seal: Seal::none(), proving: None }
+        Self { stream, inbound: Inbound::new(), authenticator: Authenticator::disabled(), admission_secret: None }
     }
 
-    /// The payload of the next frame.
-    pub(crate) async fn payload(&mut self) -> Result<Vec<u8>, ReadError> {
+    /// Reads the next frame and returns its payload.
+    pub(crate) async fn read_payload(&mut self) -> Result<Vec<u8>, ReadError> {
         loop {
-            if let Some(payload) = self.inbound.payload()? {
+            if let Some(payload) = self.inbound.next_payload()? {
                 return Ok(payload.to_vec());
             }
             self.inbound.read_from(&mut self.stream).await?;
         }
     }
 
-    async fn write(&mut self, frame: Result<Vec<u8>, EncodeError>) -> Result<(), ReadError> {
-        let frame = frame.map_err(|error| ReadError::Wrong(error.to_string()))?;
+    async fn write_frame(&mut self, frame: Result<Vec<u8>, EncodeError>) -> Result<(), ReadError> {
+        let frame = frame.map_err(|error| ReadError::Protocol(error.to_string()))?;
         Ok(self.stream.write_all(&frame).await?)
     }
 
-    /// Carries out the caller's side of the handshake. Returns the node that was reached, and the fields of its answer.
-    pub(crate) async fn call(&mut self, caller: &Caller) -> Result<(NodeId, Option<Fields>), ReadError> {
-        self.stream.write_all(caller.hello()).await?;
-        let answer = self.payload().await.map_err(ReadError::in_handshake)?;
-        let greeting = caller.greeting(&answer).map_err(ReadError::in_handshake)?;
-        if let (Err(reason), None) = (&greeting, &caller.key) {
-            return Err(caller.refused(reason.clone(), caller.peer)); // without a key, there is nothing to prove
+    /// Performs the caller's side of the handshake. Returns the ID of the node that replied and the fields in its
+    /// reply.
+    pub(crate) async fn initiate_handshake(
+        &mut self,
+        caller: &CallerHandshake,
+    ) -> Result<(NodeId, Option<Fields>), ReadError> {
+        self.stream.write_all(caller.hello_frame()).await?;
+        let payload = self.read_payload().await.map_err(ReadError::during_handshake)?;
+        let reply = caller.decode_reply(&payload).map_err(ReadError::during_handshake)?;
+        if let (Err(reason), None) = (&reply, &caller.key) {
+            // Without a key, there is no proof to wait for.
+            return Err(caller.rejection_error(reason.clone(), caller.expected_peer));
         }
-        let Reached { node, fields, outgoing, incoming, proof, proving } =
-            caller.check(greeting).map_err(ReadError::refused)?;
-        if let Some(proof) = proof {
-            self.stream.write_all(&proof).await?;
-            let answer = self.payload().await.map_err(ReadError::in_handshake)?;
-            let admission = read_admission(&answer, proving.as_ref()).map_err(ReadError::in_handshake)?;
-            admission.map_err(|reason| caller.refused(reason, Some(node)))?;
+
+        let HandshakeOutcome { node, fields, outgoing, incoming, proof_frame, admission_secret } =
+            caller.verify_reply(reply).map_err(ReadError::rejected)?;
+        if let Some(proof_frame) = proof_frame {
+            self.stream.write_all(&proof_frame).await?;
+            let payload = self.read_payload().await.map_err(ReadError::during_handshake)?;
+            let admission =
+                decode_admission(&payload, admission_secret.as_ref()).map_err(ReadError::during_handshake)?;
+            admission.map_err(|reason| caller.rejection_error(reason, Some(node)))?;
         }
-        self.seal = outgoing;
-        self.inbound.admit(incoming);
+
+        self.authenticator = outgoing;
+        self.inbound.finish_handshake(incoming);
         Ok((node, fields))
     }
 
-    /// Carries out the node's side of the handshake. If this node has a key, a program without the key receives only
-    /// the ID of this node and, if it claims to be a peer, random IDs and the numbers of a testimony. `admit` decides
-    /// whether the node accepts the caller. With a key, it is called only after the caller has proved that it has the
-    /// key. This method does not send the reason of a refusal: [`refuse`](Self::refuse) does.
-    pub(crate) async fn accept<T>(
+    /// Performs the node's side of the handshake. `admit` decides whether to accept the caller.
+    ///
+    /// If this node has a key, `admit` is called only after the caller has proved that it holds the key too. A caller
+    /// without the key learns only this node's ID and, if it claims to be a peer, some random IDs and the numbers in a
+    /// testimony.
+    ///
+    /// This method doesn't tell a rejected caller the reason. Use [`reject`](Self::reject) for that.
+    pub(crate) async fn accept_handshake<T>(
         &mut self,
-        own: &Own,
+        context: &NodeContext,
         admit: impl FnOnce(&Hello) -> Result<T, ReadError>,
     ) -> Result<T, ReadError> {
-        let payload = self.payload().await?;
-        let hello = Hello::read(&payload)?;
-        let key = own.key.as_ref().and_then(Key::if_secret);
-        hello.check_key(key.is_some())?;
-        // For a peer, the fields contain the data ID of this node, and the one that this node has stored for the peer.
-        let fields = hello.fields.as_ref().map(|_| Fields::new(&own.read(|handshake| handshake.answer(hello.peer()))));
-        let node = own.identity.node;
+        let payload = self.read_payload().await?;
+        let hello = Hello::decode(&payload)?;
+        let key = context.key.as_ref().and_then(Key::if_has_secret);
+        hello.check_key_presence(key.is_some())?;
+
+        // The fields for a peer include this node's data ID and the data ID that this node has stored for that peer.
+        let fields = hello
+            .fields
+            .as_ref()
+            .map(|_| Fields::new(&context.read_state(|handshake| handshake.answer(hello.peer_id()))));
+        let node = context.identity.node;
+
         let Some(key) = key else {
-            let admitted = admit(&hello)?;
-            self.write(Challenge { node, keyed: None, fields }.framed()).await?;
-            self.inbound.admit(Seal::none());
-            return Ok(admitted);
+            let admitted_caller = admit(&hello)?;
+            self.write_frame(Challenge { node, keyed: None, fields }.to_frame()).await?;
+            self.inbound.finish_handshake(Authenticator::disabled());
+            return Ok(admitted_caller);
         };
-        let (secret, challenge) = challenge(key, &payload, node, fields)?;
-        self.write(challenge.framed()).await?;
-        let proof: Proof = decode(&self.payload().await?)?;
-        if !secret.proves(Side::Caller, &proof) {
-            return Err(ReadError::Wrong("the caller does not have the cluster key".into()));
+
+        let (secret, challenge) = create_challenge(key, &payload, node, fields)?;
+        self.write_frame(challenge.to_frame()).await?;
+        let proof: Proof = decode(&self.read_payload().await?)?;
+        if !secret.is_valid_proof(Side::Caller, &proof) {
+            return Err(ReadError::Protocol("the caller does not have the cluster key".into()));
         }
-        let (outgoing, incoming) = secret.seals(Side::Node, &hello.nonce);
-        self.proving = hello.fields.as_ref().is_some_and(Fields::knows_admission_proof).then(|| Box::new(secret));
-        let admitted = admit(&hello)?;
-        self.write(self.framed_admission(&Ok(()))).await?;
-        self.seal = outgoing;
-        self.inbound.admit(incoming);
-        Ok(admitted)
+        let (outgoing, incoming) = secret.authenticators(Side::Node, &hello.nonce);
+        self.admission_secret =
+            hello.fields.as_ref().is_some_and(Fields::supports_admission_proof).then(|| Box::new(secret));
+
+        let admitted_caller = admit(&hello)?;
+        self.write_frame(self.admission_frame(&Ok(()))).await?;
+        self.authenticator = outgoing;
+        self.inbound.finish_handshake(incoming);
+        Ok(admitted_caller)
     }
 
-    /// A refusal of a hello has the same format as an admission without a proof.
-    fn framed_admission(&self, admission: &Admission) -> Result<Vec<u8>, EncodeError> {
-        match &self.proving {
-            Some(secret) => framed(&(admission, secret.admission_proof(admission))),
-            None => framed(admission),
-        }
-    }
-
-    /// Sends the reason to a caller that is refused.
-    pub(crate) async fn refuse(&mut self, reason: &str) {
-        if let Ok(bytes) = self.framed_admission(&Err(reason.to_owned())) {
-            self.end_with(&bytes).await;
+    /// Encodes an admission, with a proof if the caller expects one. Without the proof, the same format also serves to
+    /// reject a `Hello`.
+    fn admission_frame(&self, admission: &Admission) -> Result<Vec<u8>, EncodeError> {
+        match &self.admission_secret {
+            Some(secret) => to_frame(&(admission, secret.admission_proof(admission))),
+            None => to_frame(admission),
         }
     }
 
-    /// Sends a last message, and gives the other end a moment to read it. Closing a connection with unread data causes
-    /// a TCP reset, which can arrive before the message is read.
-    pub(crate) async fn end_with(&mut self, message: &[u8]) {
-        let ending = async {
+    /// Tells a rejected caller the reason, and shuts the connection down.
+    pub(crate) async fn reject(&mut self, reason: &str) {
+        if let Ok(bytes) = self.admission_frame(&Err(reason.to_owned())) {
+            self.send_and_shut_down(&bytes).await;
+        }
+    }
+
+    /// Sends a final message and gives the other end time to read it. Closing a connection that has unread data causes
+    /// a TCP reset, which could arrive before the message has been read.
+    pub(crate) async fn send_and_shut_down(&mut self, message: &[u8]) {
+        let send_and_drain = async {
             self.stream.write_all(message).await?;
             self.stream.shutdown().await?;
-            let (mut buffer, mut received) = ([0; 512], 0);
-            // Reads the data that the other end has already sent, up to a limit.
-            while received <= 2 * MAX_PAYLOAD {
+
+            let mut buffer = [0; 512];
+            let mut drained_len = 0;
+            // Discard what the other end has already sent, up to a limit.
+            while drained_len <= 2 * MAX_PAYLOAD {
                 match self.stream.read(&mut buffer).await? {
                     0 => break,
-                    length => received += length,
+                    length => drained_len += length,
                 }
             }
             Ok::<_, io::Error>(())
         };
-        let _ = timeout(LAST_MESSAGE, ending).await; // a failure changes nothing: the connection is closed anyway
+
+        let _ = timeout(LINGER_TIMEOUT, send_and_drain).await; // on failure, the connection is closed anyway
     }
 }
 
-/// The caller's side of a handshake, without its connection.
-pub(crate) struct Caller {
+/// The state of the caller's side of a handshake. It performs no I/O.
+pub(crate) struct CallerHandshake {
     key: Option<Key>,
-    hello: Vec<u8>,
+    hello_frame: Vec<u8>,
     has_fields: bool,
-    knows_admission_proof: bool,
-    /// The node that a peer expects. `None` for a client.
-    peer: Option<NodeId>,
+    supports_admission_proof: bool,
+    /// The node that the caller expects to reach, or `None` if the caller is a client.
+    expected_peer: Option<NodeId>,
 }
 
-/// The result of a handshake for the caller.
-pub(crate) struct Reached {
-    /// The node that was reached.
+/// What the caller obtains from a valid [`Challenge`].
+pub(crate) struct HandshakeOutcome {
+    /// The node that replied.
     pub(crate) node: NodeId,
-    /// `None` in version 7.
+    /// The fields in the node's reply, or `None` in version 7.
     pub(crate) fields: Option<Fields>,
-    /// The seal for outgoing frames.
-    pub(crate) outgoing: Seal,
-    /// The seal for incoming frames.
-    pub(crate) incoming: Seal,
-    /// The next frame to send, if there is a key. The answer is an [`Admission`].
-    pub(crate) proof: Option<Vec<u8>>,
-    /// The secret that checks the proof of the admission, if the node sends one.
-    proving: Option<Secret>,
+    /// Authenticates outgoing frames.
+    pub(crate) outgoing: Authenticator,
+    /// Verifies incoming frames.
+    pub(crate) incoming: Authenticator,
+    /// The frame with the caller's proof, which must be sent next if there is a key. The node replies with an
+    /// [`Admission`].
+    pub(crate) proof_frame: Option<Vec<u8>>,
+    /// The secret for verifying the admission's proof, if the node will send one.
+    admission_secret: Option<Secret>,
 }
 
-impl Caller {
-    /// Creates the first frame. It has version 8 if there are fields, and otherwise version 7.
+impl CallerHandshake {
+    /// Prepares the [`Hello`], which uses version 8 if there are fields and version 7 otherwise.
     pub(crate) fn new(cluster: &str, key: Option<&Key>, role: Role, fields: Option<Fields>) -> io::Result<Self> {
-        let (key, has_fields) = (key.and_then(Key::if_secret), fields.is_some());
-        let knows_admission_proof = fields.as_ref().is_some_and(Fields::knows_admission_proof);
-        let peer = if let Role::Peer { to, .. } = role { Some(to) } else { None };
-        let hello = Hello::new(cluster, key.is_some(), nonce()?, role, fields).framed().map_err(io::Error::other)?;
-        Ok(Self { key: key.cloned(), hello, has_fields, knows_admission_proof, peer })
+        let key = key.and_then(Key::if_has_secret);
+        let has_fields = fields.is_some();
+        let supports_admission_proof = fields.as_ref().is_some_and(Fields::supports_admission_proof);
+        let expected_peer = if let Role::Peer { to, .. } = role { Some(to) } else { None };
+
+        let hello_frame =
+            Hello::new(cluster, key.is_some(), new_nonce()?, role, fields).to_frame().map_err(io::Error::other)?;
+        Ok(Self { key: key.cloned(), hello_frame, has_fields, supports_admission_proof, expected_peer })
     }
 
-    /// The first frame.
-    pub(crate) fn hello(&self) -> &[u8] {
-        &self.hello
+    /// Returns the encoded [`Hello`], which is the first frame to send.
+    pub(crate) fn hello_frame(&self) -> &[u8] {
+        &self.hello_frame
     }
 
-    /// Reads the node's answer.
-    pub(crate) fn greeting(&self, answer: &[u8]) -> Result<Greeting, ReadError> {
-        Challenge::read(answer, self.has_fields)
+    /// Decodes the node's reply to the `Hello`.
+    pub(crate) fn decode_reply(&self, payload: &[u8]) -> Result<HelloReply, ReadError> {
+        Challenge::decode(payload, self.has_fields)
     }
 
-    /// Checks the node's answer. An error is the reason why the connection must be closed.
-    pub(crate) fn check(&self, greeting: Greeting) -> Result<Reached, String> {
-        let Challenge { node, keyed, fields } = greeting?;
-        let ((outgoing, incoming), proof, secret) = match (&self.key, keyed) {
-            (None, None) => ((Seal::none(), Seal::none()), None, None),
+    /// Verifies the node's reply. On failure, returns the reason why the connection must be closed.
+    pub(crate) fn verify_reply(&self, reply: HelloReply) -> Result<HandshakeOutcome, String> {
+        let Challenge { node, keyed, fields } = reply?;
+        let ((outgoing, incoming), proof_frame, secret) = match (&self.key, keyed) {
+            (None, None) => ((Authenticator::disabled(), Authenticator::disabled()), None, None),
             (Some(key), Some((nonce, proof))) => {
-                let secret = secret(key, &self.hello[FRAME_HEADER..], node, nonce, fields.as_ref());
-                if !secret.proves(Side::Node, &proof) {
+                let secret = derive_secret(key, &self.hello_frame[FRAME_HEADER..], node, nonce, fields.as_ref());
+                if !secret.is_valid_proof(Side::Node, &proof) {
                     return Err("the node has a different cluster key".into());
                 }
-                let proof = framed(&secret.proof(Side::Caller)).map_err(|error| error.to_string())?;
-                (secret.seals(Side::Caller, &nonce), Some(proof), Some(secret))
+                let proof_frame = to_frame(&secret.proof(Side::Caller)).map_err(|error| error.to_string())?;
+                (secret.authenticators(Side::Caller, &nonce), Some(proof_frame), Some(secret))
             }
             (Some(_), None) | (None, Some(_)) => return Err("only one side of the connection has a cluster key".into()),
         };
-        let has_proof = self.knows_admission_proof && fields.as_ref().is_some_and(Fields::knows_admission_proof);
-        Ok(Reached { node, fields, outgoing, incoming, proof, proving: secret.filter(|_| has_proof) })
+
+        let expects_admission_proof =
+            self.supports_admission_proof && fields.as_ref().is_some_and(Fields::supports_admission_proof);
+        let admission_secret = if expects_admission_proof { secret } else { None };
+        Ok(HandshakeOutcome { node, fields, outgoing, incoming, proof_frame, admission_secret })
     }
 
-    /// The error for a refusal by `node`. A program without the key can pass the hello on to any other node, and then
-    /// add a refusal to the valid proof of that node. So only the expected peer counts. It does not count in version 7,
-    /// which has no proof of an admission, and no refusal that needs an action.
-    fn refused(&self, reason: String, node: Option<NodeId>) -> ReadError {
-        if self.has_fields && self.peer.is_some() && node == self.peer {
-            ReadError::refused_by_peer(reason)
+    /// Returns the error for a rejection by `node`.
+    ///
+    /// Only a rejection by the expected peer is trusted, because an attacker without the key could forward the `Hello`
+    /// to any other node and follow that node's valid proof with a forged rejection. Version 7 rejections are never
+    /// trusted: that version has no admission proof, and none of its rejections require any action.
+    fn rejection_error(&self, reason: String, node: Option<NodeId>) -> ReadError {
+        if self.has_fields && self.expected_peer.is_some() && node == self.expected_peer {
+            ReadError::rejected_by_peer(reason)
         } else {
-            ReadError::refused(reason)
+            ReadError::rejected(reason)
         }
     }
 }
 
-/// Reads the answer to a proof. With `secret`, the answer must have a valid proof of its own.
-fn read_admission(payload: &[u8], secret: Option<&Secret>) -> Result<Admission, ReadError> {
+/// Decodes the node's reply to the caller's proof. If `secret` is given, the reply must carry a valid proof of its own.
+fn decode_admission(payload: &[u8], secret: Option<&Secret>) -> Result<Admission, ReadError> {
     let Some(secret) = secret else { return Ok(decode(payload)?) };
     match decode::<(Admission, Proof)>(payload) {
-        Ok((admission, proof)) if secret.proves_admission(&admission, &proof) => Ok(admission),
-        _ => Err(ReadError::Wrong("it doesn't prove that the sender has the cluster key".into())),
+        Ok((admission, proof)) if secret.is_valid_admission_proof(&admission, &proof) => Ok(admission),
+        _ => Err(ReadError::Protocol("it doesn't prove that the sender has the cluster key".into())),
     }
 }
 
-/// The challenge of a node with a key, and the secret that checks the answer to it.
-fn challenge(key: &Key, hello: &[u8], node: NodeId, fields: Option<Fields>) -> io::Result<(Secret, Challenge)> {
-    let nonce = nonce()?;
-    let secret = secret(key, hello, node, nonce, fields.as_ref());
+/// Creates the challenge that a node with a key sends, and the secret for verifying the caller's reply.
+fn create_challenge(key: &Key, hello: &[u8], node: NodeId, fields: Option<Fields>) -> io::Result<(Secret, Challenge)> {
+    let nonce = new_nonce()?;
+    let secret = derive_secret(key, hello, node, nonce, fields.as_ref());
     let keyed = Some((nonce, secret.proof(Side::Node)));
     Ok((secret, Challenge { node, keyed, fields }))
 }
 
-fn secret(key: &Key, hello: &[u8], node: NodeId, nonce: Nonce, fields: Option<&Fields>) -> Secret {
-    let mut answer = vec![node.0];
-    answer.extend_from_slice(&nonce);
+/// Derives the connection's secret from the transcript, which consists of the caller's `Hello` and the node's reply.
+fn derive_secret(key: &Key, hello: &[u8], node: NodeId, nonce: Nonce, fields: Option<&Fields>) -> Secret {
+    let mut reply = vec![node.0];
+    reply.extend_from_slice(&nonce);
     if let Some(fields) = fields {
-        encode(fields, &mut answer).expect("fields are short");
+        encode(fields, &mut reply).expect("fields are short");
     }
-    Secret::new(key, [hello, &answer])
+    Secret::new(key, [hello, &reply])
 }
 
-/// Time limit for the other end to read the last message.
-const LAST_MESSAGE: Duration = Duration::from_secs(1);
+/// How long the other end has to read the final message.
+const LINGER_TIMEOUT: Duration = Duration::from_secs(1);
 
 #[cfg(test)]
 mod tests {
@@ -259,15 +294,16 @@ mod tests {
     };
 
     use super::*;
-    use crate::link::frames::HANDSHAKE;
+    use crate::link::frames::MAX_HANDSHAKE_BYTES;
 
     mod offers;
 
-    fn key() -> Key {
+    fn test_key() -> Key {
         Key::from_bytes([1; 32])
     }
 
-    fn fields(byte: u8) -> Option<Fields> {
+    /// Returns a field filled with `byte`, plus an unknown field with the number 200.
+    fn sample_fields(byte: u8) -> Option<Fields> {
         let fields = BTreeMap::from([(1_u8, vec![byte; 3]), (200, vec![1])]);
         let mut bytes = Vec::new();
         encode(&fields, &mut bytes).unwrap();
@@ -275,14 +311,17 @@ mod tests {
     }
 
     #[test]
-    fn a_caller_with_a_key_refuses_a_node_without_one() {
-        let caller = Caller::new("ours", Some(&key()), Role::Client, None).unwrap();
+    fn a_caller_with_a_key_rejects_a_node_without_one() {
+        let caller = CallerHandshake::new("ours", Some(&test_key()), Role::Client, None).unwrap();
         let without_key = Challenge { node: NodeId(1), keyed: None, fields: None };
-        assert_eq!(caller.check(Ok(without_key)).err().unwrap(), "only one side of the connection has a cluster key");
+        assert_eq!(
+            caller.verify_reply(Ok(without_key)).err().unwrap(),
+            "only one side of the connection has a cluster key"
+        );
     }
 
     #[test]
-    fn a_hello_with_many_members_fits_into_the_first_frame() {
+    fn a_hello_for_a_large_cluster_fits_in_the_first_frame() {
         let membership = format!("{} 32 of 63", paxos_process::NodeSet::first(63));
         let role = Role::Peer { id: NodeId(3), to: NodeId(1), membership, protocol: "x".repeat(100) };
         let cluster_id = Some(ClusterId::common(paxos_process::NodeSet::first(63), [1; 8]));
@@ -295,24 +334,33 @@ mod tests {
             uptime: Duration::ZERO,
             notices: Vec::new(),
         };
+
         let address = Some(format!("{}:1", "x".repeat(62)).parse().unwrap());
         let fields = Fields::new(&Statement { knows_changes: true, address, ..handshake.hello(NodeId(1)) });
-        let caller = Caller::new(&"x".repeat(255), Some(&key()), role, Some(fields)).unwrap();
-        assert!(caller.hello().len() - FRAME_HEADER + 64 <= HANDSHAKE, "{}", caller.hello().len());
+
+        let caller = CallerHandshake::new(&"x".repeat(255), Some(&test_key()), role, Some(fields)).unwrap();
+        assert!(
+            caller.hello_frame().len() - FRAME_HEADER + 64 <= MAX_HANDSHAKE_BYTES,
+            "{}",
+            caller.hello_frame().len()
+        );
     }
 
     #[test]
     fn proofs_cover_the_fields() {
-        let caller = Caller::new("ours", Some(&key()), Role::Client, fields(1)).unwrap();
-        let hello = &caller.hello()[FRAME_HEADER..];
-        assert_eq!(Hello::read(hello).unwrap().fields, fields(1), "an unknown field does no harm");
-        let (secret, challenge) = challenge(&key(), hello, NodeId(1), fields(2)).unwrap();
-        let greeting = Challenge::read(&challenge.framed().unwrap()[FRAME_HEADER..], true).unwrap();
-        assert_eq!(greeting, Ok(challenge.clone()));
-        let reached = caller.check(greeting).unwrap();
-        assert_eq!(reached.fields, fields(2));
-        assert!(secret.proves(Side::Caller, &decode(&reached.proof.unwrap()[FRAME_HEADER..]).unwrap()));
-        let changed = Challenge { fields: fields(3), ..challenge };
-        assert!(caller.check(Ok(changed)).is_err(), "an attacker has changed the fields");
+        let caller = CallerHandshake::new("ours", Some(&test_key()), Role::Client, sample_fields(1)).unwrap();
+        let hello = &caller.hello_frame()[FRAME_HEADER..];
+        assert_eq!(Hello::decode(hello).unwrap().fields, sample_fields(1), "an unknown field does no harm");
+
+        let (secret, challenge) = create_challenge(&test_key(), hello, NodeId(1), sample_fields(2)).unwrap();
+        let reply = Challenge::decode(&challenge.to_frame().unwrap()[FRAME_HEADER..], true).unwrap();
+        assert_eq!(reply, Ok(challenge.clone()));
+
+        let outcome = caller.verify_reply(reply).unwrap();
+        assert_eq!(outcome.fields, sample_fields(2));
+        assert!(secret.is_valid_proof(Side::Caller, &decode(&outcome.proof_frame.unwrap()[FRAME_HEADER..]).unwrap()));
+
+        let tampered = Challenge { fields: sample_fields(3), ..challenge };
+        assert!(caller.verify_reply(Ok(tampered)).is_err(), "an attacker has changed the fields");
     }
 }

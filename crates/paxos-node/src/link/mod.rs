@@ -1,21 +1,25 @@
-//! Connections between two programs: from the address of a node to the values that arrive there.
+//! Network connections, from resolving a node's address to delivering values to it. The side that opens a connection is
+//! the *caller*, and a *link* is a node's outgoing connection to one peer.
 //!
-//! 1. `address` resolves the host name of a node, and `hosts` remembers it. `stream` carries the bytes, and `tls` can
-//!    encrypt them.
-//! 2. `handshake` begins a connection, on both sides. `hello` has its messages. With `key` and `seal`, both sides prove
-//!    that they have the cluster key. `versions` decides whether a caller may use an earlier version.
-//!    `own` lets `paxos-host` check the peer. `pasts` stops a node that has an old copy of its data.
-//! 3. `frames` reads and writes the values that follow.
-//! 4. `outbox` has a queue of messages for each peer, and `outgoing` the connection that sends them. `backoff` has
-//!    the time between two attempts to connect. `ping` measures the round trip.
+//! 1. `address` resolves a node's host name, and `hosts` remembers the name for each IP address. `stream` carries the
+//!    bytes, which `tls` can encrypt.
+//! 2. `handshake` performs both sides of the handshake, using the messages in `hello`. `key` and `auth` let each side
+//!    prove that it holds the cluster key, and `versions` decides whether a caller may fall back to an older version.
+//!    `context` runs the peer checks from `paxos-host`, and `pasts` stops a node that was started with an old copy of
+//!    its data.
+//! 3. `frames` reads and writes the values that follow the handshake.
+//! 4. `outbox` queues the messages for each peer, and `outgoing` maintains the link that sends them. `backoff` computes
+//!    the delay between connection attempts, and `ping` measures the round-trip time.
 //!
-//! `roster` has the peers of a node whose cluster can change its members, and their addresses.
-//! `fingerprint` tells a client what it has reached. `error` has the errors of all of them.
+//! `roster` tracks a node's peers and their addresses through membership changes. `fingerprint` lets a client identify
+//! the cluster that it has reached. `error` defines the error types for all of these modules.
 //!
-//! Nodes and clients close a connection that delivers nothing. With TCP alone, they could wait for minutes.
+//! Nodes and clients close a connection that has gone silent, because TCP alone can take minutes to detect a failure.
 
 mod address;
+mod auth;
 mod backoff;
+mod context;
 mod error;
 mod fingerprint;
 mod frames;
@@ -25,11 +29,9 @@ mod hosts;
 mod key;
 mod outbox;
 mod outgoing;
-mod own;
 mod pasts;
 mod ping;
 mod roster;
-mod seal;
 mod stream;
 mod tls;
 mod versions;
@@ -37,27 +39,27 @@ mod versions;
 pub use address::Address;
 pub use error::{ClientError, Mismatch};
 pub use fingerprint::Fingerprint;
-pub(crate) use hello::is_older;
+pub(crate) use hello::is_version_rejection;
 pub use key::{Key, KeyError};
 pub use roster::Roster;
 #[cfg(feature = "tls")]
 pub use tls::check_certificates;
 pub use tls::{HttpTls, Tls, TlsOptions};
 
-pub(crate) use address::{more_telling, shares};
+pub(crate) use address::{more_useful_error, with_deadlines};
+pub(crate) use auth::Authenticator;
+pub(crate) use context::NodeContext;
 pub(crate) use error::ReadError;
 #[cfg(test)]
-pub(crate) use frames::framed;
-pub(crate) use frames::{Inbound, MAX_VALUES, Outbound};
-pub(crate) use handshake::{Caller, Channel};
+pub(crate) use frames::to_frame;
+pub(crate) use frames::{Inbound, MAX_VALUE_BYTES, Outbound};
+pub(crate) use handshake::{CallerHandshake, Channel};
 pub(crate) use hello::{Admission, Fields, Hello, Role};
-pub(crate) use hosts::{host, host_at};
-pub(crate) use outbox::Queues;
-pub(crate) use outgoing::{HEARTBEAT, Link, SILENCE};
-pub(crate) use own::Own;
-pub(crate) use pasts::{PAST_HEARTBEAT, Pasts};
+pub(crate) use hosts::{host_part, remembered_host};
+pub(crate) use outbox::PeerQueues;
+pub(crate) use outgoing::{HEARTBEAT_INTERVAL, Link, SILENCE_TIMEOUT};
+pub(crate) use pasts::{PAST_REPORT_INTERVAL, SharedPasts};
 pub(crate) use ping::Pong;
-pub(crate) use seal::Seal;
-pub(crate) use stream::{Blocking, Stream};
-pub(crate) use tls::is_about_tls;
-pub(crate) use versions::Versions;
+pub(crate) use stream::{BlockingStream, Stream};
+pub(crate) use tls::is_tls_error;
+pub(crate) use versions::PeerVersions;

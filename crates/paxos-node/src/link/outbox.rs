@@ -1,5 +1,5 @@
-//! The messages that wait for the peers. `Backlog` of `paxos-process` decides which of them are kept, and in which
-//! order they leave.
+//! Queues of outgoing messages, one for each peer. `Backlog` in `paxos-process` decides which messages are kept and the
+//! order in which they are sent.
 
 use std::{
     collections::BTreeMap,
@@ -21,95 +21,106 @@ use tokio::{
 use tracing::{debug, warn};
 
 use super::{
-    frames::{FRAME, MAX_VALUES},
-    pasts::Pasts,
+    frames::{MAX_VALUE_BYTES, TARGET_FRAME_BYTES},
+    pasts::SharedPasts,
 };
 use crate::{Outbox, Stats};
 
-/// The outbox of a node, with a queue for each peer.
-pub(crate) struct Queues {
-    queues: BTreeMap<NodeId, Arc<Queue>>,
-    /// The peers with new messages, which `flush` must send.
-    filled: NodeSet,
+/// A node's [`Outbox`], which holds a queue for each peer.
+pub(crate) struct PeerQueues {
+    queues: BTreeMap<NodeId, Arc<PeerQueue>>,
+    /// The peers that have new messages since the last flush.
+    unflushed_peers: NodeSet,
     stats: Stats,
-    pasts: Option<Pasts>,
-    /// A buffer for one encoded message at a time.
-    encoded: Vec<u8>,
+    pasts: Option<SharedPasts>,
+    /// A reusable buffer for encoding a message.
+    encode_buffer: Vec<u8>,
 }
 
-/// The messages that wait for one peer. The thread of the process adds them, and the link of the peer takes them.
-pub(crate) struct Queue {
+/// The messages waiting to be sent to one peer. The process's thread adds them, and the peer's link removes them.
+pub(crate) struct PeerQueue {
     peer: NodeId,
     /// The encoded messages.
     backlog: Mutex<Backlog<Vec<u8>>>,
-    is_filled: Notify,
-    /// Whether the peer knows joined messages, as far as it has told.
-    pub(super) knows_joined: AtomicBool,
-    /// The origin of the times in the backlog.
-    origin: Instant,
+    /// Wakes the link when it may have something to send.
+    wakeup: Notify,
+    /// Whether the peer has announced support for joined messages.
+    pub(super) supports_joined: AtomicBool,
+    /// The instant from which the backlog's timestamps are measured.
+    epoch: Instant,
     stats: Stats,
 }
 
-impl Queues {
-    /// Creates the queues, and returns them for the links too.
-    pub(crate) fn new(peers: impl IntoIterator<Item = NodeId>, stats: Stats) -> (Self, Vec<(NodeId, Arc<Queue>)>) {
-        let queues: Vec<_> = peers.into_iter().map(|peer| (peer, Arc::new(Queue::new(peer, stats.clone())))).collect();
-        let (of_links, filled) = (queues.clone(), NodeSet::EMPTY);
+impl PeerQueues {
+    /// Creates a queue for each peer. Returns the outbox, and handles to the same queues for the links.
+    pub(crate) fn new(peers: impl IntoIterator<Item = NodeId>, stats: Stats) -> (Self, Vec<(NodeId, Arc<PeerQueue>)>) {
+        let queues: Vec<_> =
+            peers.into_iter().map(|peer| (peer, Arc::new(PeerQueue::new(peer, stats.clone())))).collect();
+        let link_queues = queues.clone();
         let queues = queues.into_iter().collect();
-        (Self { queues, filled, stats, pasts: None, encoded: Vec::new() }, of_links)
+        (Self { queues, unflushed_peers: NodeSet::EMPTY, stats, pasts: None, encode_buffer: Vec::new() }, link_queues)
     }
 
-    /// Tells `pasts` what the messages prove.
-    pub(crate) fn proving(self, pasts: Pasts) -> Self {
+    /// Makes the outbox report to `pasts` what the outgoing messages prove that this node has stored.
+    pub(crate) fn with_pasts(self, pasts: SharedPasts) -> Self {
         Self { pasts: Some(pasts), ..self }
     }
 
-    /// Messages leave only now, so those that are sent together share a frame.
+    /// Wakes the links that have new messages. Waiting until now lets messages that were queued together share a frame.
     pub(crate) fn flush(&mut self) {
-        let filled = mem::take(&mut self.filled).iter().filter_map(|peer| self.queues.get(&peer));
-        filled.for_each(|queue| queue.wake());
+        for peer in mem::take(&mut self.unflushed_peers) {
+            if let Some(queue) = self.queues.get(&peer) {
+                queue.wake();
+            }
+        }
     }
 
-    /// Encodes a message once, and adds it to the queue of each receiver.
-    fn add(&mut self, to: NodeSet, message: &impl Serialize, bulk: Option<BulkId>) {
-        self.encoded.clear();
-        let encoded = encode(message, &mut self.encoded);
-        self.add_encoded(to, encoded, bulk);
+    /// Encodes a message once and adds it to each recipient's queue.
+    fn enqueue(&mut self, to: NodeSet, message: &impl Serialize, bulk: Option<BulkId>) {
+        self.encode_buffer.clear();
+        let encode_result = encode(message, &mut self.encode_buffer);
+        self.enqueue_encoded(to, encode_result, bulk);
     }
 
-    fn add_encoded(&mut self, to: NodeSet, encoded: Result<(), EncodeError>, bulk: Option<BulkId>) {
-        match encoded {
-            Ok(()) if self.encoded.len() <= MAX_VALUES => {}
-            Ok(()) => return warn!(%to, bytes = self.encoded.len(), "dropped a message that is too long to send"),
+    /// Adds the message in `encode_buffer` to each recipient's queue, unless encoding failed or the message is too
+    /// long.
+    fn enqueue_encoded(&mut self, to: NodeSet, encode_result: Result<(), EncodeError>, bulk: Option<BulkId>) {
+        match encode_result {
+            Ok(()) if self.encode_buffer.len() <= MAX_VALUE_BYTES => {}
+            Ok(()) => return warn!(%to, bytes = self.encode_buffer.len(), "dropped a message that is too long to send"),
             Err(error) => return warn!(%to, %error, "dropped a message that cannot be encoded"),
         }
+
         for peer in to {
             match self.queues.get(&peer) {
-                Some(queue) => queue.add(bulk, self.encoded.clone()),
+                Some(queue) => queue.push(bulk, self.encode_buffer.clone()),
                 None => self.stats.lock().dropped += 1,
             }
         }
-        self.filled = self.filled.union(to);
+        self.unflushed_peers = self.unflushed_peers.union(to);
     }
 }
 
-impl<M: Serialize> Outbox<M> for Queues {
+impl<M: Serialize> Outbox<M> for PeerQueues {
     fn accept_joined(&mut self, to: NodeSet, message: &M) -> NodeSet {
-        let fits = encoded_len(message).is_ok_and(|length| length <= MAX_VALUES);
-        let knows = |peer: &NodeId| self.queues.get(peer).is_some_and(|queue| queue.knows_joined.load(Relaxed));
-        if fits { to.iter().filter(knows).collect() } else { NodeSet::EMPTY }
+        let fits_in_frame = encoded_len(message).is_ok_and(|length| length <= MAX_VALUE_BYTES);
+        let supports_joined =
+            |peer: &NodeId| self.queues.get(peer).is_some_and(|queue| queue.supports_joined.load(Relaxed));
+        if fits_in_frame { to.iter().filter(supports_joined).collect() } else { NodeSet::EMPTY }
     }
 
     fn send(&mut self, to: NodeSet, message: &M) {
-        self.add(to, message, None);
+        self.enqueue(to, message, None);
     }
 
-    fn send_bulk(&mut self, to: NodeSet, message: &M, data: BulkId) {
-        self.add(to, message, Some(data));
+    fn send_bulk(&mut self, to: NodeSet, message: &M, bulk_id: BulkId) {
+        self.enqueue(to, message, Some(bulk_id));
     }
 
     fn proves(&mut self, past: Past) {
-        self.pasts.iter().for_each(|pasts| pasts.proves(past));
+        if let Some(pasts) = &self.pasts {
+            pasts.record_proved(past);
+        }
     }
 
     fn flush(&mut self) {
@@ -117,39 +128,48 @@ impl<M: Serialize> Outbox<M> for Queues {
     }
 }
 
-impl Queue {
+impl PeerQueue {
     fn new(peer: NodeId, stats: Stats) -> Self {
-        let (backlog, is_filled, knows_joined) = (Mutex::default(), Notify::new(), AtomicBool::new(false));
-        Self { peer, backlog, is_filled, knows_joined, origin: Instant::now(), stats }
+        let backlog = Mutex::default();
+        let wakeup = Notify::new();
+        let supports_joined = AtomicBool::new(false);
+        Self { peer, backlog, wakeup, supports_joined, epoch: Instant::now(), stats }
     }
 
-    fn add(&self, bulk: Option<BulkId>, message: Vec<u8>) {
-        let waiting = Waiting { since: self.origin.elapsed(), bytes: message.len() + MESSAGE, bulk, message };
-        self.change(|backlog, dropped| _ = backlog.push(waiting, dropped));
+    fn push(&self, bulk: Option<BulkId>, message: Vec<u8>) {
+        let entry =
+            Waiting { since: self.epoch.elapsed(), bytes: message.len() + MESSAGE_OVERHEAD_BYTES, bulk, message };
+        self.update_backlog(|backlog, on_drop| _ = backlog.push(entry, on_drop));
     }
 
-    /// The link is connected from now on, or no longer connected.
-    pub(super) fn connected(&self, is_connected: bool) {
+    /// Records that the link has connected or disconnected, and discards the delay that was measured for the peer.
+    pub(super) fn set_connected(&self, is_connected: bool) {
         self.stats.pace().measured(self.peer, None);
-        self.change(|backlog, dropped| backlog.connected(is_connected, self.origin.elapsed(), dropped));
+        self.update_backlog(|backlog, on_drop| backlog.connected(is_connected, self.epoch.elapsed(), on_drop));
     }
 
-    /// Takes the messages that leave next and have waited for `delay`, up to `most`. After bulk messages of a whole
-    /// frame, other messages can leave again.
-    pub(super) fn take(&self, most: usize, delay: Duration) -> Vec<Vec<u8>> {
+    /// Removes and returns the next batch of at most `limit` messages that have been queued for at least `delay`.
+    ///
+    /// A batch ends once it holds a frame's worth of bulk messages, which gives other messages a chance to go first.
+    pub(super) fn take_batch(&self, limit: usize, delay: Duration) -> Vec<Vec<u8>> {
         let mut messages = Vec::new();
-        let until = if delay.is_zero() { Some(Duration::MAX) } else { self.origin.elapsed().checked_sub(delay) };
-        self.change(|backlog, _| {
-            let (is_bulk, mut bulk_bytes) = (backlog.is_idle(), 0);
-            while messages.len() < most
-                && bulk_bytes < FRAME
-                && (is_bulk || !backlog.is_idle())
-                && let Some(waiting) = until.and_then(|until| backlog.pop_sent_until(until))
+        let cutoff = if delay.is_zero() { Some(Duration::MAX) } else { self.epoch.elapsed().checked_sub(delay) };
+
+        self.update_backlog(|backlog, _| {
+            // The backlog is idle when only bulk messages are left. A batch of ordinary messages ends at that point, so
+            // it never includes bulk messages.
+            let is_bulk_batch = backlog.is_idle();
+            let mut bulk_bytes = 0;
+            while messages.len() < limit
+                && bulk_bytes < TARGET_FRAME_BYTES
+                && (is_bulk_batch || !backlog.is_idle())
+                && let Some(entry) = cutoff.and_then(|cutoff| backlog.pop_sent_until(cutoff))
             {
-                bulk_bytes += waiting.bulk.map_or(0, |_| waiting.bytes);
-                messages.push(waiting.message);
+                bulk_bytes += entry.bulk.map_or(0, |_| entry.bytes);
+                messages.push(entry.message);
             }
         });
+
         if !messages.is_empty() {
             self.stats.peer(self.peer, |counts| {
                 counts.sent += messages.len() as u64;
@@ -159,33 +179,37 @@ impl Queue {
         messages
     }
 
-    /// Waits until there may be messages that have waited for `delay`.
-    pub(super) async fn filled(&self, delay: Duration) {
+    /// Waits until there may be a message that has been queued for at least `delay`.
+    pub(super) async fn wait_for_messages(&self, delay: Duration) {
         let oldest = self.backlog.lock().expect("the lock is never poisoned").oldest();
         match oldest {
-            Some(since) if !delay.is_zero() => {
-                _ = timeout_at(self.origin + since + delay, self.is_filled.notified()).await;
+            Some(queued_at) if !delay.is_zero() => {
+                _ = timeout_at(self.epoch + queued_at + delay, self.wakeup.notified()).await;
             }
-            Some(_) | None => self.is_filled.notified().await,
+            Some(_) | None => self.wakeup.notified().await,
         }
     }
 
-    /// Ends the wait in [`filled`](Self::filled).
+    /// Wakes the link if it is in [`wait_for_messages`](Self::wait_for_messages).
     pub(super) fn wake(&self) {
-        self.is_filled.notify_one();
+        self.wakeup.notify_one();
     }
 
-    /// Changes the backlog, and counts the messages that it drops.
-    fn change(&self, change: impl FnOnce(&mut Backlog<Vec<u8>>, &mut dyn FnMut(Vec<u8>))) {
-        let (mut backlog, mut dropped) = (self.backlog.lock().expect("the lock is never poisoned"), 0);
-        change(&mut backlog, &mut |_| dropped += 1);
+    /// Runs `update` on the backlog and updates the statistics. `update` receives a callback to call for each dropped
+    /// message.
+    fn update_backlog(&self, update: impl FnOnce(&mut Backlog<Vec<u8>>, &mut dyn FnMut(Vec<u8>))) {
+        let mut backlog = self.backlog.lock().expect("the lock is never poisoned");
+        let mut dropped = 0;
+        update(&mut backlog, &mut |_| dropped += 1);
+
         let mut stats = self.stats.lock();
         stats.dropped += dropped;
         if let Some(counts) = stats.peers.get_mut(&self.peer) {
             counts.queued_bytes = backlog.bytes();
         }
         drop(stats);
-        if 0 < dropped {
+
+        if dropped > 0 {
             debug!(
                 peer = %self.peer, messages = dropped,
                 "dropped messages because the peer is unreachable or too slow"
@@ -194,8 +218,8 @@ impl Queue {
     }
 }
 
-/// The cost of a message in addition to its bytes.
-const MESSAGE: usize = 128;
+/// The overhead that each queued message adds to the backlog's size, on top of its encoded length.
+const MESSAGE_OVERHEAD_BYTES: usize = 128;
 
 #[cfg(test)]
 mod tests {
@@ -203,34 +227,41 @@ mod tests {
 
     const PEER: NodeId = NodeId(2);
 
-    /// The number of messages that leave next.
-    fn take(queue: &Queue) -> usize {
-        queue.take(64, Duration::ZERO).len()
+    /// Takes the next batch and returns how many messages it contains.
+    fn next_batch_len(queue: &PeerQueue) -> usize {
+        queue.take_batch(64, Duration::ZERO).len()
     }
 
     #[test]
-    fn bulk_messages_leave_in_small_groups_after_all_others() {
+    fn bulk_messages_are_sent_last_and_in_small_batches() {
         let stats = Stats::new([PEER]);
-        let (mut queues, links) = Queues::new([PEER], stats.clone());
-        let (to, queue) = (NodeSet::only(PEER), &links[0].1);
-        queue.connected(true);
+        let (mut queues, links) = PeerQueues::new([PEER], stats.clone());
+        let to = NodeSet::only(PEER);
+        let queue = &links[0].1;
+        queue.set_connected(true);
+
         for value in 0..5_u8 {
-            queues.send_bulk(to, &value.to_string().repeat(FRAME / 2), (value.into(), 0));
+            queues.send_bulk(to, &value.to_string().repeat(TARGET_FRAME_BYTES / 2), (value.into(), 0));
         }
         queues.send(to, &"a heartbeat".to_owned());
         queues.flush();
-        let counts = [1, 2, 2, 1].map(|_| take(queue));
-        assert_eq!((counts, stats.counts().peers[&PEER].queued_bytes), ([1, 2, 2, 1], 0));
+
+        let batch_lens = [1, 2, 2, 1].map(|_| next_batch_len(queue));
+        assert_eq!(batch_lens, [1, 2, 2, 1]);
+        assert_eq!(stats.counts().peers[&PEER].queued_bytes, 0);
     }
 
     #[test]
     fn messages_that_cannot_be_sent_are_counted() {
         let stats = Stats::new([PEER]);
-        let (mut queues, links) = Queues::new([PEER], stats.clone());
+        let (mut queues, links) = PeerQueues::new([PEER], stats.clone());
+
         queues.send_bulk(NodeSet::only(PEER), &"not connected".to_owned(), (0, 0));
         queues.send(NodeSet::only(NodeId(9)), &"no peer".to_owned());
-        queues.send(NodeSet::only(PEER), &"too long".repeat(MAX_VALUES / 8));
+        queues.send(NodeSet::only(PEER), &"too long".repeat(MAX_VALUE_BYTES / 8));
         queues.flush();
-        assert_eq!((stats.counts().dropped, links[0].1.backlog.lock().unwrap().bytes()), (2, 0));
+
+        assert_eq!(stats.counts().dropped, 2);
+        assert_eq!(links[0].1.backlog.lock().unwrap().bytes(), 0);
     }
 }

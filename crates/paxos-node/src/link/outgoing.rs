@@ -1,17 +1,19 @@
-//! Outgoing connections: one to each peer, kept open until the node ends or the peer is removed.
+//! Outgoing connections, or *links*. A node keeps one link open to each peer until it stops or the peer is removed.
 //!
-//! A link does not guarantee delivery. Messages are lost when the connection breaks. Paxos is safe even then, and a
-//! process sends its messages again when a timer fires.
+//! A link doesn't guarantee delivery, and loses messages when its connection breaks. Paxos stays safe despite this, and
+//! a process retransmits its messages when a timer fires.
 //!
-//! A connection can be broken without an error. If the network fails or the peer loses power, no packet comes back, and
-//! TCP retries for many minutes, at growing intervals. After the repair, such a link could stay unusable for as long as
-//! the failure lasted. So the peer sends a heartbeat [every second](HEARTBEAT). A link that receives nothing for [a few
-//! seconds](SILENCE) closes its connection and opens a new one.
+//! A connection can break without reporting an error. If the network fails or the peer loses power, no packets come
+//! back, and TCP keeps retrying for many minutes at increasing intervals. Once the fault is fixed, the link could then
+//! remain unusable for as long as the outage lasted. To detect this, the peer sends a heartbeat
+//! [every second](HEARTBEAT_INTERVAL), and a link reconnects if it has received nothing for
+//! [a few seconds](SILENCE_TIMEOUT).
 //!
-//! A heartbeat must not wait behind old values that the peer has missed. So the system may hold only a little data that
-//! it has [not sent yet](UNSENT), and all other messages wait in the queue, where a heartbeat passes them.
+//! The protocol's own heartbeats must not be stuck behind old values that the peer is catching up on. The kernel is
+//! therefore allowed to buffer only [a little unsent data](MAX_UNSENT_BYTES). All other messages wait in the queue,
+//! where a heartbeat can overtake them.
 //!
-//! If the peer refuses a connection, one of the two nodes usually has wrong settings. Both nodes log the reason.
+//! If the peer rejects a connection, one of the two nodes is usually misconfigured. Both nodes log the reason.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -36,52 +38,57 @@ use tracing::{debug, info, warn};
 use super::{
     address::Address,
     backoff::Backoff,
+    context::NodeContext,
     error::ReadError,
     frames::{Inbound, Outbound},
-    handshake::{Caller, Channel},
-    hello::{Fields, Role, is_older},
-    hosts::host,
+    handshake::{CallerHandshake, Channel},
+    hello::{Fields, Role, is_version_rejection},
+    hosts::host_part,
     key::Key,
-    outbox::Queue,
-    own::Own,
-    ping::Pings,
+    outbox::PeerQueue,
+    ping::Pinger,
     roster::Roster,
     stream::Stream,
-    tls::is_about_tls,
+    tls::is_tls_error,
 };
 use crate::store::Identity;
 
-/// The settings of one link.
+/// The link from this node to one peer.
 pub(crate) struct Link {
-    pub(crate) own: Own,
+    pub(crate) context: NodeContext,
     pub(crate) peer: NodeId,
     pub(crate) address: Address,
-    /// The time by which each message is delayed, to simulate a slow network.
+    /// An artificial delay that is added to every message to simulate a slow network.
     pub(crate) delay: Duration,
-    /// How long the peer may send nothing. This is [`SILENCE`], except in tests.
-    pub(crate) silence: Duration,
+    /// How long the peer may stay silent before the link reconnects. Only tests use a value other than
+    /// [`SILENCE_TIMEOUT`].
+    pub(crate) silence_timeout: Duration,
+    /// Seeds the jitter of the backoff.
     pub(crate) seed: u64,
 }
 
 impl Link {
-    /// Runs a link to each peer of `roster`, also to those that are added later. `link` creates its settings.
+    /// Runs a link to every peer in `roster`, including peers that are added later.
     pub(crate) async fn run_all(
         roster: Roster,
-        mut queues: BTreeMap<NodeId, Arc<Queue>>,
-        link: impl Fn(NodeId, Address) -> Self,
+        mut queues: BTreeMap<NodeId, Arc<PeerQueue>>,
+        new_link: impl Fn(NodeId, Address) -> Self,
     ) -> Infallible {
-        let mut linked = NodeSet::EMPTY;
+        let mut linked_peers = NodeSet::EMPTY;
         loop {
-            for peer in roster.more_than(linked).await {
-                linked.insert(peer);
+            for peer in roster.wait_for_new_peers(linked_peers).await {
+                linked_peers.insert(peer);
                 let (Some(queue), Some(address)) = (queues.remove(&peer), roster.address(peer)) else { continue };
-                let (link, roster) = (link(peer, address), roster.clone());
-                let stats = link.own.stats.clone();
+
+                let link = new_link(peer, address);
+                let roster = roster.clone();
+                let stats = link.context.stats.clone();
                 stats.lock().peers.entry(peer).or_default();
+
                 tokio::spawn(async move {
                     select! {
                         _ = link.run(Arc::clone(&queue)) => {}
-                        () = roster.gone(peer) => queue.connected(false),
+                        () = roster.wait_for_removal(peer) => queue.set_connected(false),
                     }
                     stats.lock().peers.remove(&peer);
                 });
@@ -89,299 +96,347 @@ impl Link {
         }
     }
 
-    /// Connects, sends the messages of `queue`, and connects again after each failure.
-    pub(crate) async fn run(mut self, queue: Arc<Queue>) -> Infallible {
+    /// Connects to the peer and sends it the messages from `queue`, reconnecting after every failure.
+    pub(crate) async fn run(mut self, queue: Arc<PeerQueue>) -> Infallible {
         let mut backoff = Backoff::new(self.seed ^ u64::from(self.peer.0));
-        let (id, peer) = (self.own.identity.node, self.peer);
-        let mut logged = Logged::default();
+        let node_id = self.context.identity.node;
+        let peer = self.peer;
+        let mut logged_failures = LoggedFailures::default();
+
         loop {
-            let roster = self.own.roster.as_ref();
+            let roster = self.context.roster.as_ref();
             self.address = roster.and_then(|roster| roster.address(peer)).unwrap_or(self.address);
-            let unconfirmed = roster.filter(|roster| !roster.snapshot().presence().is_confirmed);
+            let unconfirmed_roster = roster.filter(|roster| !roster.snapshot().presence().is_confirmed);
             let address = &self.address;
+
             match self.connect().await {
-                Ok((channel, knows_joined)) => {
-                    let since = Instant::now();
-                    logged = Logged::default();
+                Ok((channel, supports_joined)) => {
+                    let connected_at = Instant::now();
+                    logged_failures = LoggedFailures::default();
                     let tls = channel.stream.is_encrypted.then_some(true);
-                    info!(target: "paxos::link", node = %id, to = %peer, tls, "connected to a peer");
-                    queue.knows_joined.store(knows_joined, Relaxed);
-                    self.own.stats.peer(peer, |counts| {
-                        (counts.connected, counts.encrypted) = (true, channel.stream.is_encrypted);
+                    info!(target: "paxos::link", node = %node_id, to = %peer, tls, "connected to a peer");
+                    queue.supports_joined.store(supports_joined, Relaxed);
+                    self.context.stats.peer(peer, |counts| {
+                        counts.connected = true;
+                        counts.encrypted = channel.stream.is_encrypted;
                         counts.connections += 1;
                     });
-                    queue.connected(true);
-                    let missed = async {
-                        unconfirmed?.until_missed_by(peer).await;
+                    queue.set_connected(true);
+
+                    // If this node's address was still unconfirmed in the handshake, the peer may need a new handshake
+                    // to learn it.
+                    let peer_needs_address = async {
+                        unconfirmed_roster?.wait_until_peer_needs_address(peer).await;
                         Some(())
                     };
                     let Err(error) = select! {
-                        end = self.send(channel, &queue) => end,
-                        Some(()) = missed => Err(ReadError::Wrong("the peer needs this node's new address".into())),
+                        result = self.send_messages(channel, &queue) => result,
+                        Some(()) = peer_needs_address => {
+                            Err(ReadError::Protocol("the peer needs this node's new address".into()))
+                        }
                     };
-                    queue.connected(false);
-                    queue.knows_joined.store(false, Relaxed); // it can return with an earlier version
-                    self.own.stats.peer(peer, |counts| counts.connected = false);
-                    info!(target: "paxos::link", node = %id, to = %peer, %error, "disconnected from a peer");
-                    // A peer that closes a connection at once will probably do it again, so the next attempt must wait.
-                    if since.elapsed() > STEADY {
+
+                    queue.set_connected(false);
+                    queue.supports_joined.store(false, Relaxed); // the peer may come back with an older version
+                    self.context.stats.peer(peer, |counts| counts.connected = false);
+                    info!(target: "paxos::link", node = %node_id, to = %peer, %error, "disconnected from a peer");
+                    // Keep backing off if the peer closed the connection right away, because it will probably do so
+                    // again.
+                    if connected_at.elapsed() > STABLE_CONNECTION_THRESHOLD {
                         backoff.reset();
                     }
                 }
-                Err(ReadError::Wrong(reason)) if logged.is_new_reason(&reason) => {
+                Err(ReadError::Protocol(reason)) if logged_failures.is_new_reason(&reason) => {
                     warn!(
-                        target: "paxos::link", node = %id, to = %peer, %address, ?reason,
+                        target: "paxos::link", node = %node_id, to = %peer, %address, ?reason,
                         "the handshake with the peer failed"
                     );
                 }
-                Err(ReadError::Wrong(reason)) => {
+                Err(ReadError::Protocol(reason)) => {
                     debug!(
-                        target: "paxos::link", node = %id, to = %peer, ?reason,
+                        target: "paxos::link", node = %node_id, to = %peer, ?reason,
                         "the handshake with the peer failed again"
                     );
                 }
-                Err(error) if logged.is_first_failure() => {
+                Err(error) if logged_failures.is_first_failure() => {
                     info!(
-                        target: "paxos::link", node = %id, to = %peer, %address, %error,
+                        target: "paxos::link", node = %node_id, to = %peer, %address, %error,
                         "cannot reach a peer and will keep trying"
                     );
                 }
                 Err(error) => {
-                    debug!(target: "paxos::link", node = %id, to = %peer, %error, "still not connected");
+                    debug!(target: "paxos::link", node = %node_id, to = %peer, %error, "still not connected");
                 }
             }
-            sleep(backoff.next()).await;
+
+            sleep(backoff.next_delay()).await;
         }
     }
 
-    /// Opens a connection that the peer accepts. Also returns whether the peer knows joined messages.
+    /// Connects to the peer and completes the handshake, falling back to plaintext if TLS fails and the options allow
+    /// it. Also returns whether the peer supports joined messages.
     pub(crate) async fn connect(&self) -> Result<(Channel<Stream>, bool), ReadError> {
-        let key = self.own.key.as_ref();
-        let reason = match self.connect_with(key).await {
-            Err(ReadError::Wrong(reason)) => reason,
+        let key = self.context.key.as_ref();
+        let reason = match self.connect_with_key(key).await {
+            Err(ReadError::Protocol(reason)) => reason,
             other => return other,
         };
-        let Some(plain) = Key::fallback(key, &reason) else { return Err(ReadError::Wrong(reason)) };
-        match self.connect_with(Some(&plain)).await {
-            Err(ReadError::Wrong(second)) if is_about_tls(&second) => Err(ReadError::Wrong(reason)),
+
+        let Some(plaintext_key) = Key::plaintext_fallback(key, &reason) else {
+            return Err(ReadError::Protocol(reason));
+        };
+        match self.connect_with_key(Some(&plaintext_key)).await {
+            Err(ReadError::Protocol(second_reason)) if is_tls_error(&second_reason) => Err(ReadError::Protocol(reason)),
             other => other.inspect(|_| {
-                let (node, to) = (self.own.identity.node, self.peer);
+                let node = self.context.identity.node;
+                let to = self.peer;
                 warn!(target: "paxos::link", %node, %to, ?reason, "TLS failed, so this link is not encrypted");
             }),
         }
     }
 
-    /// Waits until a link without TLS can have it, because a certificate was repaired without a restart.
-    async fn until_tls_works(&self) {
-        sleep(TLS_AGAIN).await;
-        while self.connect_with(self.own.key.as_ref()).await.is_err() {
-            sleep(TLS_AGAIN).await;
+    /// Waits until a TLS connection to the peer succeeds, which lets a plaintext link switch to TLS once a certificate
+    /// has been fixed without a restart.
+    async fn wait_until_tls_works(&self) {
+        sleep(TLS_RETRY_INTERVAL).await;
+        while self.connect_with_key(self.context.key.as_ref()).await.is_err() {
+            sleep(TLS_RETRY_INTERVAL).await;
         }
     }
 
-    async fn connect_with(&self, key: Option<&Key>) -> Result<(Channel<Stream>, bool), ReadError> {
-        if !self.own.read(|handshake| handshake.may_call(self.peer)) {
+    /// Tries each known address of the peer in turn.
+    async fn connect_with_key(&self, key: Option<&Key>) -> Result<(Channel<Stream>, bool), ReadError> {
+        if !self.context.read_state(|handshake| handshake.may_call(self.peer)) {
             return Err(io::Error::other(
                 "postponed, because a new node first connects to the peers that respond to the leader",
             )
             .into());
         }
-        let Some(roster) = self.own.roster.as_ref().filter(|roster| roster.snapshot().knows(self.peer)) else {
-            return self.connect_at(&self.address, key).await;
+
+        let Some(roster) = self.context.roster.as_ref().filter(|roster| roster.snapshot().knows(self.peer)) else {
+            return self.connect_to_host(&self.address, key).await;
         };
-        let mut failed = None;
+
+        let mut best_error = None;
         for address in roster.snapshot().routes(self.peer) {
-            match self.connect_at(&address, key).await {
-                Ok(connected) => {
+            match self.connect_to_host(&address, key).await {
+                Ok(connection) => {
                     roster.modify(|roster| roster.reached(self.peer, address));
-                    return Ok(connected);
+                    return Ok(connection);
                 }
-                Err(ReadError::Io(_)) if failed.is_some() => {}
-                Err(failure) => failed = Some(failure),
+                Err(ReadError::Io(_)) if best_error.is_some() => {}
+                Err(error) => best_error = Some(error),
             }
         }
-        Err(failed.unwrap_or_else(|| io::Error::other("the peer's address is unknown").into()))
+        Err(best_error.unwrap_or_else(|| io::Error::other("the peer's address is unknown").into()))
     }
 
-    async fn connect_at(&self, name: &Address, key: Option<&Key>) -> Result<(Channel<Stream>, bool), ReadError> {
-        let mut failed = None;
-        for address in name.resolved((Instant::now() + LOOKUP).into_std()).await? {
-            match self.introduce(address, &host(&name.to_string()), key).await {
-                Ok(connected) => return Ok(connected),
-                // Often no program listens at one of several addresses. An earlier error is more useful, so keep that
-                // one.
-                Err(ReadError::Io(_)) if failed.is_some() => {}
-                Err(failure) => failed = Some(failure),
+    /// Resolves `name` and tries each of its IP addresses in turn.
+    async fn connect_to_host(&self, name: &Address, key: Option<&Key>) -> Result<(Channel<Stream>, bool), ReadError> {
+        let mut best_error = None;
+        for address in name.resolve_async((Instant::now() + LOOKUP_TIMEOUT).into_std()).await? {
+            match self.connect_to_socket(address, &host_part(&name.to_string()), key).await {
+                Ok(connection) => return Ok(connection),
+                // It is common for nothing to be listening on one of a host's addresses, so keep the earlier, more
+                // useful error.
+                Err(ReadError::Io(_)) if best_error.is_some() => {}
+                Err(error) => best_error = Some(error),
             }
         }
-        Err(failed.expect("a host has at least one address"))
+        Err(best_error.expect("a host has at least one address"))
     }
 
-    /// Connects in the newest version that both ends understand, and checks that the peer has the same data as before.
-    async fn introduce(
+    /// Connects with the newest handshake version that both ends support, and checks that the peer still has the same
+    /// data as before.
+    async fn connect_to_socket(
         &self,
         address: SocketAddr,
         host: &str,
         key: Option<&Key>,
     ) -> Result<(Channel<Stream>, bool), ReadError> {
-        let known = self.own.known.as_ref();
-        let fields = Fields::new(&self.own.read(|handshake| handshake.hello(self.peer)));
-        let (channel, fields) = match self.greet(address, host, key, Some(fields)).await {
-            Err(ReadError::Wrong(reason)) if is_older(&reason) && self.own.versions.may_be_older(self.peer, known) => {
-                self.greet(address, host, key, None).await?
+        let known_nodes = self.context.known_nodes.as_ref();
+        let fields = Fields::new(&self.context.read_state(|handshake| handshake.hello(self.peer)));
+        let (channel, fields) = match self.dial_and_handshake(address, host, key, Some(fields)).await {
+            Err(ReadError::Protocol(reason))
+                if is_version_rejection(&reason) && self.context.versions.may_downgrade(self.peer, known_nodes) =>
+            {
+                self.dial_and_handshake(address, host, key, None).await?
             }
             other => other?,
         };
-        self.own.admitted(self.peer, fields.as_ref())?;
-        Ok((channel, fields.is_some_and(|fields| fields.knows_joined())))
+
+        self.context.check_peer_reply(self.peer, fields.as_ref())?;
+        Ok((channel, fields.is_some_and(|fields| fields.supports_joined())))
     }
 
-    /// Connects to this address. Also returns the fields of the answer.
-    async fn greet(
+    /// Opens a single connection and performs the handshake. Also returns the fields in the peer's reply.
+    async fn dial_and_handshake(
         &self,
         address: SocketAddr,
         host: &str,
         key: Option<&Key>,
         fields: Option<Fields>,
     ) -> Result<(Channel<Stream>, Option<Fields>), ReadError> {
-        let stream = timeout(CONNECT, TcpStream::connect(address)).await.map_err(io::Error::from)??;
-        // A connection to a free port of the same machine can connect to itself, if the system selects this port for
-        // the caller too (TCP simultaneous open). That is not a peer.
+        let stream = timeout(CONNECT_TIMEOUT, TcpStream::connect(address)).await.map_err(io::Error::from)??;
+        // A socket that connects to an unused local port can end up connected to itself, if the operating system picks
+        // the same port as its source port (TCP simultaneous open).
         if stream.local_addr()? == stream.peer_addr()? {
             return Err(io::Error::new(io::ErrorKind::ConnectionRefused, "the socket connected to itself").into());
         }
+
         stream.set_nodelay(true)?;
         #[cfg(any(target_os = "android", target_os = "linux"))]
-        let _ = SockRef::from(&stream).set_tcp_notsent_lowat(UNSENT); // without it, heartbeats are only later
-        let Identity { node: id, cluster, membership, protocol } = self.own.identity.clone();
+        let _ = SockRef::from(&stream).set_tcp_notsent_lowat(MAX_UNSENT_BYTES); // a failure only delays heartbeats
+
+        let Identity { node: id, cluster, membership, protocol } = self.context.identity.clone();
         let role = Role::Peer { id, to: self.peer, membership, protocol };
-        let caller = Caller::new(&cluster, key, role, fields)?;
-        let stream = timeout(HANDSHAKE, Stream::call(stream, host, key, true)).await.map_err(io::Error::from)??;
+        let caller = CallerHandshake::new(&cluster, key, role, fields)?;
+        let stream =
+            timeout(HANDSHAKE_TIMEOUT, Stream::connect(stream, host, key, true)).await.map_err(io::Error::from)??;
         let mut channel = Channel::new(stream);
-        let (node, fields) = match timeout(HANDSHAKE, channel.call(&caller)).await.map_err(io::Error::from)? {
-            Err(ReadError::RefusedByPeer(reason)) => {
-                self.own.step(|handshake| handshake.refused(self.peer, &reason));
-                return Err(ReadError::Wrong(reason));
-            }
-            other => other?,
-        };
+
+        let (node, fields) =
+            match timeout(HANDSHAKE_TIMEOUT, channel.initiate_handshake(&caller)).await.map_err(io::Error::from)? {
+                Err(ReadError::RejectedByPeer(reason)) => {
+                    self.context.update_state(|handshake| handshake.refused(self.peer, &reason));
+                    return Err(ReadError::Protocol(reason));
+                }
+                other => other?,
+            };
         if node != self.peer {
-            return Err(ReadError::Wrong(format!("expected {} at this address, but found {node}", self.peer)));
+            return Err(ReadError::Protocol(format!("expected {} at this address, but found {node}", self.peer)));
         }
         Ok((channel, fields))
     }
 
-    /// Writes the messages of the queue, until the connection breaks or the peer sends nothing for too long.
-    async fn send(&self, channel: Channel<Stream>, queue: &Queue) -> Result<Infallible, ReadError> {
-        let Channel { mut stream, inbound, seal, .. } = channel;
-        let lacks_tls = !stream.is_encrypted && self.own.key.as_ref().and_then(Key::tls).is_some();
+    /// Sends the queued messages until the connection breaks or the peer has been silent for too long.
+    async fn send_messages(&self, channel: Channel<Stream>, queue: &PeerQueue) -> Result<Infallible, ReadError> {
+        let Channel { mut stream, inbound, authenticator, .. } = channel;
+        let is_plaintext_fallback = !stream.is_encrypted && self.context.key.as_ref().and_then(Key::tls).is_some();
         let (mut reader, mut writer) = stream.split();
-        let pings = Pings::default();
-        let writing = async {
-            let mut out = Outbound::new(seal);
+        let pinger = Pinger::default();
+
+        let write_loop = async {
+            let mut outbound = Outbound::new(authenticator);
             loop {
-                let messages = queue.take(MESSAGES, self.delay);
-                if pings.begin() {
-                    out.push_frame(&[]);
+                let messages = queue.take_batch(MAX_MESSAGES_PER_WRITE, self.delay);
+                if pinger.start_if_due() {
+                    outbound.push_frame(&[]); // an empty frame is a ping
                 } else if messages.is_empty() {
-                    queue.filled(self.delay).await;
+                    queue.wait_for_messages(self.delay).await;
                     continue;
                 }
-                messages.iter().for_each(|message| out.push_encoded(message));
-                out.write_to(&mut writer).await?;
+
+                for message in &messages {
+                    outbound.push_encoded(message);
+                }
+                outbound.write_to(&mut writer).await?;
             }
         };
+
         select! {
-            end = writing => end,
-            () = self.until_tls_works(), if lacks_tls => Err(ReadError::Wrong("reconnecting to switch to TLS".into())),
-            end = self.receive_heartbeats(&mut reader, inbound, &pings) => end,
-            never = pings.run(|| queue.wake()) => match never {},
-            () = self.own.parted(self.peer) => Err(ReadError::Wrong("expected after a membership change".into())),
+            result = write_loop => result,
+            () = self.wait_until_tls_works(), if is_plaintext_fallback => {
+                Err(ReadError::Protocol("reconnecting to switch to TLS".into()))
+            }
+            result = self.receive_heartbeats(&mut reader, inbound, &pinger) => result,
+            never = pinger.run(|| queue.wake()) => match never {},
+            () = self.context.wait_until_must_disconnect(self.peer) => {
+                Err(ReadError::Protocol("expected after a membership change".into()))
+            }
         }
     }
 
-    /// Reads the heartbeats of the peer until they stop. If the peer closes the connection, this detects it at once. A
-    /// write would detect it only after one message is lost.
+    /// Reads the peer's heartbeats and pongs until they stop. Reading detects a closed connection immediately, whereas
+    /// writing would detect it only after losing a message.
     async fn receive_heartbeats(
         &self,
         reader: &mut &Stream,
         mut inbound: Inbound,
-        pings: &Pings,
+        pinger: &Pinger,
     ) -> Result<Infallible, ReadError> {
         loop {
-            while let Some(mut payload) = inbound.payload()? {
-                if !payload.is_empty() {
-                    let wrong =
-                        |_| ReadError::Wrong("the peer sent an unexpected message in place of a heartbeat".into());
-                    self.own.pasts.heard(self.peer, decode_first(&mut payload).map_err(wrong)?);
-                    if payload.is_empty() {
-                        continue;
-                    }
-                    let pong = decode_first(&mut payload).map_err(wrong)?;
-                    let last_sync = if payload.is_empty() { None } else { Some(decode(payload).map_err(wrong)?) };
-                    if let Some(delay) = pings.end(&pong, last_sync, self.delay) {
-                        self.own.stats.pace().measured(self.peer, Some(delay));
-                    }
+            while let Some(mut payload) = inbound.next_payload()? {
+                // A payload consists of up to three values: the peer's past, a pong and the duration of its last sync.
+                if payload.is_empty() {
+                    continue;
+                }
+                let invalid =
+                    |_| ReadError::Protocol("the peer sent an unexpected message in place of a heartbeat".into());
+                self.context.pasts.record_peer_past(self.peer, decode_first(&mut payload).map_err(invalid)?);
+
+                if payload.is_empty() {
+                    continue;
+                }
+                let pong = decode_first(&mut payload).map_err(invalid)?;
+                let last_sync = if payload.is_empty() { None } else { Some(decode(payload).map_err(invalid)?) };
+                if let Some(delay) = pinger.on_pong(&pong, last_sync, self.delay) {
+                    self.context.stats.pace().measured(self.peer, Some(delay));
                 }
             }
-            let silent =
-                |_| io::Error::new(io::ErrorKind::TimedOut, format!("the peer sent nothing for {:?}", self.silence));
-            timeout(self.silence, inbound.read_from(reader)).await.map_err(silent)??;
+
+            let timed_out = |_| {
+                io::Error::new(io::ErrorKind::TimedOut, format!("the peer sent nothing for {:?}", self.silence_timeout))
+            };
+            timeout(self.silence_timeout, inbound.read_from(reader)).await.map_err(timed_out)??;
         }
     }
 }
 
-/// What was logged since the link was last connected. Repetitions are logged only at the debug level.
+/// The failures that have been logged since the link was last connected. Repeated failures are logged only at the debug
+/// level.
 #[derive(Default)]
-struct Logged {
-    failure: bool,
+struct LoggedFailures {
+    has_failed: bool,
     reasons: BTreeSet<String>,
 }
 
-impl Logged {
+impl LoggedFailures {
+    /// Whether this is the first failure. Calling this also records the failure.
     fn is_first_failure(&mut self) -> bool {
-        !std::mem::replace(&mut self.failure, true)
+        !std::mem::replace(&mut self.has_failed, true)
     }
 
-    /// Whether this reason must be logged. The peer chooses the text, so the number of different reasons is limited.
+    /// Whether this reason is new and should be logged. Calling this also records the reason. The number of distinct
+    /// reasons is limited because the peer controls the text.
     fn is_new_reason(&mut self, reason: &str) -> bool {
-        self.reasons.len() < REASONS && self.reasons.insert(reason.to_owned())
+        self.reasons.len() < MAX_LOGGED_REASONS && self.reasons.insert(reason.to_owned())
     }
 }
 
-/// The time between two heartbeats that a node sends on each incoming connection of a peer.
-pub(crate) const HEARTBEAT: Duration = Duration::from_secs(1);
-/// A peer that sends nothing for this time counts as unreachable. This is several times [`HEARTBEAT`], because a peer
-/// can be slow. After a network failure ends, no link stays unusable for much longer than this.
-pub(crate) const SILENCE: Duration = Duration::from_secs(4);
-/// The system accepts more data of a connection only while it has fewer bytes than this that it has not sent yet. Data
-/// that is on its way does not count, so a long and fast connection is as fast as without this limit.
+/// How often a node sends a heartbeat on each incoming connection from a peer.
+pub(crate) const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(1);
+/// A peer that stays silent for this long is considered unreachable. It spans several [heartbeats](HEARTBEAT_INTERVAL)
+/// to allow for a slow peer. Once a network outage ends, no link remains unusable for much longer than this.
+pub(crate) const SILENCE_TIMEOUT: Duration = Duration::from_secs(4);
+/// The kernel accepts more data for a connection only while it holds fewer unsent bytes than this. Data in flight
+/// doesn't count, so the limit doesn't slow down a connection with high latency and high bandwidth.
 #[cfg(any(target_os = "android", target_os = "linux"))]
-const UNSENT: u32 = 64 << 10;
-/// Maximum number of messages in one write.
-const MESSAGES: usize = 64;
-/// Time limit for resolving the host name of the peer. Name servers can take several seconds.
-const LOOKUP: Duration = Duration::from_secs(10);
-/// Time limit for one attempt to connect.
-const CONNECT: Duration = Duration::from_secs(2);
-/// Time limit for the handshake. It is longer than the time limit of the peer, so that the peer can report a timeout.
-const HANDSHAKE: Duration = Duration::from_secs(10);
-/// The time between two attempts to replace a link without TLS.
-const TLS_AGAIN: Duration = Duration::from_secs(2);
-/// Maximum number of different reasons that are logged.
-const REASONS: usize = 16;
-/// If a connection has lasted longer than this, the next attempt to connect begins with the shortest delay.
-const STEADY: Duration = Duration::from_secs(1);
+const MAX_UNSENT_BYTES: u32 = 64 << 10;
+const MAX_MESSAGES_PER_WRITE: usize = 64;
+/// The timeout for resolving the peer's host name. Name servers can take several seconds to respond.
+const LOOKUP_TIMEOUT: Duration = Duration::from_secs(10);
+/// The timeout for a single TCP connection attempt.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
+/// The timeout for the handshake. It is longer than the peer's own timeout, so that the peer can report a timeout
+/// first.
+const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
+/// How often a link that has fallen back to plaintext tries TLS again.
+const TLS_RETRY_INTERVAL: Duration = Duration::from_secs(2);
+/// The maximum number of distinct reasons that are logged as warnings.
+const MAX_LOGGED_REASONS: usize = 16;
+/// A connection that lasts longer than this resets the backoff.
+const STABLE_CONNECTION_THRESHOLD: Duration = Duration::from_secs(1);
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[test]
-    fn each_reason_is_logged_once_and_their_number_is_limited() {
-        let mut logged = Logged::default();
+    fn each_reason_is_logged_once_up_to_a_limit() {
+        let mut logged = LoggedFailures::default();
         assert!(logged.is_first_failure() && !logged.is_first_failure());
         assert!(logged.is_new_reason("a") && logged.is_new_reason("b") && !logged.is_new_reason("a"));
-        assert_eq!((0..100).filter(|n| logged.is_new_reason(&n.to_string())).count(), REASONS - 2);
+        assert_eq!((0..100).filter(|n| logged.is_new_reason(&n.to_string())).count(), MAX_LOGGED_REASONS - 2);
     }
 }

@@ -1,5 +1,7 @@
-//! Shares what a node and its peers have stored between the process and the connections. The rules that find an old
-//! copy of the data are in `paxos_host::peers`.
+//! Detects that a node was started with an old copy of its data.
+//!
+//! A [`Past`] summarises what a node has stored. This module shares the pasts of a node and its peers between the
+//! process and the connections. The rules that compare them are in `paxos_host::peers`.
 
 use std::{
     hash::{BuildHasher, RandomState},
@@ -13,66 +15,73 @@ use tokio::sync::SetOnce;
 
 use crate::store::{KnownNodes, OldCopy};
 
-/// The past of a node, and what it knows about the pasts of its peers. Clones share them.
+/// A node's own past and what it knows about its peers' pasts. Clones share the same state.
 #[derive(Clone)]
-pub(crate) struct Pasts(Arc<Shared>);
+pub(crate) struct SharedPasts(Arc<Inner>);
 
-struct Shared {
-    known: Option<KnownNodes>,
+struct Inner {
+    known_nodes: Option<KnownNodes>,
     state: Mutex<peers::Pasts>,
-    replayed: SetOnce<()>,
-    old_copy: SetOnce<()>,
+    /// Set once the process has replayed its records.
+    replay_finished: SetOnce<()>,
+    /// Set once this node's data has turned out to be an old copy.
+    old_copy_detected: SetOnce<()>,
 }
 
-impl Pasts {
-    /// With `known`, the data directory is marked when it turns out to be an old copy.
-    pub(crate) fn new(node: NodeId, known: Option<KnownNodes>) -> Self {
+impl SharedPasts {
+    /// Creates the state for `node`. If `known_nodes` is given, the data directory is marked when it turns out to be an
+    /// old copy.
+    pub(crate) fn new(node: NodeId, known_nodes: Option<KnownNodes>) -> Self {
         let state = Mutex::new(peers::Pasts::new(node, RandomState::new().hash_one(node)));
-        Self(Arc::new(Shared { known, state, replayed: SetOnce::new(), old_copy: SetOnce::new() }))
+        Self(Arc::new(Inner { known_nodes, state, replay_finished: SetOnce::new(), old_copy_detected: SetOnce::new() }))
     }
 
-    /// Call this when the process has replayed its records, and before its first step. `past` is its `Process::past`.
-    pub(crate) fn replayed(&self, past: &dyn Fn(NodeId) -> Past, peers: NodeSet) {
+    /// Records the pasts at startup. Call this after the process has replayed its records and before its first step,
+    /// passing its `Process::past` as `past`.
+    pub(crate) fn finish_replay(&self, past: &dyn Fn(NodeId) -> Past, peers: NodeSet) {
         self.lock().replayed(past, peers);
-        let _ = self.0.replayed.set(()); // a node starts once
+        let _ = self.0.replay_finished.set(()); // a node starts only once
     }
 
-    /// Waits until [`replayed`](Self::replayed) was called. No handshake may begin earlier.
-    pub(crate) async fn until_replayed(&self) {
-        self.0.replayed.wait().await;
+    /// Waits until [`finish_replay`](Self::finish_replay) has been called. No handshake may start before then.
+    pub(crate) async fn wait_until_replayed(&self) {
+        self.0.replay_finished.wait().await;
     }
 
-    /// Call this before messages leave that prove `past`.
-    pub(crate) fn proves(&self, past: Past) {
+    /// Records that this node has stored `past`. Call this before sending the messages that prove it.
+    pub(crate) fn record_proved(&self, past: Past) {
         self.lock().proves(past);
     }
 
-    /// Messages or a heartbeat of `peer` have proved `past`.
-    pub(crate) fn heard(&self, peer: NodeId, past: Past) {
+    /// Records that messages or a heartbeat from `peer` have proved that the peer has stored `past`.
+    pub(crate) fn record_peer_past(&self, peer: NodeId, past: Past) {
         self.lock().heard(peer, past);
     }
 
-    /// The process itself has found something missing.
-    pub(crate) fn found(&self, missing: MissingPast) {
-        let why = self.lock().found(missing).to_owned();
-        self.0.known.iter().for_each(|known| known.lock().mark_old_copy(&why));
+    /// Reports that the process itself has found some of its data missing, and marks the data as an old copy.
+    pub(crate) fn report_missing(&self, missing: MissingPast) {
+        let reason = self.lock().found(missing).to_owned();
+        if let Some(known_nodes) = &self.0.known_nodes {
+            known_nodes.lock().mark_old_copy(&reason);
+        }
         self.wake_if_old_copy();
     }
 
-    /// The explanation, if this node has an old copy of its data.
+    /// Returns an explanation if this node has an old copy of its data.
     pub(crate) fn old_copy(&self) -> Option<OldCopy> {
         self.lock().old_copy().map(OldCopy::new)
     }
 
-    /// Waits until [`old_copy`](Self::old_copy) has an explanation.
-    pub(crate) async fn until_old_copy(&self) {
-        self.0.old_copy.wait().await;
+    /// Waits until this node's data turns out to be an [old copy](Self::old_copy).
+    pub(crate) async fn wait_for_old_copy(&self) {
+        self.0.old_copy_detected.wait().await;
     }
 
-    /// Call this after a handshake, which may have found an old copy.
+    /// Wakes the waiting tasks if an old copy has been detected. Call this after every handshake, since a handshake can
+    /// detect one.
     pub(super) fn wake_if_old_copy(&self) {
         if self.lock().old_copy().is_some() {
-            let _ = self.0.old_copy.set(()); // once is enough
+            let _ = self.0.old_copy_detected.set(()); // it may already be set
         }
     }
 
@@ -81,5 +90,5 @@ impl Pasts {
     }
 }
 
-/// While the past of a node grows, it sends a heartbeat with it this often.
-pub(crate) const PAST_HEARTBEAT: Duration = Duration::from_millis(50);
+/// How often a node reports its past in a heartbeat while that past is growing.
+pub(crate) const PAST_REPORT_INTERVAL: Duration = Duration::from_millis(50);

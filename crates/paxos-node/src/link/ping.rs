@@ -1,7 +1,8 @@
-//! Measures the round trip of a link, and asks the peer how long its syncs take.
+//! Measures a link's round-trip time and finds out how long the peer's disk syncs take.
 //!
-//! A *ping* is an empty frame among the messages. The peer answers with a [`Pong`] among its heartbeats. An earlier
-//! version ignores empty frames and sends none, so it never gets a pong that it could not read.
+//! A *ping* is an empty frame sent along with the messages, and the peer replies with a [`Pong`] along with its
+//! heartbeats. Older versions ignore empty frames and never send any, so they never receive a pong that they can't
+//! decode.
 
 use std::{
     convert::Infallible,
@@ -16,67 +17,72 @@ use tokio::{
     time::{Instant, sleep},
 };
 
-/// The answer to a ping. In its frame, it follows an empty past. [`Delay::last_sync`] comes after it, if the hello has
-/// asked for this.
+/// The reply to a ping. Within its frame, it follows an empty past, and is followed by [`Delay::last_sync`] if the
+/// caller requested that in the handshake.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct Pong {
-    /// The time that a sync of the sender takes.
+    /// How long a disk sync takes on the sender.
     pub(crate) sync: Duration,
-    /// The time by which the sender delays its messages on purpose. Pings and pongs are not delayed.
+    /// The artificial delay that the sender adds to its messages. Pings and pongs aren't delayed.
     pub(crate) delay: Duration,
 }
 
-/// The pings of one connection. At most one is under way.
+/// Schedules and times the pings on one connection. At most one ping is in flight at a time.
 #[derive(Default)]
-pub(super) struct Pings {
-    state: Mutex<State>,
-    is_answered: Notify,
+pub(super) struct Pinger {
+    state: Mutex<PingState>,
+    pong_received: Notify,
 }
 
 #[derive(Default)]
-struct State {
+struct PingState {
     is_due: bool,
-    sent: Option<Instant>,
-    round_trip: Option<Duration>,
+    /// When the ping in flight was sent.
+    sent_at: Option<Instant>,
+    previous_round_trip: Option<Duration>,
 }
 
-impl Pings {
+impl Pinger {
     /// Calls `wake` whenever a ping is due.
     pub(super) async fn run(&self, wake: impl Fn()) -> Infallible {
-        let mut pause = Duration::ZERO; // the first result needs two pings
+        let mut interval = Duration::ZERO; // send the second ping at once, since a measurement needs two
         loop {
-            self.state().is_due = true;
+            self.lock().is_due = true;
             wake();
-            self.is_answered.notified().await;
-            sleep(std::mem::replace(&mut pause, PAUSE)).await;
+            self.pong_received.notified().await;
+            sleep(interval).await;
+            interval = PING_INTERVAL;
         }
     }
 
-    /// Whether the caller must send a ping now.
-    pub(super) fn begin(&self) -> bool {
-        let mut state = self.state();
+    /// Starts timing a ping if one is due. If this returns true, the caller must send the ping now.
+    pub(super) fn start_if_due(&self) -> bool {
+        let mut state = self.lock();
         if state.is_due {
-            state.sent = Some(Instant::now());
+            state.sent_at = Some(Instant::now());
         }
         std::mem::take(&mut state.is_due)
     }
 
-    /// Returns the delay of the peer, from the second answered ping on. This node delays its own messages by `delay`.
-    pub(super) fn end(&self, pong: &Pong, last_sync: Option<Duration>, delay: Duration) -> Option<Delay> {
-        let mut state = self.state();
-        let last = state.sent.take()?.elapsed();
-        self.is_answered.notify_one();
-        // One late answer shows a pause or an outage, and not a slow link.
-        let round_trip = last.min(state.round_trip.replace(last)?);
-        let mut measured = Delay::new(round_trip.saturating_add(delay).saturating_add(pong.delay), pong.sync);
+    /// Handles a pong and returns the peer's measured delay, or `None` for the first pong. `own_delay` is the
+    /// artificial delay that this node adds to its messages.
+    pub(super) fn on_pong(&self, pong: &Pong, last_sync: Option<Duration>, own_delay: Duration) -> Option<Delay> {
+        let mut state = self.lock();
+        let latest_round_trip = state.sent_at.take()?.elapsed();
+        self.pong_received.notify_one();
+
+        // Use the faster of the last two round trips, because a single late pong indicates a stall or an outage rather
+        // than a slow link.
+        let round_trip = latest_round_trip.min(state.previous_round_trip.replace(latest_round_trip)?);
+        let mut measured = Delay::new(round_trip.saturating_add(own_delay).saturating_add(pong.delay), pong.sync);
         measured.last_sync = last_sync.unwrap_or(pong.sync);
         Some(measured)
     }
 
-    fn state(&self) -> MutexGuard<'_, State> {
+    fn lock(&self) -> MutexGuard<'_, PingState> {
         self.state.lock().expect("the lock is never poisoned")
     }
 }
 
-/// The time from a pong to the next ping.
-const PAUSE: Duration = Duration::from_millis(200);
+/// The time between receiving a pong and sending the next ping.
+const PING_INTERVAL: Duration = Duration::from_millis(200);

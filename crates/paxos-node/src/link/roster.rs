@@ -1,6 +1,7 @@
-//! Shares the peers of a node and their addresses between its threads, and wakes the links when they change.
+//! Shares a node's peers and their addresses between its threads, and wakes the links when they change.
 //!
-//! The process decides who the members are, and the application passes this on. The rules are in `paxos_host::routes`.
+//! The process decides who the members are, and the application reports changes to the [`Roster`]. The rules for
+//! choosing addresses are in `paxos_host::routes`.
 
 use std::{
     collections::BTreeMap,
@@ -13,7 +14,8 @@ use tokio::{sync::watch, time::sleep};
 
 use super::address::Address;
 
-/// The peers of a node, which can change while it runs. Clones share them. Pass it to [`Peers::changing`].
+/// A node's peers and their addresses, which can change while the node is running. Pass it to [`Peers::changing`].
+/// Clones share the same state.
 ///
 /// [`Peers::changing`]: crate::Peers::changing
 #[derive(Clone)]
@@ -21,7 +23,7 @@ pub struct Roster(watch::Sender<State>);
 
 type State = routes::Roster<Address>;
 
-/// What a borrower does with the state. Only a write wakes the tasks that wait for a change.
+/// Whether a closure reads or modifies the state. Only a write wakes the tasks that are waiting for a change.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Access {
     Read,
@@ -29,99 +31,106 @@ pub(super) enum Access {
 }
 
 impl Roster {
-    /// Creates the roster of `node`. `addresses` has those that the operator has given, also that of the node itself.
-    /// They are tried before all addresses that the node learns later.
+    /// Creates the roster for `node`. `addresses` are the addresses that the operator configured, including the node's
+    /// own. They are tried before any addresses that the node learns later.
     #[must_use]
     pub fn new(node: NodeId, addresses: BTreeMap<NodeId, Address>) -> Self {
         Self(watch::Sender::new(State::new(node, addresses, RandomState::new().hash_one(node))))
     }
 
-    /// The members have changed. The node connects to these `members`, and refuses the `removed` nodes permanently. If
-    /// it is removed itself, it stops. From now on, it also refuses nodes of a version that cannot read changes.
+    /// Applies a membership change. The node connects to `members` and permanently rejects the `removed` nodes. If the
+    /// node itself has been removed, it stops. From then on, it also rejects nodes whose version doesn't support
+    /// membership changes.
     pub fn change(&self, members: impl IntoIterator<Item = (NodeId, Address)>, removed: NodeSet) {
         self.modify(|state| state.change(members, removed));
     }
 
-    /// Replaces all addresses from the log in one step. A member that is not named has no such address afterwards.
+    /// Atomically replaces all the addresses that came from the log. A member that is missing from `members` no longer
+    /// has such an address.
     pub fn relocate(&self, members: &BTreeMap<NodeId, Address>) {
         self.modify(|state| state.relocate(members));
     }
 
-    /// A node without data takes its cluster ID from the first peer that it reaches. But the address of a dead member
-    /// may now belong to another cluster. So for a few seconds, such a node calls only these `peers`, which are known
-    /// to run.
+    /// Restricts a node without data to connecting to `peers`, which are known to be running, for its first few
+    /// seconds.
+    ///
+    /// Such a node adopts the cluster ID of the first peer that it reaches, and the address of a dead member may now
+    /// belong to a different cluster.
     pub fn call_first(&self, peers: NodeSet) {
         self.modify(|state| state.call_first(peers));
     }
 
-    /// The address at which this node calls a peer, or its own one.
+    /// Returns the address that this node uses to connect to `node`. For the node itself, returns its own address.
     #[must_use]
     pub fn address(&self, node: NodeId) -> Option<Address> {
         self.0.borrow().address(node)
     }
 
-    /// The address of a member for clients: that of the log. If there is none, or if this node
-    /// [is elsewhere](Self::is_elsewhere), it is the one that this node uses.
+    /// Returns the address at which clients should contact a member, which is normally the one in the log. If the log
+    /// has none, or if this node [is elsewhere](Self::is_elsewhere), it is the address that this node uses.
     #[must_use]
     pub fn published(&self, node: NodeId) -> Option<Address> {
         self.0.borrow().published(node)
     }
 
-    /// The address that a member names as its own in its hello.
+    /// Returns the address that a member advertises for itself in its handshake.
     #[must_use]
     pub fn claimed(&self, node: NodeId) -> Option<Address> {
         self.0.borrow().claimed(node)
     }
 
-    /// Whether all addresses of members that the operator has given differ from those in the log, as in a copy of a
-    /// cluster. The node then neither calls nor reports the addresses in the log.
+    /// Whether the cluster appears to have been copied or moved, because all the member addresses that the operator
+    /// configured differ from those in the log. In that case, the node neither connects to nor reports the addresses in
+    /// the log.
     #[must_use]
     pub fn is_elsewhere(&self) -> bool {
         self.0.borrow().is_elsewhere()
     }
 
-    /// Whether this node would [be elsewhere](Self::is_elsewhere) if the log had these addresses.
+    /// Whether this node would [be elsewhere](Self::is_elsewhere) if the log contained the given addresses.
     #[must_use]
     pub fn would_be_elsewhere(&self, members: &BTreeMap<NodeId, Address>) -> bool {
         self.0.borrow().would_be_elsewhere(members)
     }
 
-    /// The [run](crate::Fingerprint::run) of this node, or of a peer in its last handshake.
+    /// Returns the [incarnation number](crate::Fingerprint::run) of this node, or the one that a peer sent in its last
+    /// handshake.
     #[must_use]
     pub fn run(&self, node: NodeId) -> Option<u64> {
         self.0.borrow().run(node)
     }
 
-    /// Whether a node has said in its last handshake that it understands changes of members. `None` if there was no
-    /// handshake since this node has started.
+    /// Whether a node announced support for membership changes in its last handshake. Returns `None` if there hasn't
+    /// been a handshake with it since this node started.
     #[must_use]
     pub fn understands(&self, node: NodeId) -> Option<bool> {
         self.0.borrow().understands(node)
     }
 
-    /// Whether this node was removed from the cluster, according to its own process or to a peer.
+    /// Whether this node has been removed from the cluster, according to either its own process or a peer.
     #[must_use]
     pub fn is_removed(&self) -> bool {
         self.0.borrow().is_removed()
     }
 
-    /// A copy of the state, for the decisions of `paxos-host`.
+    /// Returns a copy of the state, for use by the rules in `paxos-host`.
     #[doc(hidden)]
     #[must_use]
     pub fn snapshot(&self) -> State {
         self.0.borrow().clone()
     }
 
-    /// Changes the state in one step. `change` must not use this roster, which is locked.
+    /// Modifies the state atomically. The roster is locked while `change` runs, so `change` must not use it.
     #[doc(hidden)]
     pub fn modify<T>(&self, change: impl FnOnce(&mut State) -> T) -> T {
-        self.lend(Access::Write, change)
+        self.with_state(Access::Write, change)
     }
 
-    pub(super) fn lend<T>(&self, access: Access, user: impl FnOnce(&mut State) -> T) -> T {
+    /// Runs `action` with the state locked, and wakes the waiting tasks if `access` is a write.
+    pub(super) fn with_state<T>(&self, access: Access, action: impl FnOnce(&mut State) -> T) -> T {
         let mut result = None;
         self.0.send_if_modified(|state| {
-            result = Some(user(state));
+            result = Some(action(state));
             access == Access::Write
         });
         result.expect("the closure was called")
@@ -131,36 +140,36 @@ impl Roster {
         self.0.borrow().peers()
     }
 
-    /// Waits until the log has the address of this node, and `peer` still does not call. If this node has moved, the
-    /// peer may be unable to get the log before a new hello confirms the address.
-    pub(crate) async fn until_missed_by(&self, peer: NodeId) {
-        self.until(|state| state.presence().is_confirmed).await;
+    /// Waits until the log contains this node's address and `peer` still hasn't connected to it. If this node has
+    /// moved, the peer may be unable to get the log until a new handshake confirms the address.
+    pub(crate) async fn wait_until_peer_needs_address(&self, peer: NodeId) {
+        self.wait_until(|state| state.presence().is_confirmed).await;
         sleep(NEXT_CALL).await;
-        self.until(|state| !state.callers().contains(peer)).await;
+        self.wait_until(|state| !state.callers().contains(peer)).await;
     }
 
-    /// Waits until there are peers besides `linked`, and returns them.
-    pub(crate) async fn more_than(&self, linked: NodeSet) -> NodeSet {
-        self.until(|state| !state.peers().is_subset(linked)).await;
-        self.peers().difference(linked)
+    /// Waits until there are peers that aren't in `linked_peers`, and returns them.
+    pub(crate) async fn wait_for_new_peers(&self, linked_peers: NodeSet) -> NodeSet {
+        self.wait_until(|state| !state.peers().is_subset(linked_peers)).await;
+        self.peers().difference(linked_peers)
     }
 
-    /// Waits until a moment after `node` was removed. In this moment, a removed leader can hand over, and clients can
-    /// ask a removed node for the new members.
-    pub(crate) async fn gone(&self, node: NodeId) {
-        self.until(|state| state.removed().contains(node)).await;
+    /// Waits until `node` has been removed and a short grace period has passed. The grace period lets a removed leader
+    /// transfer leadership, and lets clients ask a removed node for the new members.
+    pub(crate) async fn wait_for_removal(&self, node: NodeId) {
+        self.wait_until(|state| state.removed().contains(node)).await;
         sleep(FAREWELL).await;
     }
 
-    /// Waits until the connections with `peer` must be closed, because the next handshake would fail.
-    pub(crate) async fn parted(&self, peer: NodeId) {
+    /// Waits until the connections with `peer` must be closed because a new handshake with it would fail.
+    pub(crate) async fn wait_until_must_disconnect(&self, peer: NodeId) {
         tokio::select! {
-            () = self.gone(peer) => {}
-            () = self.until(|state| state.is_too_old(peer)) => {}
+            () = self.wait_for_removal(peer) => {}
+            () = self.wait_until(|state| state.is_too_old(peer)) => {}
         }
     }
 
-    async fn until(&self, condition: impl FnMut(&State) -> bool) {
+    async fn wait_until(&self, condition: impl FnMut(&State) -> bool) {
         let _ = self.0.subscribe().wait_for(condition).await; // this never fails, because `self` is a sender
     }
 }

@@ -1,4 +1,4 @@
-//! The bytes of a connection, with or without TLS.
+//! Asynchronous and blocking byte streams over TCP, with or without TLS.
 
 use std::{
     io::{self, Read, Write},
@@ -17,56 +17,60 @@ use tokio::{
 use super::{
     hello::Hello,
     key::Key,
-    tls::{Io, Rights, Session, failure},
+    tls::{BlockingSession, ByteStream, Permission, tls_error},
 };
 
-/// An asynchronous connection.
+/// An asynchronous connection that may be encrypted.
 pub(crate) struct Stream {
-    /// Reading and writing share the state of TLS. One task does both, so it never waits for this lock.
-    io: Mutex<Box<dyn Io>>,
+    /// The reader and the writer share the TLS state. Both run in the same task, so this lock is never contended.
+    io: Mutex<Box<dyn ByteStream>>,
     pub(crate) is_encrypted: bool,
 }
 
 impl Stream {
-    /// Begins TLS if `key` has certificates. That of the node must name `host`.
-    pub(crate) async fn call(socket: TcpStream, host: &str, key: Option<&Key>, is_peer: bool) -> io::Result<Self> {
+    /// Sets up the caller's side of a connection, using TLS if `key` has certificates. The node's certificate must be
+    /// valid for `host`.
+    pub(crate) async fn connect(socket: TcpStream, host: &str, key: Option<&Key>, is_peer: bool) -> io::Result<Self> {
         let Some(tls) = key.and_then(Key::tls) else { return Ok(socket.into()) };
-        let sessions = tls.sessions()?;
-        // Without the box, the task of each connection would keep room for the handshake.
-        let io = Box::pin(sessions.call(socket, host, is_peer)).await?;
+        let config = tls.current_config()?;
+        // Box the future, or every connection's task would permanently reserve memory for the TLS handshake.
+        let io = Box::pin(config.connect(socket, host, is_peer)).await?;
         Ok(Self { io: Mutex::new(io), is_encrypted: true })
     }
 
-    /// Begins TLS if the caller does.
-    pub(crate) async fn accept(socket: TcpStream, key: Option<&Key>) -> io::Result<(Self, Rights)> {
-        let mut first = [0];
-        if socket.peek(&mut first).await? == 0 {
+    /// Sets up the node's side of a connection, using TLS if the caller does. Also returns what the caller is permitted
+    /// to do.
+    pub(crate) async fn accept(socket: TcpStream, key: Option<&Key>) -> io::Result<(Self, Permission)> {
+        let mut first_byte = [0];
+        if socket.peek(&mut first_byte).await? == 0 {
             return Err(io::ErrorKind::UnexpectedEof.into());
         }
-        let rights = match (first == [TLS_HANDSHAKE], key.and_then(Key::tls)) {
+
+        let caller_uses_tls = first_byte == [TLS_HANDSHAKE_BYTE];
+        let permission = match (caller_uses_tls, key.and_then(Key::tls)) {
             (true, Some(tls)) => {
-                let (io, rights) = Box::pin(tls.accept(socket)).await?;
-                return Ok((Self { io: Mutex::new(io), is_encrypted: true }, rights));
+                let (io, permission) = Box::pin(tls.accept(socket)).await?;
+                return Ok((Self { io: Mutex::new(io), is_encrypted: true }, permission));
             }
             (true, None) => {
-                Rights::Nothing("the caller uses TLS, but this node was started without certificates".into())
+                Permission::Denied("the caller uses TLS, but this node was started without certificates".into())
             }
-            (false, Some(tls)) if !tls.options().allow_plaintext => Rights::Nothing(
+            (false, Some(tls)) if !tls.options().allow_plaintext => Permission::Denied(
                 "this node accepts only TLS, but the caller connected without it. The caller needs --cert-file, \
                  --key-file and --trusted-ca-file"
                     .into(),
             ),
-            (false, _) => Rights::Plaintext,
+            (false, _) => Permission::Plaintext,
         };
-        Ok((socket.into(), rights))
+        Ok((socket.into(), permission))
     }
 
-    /// A reader and a writer, for one task.
+    /// Splits the stream into a reader and a writer, which must be used by the same task.
     pub(crate) const fn split(&mut self) -> (&Self, &Self) {
         (self, self)
     }
 
-    fn lock(&self) -> MutexGuard<'_, Box<dyn Io>> {
+    fn lock(&self) -> MutexGuard<'_, Box<dyn ByteStream>> {
         self.io.lock().expect("the lock is never poisoned")
     }
 }
@@ -77,26 +81,28 @@ impl From<TcpStream> for Stream {
     }
 }
 
-impl Rights {
-    /// Checks that the caller may begin the handshake.
-    pub(crate) fn check_stream(&self) -> io::Result<()> {
-        if let Self::Nothing(reason) = self { Err(failure(reason)) } else { Ok(()) }
+impl Permission {
+    /// Checks that the caller may start the handshake.
+    pub(crate) fn check_may_connect(&self) -> io::Result<()> {
+        if let Self::Denied(reason) = self { Err(tls_error(reason)) } else { Ok(()) }
     }
 
-    /// Checks that the caller may have the role in its hello.
+    /// Checks that the caller may take the role that it claims in its `Hello`.
     pub(crate) fn check_role(&self, hello: &Hello) -> io::Result<()> {
-        match (self, hello.peer()) {
-            (Self::Client(reason), Some(_)) => Err(failure(reason)),
-            // No program with TLS needs version 7, in which a peer would avoid the check of its data ID.
+        match (self, hello.peer_id()) {
+            (Self::Client(reason), Some(_)) => Err(tls_error(reason)),
+            // Every program that supports TLS also supports version 8. Version 7 would let a peer bypass the check of
+            // its data ID.
             (Self::Peer | Self::Client(_), _) if hello.fields.is_none() => {
-                Err(failure("the caller uses an old version of the handshake"))
+                Err(tls_error("the caller uses an old version of the handshake"))
             }
-            _ => self.check_stream(),
+            _ => self.check_may_connect(),
         }
     }
 }
 
-macro_rules! read_and_write {
+/// Implements `AsyncRead` and `AsyncWrite` by delegating to the locked inner stream.
+macro_rules! impl_async_io {
     ($stream:ty) => {
         impl AsyncRead for $stream {
             fn poll_read(self: Pin<&mut Self>, cx: &mut Context<'_>, buffer: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
@@ -120,26 +126,31 @@ macro_rules! read_and_write {
     };
 }
 
-read_and_write!(Stream);
-read_and_write!(&Stream);
+impl_async_io!(Stream);
+impl_async_io!(&Stream);
 
-/// The connection of a client that blocks its thread.
-pub(crate) struct Blocking {
-    /// For time limits, and to close the connection.
+/// A blocking client connection that may be encrypted.
+pub(crate) struct BlockingStream {
+    /// The underlying socket, exposed for setting timeouts and closing the connection.
     pub(crate) socket: net::TcpStream,
-    /// With the mutex, the public `Client` is `UnwindSafe`.
-    session: Option<Box<Mutex<Session>>>,
+    /// The TLS session, if any. The mutex is there to make the public `Client` type `UnwindSafe`.
+    session: Option<Box<Mutex<BlockingSession>>>,
 }
 
-impl Blocking {
-    /// The same as [`Stream::call`].
-    pub(crate) fn call(socket: net::TcpStream, host: &str, key: Option<&Key>, deadline: Instant) -> io::Result<Self> {
-        let session = key.and_then(Key::tls).map(|tls| tls.sessions()?.call_blocking(&socket, host, deadline));
+impl BlockingStream {
+    /// The blocking equivalent of [`Stream::connect`].
+    pub(crate) fn connect(
+        socket: net::TcpStream,
+        host: &str,
+        key: Option<&Key>,
+        deadline: Instant,
+    ) -> io::Result<Self> {
+        let session = key.and_then(Key::tls).map(|tls| tls.current_config()?.connect_blocking(&socket, host, deadline));
         Ok(Self { session: session.transpose()?.map(Mutex::new).map(Box::new), socket })
     }
 }
 
-impl Read for Blocking {
+impl Read for BlockingStream {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         match &mut self.session {
             Some(session) => session.get_mut().expect("the lock is never poisoned").read(&self.socket, buffer),
@@ -148,7 +159,7 @@ impl Read for Blocking {
     }
 }
 
-impl Write for Blocking {
+impl Write for BlockingStream {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         match &mut self.session {
             Some(session) => session.get_mut().expect("the lock is never poisoned").write(&self.socket, bytes),
@@ -161,8 +172,8 @@ impl Write for Blocking {
     }
 }
 
-/// The first byte of a connection with TLS. A frame begins with another one.
-const TLS_HANDSHAKE: u8 = 22;
+/// The first byte of a TLS connection. A frame never starts with this byte.
+const TLS_HANDSHAKE_BYTE: u8 = 22;
 
 #[cfg(test)]
 mod tests {
@@ -172,17 +183,20 @@ mod tests {
     use crate::link::{Fields, Role};
 
     #[test]
-    fn tls_allows_only_the_newest_handshake_and_the_role_of_the_certificate() {
+    fn tls_requires_the_newest_handshake_and_a_role_that_the_certificate_permits() {
         let peer = Role::Peer { id: NodeId(2), to: NodeId(1), membership: String::new(), protocol: String::new() };
-        for (rights, expected) in [
-            (Rights::Nothing(String::new()), [[false, false], [false, false]]),
-            (Rights::Plaintext, [[true, true], [true, true]]),
-            (Rights::Client(String::new()), [[false, true], [false, false]]),
-            (Rights::Peer, [[false, true], [false, true]]),
+
+        // Whether the caller is admitted: `[[client v7, client v8], [peer v7, peer v8]]`.
+        for (permission, expected) in [
+            (Permission::Denied(String::new()), [[false, false], [false, false]]),
+            (Permission::Plaintext, [[true, true], [true, true]]),
+            (Permission::Client(String::new()), [[false, true], [false, false]]),
+            (Permission::Peer, [[false, true], [false, true]]),
         ] {
-            let allows = |role: &Role, fields| rights.check_role(&Hello::new("", false, [0; 32], role.clone(), fields));
-            let versions = |role| [None, Some(Fields::default())].map(|fields| allows(role, fields).is_ok());
-            assert_eq!([&Role::Client, &peer].map(versions), expected);
+            let check =
+                |role: &Role, fields| permission.check_role(&Hello::new("", false, [0; 32], role.clone(), fields));
+            let admitted_by_version = |role| [None, Some(Fields::default())].map(|fields| check(role, fields).is_ok());
+            assert_eq!([&Role::Client, &peer].map(admitted_by_version), expected);
         }
     }
 }

@@ -1,12 +1,13 @@
-//! TLS 1.3 with certificates of both sides. The handshake of `hello.rs` and all frames run inside it, unchanged.
+//! Mutual TLS 1.3 for connections. The handshake from `hello.rs` and all later frames run inside it unchanged.
 //!
-//! - `options` names the files, `files` reads them, and `certificate` finds the dates and names in a certificate.
-//! - `chain` leads from a certificate to its authority. `checks` verifies the own certificate before it replaces
-//!   another one, also for the `names` of the node. `words` says what is wrong with a certificate.
-//! - `sessions` begins connections, `records` reads and writes them, and `causes` explains their errors.
-//! - `absent` replaces all that needs rustls, in a program without the feature `tls`.
-//! - `watch` tells the operator of a node when its certificate ends, and when all its connections use TLS.
-//! - `fuzzing` has the rules that `certificate` and `chain` must keep for any bytes.
+//! - `options` lists the files, `credentials` reads them, and `certificate` extracts a certificate's dates and names.
+//! - `chain` builds the chain from a certificate to its certificate authority (CA). `checks` verifies a renewed
+//!   certificate before it replaces the old one, and makes sure that it still covers the node's `names`. `problems`
+//!   describes what is wrong with a certificate.
+//! - `config` establishes connections, `session` reads and writes them, and `errors` explains why they fail.
+//! - `absent` provides stubs for everything that needs rustls when the `tls` feature is disabled.
+//! - `watch` notifies the operator when a node's certificate is about to expire, and when all its connections use TLS.
+//! - `fuzzing` checks the invariants that `certificate` and `chain` must uphold for arbitrary input.
 
 use std::{
     fmt, fs, io,
@@ -20,12 +21,10 @@ use tokio::{
 };
 use tracing::{info, warn};
 
-use super::hosts::host;
+use super::hosts::host_part;
 
 #[cfg(not(feature = "tls"))]
 mod absent;
-#[cfg(feature = "tls")]
-mod causes;
 #[cfg(feature = "tls")]
 mod certificate;
 #[cfg(feature = "tls")]
@@ -33,33 +32,36 @@ mod chain;
 #[cfg(feature = "tls")]
 mod checks;
 #[cfg(feature = "tls")]
-mod files;
+mod config;
+#[cfg(feature = "tls")]
+mod credentials;
+#[cfg(feature = "tls")]
+mod errors;
 #[cfg(feature = "tls")]
 mod fuzzing;
 mod names;
 mod options;
 #[cfg(feature = "tls")]
-mod records;
+mod problems;
 #[cfg(feature = "tls")]
-mod sessions;
+mod session;
 mod watch;
-#[cfg(feature = "tls")]
-mod words;
 
 #[cfg(not(feature = "tls"))]
-pub(super) use absent::{Session, Sessions};
+pub(super) use absent::{BlockingSession, TlsConfig};
 #[cfg(feature = "tls")]
 pub use fuzzing::check_certificates;
-use names::Names;
+use names::ServerNames;
 pub use options::TlsOptions;
 #[cfg(feature = "tls")]
-pub(super) use {records::Session, sessions::Sessions};
+pub(super) use {config::TlsConfig, session::BlockingSession};
 
-/// The certificates of a node or a client. They need the feature `tls`.
+/// The TLS certificates of a node or a client. Using them requires the `tls` feature.
 ///
-/// They go wherever a [`Key`](crate::Key) goes: use [`Key::with_tls`](crate::Key::with_tls), or `Key::from` if the
-/// cluster has no secret. Each new connection uses the current content of the files, unless that is worse than the
-/// earlier content: see [`has_refused_renewal`](Self::has_refused_renewal).
+/// Certificates are passed around as part of a [`Key`](crate::Key). Attach them with
+/// [`Key::with_tls`](crate::Key::with_tls), or use `Key::from` if the cluster has no shared secret. Every new
+/// connection uses the files' current contents, unless they have been rejected for being worse than the previous
+/// contents (see [`has_refused_renewal`](Self::has_refused_renewal)).
 ///
 /// ```no_run
 /// use paxos_node::{Key, Tls, TlsOptions};
@@ -68,150 +70,180 @@ pub(super) use {records::Session, sessions::Sessions};
 /// # Ok::<(), std::io::Error>(())
 /// ```
 #[derive(Clone)]
-pub struct Tls(Arc<Shared>);
+pub struct Tls(Arc<Inner>);
 
-/// The certificates of a server of HTTP/2 and HTTP/1.1, whose clients are other programs. They may also use TLS 1.2.
-/// They need a certificate only if the options have a trusted authority. The files are renewed like those of [`Tls`].
+/// The TLS certificates of an HTTP/2 and HTTP/1.1 server for third-party clients.
+///
+/// Clients may also use TLS 1.2, and need a certificate only if the options specify a trusted CA. Renewed files are
+/// picked up in the same way as for [`Tls`].
 #[derive(Clone, Debug)]
 pub struct HttpTls(Tls);
 
-struct Shared {
-    read: fn(&TlsOptions) -> io::Result<Sessions>,
+struct Inner {
+    /// Builds a configuration from the files. [`Tls`] and [`HttpTls`] use different functions.
+    load_config: fn(&TlsOptions) -> io::Result<TlsConfig>,
     options: TlsOptions,
-    names: Names,
-    last: Mutex<Option<Last>>,
+    names: ServerNames,
+    /// `None` until the files have been loaded successfully for the first time.
+    loaded: Mutex<Option<LoadedFiles>>,
 }
 
-struct Last {
-    /// What the files contained at the last look.
+/// The configuration in use, and what is needed to detect a renewal.
+struct LoadedFiles {
+    /// The contents of each file when it was last polled, or `None` if it couldn't be read.
     contents: Vec<Option<Vec<u8>>>,
-    /// From the last files that were valid.
-    sessions: Arc<Sessions>,
-    /// Set if `sessions` does not come from `contents`.
-    refused: Option<Refused>,
+    /// The configuration from the most recent files that were accepted.
+    config: Arc<TlsConfig>,
+    /// Set if `contents` was rejected, in which case `config` comes from older files.
+    rejected: Option<RejectedRenewal>,
 }
 
-struct Refused {
-    why: String,
-    /// The files, if they could be read. They are checked again later, because their validity may begin.
-    sessions: Option<Sessions>,
-    at: Instant,
+/// Changed files that weren't put into use.
+struct RejectedRenewal {
+    reason: String,
+    /// The rejected configuration, if the files could be parsed. It is checked again later, because a certificate that
+    /// isn't valid yet may become valid.
+    config: Option<TlsConfig>,
+    checked_at: Instant,
 }
 
-/// What a caller may do on its stream. The texts are the reasons for a refusal.
+/// What a caller is permitted to do, based on its certificate or its lack of one.
 #[cfg_attr(not(feature = "tls"), allow(dead_code, reason = "only a certificate makes a client or a peer"))]
-pub(crate) enum Rights {
-    Nothing(String),
+pub(crate) enum Permission {
+    /// The caller must be rejected for the given reason.
+    Denied(String),
+    /// The connection doesn't use TLS, so the caller may take any role.
     Plaintext,
+    /// The caller may connect as a client or an operator. If it claims to be a peer, it is rejected for the given
+    /// reason.
     Client(String),
+    /// The caller may take any role, including that of a peer.
     Peer,
 }
 
-/// A stream of bytes, with or without TLS.
-pub(super) trait Io: AsyncRead + AsyncWrite + Send + Unpin {}
+/// An asynchronous byte stream, with or without TLS.
+pub(super) trait ByteStream: AsyncRead + AsyncWrite + Send + Unpin {}
 
-impl<T: AsyncRead + AsyncWrite + Send + Unpin> Io for T {}
+impl<T: AsyncRead + AsyncWrite + Send + Unpin> ByteStream for T {}
 
 impl Tls {
     /// Reads and checks the files.
     ///
     /// # Errors
     ///
-    /// The same as for [`check`](Self::check).
+    /// Fails in the same cases as [`check`](Self::check).
     pub fn read(options: TlsOptions) -> io::Result<Self> {
         let tls = Self::unread(options);
         tls.check().map(|()| tls)
     }
 
-    /// Reads the files only when the first connection needs them.
+    /// Like [`read`](Self::read), but defers reading the files until the first connection needs them.
     #[must_use]
     pub fn unread(options: TlsOptions) -> Self {
-        Self(Arc::new(Shared { read: Sessions::read, options, names: Names::default(), last: Mutex::default() }))
+        Self(Arc::new(Inner {
+            load_config: TlsConfig::load,
+            options,
+            names: ServerNames::default(),
+            loaded: Mutex::default(),
+        }))
     }
 
-    /// Checks that the files can be used. The dates and the authority of a certificate are checked by the other side.
+    /// Checks that the files are usable. This doesn't check a certificate's dates or its CA, which the other end of a
+    /// connection does.
     ///
     /// # Errors
     ///
-    /// If a file is missing or invalid, if a private key does not belong to its certificate, or without the feature
-    /// `tls`. The kind is [`ResourceBusy`](io::ErrorKind::ResourceBusy) if another program may not have finished to
-    /// write the files.
+    /// Fails if a file is missing or invalid, if a private key doesn't match its certificate, or if the `tls` feature
+    /// is disabled. The error kind is [`ResourceBusy`](io::ErrorKind::ResourceBusy) if another program may still be
+    /// writing the files.
     pub fn check(&self) -> io::Result<()> {
-        self.sessions().map(drop)
+        self.current_config().map(drop)
     }
 
-    /// The files and the other options.
+    /// Returns the file paths and other options.
     #[must_use]
     pub fn options(&self) -> &TlsOptions {
         &self.0.options
     }
 
-    /// Whether the files have changed, but their earlier content stays in use. The log says why.
+    /// Whether a renewal was rejected, meaning that the files have changed but their old contents are still in use. The
+    /// reason is logged.
     ///
-    /// A node verifies a new certificate as its peers and clients will: its dates, usages, chain and names. A client
-    /// checks the dates and the usage. A renewal is also refused while it has replaced only one file of a pair.
+    /// A node verifies a new certificate as its peers and clients will, checking its dates, usages, chain and names. A
+    /// client checks only the dates and the usage. A renewal is also rejected if the certificate has been replaced but
+    /// its private key hasn't yet, or vice versa.
     #[must_use]
     pub fn has_refused_renewal(&self) -> bool {
-        self.sessions().is_ok() && self.last().as_ref().is_some_and(|last| last.refused.is_some())
+        self.current_config().is_ok() && self.lock_loaded().as_ref().is_some_and(|loaded| loaded.rejected.is_some())
     }
 
-    pub(super) async fn accept(&self, socket: TcpStream) -> io::Result<(Box<dyn Io>, Rights)> {
-        self.sessions()?.accept(socket, &self.0.names).await
+    pub(super) async fn accept(&self, socket: TcpStream) -> io::Result<(Box<dyn ByteStream>, Permission)> {
+        self.current_config()?.accept(socket, &self.0.names).await
     }
 
-    /// Reads the files again if they have changed.
-    pub(super) fn sessions(&self) -> io::Result<Arc<Sessions>> {
-        let mut last = self.last();
-        // A pipe can be read only once.
-        let can_read = |file| fs::metadata(file).is_ok_and(|file| file.is_file() && file.len() <= LONGEST_FILE);
-        let contents = self.options().files().map(|(_, file)| can_read(file).then(|| fs::read(file).ok())?).collect();
-        let Some(last) = &mut *last else {
-            let sessions = Arc::new((self.0.read)(self.options())?);
-            *last = Some(Last { contents, sessions: Arc::clone(&sessions), refused: None });
-            return Ok(sessions);
+    /// Returns the configuration for a new connection, first reloading the files if they have changed.
+    pub(super) fn current_config(&self) -> io::Result<Arc<TlsConfig>> {
+        let mut loaded = self.lock_loaded();
+
+        // Poll only regular files, because a pipe can be read only once.
+        let can_poll = |file| fs::metadata(file).is_ok_and(|meta| meta.is_file() && meta.len() <= MAX_PEM_FILE_BYTES);
+        let poll = |file| if can_poll(file) { fs::read(file).ok() } else { None };
+        let contents = self.options().files().map(|(_, file)| poll(file)).collect();
+
+        let Some(loaded) = &mut *loaded else {
+            let config = Arc::new((self.0.load_config)(self.options())?);
+            *loaded = Some(LoadedFiles { contents, config: Arc::clone(&config), rejected: None });
+            return Ok(config);
         };
-        if last.contents != contents {
-            let read = match self.options().files().zip(&contents).find(|(_, content)| content.is_none()) {
+
+        if loaded.contents != contents {
+            let new_config = match self.options().files().zip(&contents).find(|(_, content)| content.is_none()) {
                 Some(((_, file), _)) => Err(format!("cannot read {} any more", file.display())),
-                None => (self.0.read)(self.options()).map_err(|error| error.to_string()),
+                None => (self.0.load_config)(self.options()).map_err(|error| error.to_string()),
             };
-            last.contents = contents;
-            last.renew(read, &self.0.names, None);
-        } else if let Some(Refused { why, sessions: Some(sessions), .. }) =
-            last.refused.take_if(|refused| refused.sessions.is_some() && CHECK_AGAIN <= refused.at.elapsed())
+            loaded.contents = contents;
+            loaded.try_renew(new_config, &self.0.names, None);
+        } else if let Some(RejectedRenewal { reason, config: Some(config), .. }) = loaded
+            .rejected
+            .take_if(|rejected| rejected.config.is_some() && rejected.checked_at.elapsed() >= RECHECK_INTERVAL)
         {
-            last.renew(Ok(sessions), &self.0.names, Some(&why));
+            loaded.try_renew(Ok(config), &self.0.names, Some(&reason));
         }
-        Ok(Arc::clone(&last.sessions))
+
+        Ok(Arc::clone(&loaded.config))
     }
 
-    fn last(&self) -> MutexGuard<'_, Option<Last>> {
-        self.0.last.lock().expect("the lock is never poisoned")
+    fn lock_loaded(&self) -> MutexGuard<'_, Option<LoadedFiles>> {
+        self.0.loaded.lock().expect("the lock is never poisoned")
     }
 }
 
-impl Last {
-    /// Takes the new files, unless they are worse. `logged` is the reason for which the same files were refused before.
-    fn renew(&mut self, read: Result<Sessions, String>, names: &Names, logged: Option<&str>) {
-        let (why, sessions) = match read.map(|new| (new.worse_than(&self.sessions, names), new)) {
-            Ok((None, new)) => {
-                if let Some(doubt) = new.doubt(&self.sessions) {
-                    warn!(target: "paxos::link", "loaded the changed TLS files, but {doubt}");
+impl LoadedFiles {
+    /// Switches to `new_config` unless it failed to load or is worse than the current one. `logged_reason` is the
+    /// reason why the same files were rejected before, which isn't logged again.
+    fn try_renew(&mut self, new_config: Result<TlsConfig, String>, names: &ServerNames, logged_reason: Option<&str>) {
+        let checked = new_config.map(|config| (config.regression_from(&self.config, names), config));
+        let (reason, config) = match checked {
+            Ok((None, config)) => {
+                if let Some(warning) = config.renewal_warning(&self.config) {
+                    warn!(target: "paxos::link", "loaded the changed TLS files, but {warning}");
                 }
-                (self.sessions, self.refused) = (Arc::new(new), None);
+                self.config = Arc::new(config);
+                self.rejected = None;
                 return info!(target: "paxos::link", "new connections will use the changed TLS files");
             }
-            Ok((Some(why), new)) => (why, Some(new)),
-            Err(why) => (why, None),
+            Ok((Some(reason), config)) => (reason, Some(config)),
+            Err(reason) => (reason, None),
         };
-        if logged != Some(&why) {
+
+        if logged_reason != Some(&reason) {
             warn!(
-                target: "paxos::link", error = %why,
+                target: "paxos::link", error = %reason,
                 "rejected the changed TLS files and kept the old ones in use. Fix the new files before you restart the \
                  node"
             );
         }
-        self.refused = Some(Refused { why, sessions, at: Instant::now() });
+        self.rejected = Some(RejectedRenewal { reason, config, checked_at: Instant::now() });
     }
 }
 
@@ -220,35 +252,35 @@ impl HttpTls {
     ///
     /// # Errors
     ///
-    /// The same as for [`Tls::check`].
+    /// Fails in the same cases as [`Tls::check`].
     pub fn read(options: TlsOptions) -> io::Result<Self> {
-        let tls = Tls(Arc::new(Shared {
-            read: Sessions::read_for_http,
+        let tls = Tls(Arc::new(Inner {
+            load_config: TlsConfig::load_for_http,
             options,
-            names: Names::default(),
-            last: Mutex::default(),
+            names: ServerNames::default(),
+            loaded: Mutex::default(),
         }));
-        tls.0.names.are_of_a_node();
+        tls.0.names.mark_as_server();
         tls.check().map(|()| Self(tls))
     }
 
-    /// Says that clients reach the server at `address`, which is `HOST:PORT`. A renewal must then keep this host. The
-    /// same holds for the names that clients have used.
+    /// Registers `address`, in the form `HOST:PORT`, as an address at which clients reach the server. A renewed
+    /// certificate must remain valid for this host, as well as for any names that clients have used.
     pub fn is_reached_at(&self, address: &str) {
-        self.0.0.names.add(&host(address), false);
+        self.0.0.names.add(&host_part(address), false);
     }
 
-    /// The same as [`Tls::has_refused_renewal`].
+    /// Whether a renewal was rejected. See [`Tls::has_refused_renewal`].
     #[must_use]
     pub fn has_refused_renewal(&self) -> bool {
         self.0.has_refused_renewal()
     }
 
-    /// Answers the handshake of a client.
+    /// Performs the server's side of the TLS handshake with a client.
     ///
     /// # Errors
     ///
-    /// If the connection breaks, or one side refuses the other. The error names the cause.
+    /// Fails if the connection breaks or either side rejects the other. The error explains the cause.
     pub async fn accept(self, socket: TcpStream) -> io::Result<impl AsyncRead + AsyncWrite + Send + Unpin> {
         Ok(self.0.accept(socket).await?.0)
     }
@@ -268,20 +300,20 @@ impl fmt::Debug for Tls {
     }
 }
 
-/// An error that only other certificates or options can repair.
-pub(super) fn failure(cause: impl fmt::Display) -> io::Error {
-    io::Error::new(io::ErrorKind::InvalidData, format!("{PREFIX}{cause}"))
+/// Creates an error for a problem that can only be fixed by changing the certificates or the options.
+pub(super) fn tls_error(cause: impl fmt::Display) -> io::Error {
+    io::Error::new(io::ErrorKind::InvalidData, format!("{TLS_ERROR_PREFIX}{cause}"))
 }
 
-/// Whether `reason` is the text of a [`failure`], of this side or the other one.
-pub(crate) fn is_about_tls(reason: &str) -> bool {
-    reason.starts_with(PREFIX)
+/// Whether `reason` is the message of a [`tls_error`] from either end of a connection.
+pub(crate) fn is_tls_error(reason: &str) -> bool {
+    reason.starts_with(TLS_ERROR_PREFIX)
 }
 
-/// The start of every TLS error. It must not change, because nodes and clients of other versions look for it in a
-/// refusal, for example to decide whether `--allow-plaintext` lets them retry without TLS.
-const PREFIX: &str = "TLS: ";
-/// The minimum time between two checks of the same refused files.
-const CHECK_AGAIN: Duration = Duration::from_secs(1);
-/// The longest file that is read, in bytes. A list of all public authorities has a quarter of this.
-const LONGEST_FILE: u64 = 1 << 20;
+/// The start of every TLS error message. It must not change, because nodes and clients of other versions look for it in
+/// a rejection, for example to decide whether `--allow-plaintext` lets them retry without TLS.
+const TLS_ERROR_PREFIX: &str = "TLS: ";
+/// The minimum time between two checks of the same rejected files.
+const RECHECK_INTERVAL: Duration = Duration::from_secs(1);
+/// The size limit for a PEM file. A bundle of all public CAs is about a quarter of this size.
+const MAX_PEM_FILE_BYTES: u64 = 1 << 20;

@@ -1,9 +1,10 @@
-//! Whether a node may call a peer in version 7, which has no data IDs and no cluster ID.
+//! Decides whether a node may fall back to version 7 of the handshake, which has no data IDs and no cluster ID.
 //!
-//! A node of version 7 refuses version 8 before any proof of the key, so every program can send this refusal. A node
-//! therefore believes it only for a peer that it has never seen with version 8. A stored data ID shows this also after
-//! a restart. If the operator really returns a peer to version 7, that peer calls this node in version 7 and proves the
-//! key. From then on, this node believes the refusal again.
+//! A version 7 node rejects version 8 before anyone has proved that they hold the key, so an attacker could forge this
+//! rejection to force a downgrade. A node therefore accepts the rejection only from a peer that it has never seen use
+//! version 8. After a restart, a stored data ID shows that the peer has used it. If the operator really does downgrade
+//! a peer, that peer connects to this node with version 7 and proves that it holds the key. From then on, this node
+//! accepts the rejection again.
 
 use std::{
     collections::BTreeMap,
@@ -14,19 +15,20 @@ use paxos_process::NodeId;
 
 use crate::KnownNodes;
 
-/// Whether each peer has used version 8 in its last handshake. Clones share this.
+/// Tracks whether each peer used version 8 in its last handshake. Clones share the same state.
 #[derive(Clone, Default)]
-pub(crate) struct Versions(Arc<Mutex<BTreeMap<NodeId, bool>>>);
+pub(crate) struct PeerVersions(Arc<Mutex<BTreeMap<NodeId, bool>>>);
 
-impl Versions {
-    /// A handshake with `peer` was successful.
-    pub(super) fn met(&self, peer: NodeId, has_fields: bool) {
-        self.0.lock().expect("the lock is never poisoned").insert(peer, has_fields);
+impl PeerVersions {
+    /// Records a successful handshake with `peer`.
+    pub(super) fn record_handshake(&self, peer: NodeId, used_version_8: bool) {
+        self.0.lock().expect("the lock is never poisoned").insert(peer, used_version_8);
     }
 
-    /// Whether `peer` may have version 7.
-    pub(super) fn may_be_older(&self, peer: NodeId, known: Option<&KnownNodes>) -> bool {
-        let had_fields = self.0.lock().expect("the lock is never poisoned").get(&peer).copied();
-        !had_fields.unwrap_or_else(|| known.is_some_and(|known| known.lock().data_ids().of(peer).is_some()))
+    /// Whether this node may fall back to version 7 when connecting to `peer`.
+    pub(super) fn may_downgrade(&self, peer: NodeId, known_nodes: Option<&KnownNodes>) -> bool {
+        let used_version_8 = self.0.lock().expect("the lock is never poisoned").get(&peer).copied();
+        let has_stored_data_id = || known_nodes.is_some_and(|nodes| nodes.lock().data_ids().of(peer).is_some());
+        !used_version_8.unwrap_or_else(has_stored_data_id)
     }
 }

@@ -56,7 +56,7 @@ type Serving<'a> = Pin<Box<dyn Future<Output = Result<(), ReadError>> + Send + '
 impl<P: Process<Message: DeserializeOwned + Send>, A: Answers<P>> Recipient for Postbox<P, A> {
     fn pass_messages(&self, from: NodeId, inbound: &mut Inbound, heard: &dyn Fn(Heard)) -> Result<Passed, ReadError> {
         let (mut messages, mut bytes, mut past) = (Vec::new(), 0, Past::NONE);
-        let has_ping = inbound.values(|message, length| {
+        let has_ping = inbound.for_each_value(|message, length| {
             past = past.merge(P::past_in(&message));
             messages.push(message);
             bytes += length;

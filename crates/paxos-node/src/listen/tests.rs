@@ -13,7 +13,7 @@ use super::*;
 use crate::{
     Address, ClientError, Connection, Identity, Inbox, Key, KnownNodes, Leases, Matching, Origin, Outbox, Stats,
     clients::{Answer, AnswerBatch, Input},
-    link::{Caller, Link, Pasts, Queues, Seal, Versions, framed},
+    link::{Authenticator, CallerHandshake, Link, PeerQueues, PeerVersions, SharedPasts, to_frame},
     mailbox,
 };
 
@@ -44,29 +44,29 @@ type IdleInbox = Inbox<Idle, Matching<Idle>>;
 type IdleInput = Input<Idle, Matching<Idle>>;
 
 /// The settings of n1 or n2, the two members of a cluster.
-fn own(node: u8, key: Option<&Key>) -> Own {
+fn own(node: u8, key: Option<&Key>) -> NodeContext {
     let (cluster, membership, protocol) = ("test".into(), "{n1,n2} 2 of 2".into(), "idle/1".into());
     let identity = Identity { node: NodeId(node), cluster, membership, protocol };
     let (leases, stats) = (Leases::default(), Stats::new([1, 2].map(NodeId)));
-    Own {
+    NodeContext {
         identity,
         key: key.cloned(),
-        known: None,
+        known_nodes: None,
         leases,
         roster: None,
-        versions: Versions::default(),
-        pasts: Pasts::new(NodeId(node), None),
+        versions: PeerVersions::default(),
+        pasts: SharedPasts::new(NodeId(node), None),
         stats,
     }
 }
 
 /// The listener of n1, which sends a heartbeat every 5 ms, and its inbox with room for this many bytes.
-fn listener(own: Own, bytes: usize) -> (Arc<Listener>, IdleInbox) {
+fn listener(own: NodeContext, bytes: usize) -> (Arc<Listener>, IdleInbox) {
     listener_with(own, bytes, |_| {})
 }
 
 /// The same, with other limits, which `change` sets.
-fn listener_with(own: Own, bytes: usize, change: impl FnOnce(&mut Listener)) -> (Arc<Listener>, IdleInbox) {
+fn listener_with(own: NodeContext, bytes: usize, change: impl FnOnce(&mut Listener)) -> (Arc<Listener>, IdleInbox) {
     let (postbox, inbox) = mailbox(bytes);
     let mut listener = Listener::new(own, NodeSet::only(NodeId(2)), Arc::new(postbox), false);
     listener.heartbeat = Duration::from_millis(5);
@@ -100,7 +100,7 @@ fn inputs(inbox: &IdleInbox) -> Vec<IdleInput> {
 }
 
 fn hello_of_client() -> Vec<u8> {
-    Caller::new("test", None, Role::Client, None).unwrap().hello().to_vec()
+    CallerHandshake::new("test", None, Role::Client, None).unwrap().hello_frame().to_vec()
 }
 
 /// Sends these bytes on a new connection. Returns everything that the node sends until it closes the connection.
@@ -116,7 +116,7 @@ async fn answer_to(listener: &Arc<Listener>, bytes: &[u8]) -> String {
 async fn a_client_that_sends_nothing_is_disconnected() {
     let idle = Duration::from_millis(20);
     let (listener, inbox) = listener_with(own(1, None), 1000, |listener| listener.limits.idle = idle);
-    let mut request = Outbound::new(Seal::none());
+    let mut request = Outbound::new(Authenticator::disabled());
     request.push(&(5_u64, 7_u8)).unwrap();
     for bytes in [&[][..], request.unwritten()] {
         let reason = answer_to(&listener, &[&hello_of_client(), bytes].concat()).await;
@@ -215,10 +215,10 @@ async fn a_peer_receives_heartbeats() {
     let mut channel = Channel::new(TcpStream::connect(listen(&listener).await).await.unwrap());
     let Identity { node: id, membership, protocol, .. } = own(2, None).identity;
     let role = Role::Peer { id, to: NodeId(1), membership, protocol };
-    channel.call(&Caller::new("test", Some(&key), role, None).unwrap()).await.unwrap();
+    channel.initiate_handshake(&CallerHandshake::new("test", Some(&key), role, None).unwrap()).await.unwrap();
     let mut heartbeats = 0;
     while heartbeats < 5 {
-        while let Some(payload) = channel.inbound.payload().unwrap() {
+        while let Some(payload) = channel.inbound.next_payload().unwrap() {
             assert_eq!(payload, [0; 0], "a heartbeat is an empty frame");
             heartbeats += 1;
         }
@@ -235,26 +235,26 @@ async fn only_a_caller_with_the_key_learns_the_name_and_the_members_of_the_clust
         .map(|(id, to, membership)| Role::Peer { id, to, membership: membership.into(), protocol: "".into() });
     for role in peers.into_iter().chain([Role::Client]) {
         for cluster in ["test", "other"] {
-            let caller = Caller::new(cluster, Some(&another), role.clone(), None).unwrap();
-            let answer = answer_to(&listener, &[caller.hello(), &framed(&[0_u8; 32]).unwrap()].concat()).await;
+            let caller = CallerHandshake::new(cluster, Some(&another), role.clone(), None).unwrap();
+            let answer = answer_to(&listener, &[caller.hello_frame(), &to_frame(&[0_u8; 32]).unwrap()].concat()).await;
             assert!(answer.contains("the caller does not have the cluster key"), "{answer:?}");
             assert!(!answer.contains("test") && !answer.contains("{n1,n2}"), "{answer:?}");
         }
     }
     let mut channel = Channel::new(TcpStream::connect(listen(&listener).await).await.unwrap());
-    let caller = Caller::new("other", Some(&key), Role::Client, None).unwrap();
-    let Err(ReadError::Wrong(reason)) = channel.call(&caller).await else { panic!("it is accepted") };
+    let caller = CallerHandshake::new("other", Some(&key), Role::Client, None).unwrap();
+    let Err(ReadError::Protocol(reason)) = channel.initiate_handshake(&caller).await else { panic!("it is accepted") };
     assert!(reason.contains("this node belongs to cluster \"test\""), "{reason}");
 }
 
 /// The link of a node to n1.
-fn link(own: Own, address: Address, silence: Duration) -> Link {
-    Link { own, peer: NodeId(1), address, delay: Duration::ZERO, silence, seed: 1 }
+fn link(own: NodeContext, address: Address, silence: Duration) -> Link {
+    Link { context: own, peer: NodeId(1), address, delay: Duration::ZERO, silence_timeout: silence, seed: 1 }
 }
 
 /// Runs a link to n1. Returns a function that sends a message and returns whether it has reached the inbox of n1.
 fn run(link: Link, inbox: &IdleInbox) -> impl FnMut(u8) -> bool {
-    let (mut outbox, mut queues) = Queues::new([NodeId(1)], link.own.stats.clone());
+    let (mut outbox, mut queues) = PeerQueues::new([NodeId(1)], link.context.stats.clone());
     tokio::spawn(link.run(queues.pop().unwrap().1));
     move |message| {
         outbox.send(NodeSet::only(NodeId(1)), &message);
@@ -288,13 +288,13 @@ async fn a_link_tries_each_address_of_a_name_and_finds_a_peer_that_has_moved() {
     let nowhere = "127.0.0.1:1".parse().unwrap();
     let sockets = [TcpListener::bind("127.0.0.1:0").await.unwrap(), TcpListener::bind("127.0.0.1:0").await.unwrap()];
     let addresses = sockets.each_ref().map(|socket| socket.local_addr().unwrap());
-    let name = Address::of_name(&[nowhere, addresses[0]]);
+    let name = Address::unresolvable(&[nowhere, addresses[0]]);
     let mut arrives = run(link(own(2, Some(&key)), name.clone(), WAIT_LIMIT), &inbox);
     for (message, socket) in (1_u8..).zip(sockets) {
         let (stream, from) = socket.accept().await.unwrap();
         let receiving = tokio::spawn(Arc::clone(&listener).receive(stream, from));
         until("the message arrives", || arrives(message)).await;
-        name.moves_to(&addresses[1..]);
+        name.set_cached(&addresses[1..]);
         receiving.abort();
     }
 }
@@ -308,13 +308,13 @@ async fn a_peer_with_other_data_is_refused_with_and_without_a_key() {
     };
     for key in [None, Some(Key::generate().unwrap())] {
         let (first, second, other) = (new_data(1), new_data(2), new_data(2));
-        let (listener, _inbox) = listener(Own { known: Some(first.1), ..own(1, key.as_ref()) }, 1000);
+        let (listener, _inbox) = listener(NodeContext { known_nodes: Some(first.1), ..own(1, key.as_ref()) }, 1000);
         let address: Address = listen(&listener).await.into();
         let connect = async |known: Option<&KnownNodes>| {
-            let own = Own { known: known.cloned(), ..own(2, key.as_ref()) };
+            let own = NodeContext { known_nodes: known.cloned(), ..own(2, key.as_ref()) };
             match link(own, address.clone(), WAIT_LIMIT).connect().await {
                 Ok(_) => String::new(),
-                Err(ReadError::Wrong(reason)) => reason,
+                Err(ReadError::Protocol(reason)) => reason,
                 Err(error) => panic!("{error}"),
             }
         };

@@ -18,7 +18,7 @@ use tracing::{debug, warn};
 
 use crate::{
     Identity, Key, KnownNodes, Peers, Roster, Stats,
-    link::{Link, Own, Pasts, Queues, SILENCE, Versions, host},
+    link::{Link, NodeContext, PeerQueues, PeerVersions, SILENCE_TIMEOUT, SharedPasts, host_part},
     listen::{Listener, Recipient},
     network::Network,
 };
@@ -36,17 +36,17 @@ pub(super) struct Endpoint {
 /// The running connections of a node.
 pub(super) struct Connections {
     pub(super) address: SocketAddr,
-    pub(super) net: Queues,
+    pub(super) net: PeerQueues,
     /// The nodes for which `net` has a queue.
     pub(super) receivers: NodeSet,
-    pub(super) pasts: Pasts,
+    pub(super) pasts: SharedPasts,
     pub(super) stats: Stats,
     pub(super) network: Network,
     pub(super) relief: JoinHandle<()>,
 }
 
 impl Endpoint {
-    /// Listens at once. The handshakes begin when the process has [replayed](Pasts::replayed) its records.
+    /// Listens at once. The handshakes begin when the process has [replayed](SharedPasts::replayed) its records.
     pub(super) fn connect(self, peers: Peers, process: Arc<dyn Recipient>) -> io::Result<Connections> {
         let listener = TcpListener::bind(self.listen)?;
         listener.set_nonblocking(true)?;
@@ -57,7 +57,7 @@ impl Endpoint {
         let (peers, stats) = (roster.peers(), Stats::new(roster.peers()));
         // The first messages to a new member can wait in its queue before the roster has its address.
         let receivers = if changing.is_some() { (0..NodeId::LIMIT).map(NodeId).collect() } else { peers };
-        let ((net, queues), pasts) = (Queues::new(receivers, stats.clone()), Pasts::new(id, known.clone()));
+        let ((net, queues), pasts) = (PeerQueues::new(receivers, stats.clone()), SharedPasts::new(id, known.clone()));
         warn_if_open(id, address, self.key.as_ref());
         let watching = self
             .key
@@ -66,20 +66,27 @@ impl Endpoint {
             .map(|tls| tls.clone().watch(id, own_hosts(id, roster.clone()), stats.clone()));
 
         let leases = leases.unwrap_or_default();
-        let own = Own {
+        let own = NodeContext {
             identity: leases.reported(self.identity),
             key: self.key,
-            known: known.clone(),
+            known_nodes: known.clone(),
             leases: leases.clone(),
             roster: changing,
-            versions: Versions::default(),
+            versions: PeerVersions::default(),
             pasts: pasts.clone(),
             stats: stats.clone(),
         };
         let incoming =
             Arc::new(Listener::new(own.clone(), peers, Arc::clone(&process), keeps_file_limit).delaying(self.delay));
         let (delay, seed) = (self.delay, self.seed);
-        let link = move |peer, address| Link { own: own.clone(), peer, address, delay, silence: SILENCE, seed };
+        let link = move |peer, address| Link {
+            context: own.clone(),
+            peer,
+            address,
+            delay,
+            silence_timeout: SILENCE_TIMEOUT,
+            seed,
+        };
         let links = Link::run_all(roster.clone(), queues.into_iter().collect(), link);
         let watched = pasts.clone();
         let (network, relief) = Network::start(format!("{id} relief"), async move {
@@ -87,7 +94,7 @@ impl Endpoint {
             tokio::spawn(stop_if_unfit(id, known, watched.clone(), roster, process));
             watching.map(tokio::spawn);
             leases.earlier_have_ended(id).await;
-            watched.until_replayed().await;
+            watched.wait_until_replayed().await;
             tokio::spawn(links);
             incoming.run(listener).await;
         })?;
@@ -97,12 +104,14 @@ impl Endpoint {
 
 /// The hosts at which peers and clients look for this node. They change when it moves.
 fn own_hosts(node: NodeId, roster: Roster) -> impl Fn() -> Vec<String> {
-    move || [roster.address(node), roster.published(node)].iter().flatten().map(|at| host(&at.to_string())).collect()
+    move || {
+        [roster.address(node), roster.published(node)].iter().flatten().map(|at| host_part(&at.to_string())).collect()
+    }
 }
 
 fn warn_if_open(node: NodeId, address: SocketAddr, key: Option<&Key>) {
     let needs_certificate = key.and_then(Key::tls).is_some_and(|tls| !tls.options().allow_plaintext);
-    let is_open = !needs_certificate && key.and_then(Key::if_secret).is_none();
+    let is_open = !needs_certificate && key.and_then(Key::if_has_secret).is_none();
     if is_open && address.ip().is_loopback() {
         debug!(%node, "no cluster key is set, so connections are not authenticated");
     } else if is_open {
@@ -114,7 +123,7 @@ fn warn_if_open(node: NodeId, address: SocketAddr, key: Option<&Key>) {
 async fn stop_if_unfit(
     id: NodeId,
     known: Option<KnownNodes>,
-    pasts: Pasts,
+    pasts: SharedPasts,
     roster: Roster,
     process: Arc<dyn Recipient>,
 ) {
@@ -126,8 +135,8 @@ async fn stop_if_unfit(
     };
     select! {
         () = lost => {}
-        () = pasts.until_old_copy() => {}
-        () = roster.gone(id) => {}
+        () = pasts.wait_for_old_copy() => {}
+        () = roster.wait_for_removal(id) => {}
     }
     process.stop();
 }

@@ -37,7 +37,7 @@ impl<Q: Serialize, O: DeserializeOwned> Client<Q, O> {
             }
             self.wait(&mut heartbeat, patience)?;
             let mut answers = Vec::new();
-            self.inbound.values(|answer: Answer<O>, _| answers.push(answer.result()))?;
+            self.inbound.for_each_value(|answer: Answer<O>, _| answers.push(answer.result()))?;
             for answer in answers {
                 let (id, answer) = answer?;
                 if id < first {
@@ -89,7 +89,7 @@ mod tests {
     };
 
     use super::{super::tests::connected, *};
-    use crate::link::{Inbound, Outbound, Seal};
+    use crate::link::{Authenticator, Inbound, Outbound};
 
     /// The other end of a client, which the test controls.
     struct Node(TcpStream, Inbound);
@@ -99,16 +99,16 @@ mod tests {
         fn receive(&mut self, count: usize) -> (Vec<u64>, bool) {
             let (mut ids, mut has_heartbeat) = (Vec::new(), false);
             while ids.len() < count || (count == 0 && !has_heartbeat) {
-                let length = self.0.read(self.1.room()).unwrap();
-                self.1.filled(length).unwrap();
-                has_heartbeat |= self.1.values(|(id, _): (u64, String), _| ids.push(id)).unwrap();
+                let length = self.0.read(self.1.read_buffer()).unwrap();
+                self.1.mark_filled(length).unwrap();
+                has_heartbeat |= self.1.for_each_value(|(id, _): (u64, String), _| ids.push(id)).unwrap();
             }
             assert_eq!(ids.len(), count);
             (ids, has_heartbeat)
         }
 
         fn send(&mut self, answers: impl IntoIterator<Item = Answer<u8>>) {
-            let mut out = Outbound::new(Seal::none());
+            let mut out = Outbound::new(Authenticator::disabled());
             answers.into_iter().for_each(|answer| out.push(&answer).unwrap());
             self.0.write_all(out.unwritten()).unwrap();
         }
@@ -119,7 +119,7 @@ mod tests {
         let (mut client, stream) = connected();
         stream.set_read_timeout(Some(PATIENCE)).unwrap();
         let (mut end, mut received) = (Node(stream, Inbound::new()), Vec::new());
-        end.1.admit(Seal::none());
+        end.1.finish_handshake(Authenticator::disabled());
         thread::scope(|scope| {
             scope.spawn(|| node(&mut end));
             let mut wants_more = |answer| {

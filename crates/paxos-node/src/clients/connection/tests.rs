@@ -10,7 +10,7 @@ use tokio::{
 };
 
 use super::*;
-use crate::link::Seal;
+use crate::link::Authenticator;
 
 fn runtime() -> Runtime {
     Builder::new_current_thread().enable_io().enable_time().build().unwrap()
@@ -20,12 +20,12 @@ fn runtime() -> Runtime {
 async fn connected() -> (Connection<u32, u32>, TcpStream) {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let mut channel = Channel::new(TcpStream::connect(listener.local_addr().unwrap()).await.unwrap().into());
-    channel.inbound.admit(Seal::none());
+    channel.inbound.finish_handshake(Authenticator::disabled());
     (Connection::begin(channel, NodeId(1), Fingerprint::default()), listener.accept().await.unwrap().0)
 }
 
 async fn answer(node: &mut TcpStream, id: u64, output: u32) {
-    let mut out = Outbound::new(Seal::none());
+    let mut out = Outbound::new(Authenticator::disabled());
     out.push(&Answer::Reply(id, output)).unwrap();
     node.write_all(out.unwritten()).await.unwrap();
 }

@@ -1,37 +1,38 @@
-//! The types of `sessions.rs` and `records.rs` for a program without the feature `tls`. No value of them can exist.
+//! Stubs for the types in `config.rs` and `session.rs`, used when the `tls` feature is disabled. Both types are
+//! uninhabited, so loading a configuration always fails and no other method can ever be called.
 
 use std::{io, net, time::Instant};
 
 use tokio::net::TcpStream;
 
-use super::{Io, Names, Rights, TlsOptions, failure};
+use super::{ByteStream, Permission, ServerNames, TlsOptions, tls_error};
 
-pub(crate) struct Sessions(Session);
+pub(crate) struct TlsConfig(BlockingSession);
 
-pub(crate) enum Session {}
+pub(crate) enum BlockingSession {}
 
-impl Sessions {
-    pub(crate) fn read(_: &TlsOptions) -> io::Result<Self> {
-        Err(failure(
+impl TlsConfig {
+    pub(crate) fn load(_: &TlsOptions) -> io::Result<Self> {
+        Err(tls_error(
             "this program was built without TLS, to keep the first build of `cargo paxos` short. Install the full \
              `paxos` binary with `cargo install --locked --path crates/paxos-cli`. In your own program, enable the \
              `tls` feature of paxos-server or paxos-kv",
         ))
     }
 
-    pub(crate) fn read_for_http(options: &TlsOptions) -> io::Result<Self> {
-        Self::read(options)
+    pub(crate) fn load_for_http(options: &TlsOptions) -> io::Result<Self> {
+        Self::load(options)
     }
 
-    pub(crate) async fn call(&self, _: TcpStream, _: &str, _: bool) -> io::Result<Box<dyn Io>> {
+    pub(crate) async fn connect(&self, _: TcpStream, _: &str, _: bool) -> io::Result<Box<dyn ByteStream>> {
         match self.0 {}
     }
 
-    pub(crate) fn call_blocking(&self, _: &net::TcpStream, _: &str, _: Instant) -> io::Result<Session> {
+    pub(crate) fn connect_blocking(&self, _: &net::TcpStream, _: &str, _: Instant) -> io::Result<BlockingSession> {
         match self.0 {}
     }
 
-    pub(crate) async fn accept(&self, _: TcpStream, _: &Names) -> io::Result<(Box<dyn Io>, Rights)> {
+    pub(crate) async fn accept(&self, _: TcpStream, _: &ServerNames) -> io::Result<(Box<dyn ByteStream>, Permission)> {
         match self.0 {}
     }
 
@@ -39,20 +40,20 @@ impl Sessions {
         match self.0 {}
     }
 
-    pub(crate) fn worse_than(&self, _: &Self, _: &Names) -> Option<String> {
+    pub(crate) fn regression_from(&self, _: &Self, _: &ServerNames) -> Option<String> {
         match self.0 {}
     }
 
-    pub(crate) fn doubt(&self, _: &Self) -> Option<String> {
+    pub(crate) fn renewal_warning(&self, _: &Self) -> Option<String> {
         match self.0 {}
     }
 
-    pub(crate) fn warning(&self) -> Option<String> {
+    pub(crate) fn validity_warning(&self) -> Option<String> {
         match self.0 {}
     }
 }
 
-impl Session {
+impl BlockingSession {
     pub(crate) fn read(&mut self, _: &net::TcpStream, _: &mut [u8]) -> io::Result<usize> {
         match *self {}
     }

@@ -1,5 +1,5 @@
-//! The fields of a certificate (RFC 5280, section 4.1), and the supported algorithms. rustls checks certificates, but
-//! does not return these fields.
+//! A minimal parser for X.509 certificates (RFC 5280, section 4.1), and the list of supported algorithms. rustls
+//! verifies certificates but doesn't expose their fields.
 
 use std::{iter, net::IpAddr};
 
@@ -9,216 +9,260 @@ use tokio_rustls::rustls::{
     pki_types::{CertificateDer, SignatureVerificationAlgorithm},
 };
 
-/// Times are seconds since 1970.
+/// The parsed fields of a certificate. Times are in seconds since the Unix epoch.
 pub(super) struct Certificate {
     pub(super) der: CertificateDer<'static>,
     pub(super) is_version_3: bool,
-    pub(super) begin: u64,
-    pub(super) end: u64,
+    pub(super) not_before: u64,
+    pub(super) not_after: u64,
     pub(super) common_name: Option<String>,
-    /// The host names and IP addresses in its `subjectAltName`, each after `DNS:` or `IP:`.
-    pub(super) hosts: Vec<String>,
-    /// Whether it has an `extendedKeyUsage` without `serverAuth`.
+    /// The host names and IP addresses in the `subjectAltName`, each prefixed with `DNS:` or `IP:`.
+    pub(super) alt_names: Vec<String>,
+    /// Whether the certificate has an `extendedKeyUsage` that omits `serverAuth`.
     pub(super) lacks_server_auth: bool,
+    /// Whether the certificate has an `extendedKeyUsage` that omits `clientAuth`.
     pub(super) lacks_client_auth: bool,
-    /// Whether it has a `keyUsage` that allows no handshake.
-    pub(super) lacks_key_usage: bool,
+    /// Whether the certificate has a `keyUsage` that omits `digitalSignature`, which a handshake requires.
+    pub(super) lacks_digital_signature: bool,
     subject: Vec<u8>,
     issuer: Vec<u8>,
-    key: Bits,
-    signature: Bits,
-    /// The part of `der` that the issuer has signed.
-    signed: Vec<u8>,
+    public_key: KeyOrSignature,
+    signature: KeyOrSignature,
+    /// The part of `der` that the issuer's signature covers.
+    signed_bytes: Vec<u8>,
 }
 
-/// A public key or a signature.
-struct Bits {
+/// A public key or a signature, together with the identifier of its algorithm.
+struct KeyOrSignature {
     algorithm: Vec<u8>,
     value: Vec<u8>,
 }
 
 impl Certificate {
-    /// Returns `None` unless `der` is a certificate. That of an authority can have version 1.
-    pub(super) fn read(der: &[u8]) -> Option<Self> {
-        let whole = first(der)?;
-        let (_, content, signature) = split(whole)?;
-        let fields: Vec<_> = elements(content).skip_while(|(tag, _)| *tag == VERSION).collect();
-        let [_serial, _algorithm, (_, issuer), (_, validity), (_, subject), (_, key), rest @ ..] = &fields[..] else {
+    /// Parses a DER-encoded certificate, or returns `None` if it is malformed. Version 1 is accepted, because a CA's
+    /// certificate may use it.
+    pub(super) fn parse(der: &[u8]) -> Option<Self> {
+        let body = first_content(der)?;
+        let (_, signed_content, signature) = split_element(body)?;
+        let fields: Vec<_> = elements(signed_content).skip_while(|(tag, _)| *tag == VERSION_TAG).collect();
+        let [_serial, _algorithm, (_, issuer), (_, validity), (_, subject), (_, public_key), rest @ ..] = &fields[..]
+        else {
             return None;
         };
-        let mut times = elements(validity).map(|(_, text)| seconds(text));
+
+        let mut times = elements(validity).map(|(_, text)| parse_time(text));
         let attributes = elements(subject).flat_map(|(_, set)| elements(set));
-        let extensions = rest.iter().find(|(tag, _)| *tag == EXTENSIONS).and_then(|(_, list)| first(list));
-        let extension = |identifier| value_of(identifier, elements(extensions.unwrap_or_default())).and_then(first);
-        let lacks = |wanted| extension(USAGES).is_some_and(|list| elements(list).all(|(_, usage)| usage != wanted));
+        let extensions = rest.iter().find(|(tag, _)| *tag == EXTENSIONS_TAG).and_then(|(_, list)| first_content(list));
+        let extension = |oid| find_value(oid, elements(extensions.unwrap_or_default())).and_then(first_content);
+        let lacks_usage = |wanted_usage| {
+            extension(EXTENDED_KEY_USAGE_OID).is_some_and(|list| elements(list).all(|(_, usage)| usage != wanted_usage))
+        };
+
         Some(Self {
             der: der.to_vec().into(),
-            is_version_3: content.first() == Some(&VERSION),
-            begin: times.next()??,
-            end: times.next()??,
-            common_name: value_of(COMMON_NAME, attributes).and_then(|name| String::from_utf8(name.into()).ok()),
-            hosts: elements(extension(ALTERNATIVE_NAMES).unwrap_or_default()).filter_map(host).collect(),
-            lacks_server_auth: lacks(SERVER_AUTH),
-            lacks_client_auth: lacks(CLIENT_AUTH),
-            lacks_key_usage: extension(KEY_USAGE).is_some_and(|bits| bits.get(1).unwrap_or(&0) & FOR_HANDSHAKES == 0),
+            is_version_3: signed_content.first() == Some(&VERSION_TAG),
+            not_before: times.next()??,
+            not_after: times.next()??,
+            common_name: find_value(COMMON_NAME_OID, attributes).and_then(|name| String::from_utf8(name.into()).ok()),
+            alt_names: elements(extension(SUBJECT_ALT_NAME_OID).unwrap_or_default())
+                .filter_map(format_alt_name)
+                .collect(),
+            lacks_server_auth: lacks_usage(SERVER_AUTH_OID),
+            lacks_client_auth: lacks_usage(CLIENT_AUTH_OID),
+            lacks_digital_signature: extension(KEY_USAGE_OID)
+                .is_some_and(|bits| bits.get(1).unwrap_or(&0) & DIGITAL_SIGNATURE_BIT == 0),
             subject: subject.to_vec(),
             issuer: issuer.to_vec(),
-            key: Bits::read(key)?,
-            signature: Bits::read(signature)?,
-            signed: whole[..whole.len() - signature.len()].to_vec(),
+            public_key: KeyOrSignature::parse(public_key)?,
+            signature: KeyOrSignature::parse(signature)?,
+            signed_bytes: body[..body.len() - signature.len()].to_vec(),
         })
     }
 
     pub(super) const fn is_valid_at(&self, time: u64) -> bool {
-        self.begin <= time && time <= self.end
+        self.not_before <= time && time <= self.not_after
     }
 
-    /// The name is not enough, because a new authority often has that of the old one. But it must do for algorithms
-    /// that only the clients of other programs can check.
+    /// Whether `issuer` signed this certificate.
+    ///
+    /// Comparing names isn't enough, because a new CA often has the same name as the old one. However, a matching name
+    /// has to suffice if the algorithm is one that only third-party clients can verify.
     pub(super) fn is_signed_by(&self, issuer: &Self) -> bool {
         if self.issuer != issuer.subject {
             return false;
         }
-        let (key, signature) = (&issuer.key, &self.signature);
-        let fitting: Vec<_> = algorithms().iter().filter(|it| *it.signature_alg_id() == *signature.algorithm).collect();
-        let mut with_key = fitting.iter().filter(|it| *it.public_key_alg_id() == *key.algorithm);
-        fitting.is_empty()
-            || !is_known_key(&key.algorithm)
-            || with_key.any(|it| it.verify_signature(&key.value, &self.signed, &signature.value).is_ok())
+
+        let key = &issuer.public_key;
+        let signature = &self.signature;
+        let verifiers: Vec<_> = signature_algorithms()
+            .iter()
+            .filter(|verifier| *verifier.signature_alg_id() == *signature.algorithm)
+            .collect();
+        if verifiers.is_empty() || !is_supported_key_algorithm(&key.algorithm) {
+            return true;
+        }
+
+        verifiers
+            .iter()
+            .filter(|verifier| *verifier.public_key_alg_id() == *key.algorithm)
+            .any(|verifier| verifier.verify_signature(&key.value, &self.signed_bytes, &signature.value).is_ok())
     }
 }
 
-impl Bits {
-    /// The first byte of a bit string is the number of its unused bits.
-    fn read(der: &[u8]) -> Option<Self> {
-        let (_, algorithm, rest) = split(der)?;
-        Some(Self { algorithm: algorithm.to_vec(), value: first(rest)?.get(1..)?.to_vec() })
+impl KeyOrSignature {
+    /// Parses an algorithm identifier followed by a bit string. The bit string's first byte is skipped, because it only
+    /// counts the unused bits.
+    fn parse(der: &[u8]) -> Option<Self> {
+        let (_, algorithm, rest) = split_element(der)?;
+        Some(Self { algorithm: algorithm.to_vec(), value: first_content(rest)?.get(1..)?.to_vec() })
     }
 }
 
-/// The algorithms. The default provider of the process is not used, because it belongs to the program that embeds a
-/// node.
+/// Returns the cryptography provider. This avoids the process-wide default provider, which belongs to the program that
+/// embeds the node.
 #[allow(deprecated, reason = "ring has no post-quantum key exchange, but it is much smaller than aws-lc")]
-pub(super) fn provider() -> CryptoProvider {
+pub(super) fn crypto_provider() -> CryptoProvider {
     let mut provider = ring::default_provider();
-    // AES-128 comes first, because it needs fewer rounds than AES-256, and is as strong as the key exchange.
+    // Prefer AES-128, which needs fewer rounds than AES-256 and is as strong as the key exchange.
     provider.cipher_suites.sort_by_key(|suite| suite.suite() != CipherSuite::TLS13_AES_128_GCM_SHA256);
     provider
 }
 
-/// The algorithms for the signatures of certificates.
-pub(super) fn algorithms() -> &'static [&'static dyn SignatureVerificationAlgorithm] {
-    provider().signature_verification_algorithms.all
+/// Returns the supported algorithms for certificate signatures.
+pub(super) fn signature_algorithms() -> &'static [&'static dyn SignatureVerificationAlgorithm] {
+    crypto_provider().signature_verification_algorithms.all
 }
 
-pub(super) fn is_known_key(algorithm: &[u8]) -> bool {
-    algorithms().iter().any(|known| *known.public_key_alg_id() == *algorithm)
+pub(super) fn is_supported_key_algorithm(algorithm: &[u8]) -> bool {
+    signature_algorithms().iter().any(|supported| *supported.public_key_alg_id() == *algorithm)
 }
 
-/// A time such as `2031-05-17 08:30:00 UTC`.
-pub(super) fn date(seconds: u64) -> String {
-    let (days, time) = (seconds / DAY, seconds % DAY);
+/// Formats a Unix timestamp like `2031-05-17 08:30:00 UTC`.
+pub(super) fn format_time(seconds: u64) -> String {
+    let days = seconds / SECONDS_PER_DAY;
+    let time_of_day = seconds % SECONDS_PER_DAY;
+
+    // `days / 366` never overestimates the year. Search on from there for the last month that has already started.
     let months = (1970 + days / 366..).flat_map(|year| (1..=12).map(move |month| (year, month)));
     let (year, month) =
         months.take_while(|&(year, month)| days_before(year, month) <= days).last().unwrap_or((1970, 1));
     let day = days - days_before(year, month) + 1;
-    format!("{year}-{month:02}-{day:02} {:02}:{:02}:{:02} UTC", time / 3600, time / 60 % 60, time % 60)
+
+    format!(
+        "{year}-{month:02}-{day:02} {:02}:{:02}:{:02} UTC",
+        time_of_day / 3600,
+        time_of_day / 60 % 60,
+        time_of_day % 60
+    )
 }
 
-/// The tag and the content of each element in `der`, up to the first one that is invalid.
+/// Iterates over the tag and contents of each DER element in `der`, stopping at the first malformed element.
 fn elements(mut der: &[u8]) -> impl Iterator<Item = (u8, &[u8])> {
     iter::from_fn(move || {
-        let (tag, content, rest) = split(der)?;
+        let (tag, content, rest) = split_element(der)?;
         der = rest;
         Some((tag, content))
     })
 }
 
-/// The tag and the content of the first element in `der`, and what follows it.
-pub(super) fn split(der: &[u8]) -> Option<(u8, &[u8], &[u8])> {
+/// Splits off the first DER element, returning its tag, its contents and the remaining bytes.
+pub(super) fn split_element(der: &[u8]) -> Option<(u8, &[u8], &[u8])> {
     let (&[tag, length], rest) = der.split_first_chunk()?;
     let (length, rest) = match length {
         0..=0x7f => (length.into(), rest),
+        // The long form, in which the length is stored in the next one to three bytes.
         0x81..=0x83 => {
-            let (digits, rest) = rest.split_at_checked((length - 0x80).into())?;
-            (digits.iter().fold(0, |length, digit| length << 8 | usize::from(*digit)), rest)
+            let (length_bytes, rest) = rest.split_at_checked((length - 0x80).into())?;
+            (length_bytes.iter().fold(0, |length, byte| length << 8 | usize::from(*byte)), rest)
         }
         _ => return None,
     };
+
     let (content, rest) = rest.split_at_checked(length)?;
     Some((tag, content, rest))
 }
 
-fn first(der: &[u8]) -> Option<&[u8]> {
+/// Returns the contents of the first DER element.
+fn first_content(der: &[u8]) -> Option<&[u8]> {
     elements(der).next().map(|(_, content)| content)
 }
 
-/// An attribute or an extension begins with its identifier, and ends with its value.
-fn value_of<'a>(identifier: &[u8], list: impl Iterator<Item = (u8, &'a [u8])>) -> Option<&'a [u8]> {
-    let (_, entry) = list.filter(|(_, entry)| first(entry) == Some(identifier)).last()?;
+/// Returns the value of the last attribute or extension in `list` that has the given object identifier. Each entry
+/// starts with its identifier and ends with its value.
+fn find_value<'a>(oid: &[u8], list: impl Iterator<Item = (u8, &'a [u8])>) -> Option<&'a [u8]> {
+    let (_, entry) = list.filter(|(_, entry)| first_content(entry) == Some(oid)).last()?;
     elements(entry).last().map(|(_, value)| value)
 }
 
-fn host((tag, name): (u8, &[u8])) -> Option<String> {
-    let short = <[u8; 4]>::try_from(name).map(IpAddr::from);
+/// Formats a `subjectAltName` entry, or returns `None` if it is neither a host name nor an IP address.
+fn format_alt_name((tag, name): (u8, &[u8])) -> Option<String> {
+    let ipv4 = <[u8; 4]>::try_from(name).map(IpAddr::from);
     match tag {
-        DNS_NAME => Some(format!("DNS:{}", name.escape_ascii())),
-        IP_ADDRESS => Some(format!("IP:{}", short.or(<[u8; 16]>::try_from(name).map(IpAddr::from)).ok()?)),
+        DNS_NAME_TAG => Some(format!("DNS:{}", name.escape_ascii())),
+        IP_ADDRESS_TAG => Some(format!("IP:{}", ipv4.or(<[u8; 16]>::try_from(name).map(IpAddr::from)).ok()?)),
         _ => None,
     }
 }
 
-/// Reads `YYMMDDhhmmssZ` or `YYYYMMDDhhmmssZ`.
-pub(super) fn seconds(text: &[u8]) -> Option<u64> {
+/// Parses `YYMMDDhhmmssZ` or `YYYYMMDDhhmmssZ` into a Unix timestamp.
+pub(super) fn parse_time(text: &[u8]) -> Option<u64> {
     let number: u64 = str::from_utf8(text).ok()?.strip_suffix('Z')?.parse().ok()?;
     let [month, day, hour, minute, second] = [8, 6, 4, 2, 0].map(|digits| number / 10_u64.pow(digits) % 100);
+
+    // The short form is 13 bytes long, and its two-digit year lies between 1950 and 2049.
     let year = match (text.len(), number / 10_u64.pow(10)) {
         (13, year @ ..50) => 2000 + year,
         (13, year) => 1900 + year,
         (_, year) => year.clamp(1, 9999),
     };
-    Some((days_before(year, month) + day.checked_sub(1)?) * DAY + hour * 3600 + minute * 60 + second)
+
+    Some((days_before(year, month) + day.checked_sub(1)?) * SECONDS_PER_DAY + hour * 3600 + minute * 60 + second)
 }
 
-/// The days from 1970 until this month begins. The calculation lets a year begin in March, so that a leap day is its
-/// last day.
+/// Returns the number of days from the Unix epoch to the start of the given month. The calculation treats March as the
+/// first month of the year, so that a leap day is always the year's last day.
 fn days_before(year: u64, month: u64) -> u64 {
     let (year, month) = if month < 3 { (year - 1, month + 9) } else { (year, month - 3) };
+    // 719,468 is the number of days from 1 March of the year 0 to 1 January 1970.
     (365 * year + year / 4 - year / 100 + year / 400 + (153 * month + 2) / 5).saturating_sub(719_468)
 }
 
-const DAY: u64 = 24 * 3600;
-const VERSION: u8 = 0xa0;
-const EXTENSIONS: u8 = 0xa3;
-const DNS_NAME: u8 = 0x82;
-const IP_ADDRESS: u8 = 0x87;
-/// The identifier 2.5.4.3.
-const COMMON_NAME: &[u8] = &[0x55, 4, 3];
-/// The identifier 2.5.29.15.
-const KEY_USAGE: &[u8] = &[0x55, 29, 15];
-/// The bit `digitalSignature`. Each of our handshakes signs.
-const FOR_HANDSHAKES: u8 = 0b1000_0000;
-/// The identifier 2.5.29.17.
-const ALTERNATIVE_NAMES: &[u8] = &[0x55, 29, 17];
-/// The identifier 2.5.29.37.
-const USAGES: &[u8] = &[0x55, 29, 37];
-/// The identifier 1.3.6.1.5.5.7.3.1.
-const SERVER_AUTH: &[u8] = &[0x2b, 6, 1, 5, 5, 7, 3, 1];
-/// The identifier 1.3.6.1.5.5.7.3.2.
-const CLIENT_AUTH: &[u8] = &[0x2b, 6, 1, 5, 5, 7, 3, 2];
+const SECONDS_PER_DAY: u64 = 24 * 3600;
+
+// DER tags.
+const VERSION_TAG: u8 = 0xa0;
+const EXTENSIONS_TAG: u8 = 0xa3;
+const DNS_NAME_TAG: u8 = 0x82;
+const IP_ADDRESS_TAG: u8 = 0x87;
+
+/// The object identifier (OID) 2.5.4.3.
+const COMMON_NAME_OID: &[u8] = &[0x55, 4, 3];
+/// OID 2.5.29.15.
+const KEY_USAGE_OID: &[u8] = &[0x55, 29, 15];
+/// The `digitalSignature` bit of `keyUsage`. All the handshakes that we support involve a signature.
+const DIGITAL_SIGNATURE_BIT: u8 = 0b1000_0000;
+/// OID 2.5.29.17.
+const SUBJECT_ALT_NAME_OID: &[u8] = &[0x55, 29, 17];
+/// OID 2.5.29.37.
+const EXTENDED_KEY_USAGE_OID: &[u8] = &[0x55, 29, 37];
+/// OID 1.3.6.1.5.5.7.3.1.
+const SERVER_AUTH_OID: &[u8] = &[0x2b, 6, 1, 5, 5, 7, 3, 1];
+/// OID 1.3.6.1.5.5.7.3.2.
+const CLIENT_AUTH_OID: &[u8] = &[0x2b, 6, 1, 5, 5, 7, 3, 2];
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[test]
-    fn times_are_read_and_printed() {
-        for (text, expected, printed) in [
+    fn times_are_parsed_and_formatted() {
+        for (text, timestamp, formatted) in [
             ("700101000000Z", 0, "1970-01-01 00:00:00 UTC"),
             ("240229235959Z", 1_709_251_199, "2024-02-29 23:59:59 UTC"),
             ("99991231235959Z", 253_402_300_799, "9999-12-31 23:59:59 UTC"),
         ] {
-            assert_eq!((seconds(text.as_bytes()), date(expected).as_str()), (Some(expected), printed));
+            assert_eq!(parse_time(text.as_bytes()), Some(timestamp));
+            assert_eq!(format_time(timestamp), formatted);
         }
     }
 }

@@ -1,92 +1,125 @@
-//! The chains from a certificate to an authority. Files often have spare certificates, such as an earlier issue of an
-//! intermediate one. A verifier needs only one valid chain, so only the dates of the best chain count.
+//! Builds the chains that lead from a certificate to a certificate authority (CA).
+//!
+//! Files often contain extra certificates, such as an older copy of an intermediate certificate. A verifier needs only
+//! one valid chain, so only the dates of the best chain matter.
 
 use std::{iter, sync::Arc};
 
 use super::certificate::Certificate;
 
-/// Each certificate is signed by the next one.
+/// A sequence of certificates, each of which is signed by the next.
 #[derive(Clone)]
 pub(super) struct Chain {
-    pub(super) own: Arc<Certificate>,
+    pub(super) leaf: Arc<Certificate>,
     pub(super) intermediates: Vec<Arc<Certificate>>,
-    /// A trusted authority, or else a self-signed certificate in the own file. Clients can know one that the node does
-    /// not.
-    pub(super) authority: Option<Arc<Certificate>>,
+    /// A trusted CA, or else a self-signed certificate from the leaf's own file. Clients may trust a CA that the node
+    /// doesn't.
+    pub(super) root: Option<Arc<Certificate>>,
+    /// Whether `root` comes from the trusted CA file.
     pub(super) is_trusted: bool,
 }
 
 impl Chain {
-    /// All chains that begin with `own`, and at least one. `others` follow it in its file.
-    pub(super) fn all(own: Arc<Certificate>, others: &[Arc<Certificate>], trusted: &[Arc<Certificate>]) -> Vec<Self> {
-        let mut found = Vec::new();
-        Self { own, intermediates: Vec::new(), authority: None, is_trusted: false }.extend(others, trusted, &mut found);
-        found
+    /// Returns all the chains that start at `leaf`, of which there is always at least one. `candidates` are the
+    /// certificates that follow the leaf in its file.
+    pub(super) fn build_all(
+        leaf: Arc<Certificate>,
+        candidates: &[Arc<Certificate>],
+        trusted: &[Arc<Certificate>],
+    ) -> Vec<Self> {
+        let mut chains = Vec::new();
+        let leaf_only = Self { leaf, intermediates: Vec::new(), root: None, is_trusted: false };
+        leaf_only.collect_completions(candidates, trusted, &mut chains);
+        chains
     }
 
-    /// The chain that is valid at `now` and lasts longest.
-    pub(super) fn best(all: &[Self], now: u64) -> &Self {
+    /// Picks the best chain, preferring one that is trusted, then one that is valid at `now`, then the one that expires
+    /// last.
+    pub(super) fn best(chains: &[Self], now: u64) -> &Self {
         let rank = |chain: &&Self| {
             let is_valid = |certificate: &Certificate| certificate.is_valid_at(now);
-            let validity = [chain.needed().all(is_valid), chain.shown().all(is_valid), chain.whole().all(is_valid)];
-            (chain.is_trusted, validity, chain.end(), chain.whole().map(|certificate| certificate.end).min())
+            let validity =
+                [chain.required().all(is_valid), chain.presented().all(is_valid), chain.certificates().all(is_valid)];
+            (
+                chain.is_trusted,
+                validity,
+                chain.expiry(),
+                chain.certificates().map(|certificate| certificate.not_after).min(),
+            )
         };
-        all.iter().max_by_key(rank).expect("every certificate has at least one chain")
+        chains.iter().max_by_key(rank).expect("every certificate has at least one chain")
     }
 
-    /// The certificates without the authority.
-    pub(super) fn shown(&self) -> impl Iterator<Item = &Certificate> {
-        iter::once(&self.own).chain(&self.intermediates).map(Arc::as_ref)
+    /// Returns the certificates that this end has to present, which are all of them except the root.
+    pub(super) fn presented(&self) -> impl Iterator<Item = &Certificate> {
+        iter::once(&self.leaf).chain(&self.intermediates).map(Arc::as_ref)
     }
 
-    /// The shown certificates that every verifier needs. Without a trusted authority, these are only the own one and
-    /// its issuer: a client can trust any certificate above them, such as a root that the file has in a cross-signed
-    /// form.
-    pub(super) fn needed(&self) -> impl Iterator<Item = &Certificate> {
-        self.shown().take(if self.is_trusted { usize::MAX } else { 2 })
+    /// Returns the presented certificates that every verifier needs.
+    ///
+    /// Without a trusted CA, these are only the leaf and its issuer, because a client might directly trust any
+    /// certificate above them, such as a root that the file contains in cross-signed form.
+    pub(super) fn required(&self) -> impl Iterator<Item = &Certificate> {
+        self.presented().take(if self.is_trusted { usize::MAX } else { 2 })
     }
 
-    /// The authority, if it is trusted or has issued the own certificate.
-    pub(super) fn needed_authority(&self) -> Option<&Certificate> {
-        self.authority.as_deref().filter(|_| self.is_trusted || self.intermediates.is_empty())
+    /// Returns the root if every verifier needs it, which is the case if it is trusted or directly issued the leaf.
+    pub(super) fn required_root(&self) -> Option<&Certificate> {
+        self.root.as_deref().filter(|_| self.is_trusted || self.intermediates.is_empty())
     }
 
-    pub(super) fn whole(&self) -> impl Iterator<Item = &Certificate> {
-        self.shown().chain(self.authority.as_deref())
+    /// Returns every certificate, from the leaf to the root.
+    pub(super) fn certificates(&self) -> impl Iterator<Item = &Certificate> {
+        self.presented().chain(self.root.as_deref())
     }
 
-    /// When the first certificate ends that every verifier needs.
-    pub(super) fn end(&self) -> u64 {
-        self.needed().chain(self.needed_authority()).map(|certificate| certificate.end).min().unwrap_or(self.own.end)
+    /// Returns the earliest expiry time among the certificates that every verifier needs.
+    pub(super) fn expiry(&self) -> u64 {
+        self.required()
+            .chain(self.required_root())
+            .map(|certificate| certificate.not_after)
+            .min()
+            .unwrap_or(self.leaf.not_after)
     }
 
-    /// The last certificate before the authority.
-    pub(super) fn top(&self) -> &Certificate {
-        self.intermediates.last().unwrap_or(&self.own)
+    /// Returns the last certificate before the root.
+    pub(super) fn last_presented(&self) -> &Certificate {
+        self.intermediates.last().unwrap_or(&self.leaf)
     }
 
-    fn extend(self, others: &[Arc<Certificate>], trusted: &[Arc<Certificate>], found: &mut Vec<Self>) {
-        let before = found.len();
-        let signs = |issuer: &&Arc<Certificate>| self.top().is_signed_by(issuer);
-        let ended =
-            |by: &Arc<Certificate>, is_trusted| Self { authority: Some(Arc::clone(by)), is_trusted, ..self.clone() };
-        found.extend(trusted.iter().filter(signs).map(|authority| ended(authority, true)));
-        for issuer in others.iter().filter(|other| self.shown().all(|used| used.der != other.der)).filter(signs) {
+    /// Extends this partial chain in every possible way with a depth-first search, and adds the results to `chains`. If
+    /// it can't be extended, the chain itself is added.
+    fn collect_completions(
+        self,
+        candidates: &[Arc<Certificate>],
+        trusted: &[Arc<Certificate>],
+        chains: &mut Vec<Self>,
+    ) {
+        let len_before = chains.len();
+        let is_next_issuer = |issuer: &&Arc<Certificate>| self.last_presented().is_signed_by(issuer);
+        let with_root =
+            |root: &Arc<Certificate>, is_trusted| Self { root: Some(Arc::clone(root)), is_trusted, ..self.clone() };
+
+        chains.extend(trusted.iter().filter(is_next_issuer).map(|root| with_root(root, true)));
+
+        let unused = candidates.iter().filter(|candidate| self.presented().all(|used| used.der != candidate.der));
+        for issuer in unused.filter(is_next_issuer) {
             if issuer.is_signed_by(issuer) {
-                found.push(ended(issuer, false));
-            } else if found.len() < MAX_CHAINS && self.intermediates.len() < MAX_INTERMEDIATES {
-                let mut longer = self.clone();
-                longer.intermediates.push(Arc::clone(issuer));
-                longer.extend(others, trusted, found);
+                chains.push(with_root(issuer, false));
+            } else if chains.len() < MAX_CHAINS && self.intermediates.len() < MAX_INTERMEDIATES {
+                let mut extended = self.clone();
+                extended.intermediates.push(Arc::clone(issuer));
+                extended.collect_completions(candidates, trusted, chains);
             }
         }
-        if found.len() == before {
-            found.push(self);
+
+        if chains.len() == len_before {
+            chains.push(self);
         }
     }
 }
 
-/// Certificates that sign each other could otherwise cause a very long search.
+/// Bounds the search, which could otherwise take very long if certificates sign each other.
 const MAX_CHAINS: usize = 64;
-/// More than rustls accepts, so that it finds and names this mistake.
+/// This is more than rustls accepts, so that rustls is the one to detect and report a chain that is too long.
 const MAX_INTERMEDIATES: usize = 8;

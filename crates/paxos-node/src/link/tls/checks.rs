@@ -1,8 +1,9 @@
-//! Verifies the own certificate as the other end of a connection will.
+//! Verifies this end's own certificate in the way that the other end of a connection will, to warn about problems and
+//! to reject a bad renewal.
 //!
-//! A node cannot know all that its callers check: they may trust other authorities, and use other names. So new files
-//! may have the same fault as the files in use, such as a missing name. But no fault of the files in use excuses
-//! another fault, and their dates excuse nothing.
+//! A node can't know everything that its callers check, since they may trust other CAs and use other names. New files
+//! are therefore allowed to have the same problem as the files in use, such as a missing name. However, a problem in
+//! the old files never excuses a different problem in the new ones, and invalid dates in the old files excuse nothing.
 
 use std::{ptr, time::Duration};
 
@@ -14,199 +15,269 @@ use tokio_rustls::rustls::{
 };
 
 use super::{
-    certificate::{Certificate, algorithms, date},
+    certificate::{Certificate, format_time, signature_algorithms},
     chain::Chain,
-    files::Files,
-    words::{CHAIN, early, expired, invalid, is_of_unknown_authority, lacks_name},
+    credentials::Credentials,
+    problems::{
+        CHAIN_HELP, describe_error, describe_expired, describe_missing_name, describe_not_yet_valid,
+        is_unknown_ca_error,
+    },
 };
 
-/// The end of a connection at which a certificate is shown.
+/// The role in which a certificate is presented during a TLS handshake.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum End {
+pub(super) enum TlsRole {
     Server,
     Client,
 }
 
-/// Each `Option<String>` says what is wrong, and continues a sentence that begins with "the certificate".
-impl Files {
-    /// Why these files must not replace `old`, for a node that shows them at these `ends` and is called by these
-    /// `names`.
-    pub(super) fn worse_than(&self, old: &Self, ends: &[End], names: &[String]) -> Option<String> {
-        let lost = |check: &dyn Fn(&Self) -> Option<String>| check(self).filter(|_| check(old).is_none());
-        self.newly_untimely(old)
-            .or_else(|| ends.iter().find_map(|end| lost(&|files| files.lacks_usage(*end))))
+/// Every `Option<String>` that these methods return describes a problem, and continues a sentence that starts with "the
+/// certificate".
+impl Credentials {
+    /// Returns the reason why these credentials must not replace `old` on a node that presents them in the given
+    /// `roles` and is reached by the given `names`.
+    pub(super) fn regression_from(&self, old: &Self, roles: &[TlsRole], names: &[String]) -> Option<String> {
+        let new_problem = |check: &dyn Fn(&Self) -> Option<String>| check(self).filter(|_| check(old).is_none());
+
+        self.new_date_problem(old)
+            .or_else(|| roles.iter().find_map(|role| new_problem(&|credentials| credentials.missing_usage(*role))))
             // rustls ignores this extension, but OpenSSL does not.
-            .or_else(|| lost(&|files| files.own.lacks_key_usage.then(|| "lacks the keyUsage digitalSignature".into())))
             .or_else(|| {
-                ends.iter().find_map(|end| self.defect(*end).filter(|why| old.defect(*end).as_ref() != Some(why)))
+                new_problem(&|credentials| {
+                    credentials.leaf.lacks_digital_signature.then(|| "lacks the keyUsage digitalSignature".into())
+                })
             })
-            .or_else(|| ends.iter().find_map(|end| self.has_lost_its_authority(old, *end)))
-            .or_else(|| self.has_lost_its_issuer(old))
-            .or_else(|| names.iter().find_map(|name| lost(&|files| files.lacks_name(name))))
+            .or_else(|| {
+                let new_defect = |role| self.defect(role).filter(|defect| old.defect(role).as_ref() != Some(defect));
+                roles.iter().find_map(|role| new_defect(*role))
+            })
+            .or_else(|| roles.iter().find_map(|role| self.lost_trust(old, *role)))
+            .or_else(|| self.lost_issuer(old))
+            .or_else(|| names.iter().find_map(|name| new_problem(&|credentials| credentials.missing_name(name))))
     }
 
-    /// The same for a client. Its file of authorities is for the nodes, and says nothing about its own certificate.
-    pub(super) fn worse_for_a_client_than(&self, old: &Self) -> Option<String> {
-        let lost_usage = || self.lacks_usage(End::Client).filter(|_| old.lacks_usage(End::Client).is_none());
-        self.first_untimely(self.chain().needed().filter(|it| self.is_new(it, old))).or_else(lost_usage)
+    /// Like [`regression_from`](Self::regression_from), for a client. A client's CA file is for verifying nodes, so it
+    /// says nothing about the client's own certificate.
+    pub(super) fn client_regression_from(&self, old: &Self) -> Option<String> {
+        let lost_usage =
+            || self.missing_usage(TlsRole::Client).filter(|_| old.missing_usage(TlsRole::Client).is_none());
+        let changed = self.best_chain().required().filter(|certificate| self.needs_check(certificate, old));
+        self.first_date_problem(changed).or_else(lost_usage)
     }
 
-    /// What some callers may miss in these files, although they can replace `old`.
-    pub(super) fn doubt(&self, old: &Self) -> Option<String> {
+    /// Returns a warning if these credentials omit an issuer's certificate that `old` included. This affects only some
+    /// callers, so it doesn't prevent the renewal.
+    pub(super) fn renewal_warning(&self, old: &Self) -> Option<String> {
         if let Some(dropped) = self.dropped_issuer(old) {
             return Some(format!(
-                "is no longer followed by the intermediate certificate{}. {ONLY_SOME}",
-                named(dropped)
+                "is no longer followed by the intermediate certificate{}. {LIMITED_IMPACT_NOTE}",
+                quoted_name(dropped)
             ));
         }
-        let chain = self.chain();
-        let is_alone = chain.whole().count() == 1 && !old.chain().intermediates.is_empty();
-        is_alone
-            .then(|| format!("is not followed by its issuer's certificate, although the previous one was. {ONLY_SOME}"))
+
+        let chain = self.best_chain();
+        let is_newly_alone = chain.certificates().count() == 1 && !old.best_chain().intermediates.is_empty();
+        is_newly_alone.then(|| {
+            format!("is not followed by its issuer's certificate, although the previous one was. {LIMITED_IMPACT_NOTE}")
+        })
     }
 
-    /// When the first certificate ends that every caller needs. The others cause only a [warning](Self::ending).
+    /// Returns the earliest expiry time among the certificates that every caller needs. The other certificates only
+    /// cause a [warning](Self::expiry_warning).
     pub(super) fn expiry(&self) -> u64 {
-        self.chain().end()
+        self.best_chain().expiry()
     }
 
-    /// Why the chain is not valid at the time of this machine. rustls ignores the dates of an authority, but the
-    /// clients of other programs do not.
-    pub(super) fn untimely(&self) -> Option<String> {
-        self.untimely_for_all().or_else(|| Some(format!("{}. {ONLY_SOME}", self.first_untimely(self.chain().whole())?)))
+    /// Reports a certificate in the chain that is expired or not yet valid according to this machine's clock. rustls
+    /// ignores a CA's dates, but third-party clients don't.
+    pub(super) fn date_problem(&self) -> Option<String> {
+        self.required_date_problem().or_else(|| {
+            let problem = self.first_date_problem(self.best_chain().certificates())?;
+            Some(format!("{problem}. {LIMITED_IMPACT_NOTE}"))
+        })
     }
 
-    /// The same for the certificates that every caller needs.
-    pub(super) fn untimely_for_all(&self) -> Option<String> {
-        let chain = self.chain();
-        self.first_untimely(chain.needed().chain(chain.needed_authority()))
+    /// Like [`date_problem`](Self::date_problem), but considers only the certificates that every caller needs.
+    pub(super) fn required_date_problem(&self) -> Option<String> {
+        let chain = self.best_chain();
+        self.first_date_problem(chain.required().chain(chain.required_root()))
     }
 
-    /// Warns during the last tenth of the validity. Tools that renew certificates do so earlier.
-    pub(super) fn ending(&self) -> Option<String> {
-        let chain = self.chain();
-        let first = chain.whole().filter(|it| now() <= it.end).min_by_key(|it| it.end)?;
-        let is_near = first.end.saturating_sub(now()) < first.end.saturating_sub(first.begin) / 10;
-        is_near.then(|| self.because_of(chain, first, &format!("expires at {}. Renew it before then", date(first.end))))
+    /// Warns if the next certificate to expire is in the last tenth of its validity period. Automatic renewal tools act
+    /// earlier than that.
+    pub(super) fn expiry_warning(&self) -> Option<String> {
+        let chain = self.best_chain();
+        let unexpired = chain.certificates().filter(|certificate| certificate.not_after >= now());
+        let next_to_expire = unexpired.min_by_key(|certificate| certificate.not_after)?;
+
+        let remaining = next_to_expire.not_after.saturating_sub(now());
+        let lifetime = next_to_expire.not_after.saturating_sub(next_to_expire.not_before);
+        if remaining >= lifetime / 10 {
+            return None;
+        }
+
+        let problem = format!("expires at {}. Renew it before then", format_time(next_to_expire.not_after));
+        Some(self.attribute_problem(chain, next_to_expire, &problem))
     }
 
-    pub(super) fn lacks_usage(&self, end: End) -> Option<String> {
-        let (lacks, usage) = match end {
-            End::Server => (self.own.lacks_server_auth, "serverAuth"),
-            End::Client => (self.own.lacks_client_auth, "clientAuth"),
+    /// Reports an `extendedKeyUsage` that doesn't permit `role`.
+    pub(super) fn missing_usage(&self, role: TlsRole) -> Option<String> {
+        let (is_missing, usage) = match role {
+            TlsRole::Server => (self.leaf.lacks_server_auth, "serverAuth"),
+            TlsRole::Client => (self.leaf.lacks_client_auth, "clientAuth"),
         };
-        lacks.then(|| format!("lacks the extendedKeyUsage {usage}"))
+        is_missing.then(|| format!("lacks the extendedKeyUsage {usage}"))
     }
 
-    /// Why rustls refuses the certificate at any time, even if it trusts its authority.
-    pub(super) fn defect(&self, end: End) -> Option<String> {
-        let error = self.verify(end).err().filter(|error| !is_of_unknown_authority(error))?;
-        Some(invalid(&error, &self.ca_file))
+    /// Reports a problem that would make rustls reject the certificate regardless of the time, even if it trusted the
+    /// CA.
+    pub(super) fn defect(&self, role: TlsRole) -> Option<String> {
+        let error = self.verify(role).err().filter(|error| !is_unknown_ca_error(error))?;
+        Some(describe_error(&error, &self.ca_file))
     }
 
-    pub(super) fn lacks_name(&self, name: &str) -> Option<String> {
-        let parsed = ParsedCertificate::try_from(&self.own.der).ok().zip(ServerName::try_from(name).ok());
-        let has_name = parsed.is_some_and(|(own, name)| verify_server_name(&own, &name).is_ok());
-        (!has_name).then(|| lacks_name(name, &self.own.hosts))
+    /// Reports that the certificate isn't valid for `name`.
+    pub(super) fn missing_name(&self, name: &str) -> Option<String> {
+        let parsed = ParsedCertificate::try_from(&self.leaf.der).ok().zip(ServerName::try_from(name).ok());
+        let has_name = parsed.is_some_and(|(leaf, name)| verify_server_name(&leaf, &name).is_ok());
+        (!has_name).then(|| describe_missing_name(name, &self.leaf.alt_names))
     }
 
-    /// Why a needed certificate that these files bring is not valid now.
-    fn newly_untimely(&self, old: &Self) -> Option<String> {
-        let chain = self.chain();
-        // Callers have their own copy of the authority, so an expired one in this file alone harms no connection.
-        let authority = chain.needed_authority().filter(|_| self.is_new_pair(old));
-        let shown = chain.needed().filter(|certificate| self.is_new(certificate, old));
-        self.first_untimely(shown.chain(authority))
+    /// Reports a required certificate that these credentials introduce and that isn't currently valid.
+    fn new_date_problem(&self, old: &Self) -> Option<String> {
+        let chain = self.best_chain();
+        // Callers have their own copy of the CA, so an expired CA doesn't break any connection if only the CA file has
+        // changed.
+        let root = chain.required_root().filter(|_| self.has_new_certificate_file(old));
+        let presented = chain.required().filter(|certificate| self.needs_check(certificate, old));
+        self.first_date_problem(presented.chain(root))
     }
 
-    fn first_untimely<'a>(&self, mut certificates: impl Iterator<Item = &'a Certificate>) -> Option<String> {
-        certificates.find_map(|certificate| Some(self.because_of(self.chain(), certificate, &untimely(certificate)?)))
+    fn first_date_problem<'a>(&self, mut certificates: impl Iterator<Item = &'a Certificate>) -> Option<String> {
+        certificates.find_map(|certificate| {
+            let chain = self.best_chain();
+            Some(self.attribute_problem(chain, certificate, &check_dates(certificate)?))
+        })
     }
 
-    /// Whether a shown certificate must be checked. If only the file of authorities has changed, those in use need not.
-    fn is_new(&self, certificate: &Certificate, old: &Self) -> bool {
-        self.is_new_pair(old) || !old.uses(certificate)
+    /// Whether a presented certificate must be checked. If only the CA file has changed, the certificates that are
+    /// already in use are exempt.
+    fn needs_check(&self, certificate: &Certificate, old: &Self) -> bool {
+        self.has_new_certificate_file(old) || !old.chain_contains(certificate)
     }
 
-    fn is_new_pair(&self, old: &Self) -> bool {
-        self.certified.cert != old.certified.cert
+    fn has_new_certificate_file(&self, old: &Self) -> bool {
+        self.certified_key.cert != old.certified_key.cert
     }
 
-    fn uses(&self, certificate: &Certificate) -> bool {
-        self.chain().whole().any(|used| used.der == certificate.der)
+    fn chain_contains(&self, certificate: &Certificate) -> bool {
+        self.best_chain().certificates().any(|used| used.der == certificate.der)
     }
 
-    fn has_lost_its_authority(&self, old: &Self, end: End) -> Option<String> {
-        let error = self.verify(end).err()?;
-        let is_lost = old.verify(end).is_ok() || old.chain().is_trusted && !self.chain().is_trusted;
-        is_lost.then(|| invalid(&error, &self.ca_file))
+    /// Reports that the certificate fails verification, although `old` passed it or led to a trusted CA that this one
+    /// doesn't.
+    fn lost_trust(&self, old: &Self, role: TlsRole) -> Option<String> {
+        let error = self.verify(role).err()?;
+        let is_lost = old.verify(role).is_ok() || old.best_chain().is_trusted && !self.best_chain().is_trusted;
+        is_lost.then(|| describe_error(&error, &self.ca_file))
     }
 
-    /// Finds two mistakes even if only the callers know the authority.
-    fn has_lost_its_issuer(&self, old: &Self) -> Option<String> {
-        let chain = Some(self.chain()).filter(|chain| !chain.is_trusted)?;
-        let is_self_signed = |files: &Self| files.own.is_signed_by(&files.own);
+    /// Reports a certificate that is newly self-signed or has lost its intermediate certificate. Both can be detected
+    /// even if only the callers know the CA.
+    fn lost_issuer(&self, old: &Self) -> Option<String> {
+        let chain = self.best_chain();
+        if chain.is_trusted {
+            return None;
+        }
+
+        let is_self_signed = |credentials: &Self| credentials.leaf.is_signed_by(&credentials.leaf);
         if is_self_signed(self) && !is_self_signed(old) {
             return Some("is self-signed, unlike the one in use. Use a certificate that is signed by a CA".into());
         }
+
         let missing = self.dropped_issuer(old).filter(|_| chain.intermediates.is_empty())?;
-        Some(format!("lacks the intermediate certificate{}. {CHAIN}", named(missing)))
+        Some(format!("lacks the intermediate certificate{}. {CHAIN_HELP}", quoted_name(missing)))
     }
 
-    /// The intermediate certificate of `old` that would continue this chain, if it reaches no authority.
+    /// If this chain doesn't reach a CA, returns the intermediate certificate from `old` that would continue it.
     fn dropped_issuer<'a>(&self, old: &'a Self) -> Option<&'a Certificate> {
-        let chain = Some(self.chain()).filter(|chain| chain.authority.is_none())?;
-        old.chain().shown().skip(1).find(|issuer| chain.top().is_signed_by(issuer))
+        let chain = self.best_chain();
+        if chain.root.is_some() {
+            return None;
+        }
+        old.best_chain().presented().skip(1).find(|issuer| chain.last_presented().is_signed_by(issuer))
     }
 
-    /// Runs the verifier of a connection, at a time when the chain is valid.
-    fn verify(&self, end: End) -> Result<(), CertificateError> {
-        let chain = self.chain();
-        let begin = chain.needed().map(|certificate| certificate.begin).max().unwrap_or_default();
-        let time = UnixTime::since_unix_epoch(Duration::from_secs(begin));
-        let others: Vec<_> = chain.needed().skip(1).map(|certificate| certificate.der.clone()).collect();
-        let verified = match (end, self.verifier_of_callers()) {
-            (End::Client, Some(verifier)) => verifier.verify_client_cert(&self.own.der, &others, time).map(drop),
-            (End::Client, None) => Err(CertificateError::UnknownIssuer.into()),
-            (End::Server, _) => ParsedCertificate::try_from(&self.own.der).and_then(|own| {
-                verify_server_cert_signed_by_trust_anchor(&own, &self.roots, &others, time, algorithms())
+    /// Runs the same verifier that a connection would use. It runs at the time when the chain becomes valid, so that
+    /// the current date doesn't affect the result.
+    fn verify(&self, role: TlsRole) -> Result<(), CertificateError> {
+        let chain = self.best_chain();
+        let valid_from = chain.required().map(|certificate| certificate.not_before).max().unwrap_or_default();
+        let time = UnixTime::since_unix_epoch(Duration::from_secs(valid_from));
+        let intermediates: Vec<_> = chain.required().skip(1).map(|certificate| certificate.der.clone()).collect();
+
+        let result = match (role, self.client_cert_verifier()) {
+            (TlsRole::Client, Some(verifier)) => {
+                verifier.verify_client_cert(&self.leaf.der, &intermediates, time).map(drop)
+            }
+            (TlsRole::Client, None) => Err(CertificateError::UnknownIssuer.into()),
+            (TlsRole::Server, _) => ParsedCertificate::try_from(&self.leaf.der).and_then(|leaf| {
+                verify_server_cert_signed_by_trust_anchor(
+                    &leaf,
+                    &self.roots,
+                    &intermediates,
+                    time,
+                    signature_algorithms(),
+                )
             }),
         };
-        verified.map_err(|error| match error {
+
+        result.map_err(|error| match error {
             Error::InvalidCertificate(error) => error,
             _ => CertificateError::BadEncoding,
         })
     }
 
-    fn chain(&self) -> &Chain {
+    fn best_chain(&self) -> &Chain {
         Chain::best(&self.chains, now())
     }
 
-    /// `why` is about a certificate of the chain. Names this one, unless it is the own one.
-    fn because_of(&self, chain: &Chain, certificate: &Certificate, why: &str) -> String {
-        let is_authority = chain.authority.as_deref().is_some_and(|authority| ptr::eq(authority, certificate));
-        let file = if is_authority && chain.is_trusted { &self.ca_file } else { &self.cert_file };
-        let kind = if is_authority { "CA" } else { "intermediate certificate" };
-        if certificate.der == self.own.der {
-            why.into()
+    /// Rephrases a `problem` of some certificate in the chain as a problem of the leaf, naming the certificate at fault
+    /// unless it is the leaf itself.
+    fn attribute_problem(&self, chain: &Chain, certificate: &Certificate, problem: &str) -> String {
+        let is_root = chain.root.as_deref().is_some_and(|root| ptr::eq(root, certificate));
+        let file = if is_root && chain.is_trusted { &self.ca_file } else { &self.cert_file };
+        let kind = if is_root { "CA" } else { "intermediate certificate" };
+
+        if certificate.der == self.leaf.der {
+            problem.into()
         } else {
-            format!("depends on the {kind}{} in {file}, which {why}", named(certificate))
+            format!("depends on the {kind}{} in {file}, which {problem}", quoted_name(certificate))
         }
     }
 }
 
-fn untimely(certificate: &Certificate) -> Option<String> {
-    let (now, Certificate { begin, end, .. }) = (now(), certificate);
-    (*end < now).then(|| expired(*end)).or_else(|| (now < *begin).then(|| early(*begin)))
+/// Reports that a certificate is expired or not yet valid.
+fn check_dates(certificate: &Certificate) -> Option<String> {
+    let now = now();
+    if now > certificate.not_after {
+        Some(describe_expired(certificate.not_after))
+    } else if now < certificate.not_before {
+        Some(describe_not_yet_valid(certificate.not_before))
+    } else {
+        None
+    }
 }
 
-/// The common name after a space, if there is one.
-fn named(certificate: &Certificate) -> String {
+/// Returns the quoted common name with a leading space, or an empty string if there is no common name.
+fn quoted_name(certificate: &Certificate) -> String {
     certificate.common_name.as_ref().map(|name| format!(" {name:?}")).unwrap_or_default()
 }
 
+/// Returns the current time in seconds since the Unix epoch.
 fn now() -> u64 {
     UnixTime::now().as_secs()
 }
 
-const ONLY_SOME: &str = "This only affects callers that need that certificate to complete the chain to their CA";
+const LIMITED_IMPACT_NOTE: &str =
+    "This only affects callers that need that certificate to complete the chain to their CA";

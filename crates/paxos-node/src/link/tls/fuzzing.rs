@@ -1,4 +1,4 @@
-//! The rules that our reader of certificates must keep for any bytes. `paxos-fuzz` generates these bytes.
+//! Checks the invariants that our certificate parser must uphold for arbitrary input. `paxos-fuzz` generates the input.
 
 use std::{iter, sync::Arc, time::Duration};
 
@@ -10,62 +10,80 @@ use tokio_rustls::rustls::{
 };
 
 use super::{
-    certificate::{Certificate, algorithms, date, seconds, split},
+    certificate::{Certificate, format_time, parse_time, signature_algorithms, split_element},
     chain::Chain,
 };
 
-/// Reads `der` as the certificates of one file, one after the other, and builds the chains of the first one. Returns
-/// how many certificates could be read.
+/// Parses `der` as a sequence of certificates from a single file, and builds the chains for the first one. Returns the
+/// number of certificates that could be parsed.
 ///
 /// # Panics
 ///
-/// If a date is printed wrongly, if rustls finds other dates or names in a certificate, or if a chain repeats a
-/// certificate.
+/// Panics if a date is formatted incorrectly, if rustls finds different dates or names in a certificate, or if a chain
+/// contains the same certificate twice.
 #[must_use]
 pub fn check_certificates(mut der: &[u8]) -> usize {
     let elements = iter::from_fn(|| {
-        let (_, _, rest) = split(der)?;
+        let (_, _, rest) = split_element(der)?;
         der.split_off(..der.len() - rest.len())
     });
-    let all: Vec<_> = elements.filter_map(Certificate::read).map(Arc::new).collect();
-    for certificate in &all {
-        check_date(certificate.begin);
-        check_date(certificate.end);
+    let certificates: Vec<_> = elements.filter_map(Certificate::parse).map(Arc::new).collect();
+
+    for certificate in &certificates {
+        check_time_round_trip(certificate.not_before);
+        check_time_round_trip(certificate.not_after);
         compare_with_rustls(certificate);
     }
-    let Some((own, others)) = all.split_first() else { return 0 };
-    for chain in Chain::all(Arc::clone(own), others, &[]) {
-        let whole: Vec<_> = chain.whole().map(|certificate| &certificate.der).collect();
-        assert!((0..whole.len()).all(|at| !whole[..at].contains(&whole[at])), "a chain repeats a certificate");
+
+    let Some((leaf, rest)) = certificates.split_first() else { return 0 };
+    for chain in Chain::build_all(Arc::clone(leaf), rest, &[]) {
+        let encodings: Vec<_> = chain.certificates().map(|certificate| &certificate.der).collect();
+        assert!(
+            (0..encodings.len()).all(|index| !encodings[..index].contains(&encodings[index])),
+            "a chain repeats a certificate"
+        );
     }
-    all.len()
+
+    certificates.len()
 }
 
-fn check_date(time: u64) {
-    let digits: String = date(time).chars().filter(char::is_ascii_digit).collect();
-    assert_eq!(seconds(format!("{digits}Z").as_bytes()), Some(time), "{} parses as a different time", date(time));
+fn check_time_round_trip(time: u64) {
+    let digits: String = format_time(time).chars().filter(char::is_ascii_digit).collect();
+    assert_eq!(
+        parse_time(format!("{digits}Z").as_bytes()),
+        Some(time),
+        "{} parses as a different time",
+        format_time(time)
+    );
 }
 
 fn compare_with_rustls(ours: &Certificate) {
     let Ok(theirs) = ParsedCertificate::try_from(&ours.der) else { return };
-    // rustls shows a date only in the error for a time before or after it.
+    // rustls reveals a certificate's dates only in its errors, so verify at a time that is too early and one that is
+    // too late.
     for time in [0, u64::MAX] {
         let time = UnixTime::since_unix_epoch(Duration::from_secs(time));
-        let verified =
-            verify_server_cert_signed_by_trust_anchor(&theirs, &RootCertStore::empty(), &[], time, algorithms());
-        match verified {
+        let result = verify_server_cert_signed_by_trust_anchor(
+            &theirs,
+            &RootCertStore::empty(),
+            &[],
+            time,
+            signature_algorithms(),
+        );
+        match result {
             Err(Error::InvalidCertificate(CertificateError::NotValidYetContext { not_before, .. })) => {
-                assert_eq!(ours.begin, not_before.as_secs(), "rustls reads a different start date");
+                assert_eq!(ours.not_before, not_before.as_secs(), "rustls reads a different start date");
             }
             Err(Error::InvalidCertificate(CertificateError::ExpiredContext { not_after, .. })) => {
-                assert_eq!(ours.end, not_after.as_secs(), "rustls reads a different expiry date");
+                assert_eq!(ours.not_after, not_after.as_secs(), "rustls reads a different expiry date");
             }
             _ => {}
         }
     }
-    for (name, host) in [("127.0.0.1", "IP:127.0.0.1"), ("localhost", "DNS:localhost")] {
+
+    for (name, alt_name) in [("127.0.0.1", "IP:127.0.0.1"), ("localhost", "DNS:localhost")] {
         let is_valid = ServerName::try_from(name).is_ok_and(|name| verify_server_name(&theirs, &name).is_ok());
-        let is_listed = ours.hosts.iter().any(|listed| listed.eq_ignore_ascii_case(host));
+        let is_listed = ours.alt_names.iter().any(|listed| listed.eq_ignore_ascii_case(alt_name));
         assert!(is_listed || !is_valid, "only rustls finds the name {name}");
     }
 }

@@ -1,38 +1,39 @@
-//! The options of TLS. They have the names of etcd's flags.
+//! The TLS options, which are named after etcd's flags.
 
 use std::path::{Path, PathBuf};
 
 use serde::Deserialize;
 
-/// The files for [`Tls`](crate::Tls), in the PEM format. A client needs the first three. A node uses them also for its
-/// peers, except those that a `peer_` option replaces. If it has only `peer_` options, it uses these also for its
-/// clients.
+/// The PEM files and other options for [`Tls`](crate::Tls).
+///
+/// A client needs the first three files. A node uses the same files for its peers, unless a `peer_` option overrides
+/// one. If a node has only `peer_` options, it uses those for its clients too.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(default, rename_all = "kebab-case")]
 #[non_exhaustive]
 pub struct TlsOptions {
-    /// The own certificate, and then those of intermediate authorities.
+    /// This program's certificate, followed by any intermediate certificates.
     pub cert_file: Option<PathBuf>,
-    /// Its private key.
+    /// The private key for `cert_file`.
     pub key_file: Option<PathBuf>,
-    /// The authorities whose certificates are accepted.
+    /// The certificate authorities (CAs) to trust.
     pub trusted_ca_file: Option<PathBuf>,
-    /// The certificate that a node shows to other nodes.
+    /// The certificate that a node presents to other nodes.
     pub peer_cert_file: Option<PathBuf>,
-    /// Its private key.
+    /// The private key for `peer_cert_file`.
     pub peer_key_file: Option<PathBuf>,
-    /// The authorities for the certificates of other nodes.
+    /// The CAs to trust for other nodes' certificates.
     pub peer_trusted_ca_file: Option<PathBuf>,
-    /// The common names that the certificate of another node may have, separated by commas. By default, all are
+    /// A comma-separated list of the common names that another node's certificate may have. By default, any name is
     /// allowed.
     pub peer_cert_allowed_cn: Option<String>,
-    /// Also accepts connections without TLS, and opens one if TLS fails. This gives no security. It lets a running
-    /// cluster turn TLS on.
+    /// Whether to accept connections without TLS, and to fall back to plaintext if TLS fails. This provides no
+    /// security, and exists so that a running cluster can switch to TLS.
     pub allow_plaintext: bool,
 }
 
 impl TlsOptions {
-    /// The options with one certificate, its private key, and the trusted authorities.
+    /// Creates options from a certificate, its private key and the trusted CAs.
     pub fn new(cert: impl Into<PathBuf>, key: impl Into<PathBuf>, trusted_ca: impl Into<PathBuf>) -> Self {
         let [cert_file, key_file, trusted_ca_file] = [cert.into(), key.into(), trusted_ca.into()].map(Some);
         Self { cert_file, key_file, trusted_ca_file, ..Self::default() }
@@ -44,23 +45,24 @@ impl TlsOptions {
         *self == Self::default()
     }
 
-    /// Takes the missing options from `written`, whose relative paths begin at `directory`.
+    /// Fills in the unset options from `fallback`, whose relative paths are resolved against `directory`.
     #[must_use]
-    pub fn or(self, written: Self, directory: &Path) -> Self {
-        let or = |own: Option<PathBuf>, written: Option<PathBuf>| own.or(written.map(|file| directory.join(file)));
+    pub fn or(self, fallback: Self, directory: &Path) -> Self {
+        let or =
+            |preferred: Option<PathBuf>, other: Option<PathBuf>| preferred.or(other.map(|file| directory.join(file)));
         Self {
-            cert_file: or(self.cert_file, written.cert_file),
-            key_file: or(self.key_file, written.key_file),
-            trusted_ca_file: or(self.trusted_ca_file, written.trusted_ca_file),
-            peer_cert_file: or(self.peer_cert_file, written.peer_cert_file),
-            peer_key_file: or(self.peer_key_file, written.peer_key_file),
-            peer_trusted_ca_file: or(self.peer_trusted_ca_file, written.peer_trusted_ca_file),
-            peer_cert_allowed_cn: self.peer_cert_allowed_cn.or(written.peer_cert_allowed_cn),
-            allow_plaintext: self.allow_plaintext || written.allow_plaintext,
+            cert_file: or(self.cert_file, fallback.cert_file),
+            key_file: or(self.key_file, fallback.key_file),
+            trusted_ca_file: or(self.trusted_ca_file, fallback.trusted_ca_file),
+            peer_cert_file: or(self.peer_cert_file, fallback.peer_cert_file),
+            peer_key_file: or(self.peer_key_file, fallback.peer_key_file),
+            peer_trusted_ca_file: or(self.peer_trusted_ca_file, fallback.peer_trusted_ca_file),
+            peer_cert_allowed_cn: self.peer_cert_allowed_cn.or(fallback.peer_cert_allowed_cn),
+            allow_plaintext: self.allow_plaintext || fallback.allow_plaintext,
         }
     }
 
-    /// The files that are set, each with the name of its flag, such as `cert-file`.
+    /// Returns the files that are set, each with the name of its flag, such as `cert-file`.
     pub fn files(&self) -> impl Iterator<Item = (&'static str, &Path)> {
         let files = [
             ("cert-file", &self.cert_file),
@@ -70,6 +72,6 @@ impl TlsOptions {
             ("peer-key-file", &self.peer_key_file),
             ("peer-trusted-ca-file", &self.peer_trusted_ca_file),
         ];
-        files.into_iter().filter_map(|(name, file)| Some((name, file.as_deref()?)))
+        files.into_iter().filter_map(|(flag, file)| Some((flag, file.as_deref()?)))
     }
 }

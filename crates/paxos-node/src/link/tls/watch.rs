@@ -1,4 +1,5 @@
-//! Tells the operator of a node when its certificate ends, and when all its connections use TLS.
+//! Background tasks that notify the operator when a node's certificate is about to expire, and when all of its
+//! connections have switched to TLS.
 
 use std::time::Duration;
 
@@ -10,78 +11,94 @@ use super::{HttpTls, Tls};
 use crate::Stats;
 
 impl HttpTls {
-    /// Warns in the log before the certificate ends. Runs until it is dropped.
+    /// Logs a warning before the certificate expires. The future runs until it is dropped.
     pub async fn watch(self, node: NodeId) {
         self.0.watch_files(node, || {}).await;
     }
 
-    /// When the certificate or its authority ends, in seconds since 1970.
+    /// Returns when the certificate or its CA expires, in seconds since the Unix epoch.
     #[must_use]
     pub fn expiry(&self) -> Option<u64> {
-        self.0.sessions().ok().map(|sessions| sessions.expiry())
+        self.0.current_config().ok().map(|config| config.expiry())
     }
 }
 
 impl Tls {
-    /// From this call on, the files are those of a node, whose current `hosts` a renewal must keep. The result runs
-    /// until the node ends.
+    /// Marks these certificates as a node's, so that a renewal must remain valid for the node's current `hosts`. This
+    /// takes effect immediately. The returned future monitors the files and the connections until the node stops.
     pub(crate) fn watch(self, node: NodeId, hosts: impl Fn() -> Vec<String>, stats: Stats) -> impl Future<Output = ()> {
-        let (tls, counts) = (self.clone(), stats.clone());
-        let look = move || {
-            tls.0.names.are_of_a_node();
+        let tls = self.clone();
+        let shared_stats = stats.clone();
+        let refresh = move || {
+            tls.0.names.mark_as_server();
             for host in hosts() {
-                [true, false].into_iter().for_each(|is_peer| tls.0.names.add(&host, is_peer));
+                for is_peer in [true, false] {
+                    tls.0.names.add(&host, is_peer);
+                }
             }
-            let (expiry, is_refused) = (tls.sessions().ok().map(|it| it.expiry()), tls.has_refused_renewal());
-            let mut counts = counts.lock();
-            (counts.certificate_expiry, counts.has_refused_renewal) = (expiry, is_refused);
+
+            let expiry = tls.current_config().ok().map(|config| config.expiry());
+            let has_refused_renewal = tls.has_refused_renewal();
+            let mut counts = shared_stats.lock();
+            counts.certificate_expiry = expiry;
+            counts.has_refused_renewal = has_refused_renewal;
         };
-        look();
-        async move { _ = join!(self.watch_files(node, look), self.watch_connections(node, &stats)) }
+
+        refresh();
+        async move { _ = join!(self.watch_files(node, refresh), self.watch_plaintext_connections(node, &stats)) }
     }
 
-    /// New connections fail as soon as a certificate expires. Open ones keep working, so the node still looks healthy.
-    async fn watch_files(&self, node: NodeId, look: impl Fn()) {
-        let mut logged = None;
+    /// Polls the files, calling `on_poll` each time, and logs each new warning about them.
+    ///
+    /// Without the warning, an expired certificate is easy to miss: new connections fail, but open ones keep working,
+    /// so the node still looks healthy.
+    async fn watch_files(&self, node: NodeId, on_poll: impl Fn()) {
+        let mut last_warning = None;
         loop {
-            look();
-            let sessions = self.sessions();
-            let warning = sessions.map_or_else(|error| Some(error.to_string()), |sessions| sessions.warning());
-            if let Some(warning) = warning.as_ref().filter(|_| warning != logged) {
+            on_poll();
+
+            let config = self.current_config();
+            let warning = config.map_or_else(|error| Some(error.to_string()), |config| config.validity_warning());
+            if let Some(warning) = warning.as_ref().filter(|_| warning != last_warning) {
                 warn!(target: "paxos::node", %node, "new TLS connections will fail because {warning}");
             }
-            logged = warning;
-            sleep(FILES).await;
+
+            last_warning = warning;
+            sleep(FILE_POLL_INTERVAL).await;
         }
     }
 
-    async fn watch_connections(&self, node: NodeId, stats: &Stats) {
-        let (mut logged, mut total) = (None, 0);
+    /// While plaintext is allowed, logs which connections don't use TLS yet whenever that changes.
+    async fn watch_plaintext_connections(&self, node: NodeId, stats: &Stats) {
+        let mut last_report = None;
+        let mut previously_accepted = 0;
         while self.options().allow_plaintext {
             let counts = stats.counts();
-            let peers = counts.peers.iter().filter(|(_, peer)| !(peer.connected && peer.encrypted));
-            let mut missing: Vec<_> = peers.map(|(peer, _)| format!("the link to {peer}")).collect();
-            let has_callers = 0 < counts.plaintext_open || total < counts.plaintext_accepted;
-            missing.extend(has_callers.then(|| "some callers".into()));
-            match missing.join(", ") {
-                _ if logged.as_ref() == Some(&missing) => {}
-                missing if missing.is_empty() => info!(
+            let unencrypted_peers = counts.peers.iter().filter(|(_, peer)| !(peer.connected && peer.encrypted));
+            let mut without_tls: Vec<_> = unencrypted_peers.map(|(peer, _)| format!("the link to {peer}")).collect();
+            if counts.plaintext_open > 0 || counts.plaintext_accepted > previously_accepted {
+                without_tls.push("some callers".into());
+            }
+
+            match without_tls.join(", ") {
+                _ if last_report.as_ref() == Some(&without_tls) => {}
+                list if list.is_empty() => info!(
                     target: "paxos::node", %node,
                     "all connections use TLS. Once every node reports this, restart the nodes one at a time without \
                      --allow-plaintext"
                 ),
-                missing => warn!(
+                list => warn!(
                     target: "paxos::node", %node,
-                    "keep --allow-plaintext for now. Not using TLS yet: {missing}"
+                    "keep --allow-plaintext for now. Not using TLS yet: {list}"
                 ),
             }
-            (logged, total) = (Some(missing), counts.plaintext_accepted);
-            sleep(CONNECTIONS).await;
+
+            last_report = Some(without_tls);
+            previously_accepted = counts.plaintext_accepted;
+            sleep(CONNECTION_POLL_INTERVAL).await;
         }
     }
 }
 
-/// The time between two looks at the files.
-const FILES: Duration = Duration::from_secs(2);
-/// The time between two looks at the connections.
-const CONNECTIONS: Duration = Duration::from_secs(1);
+const FILE_POLL_INTERVAL: Duration = Duration::from_secs(2);
+const CONNECTION_POLL_INTERVAL: Duration = Duration::from_secs(1);

@@ -41,18 +41,18 @@ async fn recorded_bytes_are_refused_on_any_connection() {
     let mut taken = Taken(&inbox, Vec::new());
     // The test carries out the handshake itself, to record all bytes of this client.
     let mut client = Channel::new(TcpStream::connect(listen(&listener).await).await.unwrap());
-    let caller = Caller::new("test", Some(&key), Role::Client, None).unwrap();
-    client.stream.write_all(caller.hello()).await.unwrap();
-    let greeting = paxos_codec::decode(&client.payload().await.unwrap()).unwrap();
-    let reached = caller.check(greeting).unwrap();
-    let (proof, mut out) = (reached.proof.unwrap(), Outbound::new(reached.outgoing));
+    let caller = CallerHandshake::new("test", Some(&key), Role::Client, None).unwrap();
+    client.stream.write_all(caller.hello_frame()).await.unwrap();
+    let greeting = paxos_codec::decode(&client.read_payload().await.unwrap()).unwrap();
+    let reached = caller.verify_reply(greeting).unwrap();
+    let (proof, mut out) = (reached.proof_frame.unwrap(), Outbound::new(reached.outgoing));
     out.push(&(5_u64, 77_u8)).unwrap();
     let frames = out.unwritten().to_vec();
     client.stream.write_all(&[&proof[..], &frames].concat()).await.unwrap();
     until("the request arrives", || taken.requests().contains(&77)).await;
 
     // An attacker repeats the recorded bytes, first on its own connection and then on that of the client.
-    let answer = answer_to(&listener, &[caller.hello(), &proof, &frames].concat()).await;
+    let answer = answer_to(&listener, &[caller.hello_frame(), &proof, &frames].concat()).await;
     assert!(answer.contains("the caller does not have the cluster key"), "{answer:?}");
     client.stream.write_all(&frames).await.unwrap();
     let mut answer = Vec::new();
@@ -67,7 +67,7 @@ async fn recorded_bytes_are_refused_on_any_connection() {
 async fn an_invalid_frame_ends_its_connection_and_no_other() {
     let (listener, inbox) = listener(own(1, None), 1000);
     let mut taken = Taken(&inbox, Vec::new());
-    let mut long = framed(&7_u8).unwrap();
+    let mut long = to_frame(&7_u8).unwrap();
     long[4..8].copy_from_slice(&(2 * MAX_PAYLOAD as u32).to_le_bytes());
     let checksum = crc32fast::hash(&long[..12]);
     long[12..FRAME_HEADER].copy_from_slice(&checksum.to_le_bytes());

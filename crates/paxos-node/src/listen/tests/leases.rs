@@ -7,7 +7,7 @@ use super::*;
 async fn the_messages_of_a_peer_without_leases_wait_until_all_leases_have_ended() {
     let (directory, wait) = (tempfile::tempdir().unwrap(), Duration::from_millis(200));
     let leases = Leases::open(&directory, wait, Duration::ZERO).unwrap();
-    let (listener, inbox) = listener(Own { leases: leases.clone(), ..own(1, None) }, 1 << 20);
+    let (listener, inbox) = listener(NodeContext { leases: leases.clone(), ..own(1, None) }, 1 << 20);
     let address = listen(&listener).await.into();
     let begin = Instant::now();
     assert_eq!(leases.wait(), wait);

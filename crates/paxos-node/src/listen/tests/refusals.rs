@@ -15,16 +15,16 @@ use crate::{KnownNodes, Origin, Roster, link::Admission};
 const REMOVED: &str = "n2 was removed from the cluster";
 const OLDER: &str = "it speaks version 8 of the protocol, this node speaks 7";
 
-fn changing(node: u8, key: Option<&Key>) -> Own {
+fn changing(node: u8, key: Option<&Key>) -> NodeContext {
     let roster = Roster::new(NodeId(node), [(NodeId(node), "here:1".parse().unwrap())].into());
-    Own { roster: Some(roster), ..own(node, key) }
+    NodeContext { roster: Some(roster), ..own(node, key) }
 }
 
 /// Lets n2 call n1 at `address`, which must fail. Returns whether n2 believes that it was removed.
 async fn believes(key: Option<&Key>, address: SocketAddr) -> bool {
     let link = link(changing(2, key), address.into(), WAIT_LIMIT);
     assert!(link.connect().await.is_err());
-    link.own.roster.unwrap().is_removed()
+    link.context.roster.unwrap().is_removed()
 }
 
 /// Refuses each hello for this reason. Also returns the versions of the hellos.
@@ -35,9 +35,9 @@ async fn refusing(reason: &'static str) -> (SocketAddr, Arc<Mutex<Vec<u8>>>) {
     tokio::spawn(async move {
         while let Ok((stream, _)) = socket.accept().await {
             let mut caller = Channel::new(stream);
-            let hello = caller.payload().await.unwrap();
+            let hello = caller.read_payload().await.unwrap();
             noted.lock().unwrap().push(hello[0]);
-            caller.refuse(reason).await;
+            caller.reject(reason).await;
         }
     });
     (address, versions)
@@ -50,16 +50,16 @@ async fn relaying(to: SocketAddr, forged: Vec<u8>) -> SocketAddr {
     tokio::spawn(async move {
         let mut caller = Channel::new(socket.accept().await.unwrap().0);
         let mut node = Channel::new(TcpStream::connect(to).await.unwrap());
-        node.stream.write_all(&frame_of(&caller.payload().await.unwrap())).await.unwrap();
-        caller.stream.write_all(&frame_of(&node.payload().await.unwrap())).await.unwrap();
-        caller.payload().await.unwrap();
-        caller.end_with(&forged).await;
+        node.stream.write_all(&frame_of(&caller.read_payload().await.unwrap())).await.unwrap();
+        caller.stream.write_all(&frame_of(&node.read_payload().await.unwrap())).await.unwrap();
+        caller.read_payload().await.unwrap();
+        caller.send_and_shut_down(&forged).await;
     });
     address
 }
 
 fn frame_of(payload: &[u8]) -> Vec<u8> {
-    let mut out = Outbound::new(Seal::none());
+    let mut out = Outbound::new(Authenticator::disabled());
     out.push_frame(payload);
     out.unwritten().to_vec()
 }
@@ -79,11 +79,11 @@ async fn a_node_that_joins_first_calls_the_members_that_are_alive() {
     let (data, (address, hellos)) = (tempfile::tempdir().unwrap(), refusing(REMOVED).await);
     let (known, own) = (KnownNodes::open(&data, NodeId(2), Origin::Lost).unwrap(), changing(2, None));
     own.roster.as_ref().unwrap().call_first(NodeSet::only(NodeId(3)));
-    let mut link = link(Own { known: Some(known), ..own }, address.into(), WAIT_LIMIT);
+    let mut link = link(NodeContext { known_nodes: Some(known), ..own }, address.into(), WAIT_LIMIT);
     for (opened, has_just_started) in
         [(Instant::now() + 1_000 * OWN_PEERS_ONLY, true), (Instant::now() - OWN_PEERS_ONLY, false)]
     {
-        link.own.known.as_mut().unwrap().opened = opened;
+        link.context.known_nodes.as_mut().unwrap().opened = opened;
         assert!(link.connect().await.is_err());
         assert_eq!(hellos.lock().unwrap().is_empty(), has_just_started);
     }
@@ -94,7 +94,9 @@ async fn a_program_without_the_key_cannot_remove_a_node() {
     let key = Key::generate().unwrap();
     assert!(!believes(Some(&key), refusing(REMOVED).await.0).await);
     let refusal = Admission::Err(REMOVED.into());
-    for forged in [framed(&refusal), framed(&(&refusal, [0_u8; 32])), framed(&Admission::Ok(()))].map(Result::unwrap) {
+    for forged in
+        [to_frame(&refusal), to_frame(&(&refusal, [0_u8; 32])), to_frame(&Admission::Ok(()))].map(Result::unwrap)
+    {
         for node in 1..=3 {
             let address = listen(&listener(changing(node, Some(&key)), 1000).0).await;
             assert!(!believes(Some(&key), relaying(address, forged.clone()).await).await, "with the proof of n{node}");
@@ -108,13 +110,14 @@ async fn a_refusal_between_versions_counts_only_from_the_expected_peer() {
     let key = Key::generate().unwrap();
     for node in [1, 3] {
         let address = listen(&listener(own(node, Some(&key)), 1000).0).await;
-        let address = relaying(address, framed(&Admission::Err(REMOVED.into())).unwrap()).await;
+        let address = relaying(address, to_frame(&Admission::Err(REMOVED.into())).unwrap()).await;
         let Identity { node: id, membership, protocol, .. } = own(2, None).identity;
         let role = Role::Peer { id, to: NodeId(1), membership, protocol };
-        let caller = Caller::new("test", Some(&key), role, Some(decode(&[0; 8]).unwrap())).unwrap();
-        let error = Channel::new(TcpStream::connect(address).await.unwrap()).call(&caller).await.unwrap_err();
+        let caller = CallerHandshake::new("test", Some(&key), role, Some(decode(&[0; 8]).unwrap())).unwrap();
+        let error =
+            Channel::new(TcpStream::connect(address).await.unwrap()).initiate_handshake(&caller).await.unwrap_err();
         assert_eq!(error.to_string(), REMOVED);
-        assert_eq!(matches!(error, ReadError::RefusedByPeer(_)), node == 1);
+        assert_eq!(matches!(error, ReadError::RejectedByPeer(_)), node == 1);
     }
 }
 
@@ -123,9 +126,9 @@ async fn version_7_is_tried_only_for_a_peer_that_may_have_it() {
     let (key, directories) = (Key::generate().unwrap(), [(); 2].map(|()| tempfile::tempdir().unwrap()));
     let start = |node: u8| {
         let known = KnownNodes::open(&directories[usize::from(node) - 1], NodeId(node), Origin::NewCluster).unwrap();
-        Own { known: Some(known), ..own(node, Some(&key)) }
+        NodeContext { known_nodes: Some(known), ..own(node, Some(&key)) }
     };
-    let tried = async |own: &Own| {
+    let tried = async |own: &NodeContext| {
         let (address, versions) = refusing(OLDER).await;
         assert!(link(own.clone(), address.into(), WAIT_LIMIT).connect().await.is_err());
         versions.lock().unwrap().clone()
@@ -141,8 +144,12 @@ async fn version_7_is_tried_only_for_a_peer_that_may_have_it() {
     // The operator has returned n1 to version 7, and n1 calls.
     let (second_listens, _inbox) = listener_with(second.clone(), 1000, |it| it.peers = NodeSet::only(NodeId(1)));
     let Identity { node: id, membership, protocol, .. } = own(1, None).identity;
-    let caller = Caller::new("test", Some(&key), Role::Peer { id, to: NodeId(2), membership, protocol }, None).unwrap();
-    Channel::new(TcpStream::connect(listen(&second_listens).await).await.unwrap()).call(&caller).await.unwrap();
+    let caller =
+        CallerHandshake::new("test", Some(&key), Role::Peer { id, to: NodeId(2), membership, protocol }, None).unwrap();
+    Channel::new(TcpStream::connect(listen(&second_listens).await).await.unwrap())
+        .initiate_handshake(&caller)
+        .await
+        .unwrap();
     assert_eq!(tried(&second).await, [8, 7]);
 }
 
@@ -156,10 +163,10 @@ fn a_refusal_wakes_the_links_but_an_answer_does_not() {
     }
     let own = changing(2, None);
     let alarm = Arc::new(Alarm(OnceLock::new()));
-    let mut link = pin!(own.parted(NodeId(1)));
+    let mut link = pin!(own.wait_until_must_disconnect(NodeId(1)));
     assert!(link.as_mut().poll(&mut Context::from_waker(&Waker::from(Arc::clone(&alarm)))).is_pending());
-    own.read(|handshake| handshake.answer(None));
+    own.read_state(|handshake| handshake.answer(None));
     assert_eq!(alarm.0.get(), None);
-    own.step(|handshake| handshake.refused(NodeId(1), REMOVED));
+    own.update_state(|handshake| handshake.refused(NodeId(1), REMOVED));
     assert_eq!(alarm.0.get(), Some(&()));
 }

@@ -1,4 +1,4 @@
-//! Both ends must select the same kind of tags, and no third party can select it for them.
+//! Tests that both ends negotiate the same algorithm for authentication tags, and that an attacker can't downgrade it.
 
 use tokio::{
     io::{DuplexStream, duplex},
@@ -8,96 +8,125 @@ use tokio::{
 use super::*;
 use crate::{
     Leases, Stats,
-    link::{Outbound, Pasts, Versions, seal::OFFER},
+    link::{Outbound, PeerVersions, SharedPasts, auth::GCM_SIV_OFFER},
 };
 
-/// The nonce of an earlier version.
-const EARLIER: Nonce = [7; 32];
+/// A nonce from an older version, which doesn't offer AES-GCM-SIV.
+const LEGACY_NONCE: Nonce = [7; 32];
 
-/// The fields of a client in version 8, and in version 7. Any program can make a client use version 7.
-fn versions() -> [Option<Fields>; 2] {
+/// Returns a client's fields in version 8 and in version 7. Anyone can force a client to fall back to version 7.
+fn fields_of_both_versions() -> [Option<Fields>; 2] {
     [Some(Fields::default()), None]
 }
 
-fn connection() -> (Channel<DuplexStream>, Channel<DuplexStream>) {
-    let (caller, node) = duplex(4 * HANDSHAKE);
+fn channel_pair() -> (Channel<DuplexStream>, Channel<DuplexStream>) {
+    let (caller, node) = duplex(4 * MAX_HANDSHAKE_BYTES);
     (Channel::new(caller), Channel::new(node))
 }
 
-async fn accept(mut channel: Channel<DuplexStream>) -> Result<Channel<DuplexStream>, ReadError> {
-    let (node, [cluster, membership, protocol]) = (NodeId(1), ["ours", "", ""].map(String::from));
-    let own = Own {
+/// Performs the handshake as node n1, which admits every caller that holds the key.
+async fn accept_as_node(mut channel: Channel<DuplexStream>) -> Result<Channel<DuplexStream>, ReadError> {
+    let node = NodeId(1);
+    let [cluster, membership, protocol] = ["ours", "", ""].map(String::from);
+    let context = NodeContext {
         identity: crate::Identity { node, cluster, membership, protocol },
-        key: Some(key()),
-        known: None,
+        key: Some(test_key()),
+        known_nodes: None,
         leases: Leases::default(),
         roster: None,
-        versions: Versions::default(),
-        pasts: Pasts::new(node, None),
+        versions: PeerVersions::default(),
+        pasts: SharedPasts::new(node, None),
         stats: Stats::new([]),
     };
-    channel.accept(&own, |_| Ok(())).await.map(|()| channel)
+
+    channel.accept_handshake(&context, |_| Ok(())).await.map(|()| channel)
 }
 
-fn closed(seal: Seal) -> Vec<u8> {
-    let mut out = Outbound::new(seal);
-    out.push_frame(b"a vote");
-    out.unwritten().to_vec()
+/// Returns the first frame that `authenticator` produces. Equal frames imply the same algorithm and key.
+fn first_frame(authenticator: Authenticator) -> Vec<u8> {
+    let mut outbound = Outbound::new(authenticator);
+    outbound.push_frame(b"a vote");
+    outbound.unwritten().to_vec()
 }
 
 #[tokio::test]
-async fn a_node_makes_the_offer_and_uses_the_tags_that_the_caller_knows() {
-    for (fields, own_nonce) in versions().into_iter().flat_map(|it| [(it.clone(), EARLIER), (it, nonce().unwrap())]) {
-        let (mut caller, node) = connection();
-        let hello = Hello::new("ours", true, own_nonce, Role::Client, fields.clone()).framed().unwrap();
-        let call = async {
+async fn a_node_offers_gcm_siv_and_uses_the_algorithm_that_the_caller_supports() {
+    for (fields, caller_nonce) in fields_of_both_versions()
+        .into_iter()
+        .flat_map(|fields| [(fields.clone(), LEGACY_NONCE), (fields, new_nonce().unwrap())])
+    {
+        let (mut caller, node) = channel_pair();
+        let hello = Hello::new("ours", true, caller_nonce, Role::Client, fields.clone()).to_frame().unwrap();
+
+        let run_caller = async {
             caller.stream.write_all(&hello).await.unwrap();
-            let challenge = Challenge::read(&caller.payload().await.unwrap(), fields.is_some()).unwrap().unwrap();
-            let (offer, _) = challenge.keyed.unwrap();
-            assert!(offer.starts_with(OFFER));
-            let secret = secret(&key(), &hello[FRAME_HEADER..], NodeId(1), offer, challenge.fields.as_ref());
-            caller.write(framed(&secret.proof(Side::Caller))).await.unwrap();
+            let challenge =
+                Challenge::decode(&caller.read_payload().await.unwrap(), fields.is_some()).unwrap().unwrap();
+            let (node_nonce, _) = challenge.keyed.unwrap();
+            assert!(node_nonce.starts_with(GCM_SIV_OFFER));
+
+            let secret =
+                derive_secret(&test_key(), &hello[FRAME_HEADER..], NodeId(1), node_nonce, challenge.fields.as_ref());
+            caller.write_frame(to_frame(&secret.proof(Side::Caller))).await.unwrap();
             secret
         };
-        let (secret, node) = join!(call, accept(node));
-        assert_eq!(closed(node.unwrap().seal), closed(secret.seals(Side::Node, &own_nonce).0));
+
+        let (secret, node) = join!(run_caller, accept_as_node(node));
+        assert_eq!(
+            first_frame(node.unwrap().authenticator),
+            first_frame(secret.authenticators(Side::Node, &caller_nonce).0)
+        );
     }
 }
 
 #[test]
-fn a_caller_makes_the_offer_and_uses_the_tags_that_the_node_knows() {
-    for (fields, own_nonce) in versions().into_iter().flat_map(|it| [(it.clone(), EARLIER), (it, nonce().unwrap())]) {
-        let caller = Caller::new("ours", Some(&key()), Role::Client, fields.clone()).unwrap();
-        let hello = &caller.hello()[FRAME_HEADER..];
-        assert!(Hello::read(hello).unwrap().nonce.starts_with(OFFER));
-        let secret = secret(&key(), hello, NodeId(1), own_nonce, fields.as_ref());
-        let keyed = Some((own_nonce, secret.proof(Side::Node)));
-        let reached = caller.check(Ok(Challenge { node: NodeId(1), keyed, fields })).unwrap();
-        assert_eq!(closed(reached.outgoing), closed(secret.seals(Side::Caller, &own_nonce).0));
+fn a_caller_offers_gcm_siv_and_uses_the_algorithm_that_the_node_supports() {
+    for (fields, node_nonce) in fields_of_both_versions()
+        .into_iter()
+        .flat_map(|fields| [(fields.clone(), LEGACY_NONCE), (fields, new_nonce().unwrap())])
+    {
+        let caller = CallerHandshake::new("ours", Some(&test_key()), Role::Client, fields.clone()).unwrap();
+        let hello = &caller.hello_frame()[FRAME_HEADER..];
+        assert!(Hello::decode(hello).unwrap().nonce.starts_with(GCM_SIV_OFFER));
+
+        let secret = derive_secret(&test_key(), hello, NodeId(1), node_nonce, fields.as_ref());
+        let keyed = Some((node_nonce, secret.proof(Side::Node)));
+        let outcome = caller.verify_reply(Ok(Challenge { node: NodeId(1), keyed, fields })).unwrap();
+
+        assert_eq!(first_frame(outcome.outgoing), first_frame(secret.authenticators(Side::Caller, &node_nonce).0));
     }
 }
 
 #[tokio::test]
-async fn a_third_party_that_removes_an_offer_breaks_the_handshake() {
-    for fields in versions() {
-        for (of_caller, of_node) in [(false, false), (true, false), (false, true), (true, true)] {
-            let caller = Caller::new("ours", Some(&key()), Role::Client, fields.clone()).unwrap();
-            let (mut between, node) = connection();
+async fn removing_an_offer_in_transit_breaks_the_handshake() {
+    for fields in fields_of_both_versions() {
+        for (corrupt_caller_offer, corrupt_node_offer) in [(false, false), (true, false), (false, true), (true, true)] {
+            let caller = CallerHandshake::new("ours", Some(&test_key()), Role::Client, fields.clone()).unwrap();
+            let (mut attacker, node) = channel_pair();
+
             let relay = async {
-                let mut hello = Hello::read(&caller.hello()[FRAME_HEADER..]).unwrap();
-                hello.nonce[0] ^= u8::from(of_caller);
-                between.write(hello.framed()).await.unwrap();
-                let mut challenge = caller.greeting(&between.payload().await.unwrap()).unwrap().unwrap();
-                let (nonce, proof_of_node) = challenge.keyed.as_mut().unwrap();
-                nonce[0] ^= u8::from(of_node);
-                let guess = framed(proof_of_node).unwrap();
-                let proof = caller.check(Ok(challenge)).map(|reached| reached.proof.unwrap());
-                between.stream.write_all(proof.as_ref().unwrap_or(&guess)).await.unwrap();
+                let mut hello = Hello::decode(&caller.hello_frame()[FRAME_HEADER..]).unwrap();
+                hello.nonce[0] ^= u8::from(corrupt_caller_offer);
+                attacker.write_frame(hello.to_frame()).await.unwrap();
+
+                let mut challenge = caller.decode_reply(&attacker.read_payload().await.unwrap()).unwrap().unwrap();
+                let (nonce, node_proof) = challenge.keyed.as_mut().unwrap();
+                nonce[0] ^= u8::from(corrupt_node_offer);
+
+                // If the caller refuses to send a proof, the attacker tries sending the node's own proof back.
+                let reflected_proof = to_frame(node_proof).unwrap();
+                let proof = caller.verify_reply(Ok(challenge)).map(|outcome| outcome.proof_frame.unwrap());
+                attacker.stream.write_all(proof.as_ref().unwrap_or(&reflected_proof)).await.unwrap();
                 proof
             };
-            let (proof, node) = join!(relay, accept(node));
-            let is_unchanged = !of_caller && !of_node;
-            assert_eq!([proof.is_ok(), node.is_ok()], [is_unchanged; 2], "{fields:?}, {of_caller}, {of_node}");
+
+            let (proof, node) = join!(relay, accept_as_node(node));
+            let is_unchanged = !corrupt_caller_offer && !corrupt_node_offer;
+            assert_eq!(
+                [proof.is_ok(), node.is_ok()],
+                [is_unchanged; 2],
+                "{fields:?}, {corrupt_caller_offer}, {corrupt_node_offer}"
+            );
         }
     }
 }

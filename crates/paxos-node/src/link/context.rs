@@ -1,0 +1,163 @@
+//! The state that all of a node's connections share.
+//!
+//! The rules for checking a peer are pure functions in `paxos-host`. This module locks the state that they need, passes
+//! it to them as a [`Handshake`] and logs their findings.
+
+use std::{future::pending, io};
+
+use paxos_host::peers::{self, Notice, Unmet};
+use paxos_process::{NodeId, NodeSet};
+use tracing::{info, warn};
+
+use super::{
+    address::Address,
+    error::ReadError,
+    hello::{Fields, Hello},
+    key::Key,
+    pasts::SharedPasts,
+    roster::{Access, Roster},
+    versions::PeerVersions,
+};
+use crate::{
+    Leases, Stats,
+    store::{IdFiles, Identity, KnownNodes},
+};
+
+/// The configuration and state that all of a node's connections share.
+#[derive(Clone)]
+pub(crate) struct NodeContext {
+    pub(crate) identity: Identity,
+    /// The cluster key, if there is one.
+    pub(crate) key: Option<Key>,
+    /// The data IDs of the peers, or `None` if they aren't checked.
+    pub(crate) known_nodes: Option<KnownNodes>,
+    pub(crate) leases: Leases,
+    /// `None` if the cluster doesn't support membership changes.
+    pub(crate) roster: Option<Roster>,
+    pub(crate) versions: PeerVersions,
+    pub(crate) pasts: SharedPasts,
+    pub(crate) stats: Stats,
+}
+
+type Handshake<'a> = peers::Handshake<'a, Address, IdFiles>;
+
+impl NodeContext {
+    /// Decides whether to admit a caller that has proved that it holds the key. `initial_peers` are the peers that this
+    /// node had at startup.
+    pub(crate) fn admit_caller(&self, hello: &Hello, initial_peers: NodeSet) -> Result<(), ReadError> {
+        let Some((caller, to)) = hello.peer_identity() else { return hello.check_cluster(&self.identity).map(drop) };
+
+        let statement = Fields::decode_statement(hello.fields.as_ref())?;
+        self.update_state(|handshake| handshake.admit(caller, to, &statement, initial_peers))?;
+        self.versions.record_handshake(caller.node, hello.fields.is_some());
+        Ok(())
+    }
+
+    /// Checks the reply of a peer that has proved that it holds the key and has admitted this node.
+    pub(crate) fn check_peer_reply(&self, peer: NodeId, fields: Option<&Fields>) -> Result<(), ReadError> {
+        let statement = Fields::decode_statement(fields)?;
+        self.update_state(|handshake| handshake.admitted(peer, &statement))?;
+        self.versions.record_handshake(peer, fields.is_some());
+        Ok(())
+    }
+
+    /// Runs a read-only step of a handshake. It doesn't wake any links, because a caller without the key can trigger
+    /// it.
+    pub(crate) fn read_state<T>(&self, step: impl FnOnce(&Handshake<'_>) -> T) -> T {
+        self.with_locked_state(Access::Read, |handshake| step(handshake))
+    }
+
+    /// Runs a step of a handshake that may change the shared state, then wakes the node if the step found that its data
+    /// is lost or out of date.
+    pub(crate) fn update_state<T>(&self, step: impl FnOnce(&mut Handshake<'_>) -> T) -> T {
+        let result = self.with_locked_state(Access::Write, step);
+        if let Some(known_nodes) = &self.known_nodes {
+            known_nodes.wake_if_lost();
+        }
+        self.pasts.wake_if_old_copy();
+        result
+    }
+
+    /// Runs `step` with the known nodes, the pasts and the roster locked, then logs its notices. This is the only place
+    /// where a thread holds more than one of these three locks.
+    fn with_locked_state<T>(&self, access: Access, step: impl FnOnce(&mut Handshake<'_>) -> T) -> T {
+        let (result, notices) = {
+            let mut known_nodes = self.known_nodes.as_ref().map(KnownNodes::lock);
+            let mut pasts = self.pasts.lock();
+            let run_step = |roster: Option<&mut _>| {
+                let mut handshake = Handshake {
+                    identity: self.identity.borrowed(),
+                    known: known_nodes.as_deref_mut(),
+                    roster,
+                    pasts: &mut pasts,
+                    uptime: self
+                        .known_nodes
+                        .as_ref()
+                        .map(|known_nodes| known_nodes.opened.elapsed())
+                        .unwrap_or_default(),
+                    notices: Vec::new(),
+                };
+                (step(&mut handshake), handshake.notices)
+            };
+
+            match &self.roster {
+                Some(roster) => roster.with_state(access, |roster| run_step(Some(roster))),
+                None => run_step(None),
+            }
+        };
+
+        for notice in notices {
+            log_notice(self.identity.node, notice);
+        }
+        result
+    }
+
+    /// Waits until a membership change requires the connections with `peer` to be closed.
+    pub(crate) async fn wait_until_must_disconnect(&self, peer: NodeId) {
+        match &self.roster {
+            Some(roster) => roster.wait_until_must_disconnect(peer).await,
+            None => pending().await,
+        }
+    }
+}
+
+impl From<Unmet> for ReadError {
+    fn from(unmet: Unmet) -> Self {
+        match unmet {
+            Unmet::Refused(reason) => Self::Protocol(reason),
+            // This is normal while a cluster is starting, so avoid a rejection, which the caller would log as a
+            // warning.
+            Unmet::TooEarly => Self::Io(io::Error::other("this node has not reached its own peers yet")),
+        }
+    }
+}
+
+fn log_notice(node: NodeId, notice: Notice) {
+    match notice {
+        Notice::CallerWaits(peer) => info!(
+            target: "paxos::link", %node, from = %peer,
+            "this new node won't accept the connection until it has reached a node in --peers, which is normal during \
+             startup. If all of those nodes have been replaced, list a current member in --peers and restart this node \
+             with --join and an empty directory (with Raft, only if it has never had any data)"
+        ),
+        Notice::MayBeSecondCluster(peer) => warn!(
+            target: "paxos::link", %node, from = %peer,
+            "this node created a new cluster, but a peer remembers it from an earlier run. If this node lost its disk, \
+             it may now be running a second cluster, so stop it. With Multi-Paxos, move the whole directory out of the \
+             way, add a current member to --peers, and start it with --join and without --new-cluster. With Raft, \
+             replace it with a node that has a new ID"
+        ),
+        Notice::PeerHasLostData(peer) => {
+            info!(
+                target: "paxos_node::store::known", %node, %peer,
+                "the peer has lost its data and restarted without it. See the peer's log for its recovery"
+            );
+        }
+        Notice::PeerHasOldCopy(peer, missing) => {
+            warn!(
+                target: "paxos::link", %node, %peer, %missing,
+                "the peer has an old copy of its data, so it will stop by itself. Its log explains what to do"
+            );
+        }
+    }
+}
