@@ -1,8 +1,8 @@
-//! A small HTTP server, for the metrics of a node and for the page of `paxos play`.
+//! A small HTTP server that serves a node's metrics and the `paxos play` page.
 //!
-//! The crate `httparse` parses the requests. Each connection has one request and its own thread, because browsers also
-//! open connections without a request. The server waits only a few seconds for a client, and the number of connections
-//! has a limit. So slow clients cannot use up the threads and the open files of a node.
+//! Requests are parsed by the `httparse` crate. Each connection carries one request and gets its own thread, because
+//! browsers also open connections on which they send nothing. The server waits only a few seconds for a client and
+//! limits the number of connections, so that slow clients cannot exhaust a node's threads or file descriptors.
 
 use std::{
     collections::BTreeMap,
@@ -19,43 +19,43 @@ use std::{
 
 use httparse::{EMPTY_HEADER, Header, Status};
 
-/// A request of a client.
+/// An HTTP request.
 pub struct Request<'a> {
     /// The method, such as `GET`.
     pub method: String,
-    /// The path, without the part after `?`.
+    /// The path, without the query string.
     pub path: String,
-    /// The headers. Their names have small letters.
+    /// The headers, with their names in lower case.
     pub headers: BTreeMap<String, String>,
-    /// The content. It is empty if the server reads none.
+    /// The body, which is empty if the server doesn't read bodies.
     pub body: Vec<u8>,
-    /// A request of the fuzzer has none.
+    /// The client's connection, or `None` if the request comes from the fuzzer.
     connection: Option<&'a TcpStream>,
 }
 
-/// The answer to a request.
+/// An HTTP response.
 pub struct Response {
-    /// The status code and its name, such as `200 OK`.
+    /// The status code and reason phrase, such as `200 OK`.
     pub status: &'static str,
-    /// The type of the content, such as `text/plain`.
+    /// The content type, such as `text/plain`.
     pub kind: &'static str,
-    /// Further headers. Each of them ends with `\r\n`.
+    /// Additional headers, each terminated by `\r\n`.
     pub headers: &'static str,
-    /// The content.
+    /// The body.
     pub body: String,
 }
 
 impl Request<'_> {
-    /// Reads a request, with a content of up to `longest` bytes. If the request is refused, returns the status of the
-    /// response.
-    pub(crate) fn read(input: &mut impl Read, longest: usize) -> io::Result<Result<Self, &'static str>> {
+    /// Reads a request whose body has at most `max_body_bytes` bytes. If that limit is 0, the body is not read. The
+    /// inner error is the status with which to reject the request.
+    pub(crate) fn read(input: &mut impl Read, max_body_bytes: usize) -> io::Result<Result<Self, &'static str>> {
         let mut bytes = Vec::new();
-        let (mut request, end) = loop {
-            let mut headers = [EMPTY_HEADER; HEADERS];
+        let (mut request, body_start) = loop {
+            let mut headers = [EMPTY_HEADER; MAX_HEADERS];
             let mut head = httparse::Request::new(&mut headers);
             match head.parse(&bytes) {
-                Ok(Status::Complete(end)) => break (Self::new(&head), end),
-                Ok(Status::Partial) if bytes.len() < LONGEST => {}
+                Ok(Status::Complete(body_start)) => break (Self::from_head(&head), body_start),
+                Ok(Status::Partial) if bytes.len() < MAX_HEADER_BYTES => {}
                 Ok(Status::Partial) | Err(httparse::Error::TooManyHeaders) => {
                     return Ok(Err("431 Request Header Fields Too Large"));
                 }
@@ -63,41 +63,47 @@ impl Request<'_> {
             }
             read_more(input, &mut bytes)?;
         };
-        if longest == 0 {
+        if max_body_bytes == 0 {
             return Ok(Ok(request));
         }
-        let length = request.headers.get("content-length").map_or(Ok(0), |length| length.parse::<usize>());
-        let whole = match length {
-            // A server may insist on the length (RFC 9112, §6.3).
+
+        let content_length = request.headers.get("content-length").map_or(Ok(0), |text| text.parse::<usize>());
+        let body_end = match content_length {
+            // A server may require a `Content-Length` header (RFC 9112, §6.3).
             _ if request.headers.contains_key("transfer-encoding") => return Ok(Err("411 Length Required")),
             Err(_) => return Ok(Err("400 Bad Request")),
-            Ok(length) if longest < length => return Ok(Err("413 Content Too Large")),
-            Ok(length) => end + length,
+            Ok(length) if length > max_body_bytes => return Ok(Err("413 Content Too Large")),
+            Ok(length) => body_start + length,
         };
-        while bytes.len() < whole {
+
+        while bytes.len() < body_end {
             read_more(input, &mut bytes)?;
         }
-        request.body = bytes[end..whole].to_vec();
+        request.body = bytes[body_start..body_end].to_vec();
         Ok(Ok(request))
     }
 
-    fn new(head: &httparse::Request<'_, '_>) -> Self {
-        let value = |header: &Header<'_>| String::from_utf8_lossy(header.value).into_owned();
-        let headers = head.headers.iter().map(|header| (header.name.to_lowercase(), value(header)));
+    /// Builds a request without a body from its parsed request line and headers.
+    fn from_head(head: &httparse::Request<'_, '_>) -> Self {
+        let value_of = |header: &Header<'_>| String::from_utf8_lossy(header.value).into_owned();
+        let headers = head.headers.iter().map(|header| (header.name.to_lowercase(), value_of(header)));
         let mut headers: BTreeMap<_, _> = headers.collect();
+
         let mut target = head.path.unwrap_or_default();
-        // A request can name the whole address, as in `GET http://host/path`. Then this host counts (RFC 9112, §3.2.2).
-        if let Some((_, address)) = target.split_once("://").filter(|(scheme, _)| !scheme.contains(['/', '?'])) {
-            let (host, path) = address.split_at(address.find(['/', '?']).unwrap_or(address.len()));
+        // The target can be an absolute URL, as in `GET http://host/path`. Its host then overrides the `Host` header
+        // (RFC 9112, §3.2.2).
+        if let Some((_, after_scheme)) = target.split_once("://").filter(|(scheme, _)| !scheme.contains(['/', '?'])) {
+            let (host, path) = after_scheme.split_at(after_scheme.find(['/', '?']).unwrap_or(after_scheme.len()));
             headers.insert("host".into(), host.into());
             target = path;
         }
+
         let path = target.split('?').next().filter(|path| !path.is_empty()).unwrap_or("/").to_owned();
         let method = head.method.unwrap_or_default().to_owned();
         Self { method, path, headers, body: Vec::new(), connection: None }
     }
 
-    /// Whether the client still waits for the answer.
+    /// Returns whether the client is still connected and waiting for the response.
     #[must_use]
     pub fn is_awaited(&self) -> bool {
         let Some(connection) = self.connection else { return false };
@@ -109,61 +115,65 @@ impl Request<'_> {
 }
 
 impl Response {
-    /// Creates a response with a plain text.
+    /// Creates a plain-text response.
     #[must_use]
     pub fn text(status: &'static str, body: impl Into<String>) -> Self {
         Self { status, kind: "text/plain; charset=utf-8", headers: "", body: body.into() }
     }
 }
 
-/// A running server. It closes its port when it is dropped.
+/// A running HTTP server. Dropping it closes its port.
 #[derive(Debug)]
 pub struct Server {
     address: SocketAddr,
-    ending: Arc<AtomicBool>,
-    accepting: Option<JoinHandle<()>>,
+    is_stopping: Arc<AtomicBool>,
+    accept_thread: Option<JoinHandle<()>>,
 }
 
 impl Server {
-    /// Answers each request that arrives at `listener` with the result of `answer`. The content of a request can have
-    /// up to `longest` bytes. If this is 0, the server does not read it.
+    /// Starts a server that calls `handler` to respond to each request that arrives at `listener`. A request's body may
+    /// have up to `max_body_bytes` bytes. If that limit is 0, the server doesn't read bodies.
     ///
     /// # Errors
     ///
-    /// If the address of the listener cannot be read, or if the thread cannot be started.
+    /// Fails if the listener's address cannot be read or the thread cannot be spawned.
     pub fn start(
         listener: TcpListener,
-        longest: usize,
-        answer: impl Fn(&Request<'_>) -> Response + Send + Sync + 'static,
+        max_body_bytes: usize,
+        handler: impl Fn(&Request<'_>) -> Response + Send + Sync + 'static,
     ) -> io::Result<Self> {
-        listener.set_nonblocking(false)?; // `accept` must wait for a connection
-        let (address, ending) = (listener.local_addr()?, Arc::new(AtomicBool::new(false)));
-        let ended = Arc::clone(&ending);
-        let accept = move || {
-            // Each open connection has a clone of `answer`, so the number of clones shows how many are open.
-            let answer = Arc::new(answer);
+        listener.set_nonblocking(false)?; // accepting a connection must block
+        let address = listener.local_addr()?;
+        let is_stopping = Arc::new(AtomicBool::new(false));
+        let should_stop = Arc::clone(&is_stopping);
+
+        let accept_loop = move || {
+            // Each open connection holds a clone of `handler`, so the reference count tracks the open connections.
+            let handler = Arc::new(handler);
             for connection in listener.incoming() {
-                while !ended.load(Relaxed) && CONNECTIONS < Arc::strong_count(&answer) {
-                    thread::sleep(PAUSE); // each connection ends soon
+                while !should_stop.load(Relaxed) && Arc::strong_count(&handler) > MAX_CONNECTIONS {
+                    thread::sleep(POLL_DELAY); // every connection is short-lived
                 }
-                if ended.load(Relaxed) {
+                if should_stop.load(Relaxed) {
                     return;
                 }
                 let Ok(connection) = connection else {
-                    thread::sleep(PAUSE); // most likely, no file descriptors are left
+                    thread::sleep(POLL_DELAY); // most likely out of file descriptors
                     continue;
                 };
-                let answer = Arc::clone(&answer);
-                // A client without an answer can ask again. If no thread can be started, the connection is closed.
-                let serve = move || drop(serve(&connection, longest, &*answer));
-                let _ = thread::Builder::new().name("http".into()).spawn(serve);
+
+                let handler = Arc::clone(&handler);
+                // Errors are ignored because the client can retry. If the spawn fails, the connection is closed.
+                let serve_client = move || drop(serve_connection(&connection, max_body_bytes, &*handler));
+                let _ = thread::Builder::new().name("http".into()).spawn(serve_client);
             }
         };
-        let accepting = thread::Builder::new().name("http".into()).spawn(accept)?;
-        Ok(Self { address, ending, accepting: Some(accepting) })
+
+        let accept_thread = thread::Builder::new().name("http".into()).spawn(accept_loop)?;
+        Ok(Self { address, is_stopping, accept_thread: Some(accept_thread) })
     }
 
-    /// The address of this server.
+    /// Returns the address that the server is listening on.
     #[must_use]
     pub const fn address(&self) -> SocketAddr {
         self.address
@@ -172,100 +182,109 @@ impl Server {
 
 impl Drop for Server {
     fn drop(&mut self) {
-        self.ending.store(true, Relaxed);
-        // The thread waits for a connection, so open one. If that fails, the thread stays until the process ends.
-        let woken = TcpStream::connect_timeout(&self.address, CLIENT_TIMEOUT).is_ok();
-        if let (true, Some(accepting)) = (woken, self.accepting.take()) {
-            let _ = accepting.join();
+        self.is_stopping.store(true, Relaxed);
+        // The thread is blocked in `accept`, so connect to wake it. If that fails, it runs until the program exits.
+        let is_awake = TcpStream::connect_timeout(&self.address, CLIENT_TIMEOUT).is_ok();
+        if let (true, Some(accept_thread)) = (is_awake, self.accept_thread.take()) {
+            let _ = accept_thread.join();
         }
     }
 }
 
-/// Answers the request of one connection.
-fn serve(mut connection: &TcpStream, longest: usize, answer: &impl Fn(&Request<'_>) -> Response) -> io::Result<()> {
-    let mut input = Input { connection, is_silent: true, deadline: Instant::now() + SILENCE };
-    let (response, has_content) = match Request::read(&mut input, longest)? {
+/// Reads one request from `connection` and writes the response.
+fn serve_connection(
+    mut connection: &TcpStream,
+    max_body_bytes: usize,
+    handler: &impl Fn(&Request<'_>) -> Response,
+) -> io::Result<()> {
+    let mut reader = DeadlineReader { connection, is_first_read: true, deadline: Instant::now() + FIRST_BYTE_TIMEOUT };
+    let (response, include_body) = match Request::read(&mut reader, max_body_bytes)? {
         Ok(request) => {
             let request = Request { connection: Some(connection), ..request };
-            // An assertion in a node can fail, for example in a mutant.
-            let response = catch_unwind(AssertUnwindSafe(|| answer(&request)));
-            let failed =
+            // The handler can panic if one of a node's assertions fails, for example in a mutant.
+            let response = catch_unwind(AssertUnwindSafe(|| handler(&request)));
+            let internal_error =
                 |_| Response::text("500 Internal Server Error", "The server failed while handling this request.\n");
-            (response.unwrap_or_else(failed), request.method != "HEAD")
+            (response.unwrap_or_else(internal_error), request.method != "HEAD")
         }
-        Err(refused) => (Response::text(refused, format!("{refused}\n")), true),
+        Err(status) => (Response::text(status, format!("{status}\n")), true),
     };
+
     let Response { status, kind, headers, body } = response;
     let length = body.len();
     let head = format!(
         "HTTP/1.1 {status}\r\nContent-Type: {kind}\r\nContent-Length: {length}\r\nConnection: close\r\n{headers}\r\n"
     );
     connection.set_write_timeout(Some(CLIENT_TIMEOUT))?;
-    connection.write_all((head + if has_content { &body } else { "" }).as_bytes())?;
+    connection.write_all((head + if include_body { &body } else { "" }).as_bytes())?;
     connection.shutdown(Shutdown::Write)?;
-    // If there were unread bytes when the connection is closed, the system would send a reset, and the client could
-    // lose the answer (RFC 9112, §9.6).
-    input.deadline = Instant::now() + PAUSE;
-    while read_more(&mut input, &mut Vec::new()).is_ok() {}
+
+    // Drain the connection. Closing it with unread bytes would make the operating system send a reset, and the client
+    // could lose the response (RFC 9112, §9.6).
+    reader.deadline = Instant::now() + POLL_DELAY;
+    while read_more(&mut reader, &mut Vec::new()).is_ok() {}
     Ok(())
 }
 
-/// Waits for more bytes, and appends them to `bytes`.
+/// Waits for more bytes and appends them to `bytes`.
 fn read_more(input: &mut impl Read, bytes: &mut Vec<u8>) -> io::Result<()> {
     let mut buffer = [0; 16 << 10];
     match input.read(&mut buffer)? {
         0 => Err(io::ErrorKind::UnexpectedEof.into()),
-        read => {
-            bytes.extend_from_slice(&buffer[..read]);
+        length => {
+            bytes.extend_from_slice(&buffer[..length]);
             Ok(())
         }
     }
 }
 
-/// A connection that can be read until a deadline.
-struct Input<'a> {
+/// Reads from a connection until a deadline. The first read moves the deadline to `CLIENT_TIMEOUT` from then.
+struct DeadlineReader<'a> {
     connection: &'a TcpStream,
-    is_silent: bool,
+    is_first_read: bool,
     deadline: Instant,
 }
 
-impl Read for Input<'_> {
+impl Read for DeadlineReader<'_> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        let left = self.deadline.saturating_duration_since(Instant::now());
-        if left.is_zero() {
+        let time_left = self.deadline.saturating_duration_since(Instant::now());
+        if time_left.is_zero() {
             return Err(io::ErrorKind::TimedOut.into());
         }
-        self.connection.set_read_timeout(Some(left))?;
-        let read = self.connection.read(buffer)?;
-        if self.is_silent {
-            self.is_silent = false;
+
+        self.connection.set_read_timeout(Some(time_left))?;
+        let length = self.connection.read(buffer)?;
+        if self.is_first_read {
+            self.is_first_read = false;
             self.deadline = Instant::now() + CLIENT_TIMEOUT;
         }
-        Ok(read)
+        Ok(length)
     }
 }
 
-/// Maximum number of connections at the same time. A node reserves enough open files for them: see `listen/places.rs`.
-const CONNECTIONS: usize = 16;
-/// Maximum number of headers.
-const HEADERS: usize = 256;
-/// The number of bytes after which a request is refused if its headers are still not complete. Proxies, and browsers
-/// with many cookies, send long headers.
-const LONGEST: usize = 64 << 10;
-/// Time limit for a connection that sends nothing. It is short, because such connections are common, and take the
-/// places of others.
-const SILENCE: Duration = Duration::from_secs(2);
-/// Time limit for the rest of a request, and for a client that does not read its answer.
+/// The maximum number of concurrent connections. A node reserves enough file descriptors for them (see
+/// `listen/connection_limits.rs`).
+const MAX_CONNECTIONS: usize = 16;
+/// The maximum number of headers in a request.
+const MAX_HEADERS: usize = 256;
+/// A request is rejected if its headers are still incomplete after this many bytes. The limit is high because proxies,
+/// and browsers with many cookies, send long headers.
+const MAX_HEADER_BYTES: usize = 64 << 10;
+/// How long a new connection may stay silent. It is short because silent connections are common and count towards the
+/// connection limit.
+const FIRST_BYTE_TIMEOUT: Duration = Duration::from_secs(2);
+/// How long a client may take to send the rest of its request, and how long it may go without reading the response.
 const CLIENT_TIMEOUT: Duration = Duration::from_secs(10);
-/// How long to wait for a place or a file descriptor, and for the client to close an answered connection.
-const PAUSE: Duration = Duration::from_millis(100);
+/// How long to wait before checking again for a free connection or file descriptor, and how long to wait for the client
+/// to close its connection after the response.
+const POLL_DELAY: Duration = Duration::from_millis(100);
 
 #[cfg(test)]
 pub(crate) mod tests {
     use super::*;
 
-    /// A server that answers with the parts of the request.
-    fn echo() -> Server {
+    /// Starts a server that echoes each request's method, path, host and body, and panics on the path `/fails`.
+    fn echo_server() -> Server {
         let listener = TcpListener::bind(("127.0.0.1", 0)).unwrap();
         Server::start(listener, 10, |request| {
             assert!(request.path != "/fails", "on purpose");
@@ -276,57 +295,69 @@ pub(crate) mod tests {
         .unwrap()
     }
 
-    pub(crate) fn answer_of(server: &Server, request: &str) -> String {
+    /// Sends the raw text of a request and returns the raw response.
+    pub(crate) fn send_request(server: &Server, request: &str) -> String {
         let mut stream = TcpStream::connect(server.address()).unwrap();
         stream.set_read_timeout(Some(Duration::from_secs(20))).unwrap();
         stream.write_all(request.as_bytes()).unwrap();
-        let mut answer = String::new();
-        stream.read_to_string(&mut answer).unwrap();
-        answer
+        let mut response = String::new();
+        stream.read_to_string(&mut response).unwrap();
+        response
     }
 
     #[test]
-    fn requests_are_answered_or_refused() {
-        let server = echo();
+    fn valid_requests_are_served_and_invalid_ones_rejected() {
+        let server = echo_server();
         let check = |request: &str, status: &str, body: &str| {
-            let answer = answer_of(&server, request);
-            let shown = &request[..request.len().min(100)];
-            assert!(answer.starts_with(&format!("HTTP/1.1 {status} ")), "{shown}: {answer}");
-            assert!(answer.ends_with(&format!("\r\n\r\n{body}")) || status != "200", "{shown}: {answer}");
+            let response = send_request(&server, request);
+            let excerpt = &request[..request.len().min(100)];
+            assert!(response.starts_with(&format!("HTTP/1.1 {status} ")), "{excerpt}: {response}");
+            assert!(response.ends_with(&format!("\r\n\r\n{body}")) || status != "200", "{excerpt}: {response}");
         };
+
         check("GET /a?b=/c HTTP/1.1\r\nHost: one\r\n\r\n", "200", "GET /a one ");
         check("GET /a HTTP/1.0\r\n\r\n", "200", "GET /a  ");
         check("HEAD /a HTTP/1.1\r\n\r\n", "200", "");
-        // Clients send the whole address to a proxy, and some proxies pass it on.
+
+        // Clients send an absolute URL to a proxy, and some proxies forward it unchanged.
         check("GET http://two:80/a?b HTTP/1.1\r\nHost: one\r\n\r\n", "200", "GET /a two:80 ");
         check("GET HTTP://two HTTP/1.1\r\nHost: one\r\n\r\n", "200", "GET / two ");
         check("GET /a?to=http://two/b HTTP/1.1\r\nHost: one\r\n\r\n", "200", "GET /a one ");
-        let cookies = |bytes| format!("GET /a HTTP/1.1\r\nHost: one\r\nCookie: {}\r\n\r\n", "x".repeat(bytes));
-        check(&cookies(40_000), "200", "GET /a one ");
-        check(&cookies(2 * LONGEST), "431", "");
-        check(&format!("GET /a HTTP/1.1\r\n{}\r\n", "A: b\r\n".repeat(2 * HEADERS)), "431", "");
+
+        let request_with_cookie =
+            |bytes| format!("GET /a HTTP/1.1\r\nHost: one\r\nCookie: {}\r\n\r\n", "x".repeat(bytes));
+        check(&request_with_cookie(40_000), "200", "GET /a one ");
+        check(&request_with_cookie(2 * MAX_HEADER_BYTES), "431", "");
+        check(&format!("GET /a HTTP/1.1\r\n{}\r\n", "A: b\r\n".repeat(2 * MAX_HEADERS)), "431", "");
+
         check("POST /a HTTP/1.1\r\nContent-Length: 4\r\n\r\nblue", "200", "POST /a  blue");
         check("POST /a HTTP/1.1\r\nContent-Length: 11\r\n\r\nhello world", "413", "");
         check("POST /a HTTP/1.1\r\nContent-Length: four\r\n\r\nblue", "400", "");
         check("POST /a HTTP/1.1\r\nTransfer-Encoding: chunked\r\n\r\n4\r\nblue\r\n0\r\n\r\n", "411", "");
+
         check("hello\r\n\r\n", "400", "");
         check("GET /fails HTTP/1.1\r\n\r\n", "500", "");
+
         let address = server.address();
-        drop(server); // waits for the thread, so the test would hang here if the thread did not end
+        drop(server); // joins the thread, so this hangs if the thread doesn't stop
         assert!(TcpListener::bind(address).is_ok());
     }
 
     #[test]
-    fn a_silent_connection_delays_no_other_and_is_closed() {
-        let server = echo();
-        let begin = Instant::now();
-        let silent: Vec<_> = (1..CONNECTIONS).map(|_| TcpStream::connect(server.address()).unwrap()).collect();
-        assert!(answer_of(&server, "GET /a HTTP/1.1\r\n\r\n").ends_with("GET /a  "));
-        for mut stream in silent {
-            // The server has not closed this connection yet, so it did not wait for its end.
+    fn silent_connections_time_out_without_delaying_others() {
+        let server = echo_server();
+        let start = Instant::now();
+        let silent_streams: Vec<_> =
+            (1..MAX_CONNECTIONS).map(|_| TcpStream::connect(server.address()).unwrap()).collect();
+
+        assert!(send_request(&server, "GET /a HTTP/1.1\r\n\r\n").ends_with("GET /a  "));
+
+        for mut stream in silent_streams {
+            // The connection is still open, so the server responded without waiting for it to time out.
             stream.set_nonblocking(true).unwrap();
             let is_open = stream.read(&mut [0]).is_err_and(|error| error.kind() == io::ErrorKind::WouldBlock);
-            assert!(is_open || SILENCE <= begin.elapsed());
+            assert!(is_open || start.elapsed() >= FIRST_BYTE_TIMEOUT);
+
             stream.set_nonblocking(false).unwrap();
             stream.set_read_timeout(Some(Duration::from_secs(20))).unwrap();
             assert_eq!(stream.read(&mut [0]).unwrap(), 0);
@@ -334,20 +365,22 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn an_answer_notices_that_its_client_has_gone() {
+    fn a_handler_can_detect_that_its_client_has_disconnected() {
         let listener = TcpListener::bind(("127.0.0.1", 0)).unwrap();
-        let (left, has_left) = std::sync::mpsc::channel();
-        let answer = move |request: &Request<'_>| {
+        let (disconnect_sender, disconnect_receiver) = std::sync::mpsc::channel();
+        let handler = move |request: &Request<'_>| {
             while request.is_awaited() {
                 thread::sleep(Duration::from_millis(1));
             }
-            left.send(()).unwrap();
+            disconnect_sender.send(()).unwrap();
             Response::text("200 OK", "")
         };
-        let server = Server::start(listener, 0, answer).unwrap();
+        let server = Server::start(listener, 0, handler).unwrap();
+
         let mut client = TcpStream::connect(server.address()).unwrap();
         client.write_all(b"GET / HTTP/1.1\r\n\r\n").unwrap();
         drop(client);
-        has_left.recv_timeout(Duration::from_secs(20)).unwrap();
+
+        disconnect_receiver.recv_timeout(Duration::from_secs(20)).unwrap();
     }
 }

@@ -1,19 +1,22 @@
-//! Leases of a cluster whose nodes have different settings.
+//! Keeps leader leases safe in a cluster whose nodes have different settings.
 //!
-//! A leader with a lease answers reads without asking other nodes. This is correct only if no node that has confirmed
-//! the lease helps to elect another leader before the lease ends. How long a node waits with its votes depends on its
-//! own settings, and they can change at each start. So there are two rules:
+//! A leader that holds a lease serves reads without contacting other nodes. This is safe only if no node that has
+//! confirmed the lease helps to elect another leader before the lease expires. How long a node withholds its votes is
+//! its *lease duration*. That duration depends on the node's own settings, which can change at every restart, so two
+//! rules are needed:
 //!
-//! 1. **A lease is as short as the shortest waiting time.** Each node reports its waiting time when it connects to a
-//!    peer. A leader limits its leases by the waiting times of all nodes that are connected to it. A node without
-//!    leases does not wait, so while it is connected, the leader asks a quorum for each read.
-//! 2. **A node keeps its earlier promise to wait.** It stores its waiting time before it reports it. If it starts with
-//!    a shorter one, its process receives no message until the earlier time is over: see [`Seclusion`]. So the node
-//!    helps to elect no leader, not even itself if it is a quorum alone.
+//! 1. **A lease lasts no longer than the shortest lease duration.** Each node reports its lease duration when it
+//!    connects to a peer, and a leader limits its leases to the shortest duration of all nodes that are connected to
+//!    it. A node with leases disabled doesn't withhold its votes at all, so while it is connected, the leader confirms
+//!    every read with a quorum.
+//! 2. **A node honours its promise across restarts.** It stores its lease duration before reporting it. If it restarts
+//!    with a shorter one, its process receives no messages until the previous duration has passed (see [`Quarantine`]).
+//!    Until then the node cannot help to elect a leader, not even itself if it forms a quorum on its own.
 //!
-//! The waiting time is a part of the text that describes the members and quorums: `, with leases and --election from
-//! 200ms`. Nodes of this version ignore it when they compare the text. Earlier versions do not: they refuse a node with
-//! other leases. This is necessary, because they follow neither rule.
+//! The lease duration is appended to the text that describes the members and quorums, as in
+//! `, with leases and --election from 200ms`. Nodes of this version ignore that suffix when they compare the text.
+//! Older versions don't, so they reject a node with different lease settings. That is necessary because they follow
+//! neither rule.
 
 use std::{
     collections::BTreeMap,
@@ -31,93 +34,104 @@ use tracing::{info, warn};
 
 use crate::Identity;
 
-mod seclusion;
+mod quarantine;
 
-pub(crate) use seclusion::Seclusion;
+pub(crate) use quarantine::Quarantine;
 
-/// The waiting times of a node and of the nodes that are connected to it. Clones share them.
+/// The lease durations of a node and of the peers that are connected to it. Clones share the same state.
 #[derive(Clone, Default)]
-pub struct Leases(Arc<Shared>);
+pub struct Leases(Arc<SharedState>);
 
 #[derive(Default)]
-struct Shared {
-    /// How long this node votes for no other node after it has answered a leader. Zero if it has no leases.
-    wait: Duration,
-    /// The end of the seclusion after the start, and the file that gets the new waiting time then.
-    earlier: Option<(Instant, PathBuf)>,
+struct SharedState {
+    /// How long this node refuses to vote for another node after replying to a leader. Zero if leases are disabled.
+    own_duration: Duration,
+    /// If the node starts in quarantine: when the quarantine ends, and the file in which to store the new lease
+    /// duration at that point.
+    quarantine: Option<(Instant, PathBuf)>,
     followers: Mutex<Followers>,
 }
 
+/// What this node knows as a leaseholder.
 #[derive(Default)]
 struct Followers {
-    /// The waiting time of the peer on each incoming connection.
-    waits: BTreeMap<u64, Duration>,
-    /// All leases of this node end before this time.
-    end: Option<Instant>,
+    /// The lease durations that the peers have reported, by incoming connection.
+    durations: BTreeMap<u64, Duration>,
+    /// The time by which all of this node's leases will have expired.
+    latest_expiry: Option<Instant>,
 }
 
-/// An incoming connection of a peer, which limits the leases of this node until this value is dropped.
-pub(crate) struct Follower {
+/// Registers a peer's incoming connection. The peer's lease duration limits this node's leases until the guard is
+/// dropped.
+pub(crate) struct FollowerGuard {
     leases: Leases,
     connection: u64,
 }
 
 impl Leases {
-    /// Stores the waiting time of a node in its data directory. `wait` is the shortest election timeout, or zero if the
-    /// node has no leases. `unknown` is used in place of the earlier waiting time if none is stored: the node may have
-    /// run in an earlier version.
+    /// Reads a node's previous lease duration from its data directory, and stores the new one. If the new one is
+    /// shorter, it is stored only after the previous one has passed.
+    ///
+    /// `lease_duration` is the shortest election timeout, or zero if leases are disabled. `assumed_previous` stands in
+    /// for the previous duration if none is stored, because the node may have been running an older version.
     ///
     /// # Errors
     ///
-    /// If the waiting time cannot be stored, because the node could not keep its promise after a restart. Or, with
-    /// [`InvalidData`](io::ErrorKind::InvalidData), if the earlier one cannot be read.
-    pub fn open(directory: impl AsRef<Path>, wait: Duration, unknown: Duration) -> io::Result<Self> {
-        let file = directory.as_ref().join(FILE);
-        let stored = read(&file)?;
-        let seclusion = seclusion_after(stored.unwrap_or(unknown), wait);
-        if seclusion.is_none() && stored != Some(wait) {
-            let is_stored = store(&file, wait);
-            if !wait.is_zero() {
-                is_stored?; // without leases, it only saves the next start from waiting
+    /// Fails if the lease duration cannot be stored, because the node couldn't then honour its promise after a restart.
+    /// Fails with [`InvalidData`](io::ErrorKind::InvalidData) if the previous duration cannot be read.
+    pub fn open(directory: impl AsRef<Path>, lease_duration: Duration, assumed_previous: Duration) -> io::Result<Self> {
+        let file = directory.as_ref().join(FILE_NAME);
+        let stored = read_duration(&file)?;
+        let quarantine_length = required_quarantine(stored.unwrap_or(assumed_previous), lease_duration);
+
+        if quarantine_length.is_none() && stored != Some(lease_duration) {
+            let store_result = store_duration(&file, lease_duration);
+            if !lease_duration.is_zero() {
+                store_result?; // without leases, the file only spares the next start from waiting
             }
         }
-        let earlier = seclusion.map(|length| (Instant::now() + length, file));
-        Ok(Self(Arc::new(Shared { wait, earlier, followers: Mutex::default() })))
+
+        let quarantine = quarantine_length.map(|length| (Instant::now() + length, file));
+        Ok(Self(Arc::new(SharedState { own_duration: lease_duration, quarantine, followers: Mutex::default() })))
     }
 
-    /// The waiting time of all connected nodes, this node included. Call this when the timer of a lease is set.
+    /// Returns the shortest lease duration of this node and all connected peers. Call this when setting a lease's
+    /// timer, because it also records when that lease will expire.
     #[must_use]
     pub fn wait(&self) -> Duration {
         let mut followers = self.followers();
-        let wait = followers.waits.values().copied().fold(self.0.wait, Duration::min);
-        followers.end = followers.end.max(Some(Instant::now() + wait));
-        wait
+        let shortest = followers.durations.values().copied().fold(self.0.own_duration, Duration::min);
+        followers.latest_expiry = followers.latest_expiry.max(Some(Instant::now() + shortest));
+        shortest
     }
 
-    /// Adds the waiting time of this node to the identity that it sends to its peers.
-    pub(crate) fn reported(&self, mut identity: Identity) -> Identity {
-        if !self.0.wait.is_zero() {
-            identity.membership += &format!("{WITH_LEASES}{:?}", self.0.wait);
+    /// Appends this node's lease duration to the identity that it sends to its peers.
+    pub(crate) fn append_duration_to(&self, mut identity: Identity) -> Identity {
+        if !self.0.own_duration.is_zero() {
+            identity.membership += &format!("{WITH_LEASES}{:?}", self.0.own_duration);
         }
         identity
     }
 
-    /// The time in which leases can be valid that this node has confirmed before its start.
-    pub(crate) fn seclusion<P: Process>(&self) -> Seclusion<P> {
-        Seclusion::until(self.0.earlier.as_ref().map(|(end, _)| *end))
+    /// Returns the period during which leases that this node confirmed before its restart may still be valid.
+    pub(crate) fn quarantine<P: Process>(&self) -> Quarantine<P> {
+        Quarantine::until(self.0.quarantine.as_ref().map(|(end, _)| *end))
     }
 
-    /// Waits for the end of the [`seclusion`](Self::seclusion). The node must not have any connection before. If it
-    /// stops in the meantime, the file keeps the earlier time, and the next start waits again.
-    pub(crate) async fn earlier_have_ended(&self, node: NodeId) {
-        let Some((end, file)) = &self.0.earlier else { return };
+    /// Waits until the [`quarantine`](Self::quarantine) is over, and then stores the new lease duration. The node must
+    /// not have any connections before this returns. If it stops in the meantime, the file keeps the previous duration
+    /// and the next start waits again.
+    pub(crate) async fn wait_for_old_leases(&self, node: NodeId) {
+        let Some((end, file)) = &self.0.quarantine else { return };
+
         let wait_ms = end.saturating_duration_since(Instant::now()).as_millis() as u64;
         info!(
             target: "paxos::node", %node, wait_ms,
             "waiting before connecting, in case a lease from before the restart is still valid"
         );
         tokio::time::sleep_until((*end).into()).await;
-        if let Err(error) = store(file, self.0.wait) {
+
+        if let Err(error) = store_duration(file, self.0.own_duration) {
             warn!(
                 file = %file.display(), %error,
                 "cannot store the new lease duration, so the next start will have to wait again"
@@ -125,13 +139,18 @@ impl Leases {
         }
     }
 
-    /// A peer has connected. Its messages must wait until the returned time: they must not confirm a lease that is
-    /// longer than the waiting time of the peer.
-    pub(crate) fn connected(&self, connection: u64, membership: &str) -> (Follower, Option<Instant>) {
-        let wait = membership.split_once(WITH_LEASES).and_then(|(_, wait)| duration(wait).ok()).unwrap_or_default();
+    /// Registers a peer that has connected, using the lease duration in its `membership` text.
+    ///
+    /// If a time is returned, the peer's messages must be held back until then. Otherwise they could confirm a lease
+    /// that lasts longer than the peer's own lease duration.
+    pub(crate) fn register_peer(&self, connection: u64, membership: &str) -> (FollowerGuard, Option<Instant>) {
+        let peer_duration =
+            membership.split_once(WITH_LEASES).and_then(|(_, text)| duration(text).ok()).unwrap_or_default();
         let mut followers = self.followers();
-        followers.waits.insert(connection, wait);
-        (Follower { leases: self.clone(), connection }, followers.end.filter(|_| wait < self.0.wait))
+        followers.durations.insert(connection, peer_duration);
+
+        let hold_until = if peer_duration < self.0.own_duration { followers.latest_expiry } else { None };
+        (FollowerGuard { leases: self.clone(), connection }, hold_until)
     }
 
     fn followers(&self) -> MutexGuard<'_, Followers> {
@@ -139,41 +158,42 @@ impl Leases {
     }
 }
 
-impl Drop for Follower {
+impl Drop for FollowerGuard {
     fn drop(&mut self) {
-        self.leases.followers().waits.remove(&self.connection);
+        self.leases.followers().durations.remove(&self.connection);
     }
 }
 
-/// The length of the seclusion of a node that has promised to wait for the `earlier` time. `None` if its protocol keeps
-/// this promise, because it waits for `wait` after each start.
-fn seclusion_after(earlier: Duration, wait: Duration) -> Option<Duration> {
-    (wait < earlier).then_some(earlier)
+/// Returns how long a node must stay in quarantine after its lease duration has changed from `previous` to `current`.
+/// Returns `None` if the protocol already keeps the old promise, because it waits for `current` after every start.
+fn required_quarantine(previous: Duration, current: Duration) -> Option<Duration> {
+    (current < previous).then_some(previous)
 }
 
-/// The stored waiting time, if there is a file. No guess can replace a file that is unreadable, because it may be too
-/// short.
-fn read(file: &Path) -> io::Result<Option<Duration>> {
+/// Reads the stored lease duration, or returns `None` if there is no file. An unreadable file is an error, because any
+/// guess could be too short.
+fn read_duration(file: &Path) -> io::Result<Option<Duration>> {
     let problem = match fs::read_to_string(file).map(|text| duration(text.trim_end())) {
         Ok(Ok(stored)) => return Ok(Some(stored)),
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
         Err(error) if error.kind() != io::ErrorKind::InvalidData => error.to_string(),
         Ok(Err(_)) | Err(_) => "the file is damaged".to_owned(),
     };
-    let text = format!(
+
+    let message = format!(
         "cannot read {}: {problem}. It records how long the node promised to respect a lease. Keep the node stopped \
          for longer than any --election timeout that it has used, then remove only this file",
         file.display()
     );
-    Err(io::Error::new(io::ErrorKind::InvalidData, text))
+    Err(io::Error::new(io::ErrorKind::InvalidData, message))
 }
 
-fn store(file: &Path, wait: Duration) -> io::Result<()> {
-    replace_file(file, &format!("{wait:?}\n"))
+fn store_duration(file: &Path, lease_duration: Duration) -> io::Result<()> {
+    replace_file(file, &format!("{lease_duration:?}\n"))
 }
 
-/// The name of the file in the data directory.
-const FILE: &str = "leases";
+/// The file in the data directory that holds the lease duration.
+const FILE_NAME: &str = "leases";
 
 #[cfg(test)]
 mod tests {
@@ -183,72 +203,89 @@ mod tests {
 
     const MS: Duration = Duration::from_millis(1);
 
-    fn open(directory: &Path, wait: Duration, unknown: Duration) -> Leases {
-        Leases::open(directory, wait, unknown).unwrap()
+    fn open(directory: &Path, lease_duration: Duration, assumed_previous: Duration) -> Leases {
+        Leases::open(directory, lease_duration, assumed_previous).unwrap()
     }
 
-    /// Starts a node, and checks the length of its seclusion.
-    fn check_pause(start: impl Fn() -> Leases, expected: Duration) {
-        let (before, leases, after) = (Instant::now(), start(), Instant::now());
-        let begin = leases.0.earlier.as_ref().map(|(end, _)| *end - expected);
-        assert!(begin.map_or(expected.is_zero(), |begin| (before..=after).contains(&begin)), "{expected:?}");
+    /// Starts a node and checks that its quarantine has the `expected` length.
+    fn assert_quarantine(start_node: impl Fn() -> Leases, expected: Duration) {
+        let before = Instant::now();
+        let leases = start_node();
+        let after = Instant::now();
+        let quarantine_start = leases.0.quarantine.as_ref().map(|(end, _)| *end - expected);
+        assert!(quarantine_start.map_or(expected.is_zero(), |start| (before..=after).contains(&start)), "{expected:?}");
     }
 
-    /// The description of the members that a node with this waiting time sends.
-    fn membership(wait: Duration) -> String {
+    /// Returns the membership text that a node with this lease duration sends.
+    fn membership_text(lease_duration: Duration) -> String {
         let directory = tempfile::tempdir().unwrap();
         let text = |text: &str| text.to_owned();
-        let own = Identity { node: NodeId(1), cluster: text("a"), membership: text("2 of 3"), protocol: text("b") };
-        open(directory.path(), wait, Duration::ZERO).reported(own).membership
+        let identity =
+            Identity { node: NodeId(1), cluster: text("a"), membership: text("2 of 3"), protocol: text("b") };
+        open(directory.path(), lease_duration, Duration::ZERO).append_duration_to(identity).membership
     }
 
-    /// Peers of other versions parse this text in the handshake.
+    /// Peers that run other versions parse this text during the handshake.
     #[test]
-    fn the_waiting_time_is_reported_in_the_words_that_peers_expect() {
-        assert_eq!(membership(200 * MS), "2 of 3, with leases and --election from 200ms");
+    fn the_lease_duration_is_reported_in_the_format_that_peers_expect() {
+        assert_eq!(membership_text(200 * MS), "2 of 3, with leases and --election from 200ms");
     }
 
     #[test]
-    fn a_lease_is_as_short_as_the_shortest_waiting_time() {
+    fn a_lease_is_limited_by_the_shortest_lease_duration() {
         let directory = tempfile::tempdir().unwrap();
         let leases = open(directory.path(), 200 * MS, Duration::ZERO);
         assert_eq!(leases.wait(), 200 * MS, "no other node is connected");
-        let begin = Instant::now();
-        let (_longer, none) = leases.connected(1, &membership(1_500 * MS));
-        assert_eq!((leases.wait(), none), (200 * MS, None));
-        let (shorter, end) = leases.connected(2, &membership(90 * MS));
-        assert!(begin + 200 * MS <= end.unwrap(), "its messages must not confirm a longer lease that has begun");
+
+        let start = Instant::now();
+        let (_long_peer, hold_until) = leases.register_peer(1, &membership_text(1_500 * MS));
+        assert_eq!((leases.wait(), hold_until), (200 * MS, None));
+
+        let (short_peer, hold_until) = leases.register_peer(2, &membership_text(90 * MS));
+        assert!(start + 200 * MS <= hold_until.unwrap(), "its messages must not confirm a longer lease that has begun");
         assert_eq!(leases.wait(), 90 * MS);
-        for without in [membership(Duration::ZERO), format!("2 of 3{WITH_LEASES}soon")] {
-            let _off = leases.connected(3, &without);
-            assert_eq!(leases.wait(), Duration::ZERO, "{without}");
+
+        for no_leases in [membership_text(Duration::ZERO), format!("2 of 3{WITH_LEASES}soon")] {
+            let _peer = leases.register_peer(3, &no_leases);
+            assert_eq!(leases.wait(), Duration::ZERO, "{no_leases}");
         }
-        drop(shorter);
+
+        drop(short_peer);
         assert_eq!(leases.wait(), 200 * MS);
     }
 
     #[test]
-    fn nodes_with_different_leases_have_the_same_members() {
-        assert_eq!(membership(200 * MS), "2 of 3, with leases and --election from 200ms", "released nodes compare it");
-        for wait in [0, 200, 1_500].map(|count| membership(count * MS)) {
-            assert_eq!(without_leases(&wait), "2 of 3");
+    fn lease_settings_are_ignored_when_comparing_memberships() {
+        assert_eq!(
+            membership_text(200 * MS),
+            "2 of 3, with leases and --election from 200ms",
+            "released nodes compare it"
+        );
+        for text in [0, 200, 1_500].map(|millis| membership_text(millis * MS)) {
+            assert_eq!(without_leases(&text), "2 of 3");
         }
     }
 
     #[test]
-    fn a_node_keeps_its_promise_to_wait_after_a_restart() {
+    fn a_node_waits_out_its_previous_lease_duration_after_a_restart() {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build().unwrap();
-        let directory = tempfile::tempdir().unwrap();
-        check_pause(|| open(directory.path(), Duration::ZERO, 70 * MS), 70 * MS); // an earlier version has run here
-        let new = tempfile::tempdir().unwrap();
-        check_pause(|| open(new.path(), Duration::ZERO, Duration::ZERO), Duration::ZERO);
-        for (wait, expected) in [(0, 0), (30, 0), (30, 0), (50, 0), (20, 50), (0, 20), (0, 0)] {
-            let start = || open(new.path(), wait * MS, 999 * MS);
-            check_pause(start, expected * MS);
-            check_pause(start, expected * MS); // also after a crash
-            let begin = Instant::now();
-            runtime.block_on(start().earlier_have_ended(NodeId(1)));
-            assert!(expected * MS <= begin.elapsed(), "{wait}");
+
+        let upgraded = tempfile::tempdir().unwrap();
+        // An older version has run in this directory without storing its lease duration.
+        assert_quarantine(|| open(upgraded.path(), Duration::ZERO, 70 * MS), 70 * MS);
+
+        let fresh = tempfile::tempdir().unwrap();
+        assert_quarantine(|| open(fresh.path(), Duration::ZERO, Duration::ZERO), Duration::ZERO);
+
+        // Restart the node with a series of lease durations. Only a shorter one causes a quarantine.
+        for (lease_ms, quarantine_ms) in [(0, 0), (30, 0), (30, 0), (50, 0), (20, 50), (0, 20), (0, 0)] {
+            let start_node = || open(fresh.path(), lease_ms * MS, 999 * MS);
+            assert_quarantine(start_node, quarantine_ms * MS);
+            assert_quarantine(start_node, quarantine_ms * MS); // a crash during the quarantine doesn't shorten it
+
+            let started_at = Instant::now();
+            runtime.block_on(start_node().wait_for_old_leases(NodeId(1)));
+            assert!(started_at.elapsed() >= quarantine_ms * MS, "{lease_ms}");
         }
     }
 }

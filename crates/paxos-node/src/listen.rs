@@ -1,12 +1,13 @@
-//! Incoming connections of peers and clients.
+//! Accepts incoming connections from peers and clients.
 //!
-//! The node trusts no data before it has checked the hello of the caller, and the proof if there is a key. After that,
-//! limits still apply. A frame has a maximum length, and the node stores at most one incoming frame and one buffer for
-//! each connection. A message that cannot be decoded closes its connection. A refused caller gets the reason.
+//! The node trusts nothing from a caller until it has checked the caller's `Hello` and, if there is a key, its proof.
+//! Limits still apply after the handshake: frames have a maximum length, and the node holds at most one incoming frame
+//! and one buffer per connection. A message that cannot be decoded closes its connection. A rejected caller is sent the
+//! reason.
 //!
-//! A connection that has not finished its handshake costs about 2 KiB, or more with TLS, and is closed after a few
-//! seconds. The number of such connections is limited: at the limit, each new connection closes the oldest one. So a
-//! caller that finishes its handshake at once can still connect. Refusals are logged only a few times a minute.
+//! A connection that hasn't finished its handshake costs about 2 KiB, or more with TLS, and is closed after a few
+//! seconds. The number of such connections is limited. At the limit, each new connection evicts the oldest one, so a
+//! caller that finishes its handshake promptly can still connect. Rejections are logged only a few times a minute.
 
 use std::{
     collections::{BTreeMap, VecDeque},
@@ -31,142 +32,155 @@ use tracing::{debug, info, warn};
 
 use crate::{
     Key,
-    clients::TimeLimits,
+    clients::ClientTimeouts,
     link::{
         Channel, HEARTBEAT_INTERVAL, Hello, NodeContext, Outbound, PAST_REPORT_INTERVAL, Pong, ReadError, Role, Stream,
         is_tls_error,
     },
 };
 
+mod connection_limits;
 mod log_limit;
-mod places;
 mod recipient;
 
+use connection_limits::ConnectionLimits;
 use log_limit::LogRateLimiter;
-use places::Places;
 pub(crate) use recipient::Recipient;
-use recipient::{Heard, Passed};
+use recipient::{DeliveryOutcome, MessageSummary};
 
-/// Accepts connections, and passes their messages and requests to the process.
+/// Accepts connections and passes their messages and requests to the process.
 pub(crate) struct Listener {
-    own: NodeContext,
+    context: NodeContext,
     peers: NodeSet,
-    process: Arc<dyn Recipient>,
-    limits: TimeLimits,
-    /// The time between two heartbeats to a peer.
-    heartbeat: Duration,
-    /// The time by which this node delays its messages. It belongs to the round trip that a peer measures.
-    delay: Duration,
-    /// Connections that have not finished their handshake, the oldest one first. Dropping the sender closes the
-    /// connection.
-    unfinished: Mutex<VecDeque<(u64, oneshot::Sender<Infallible>)>>,
-    places: Places,
-    clients: Arc<Semaphore>,
-    /// The permits for operators. They are separate from those for clients, so an operator can connect when there are
-    /// too many clients.
-    operators: Arc<Semaphore>,
-    /// The number of the next connection.
-    connections: AtomicU64,
-    /// The incoming connection of each peer. A new connection replaces the old one, which is usually broken.
-    from_peers: Mutex<BTreeMap<NodeId, oneshot::Sender<Infallible>>>,
-    log_limit: LogRateLimiter,
+    recipient: Arc<dyn Recipient>,
+    client_timeouts: ClientTimeouts,
+    /// How often to send a heartbeat to each peer.
+    heartbeat_interval: Duration,
+    /// The artificial delay that this node adds to its messages. Peers include it in the round-trip times that they
+    /// measure.
+    message_delay: Duration,
+    /// The connections that haven't finished their handshake, oldest first. Dropping a sender closes its connection.
+    pending_handshakes: Mutex<VecDeque<(u64, oneshot::Sender<Infallible>)>>,
+    limits: ConnectionLimits,
+    client_permits: Arc<Semaphore>,
+    /// Operators have their own permits, so that they can connect even when there are too many clients.
+    operator_permits: Arc<Semaphore>,
+    /// The number to assign to the next connection.
+    next_connection: AtomicU64,
+    /// Each peer's current incoming connection, which closes when its sender is dropped. A new connection replaces the
+    /// old one, which is usually broken.
+    peer_connections: Mutex<BTreeMap<NodeId, oneshot::Sender<Infallible>>>,
+    log_limiter: LogRateLimiter,
 }
 
-/// The role of a caller that has finished the handshake. For a client or an operator, also the permit for its
-/// connection.
-type Admitted = (Hello, Option<OwnedSemaphorePermit>);
+/// The `Hello` of a caller that has been admitted, and its connection permit if it is a client or an operator.
+type AdmittedCaller = (Hello, Option<OwnedSemaphorePermit>);
 
 impl Listener {
-    pub(crate) fn new(own: NodeContext, peers: NodeSet, process: Arc<dyn Recipient>, keeps_file_limit: bool) -> Self {
-        let places = Places::of_node(peers.len(), keeps_file_limit);
+    pub(crate) fn new(
+        context: NodeContext,
+        peers: NodeSet,
+        recipient: Arc<dyn Recipient>,
+        keeps_file_limit: bool,
+    ) -> Self {
+        let limits = ConnectionLimits::for_node(peers.len(), keeps_file_limit);
         Self {
-            own,
+            context,
             peers,
-            process,
-            limits: TimeLimits::default(),
-            heartbeat: HEARTBEAT_INTERVAL,
-            delay: Duration::ZERO,
-            unfinished: Mutex::default(),
-            clients: Arc::new(Semaphore::new(places.clients)),
-            operators: Arc::new(Semaphore::new(places.operators)),
-            places,
-            connections: AtomicU64::new(0),
-            from_peers: Mutex::default(),
-            log_limit: LogRateLimiter::new(Instant::now()),
+            recipient,
+            client_timeouts: ClientTimeouts::default(),
+            heartbeat_interval: HEARTBEAT_INTERVAL,
+            message_delay: Duration::ZERO,
+            pending_handshakes: Mutex::default(),
+            client_permits: Arc::new(Semaphore::new(limits.clients)),
+            operator_permits: Arc::new(Semaphore::new(limits.operators)),
+            limits,
+            next_connection: AtomicU64::new(0),
+            peer_connections: Mutex::default(),
+            log_limiter: LogRateLimiter::new(Instant::now()),
         }
     }
 
-    pub(crate) fn delaying(self, delay: Duration) -> Self {
-        Self { delay, ..self }
+    pub(crate) fn with_message_delay(self, message_delay: Duration) -> Self {
+        Self { message_delay, ..self }
     }
 
-    /// Accepts connections until the node ends.
+    /// Accepts connections until the node stops.
     pub(crate) async fn run(self: Arc<Self>, listener: TcpListener) {
         loop {
             match listener.accept().await {
                 Ok((stream, from)) => {
-                    tokio::spawn(Arc::clone(&self).receive(stream, from));
-                    // The new task closes the oldest unfinished connection if there are too many. It must run before
-                    // the next connection is accepted. Otherwise, connections that arrive together could use up all
-                    // file descriptors.
+                    tokio::spawn(Arc::clone(&self).handle_connection(stream, from));
+                    // Let the new task run before accepting again, because it evicts the oldest pending handshake if
+                    // there are too many. Otherwise a burst of connections could use up all file descriptors.
                     yield_now().await;
                 }
                 Err(error) => {
-                    // Most likely, no file descriptors are left. Another attempt at once would fail too.
-                    if let Some(untold) = self.log_limit.next(Instant::now()) {
-                        let more = unlogged(untold);
-                        warn!(node = %self.own.identity.node, %error, untold, "cannot accept a connection{more}");
+                    // The node is most likely out of file descriptors, so an immediate retry would fail too.
+                    if let Some(suppressed) = self.log_limiter.allow(Instant::now()) {
+                        let note = suppression_note(suppressed);
+                        warn!(
+                            node = %self.context.identity.node, %error, untold = suppressed,
+                            "cannot accept a connection{note}"
+                        );
                     }
-                    sleep(PAUSE).await;
+                    sleep(ACCEPT_BACKOFF).await;
                 }
             }
         }
     }
 
-    async fn receive(self: Arc<Self>, stream: TcpStream, from: SocketAddr) {
-        let node = self.own.identity.node;
-        let stats = &self.own.stats;
-        let connection = self.connections.fetch_add(1, Ordering::Relaxed);
-        let evicted = self.enter(connection);
-        let crowded = "the handshake hadn't finished, and the node needed room for newer connections";
+    /// Handles one incoming connection: performs the handshake, serves the caller, and logs why the connection closed.
+    async fn handle_connection(self: Arc<Self>, stream: TcpStream, from: SocketAddr) {
+        let node = self.context.identity.node;
+        let stats = &self.context.stats;
+        let connection = self.next_connection.fetch_add(1, Ordering::Relaxed);
+
+        let evicted = self.register_handshake(connection);
+        let eviction_reason = "the handshake hadn't finished, and the node needed room for newer connections";
         let accepted = select! {
-            accepted = self.accept(stream) => accepted,
-            _ = evicted => Err(ReadError::Protocol(crowded.into())),
+            accepted = self.handshake(stream) => accepted,
+            _ = evicted => Err(ReadError::Protocol(eviction_reason.into())),
         };
-        self.unfinished.lock().expect("the lock is never poisoned").retain(|(other, _)| *other != connection);
+        self.pending_handshakes.lock().expect("the lock is never poisoned").retain(|(other, _)| *other != connection);
+
         let is_admitted = accepted.is_ok();
         let is_plaintext = accepted.as_ref().is_ok_and(|(_, channel)| !channel.stream.is_encrypted);
         if is_plaintext {
-            self.count_plaintext(from);
+            self.record_plaintext_caller(from);
         }
-        let ended = match accepted {
+
+        let result = match accepted {
             Ok(((Hello { role: Role::Peer { id, membership, .. }, fields, .. }, _), channel)) => {
-                let (_limits_leases, longer_leases_end) = self.own.leases.connected(connection, &membership);
+                let (_follower_guard, hold_until) = self.context.leases.register_peer(connection, &membership);
                 let reads_last_sync = fields.is_some_and(|fields| fields.wants_last_sync());
-                self.receive_messages(id, reads_last_sync, channel, longer_leases_end).await
+                self.receive_messages(id, reads_last_sync, channel, hold_until).await
             }
-            Ok(((Hello { role, .. }, _place), channel)) => {
-                self.process.serve(stats, connection, role == Role::Operator, channel, self.limits).await
+            Ok(((Hello { role, .. }, _permit), channel)) => {
+                self.recipient
+                    .serve_client(stats, connection, role == Role::Operator, channel, self.client_timeouts)
+                    .await
             }
             Err(error) => Err(error),
         };
         stats.lock().plaintext_open -= u64::from(is_plaintext);
-        match ended {
+
+        match result {
             Ok(()) | Err(ReadError::Closed) => debug!(%node, %from, "a connection has ended"),
             Err(error @ ReadError::Io(_)) => debug!(%node, %from, %error, "a connection has ended"),
             Err(error @ (ReadError::Protocol(_) | ReadError::RejectedByPeer(_))) => {
                 stats.lock().strangers_refused += u64::from(!is_admitted);
                 let reason = error.to_string();
                 let now = Instant::now();
-                let untold = if is_tls_error(&reason) {
-                    self.log_limit.once(from.ip(), reason, now)
+                let suppressed = if is_tls_error(&reason) {
+                    self.log_limiter.allow_once(from.ip(), reason, now)
                 } else {
-                    self.log_limit.next(now)
+                    self.log_limiter.allow(now)
                 };
-                match untold {
-                    Some(untold) => {
-                        let more = unlogged(untold);
-                        warn!(%node, %from, %error, untold, "closed an incoming connection{more}");
+                match suppressed {
+                    Some(count) => {
+                        let note = suppression_note(count);
+                        warn!(%node, %from, %error, untold = count, "closed an incoming connection{note}");
                     }
                     None => debug!(%node, %from, %error, "closed an incoming connection"),
                 }
@@ -174,105 +188,118 @@ impl Listener {
         }
     }
 
-    /// While a cluster turns TLS on, its operator must find the callers that still lack it.
-    fn count_plaintext(&self, from: SocketAddr) {
-        self.own.stats.lock().plaintext_open += 1;
-        self.own.stats.lock().plaintext_accepted += 1;
-        if self.own.key.as_ref().and_then(Key::tls).is_some()
-            && self.log_limit.once(from.ip(), String::new(), Instant::now()).is_some()
+    /// Counts a connection without TLS, and logs it if this node has TLS enabled. While a cluster is switching to TLS,
+    /// its operator needs to find the callers that don't use it yet.
+    fn record_plaintext_caller(&self, from: SocketAddr) {
+        self.context.stats.lock().plaintext_open += 1;
+        self.context.stats.lock().plaintext_accepted += 1;
+        if self.context.key.as_ref().and_then(Key::tls).is_some()
+            && self.log_limiter.allow_once(from.ip(), String::new(), Instant::now()).is_some()
         {
-            info!(target: "paxos::link", node = %self.own.identity.node, %from, "accepted a caller without TLS");
+            info!(target: "paxos::link", node = %self.context.identity.node, %from, "accepted a caller without TLS");
         }
     }
 
-    /// Registers a connection that has not finished its handshake. If there are too many, the oldest one is closed. The
-    /// returned receiver reports when this connection must be closed.
-    fn enter(&self, connection: u64) -> oneshot::Receiver<Infallible> {
-        let (place, evicted) = oneshot::channel();
-        let mut unfinished = self.unfinished.lock().expect("the lock is never poisoned");
-        if self.places.unfinished <= unfinished.len() {
-            unfinished.pop_front();
+    /// Registers a connection that hasn't finished its handshake, evicting the oldest one if there are too many. The
+    /// returned receiver resolves when this connection is evicted in turn.
+    fn register_handshake(&self, connection: u64) -> oneshot::Receiver<Infallible> {
+        let (keep_open, evicted) = oneshot::channel();
+        let mut pending = self.pending_handshakes.lock().expect("the lock is never poisoned");
+        if pending.len() >= self.limits.handshakes {
+            pending.pop_front();
         }
-        unfinished.push_back((connection, place));
+        pending.push_back((connection, keep_open));
         evicted
     }
 
-    /// Carries out the handshake with a caller. A refused caller gets the reason.
-    async fn accept(&self, stream: TcpStream) -> Result<(Admitted, Channel<Stream>), ReadError> {
+    /// Performs the handshake with a caller. A rejected caller is sent the reason.
+    async fn handshake(&self, stream: TcpStream) -> Result<(AdmittedCaller, Channel<Stream>), ReadError> {
         stream.set_nodelay(true)?;
-        let deadline = (Instant::now() + HANDSHAKE).into();
-        let late = |_| ReadError::Protocol(format!("the handshake did not finish within {HANDSHAKE:?}"));
+        let deadline = (Instant::now() + HANDSHAKE_TIMEOUT).into();
+        let timeout_error =
+            |_| ReadError::Protocol(format!("the handshake did not finish within {HANDSHAKE_TIMEOUT:?}"));
         let (stream, rights) =
-            timeout_at(deadline, Stream::accept(stream, self.own.key.as_ref())).await.map_err(late)??;
+            timeout_at(deadline, Stream::accept(stream, self.context.key.as_ref())).await.map_err(timeout_error)??;
         let mut channel = Channel::new(stream);
+
         let admit = |hello: &Hello| {
             rights.check_role(hello)?;
             self.admit(hello)
         };
-        let accepting = async {
+        let handshake = async {
             rights.check_may_connect()?;
-            channel.accept_handshake(&self.own, admit).await
+            channel.accept_handshake(&self.context, admit).await
         };
-        let accepted = timeout_at(deadline, accepting).await.map_err(late)?;
+        let accepted = timeout_at(deadline, handshake).await.map_err(timeout_error)?;
+
         if let Err(ReadError::Protocol(reason)) = &accepted {
             channel.reject(reason).await;
         }
         Ok((accepted?, channel))
     }
 
-    /// Checks that the caller belongs to this cluster, and that a peer has the same data as before. Takes a permit for
-    /// a client or an operator.
-    fn admit(&self, hello: &Hello) -> Result<Admitted, ReadError> {
-        self.own.admit_caller(hello, self.peers)?;
-        let place = match hello.role {
+    /// Checks that the caller belongs to this cluster and, if it is a peer, that it still has the same data as before.
+    /// Acquires a connection permit for a client or an operator.
+    fn admit(&self, hello: &Hello) -> Result<AdmittedCaller, ReadError> {
+        self.context.admit_caller(hello, self.peers)?;
+        let permit = match hello.role {
             Role::Peer { .. } => None,
-            Role::Client => Some(self.place(&self.clients, self.places.clients, "clients")?),
-            Role::Operator => Some(self.place(&self.operators, self.places.operators, "operators")?),
+            Role::Client => Some(self.acquire_permit(&self.client_permits, self.limits.clients, "clients")?),
+            Role::Operator => Some(self.acquire_permit(&self.operator_permits, self.limits.operators, "operators")?),
         };
-        Ok((hello.clone(), place))
+        Ok((hello.clone(), permit))
     }
 
-    fn place(&self, of: &Arc<Semaphore>, most: usize, roles: &str) -> Result<OwnedSemaphorePermit, ReadError> {
-        let node = self.own.identity.node;
-        let full = |_| ReadError::Protocol(format!("{node} already has {most} {roles}, which is the limit"));
-        Arc::clone(of).try_acquire_owned().map_err(full)
+    fn acquire_permit(
+        &self,
+        permits: &Arc<Semaphore>,
+        limit: usize,
+        role_plural: &str,
+    ) -> Result<OwnedSemaphorePermit, ReadError> {
+        let node = self.context.identity.node;
+        let limit_error =
+            |_| ReadError::Protocol(format!("{node} already has {limit} {role_plural}, which is the limit"));
+        Arc::clone(permits).try_acquire_owned().map_err(limit_error)
     }
 
-    /// Passes the messages of a peer to the process, until the peer disconnects or opens another connection. Meanwhile,
-    /// this node sends heartbeats, so that the peer can detect a broken connection. The messages wait until `begin`.
+    /// Passes a peer's messages to the process until the peer disconnects or opens another connection. Meanwhile, sends
+    /// heartbeats so that the peer can detect a broken connection. No messages are read before `hold_until`.
     async fn receive_messages(
         &self,
         peer: NodeId,
         reads_last_sync: bool,
         channel: Channel<Stream>,
-        begin: Option<Instant>,
+        hold_until: Option<Instant>,
     ) -> Result<(), ReadError> {
-        let (current, replaced) = oneshot::channel();
-        self.from_peers.lock().expect("the lock is never poisoned").insert(peer, current);
-        let node = self.own.identity.node;
-        let stats = &self.own.stats;
+        let (keep_open, replaced) = oneshot::channel();
+        self.peer_connections.lock().expect("the lock is never poisoned").insert(peer, keep_open);
+        let node = self.context.identity.node;
+        let stats = &self.context.stats;
         info!(target: "paxos::link", %node, from = %peer, "a peer has connected");
+
         let Channel { mut stream, mut inbound, authenticator: seal, .. } = channel;
         let (mut reader, mut writer) = stream.split();
         let pinged = Notify::new();
         let heartbeats = self.send_heartbeats(peer, reads_last_sync, &pinged, &mut writer, Outbound::new(seal));
-        let heard = |Heard { count, bytes, past }| {
-            self.own.pasts.record_peer_past(peer, past);
-            stats.peer(peer, |counts| {
+
+        let on_received = |MessageSummary { count, bytes, past }| {
+            self.context.pasts.record_peer_past(peer, past);
+            stats.update_peer(peer, |counts| {
                 counts.received += count;
                 counts.bytes_received += bytes as u64;
             });
         };
         let receiving = async {
-            if let Some(begin) = begin {
-                sleep_until(begin.into()).await;
+            if let Some(hold_until) = hold_until {
+                sleep_until(hold_until.into()).await;
             }
             loop {
-                let Passed { has_ping, dropped } = self.process.pass_messages(peer, &mut inbound, &heard)?;
+                let DeliveryOutcome { has_ping, dropped } =
+                    self.recipient.deliver_messages(peer, &mut inbound, &on_received)?;
                 if has_ping {
                     pinged.notify_one();
                 }
-                if 0 < dropped {
+                if dropped > 0 {
                     stats.lock().dropped += dropped;
                     debug!(
                         %node, from = %peer, count = dropped,
@@ -282,60 +309,65 @@ impl Listener {
                 inbound.read_from(&mut reader).await?;
             }
         };
-        let end = select! {
-            end = receiving => end,
-            end = heartbeats => end,
+
+        let result = select! {
+            result = receiving => result,
+            result = heartbeats => result,
             _ = replaced => return Ok(()),
-            () = self.own.wait_until_must_disconnect(peer) => return Ok(()),
+            () = self.context.wait_until_must_disconnect(peer) => return Ok(()),
         };
-        self.process.closed(peer);
-        end
+        self.recipient.peer_disconnected(peer);
+        result
     }
 
-    /// Sends heartbeats until the connection breaks. When the past of this node grows, a heartbeat reports it soon.
+    /// Sends heartbeats and replies to pings until the connection breaks. When this node's [`Past`] grows, an extra
+    /// heartbeat reports it promptly.
     async fn send_heartbeats(
         &self,
         peer: NodeId,
         reads_last_sync: bool,
         pinged: &Notify,
         writer: &mut &Stream,
-        mut out: Outbound,
+        mut outbound: Outbound,
     ) -> Result<(), ReadError> {
-        let is_read = self.own.pasts.lock().is_read_by(peer);
-        let mut reported = Past::NONE;
-        let mut next = interval(self.heartbeat);
-        next.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        let peer_reads_past = self.context.pasts.lock().is_read_by(peer);
+        let mut reported_past = Past::NONE;
+        let mut ticker = interval(self.heartbeat_interval);
+        ticker.set_missed_tick_behavior(MissedTickBehavior::Delay);
+
         loop {
             select! {
-                _ = next.tick() => out.push_frame(&[]),
-                () = sleep(PAST_REPORT_INTERVAL), if is_read => {}
+                _ = ticker.tick() => outbound.push_frame(&[]),
+                () = sleep(PAST_REPORT_INTERVAL), if peer_reads_past => {}
                 () = pinged.notified() => {
-                    let pong = Pong { sync: self.own.stats.pace().sync(), delay: self.delay };
-                    let pushed = if reads_last_sync {
-                        out.push(&(Past::NONE, pong, self.own.stats.last_sync()))
+                    let pong = Pong { sync: self.context.stats.pace().sync(), delay: self.message_delay };
+                    let result = if reads_last_sync {
+                        outbound.push(&(Past::NONE, pong, self.context.stats.last_sync()))
                     } else {
-                        out.push(&(Past::NONE, pong))
+                        outbound.push(&(Past::NONE, pong))
                     };
-                    pushed.expect("a pong fits into a frame");
-                    out.write_to(writer).await?; // a past must not share its frame
+                    result.expect("a pong fits into a frame");
+                    outbound.write_to(writer).await?; // flush now, because a `Past` must not share the pong's frame
                 }
             }
-            let proved = self.own.pasts.lock().proved();
-            if is_read && std::mem::replace(&mut reported, proved) != proved {
-                out.push(&proved).expect("a `Past` fits into a frame");
+
+            let past = self.context.pasts.lock().proved();
+            if peer_reads_past && past != reported_past {
+                reported_past = past;
+                outbound.push(&past).expect("a `Past` fits into a frame");
             }
-            out.write_to(writer).await?;
+            outbound.write_to(writer).await?;
         }
     }
 }
 
-/// Time limit for the handshake.
-const HANDSHAKE: Duration = Duration::from_secs(5);
-/// The delay after a failed attempt to accept a connection.
-const PAUSE: Duration = Duration::from_millis(20);
+/// How long a caller has to finish its handshake.
+const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
+/// How long to wait after failing to accept a connection.
+const ACCEPT_BACKOFF: Duration = Duration::from_millis(20);
 
-/// The words that explain the `untold` field of a rate-limited warning, unless its count is zero.
-const fn unlogged(count: u64) -> &'static str {
+/// Returns the suffix that explains the `untold` field of a rate-limited warning, or nothing if `count` is zero.
+const fn suppression_note(count: u64) -> &'static str {
     if count == 0 { "" } else { " (`untold` counts the earlier warnings that were suppressed)" }
 }
 

@@ -10,8 +10,8 @@ use paxos_process::{Event, EventOf, NodeSet, Overdue, Process, TimerOp};
 
 use crate::{
     Answers, Clock, Inbox,
-    clients::{ClientRequest, Input, PendingRequests, Place, Posted},
-    leases::Seclusion,
+    clients::{ClientRequest, Input, PendingRequests, QueuedInput, Reservation},
+    leases::Quarantine,
     network::Network,
 };
 
@@ -19,13 +19,13 @@ use crate::{
 pub struct Local<P: Process, A: Answers<P>> {
     inbox: Inbox<P, A>,
     /// Inputs that were taken from the inbox, but are not in a batch yet.
-    arrived: VecDeque<Posted<P, A>>,
+    arrived: VecDeque<QueuedInput<P, A>>,
     /// The events of the node itself that wait for an overdue timer, such as its messages to itself.
     own: Vec<EventOf<P>>,
     /// The last look at the clock, while inputs wait for the timers that were overdue then.
     looked: Option<Instant>,
     /// The places of the inputs in the current batch. They limit its size.
-    taken: Vec<Place>,
+    taken: Vec<Reservation>,
     clock: Clock<P::Timer>,
     answers: A,
     pending: PendingRequests<A::Reply>,
@@ -37,7 +37,7 @@ pub struct Local<P: Process, A: Answers<P>> {
     has_heard: bool,
     /// The connections of a [`Node`](crate::Node), which the thread of the process serves.
     network: Option<Network>,
-    seclusion: Seclusion<P>,
+    seclusion: Quarantine<P>,
 }
 
 impl<P: Process, A: Answers<P>> Local<P, A> {
@@ -66,7 +66,7 @@ impl<P: Process, A: Answers<P>> Local<P, A> {
             closed,
             has_heard,
             network,
-            seclusion: Seclusion::until(None),
+            seclusion: Quarantine::until(None),
         }
     }
 
@@ -76,7 +76,7 @@ impl<P: Process, A: Answers<P>> Local<P, A> {
     }
 
     /// Passes no message to the process before the end of `seclusion`.
-    pub(crate) fn secluded(self, seclusion: Seclusion<P>) -> Self {
+    pub(crate) fn secluded(self, seclusion: Quarantine<P>) -> Self {
         Self { seclusion, ..self }
     }
 
@@ -100,7 +100,7 @@ impl<P: Process, A: Answers<P>> Local<P, A> {
         for operation in operations.drain(..) {
             let is_late = self.seclusion.end().is_some()
                 && matches!(operation, TimerOp::Set(timer) if process.wait(timer).is_some());
-            self.clock.apply_for(operation, process, if is_late { self.seclusion.begin_of_wait(now) } else { now });
+            self.clock.apply_for(operation, process, if is_late { self.seclusion.timer_start(now) } else { now });
         }
         if std::mem::take(&mut self.has_heard) {
             self.clock.hear(awaited, now);
@@ -112,9 +112,9 @@ impl<P: Process, A: Answers<P>> Local<P, A> {
     pub(crate) fn outputs(&mut self, outputs: &mut Vec<P::Output>) {
         let Self { answers, pending, network, .. } = self;
         for output in outputs.drain(..) {
-            answers.answered(output, &mut |token, reply| pending.answer(token, reply));
+            answers.answered(output, &mut |token, reply| pending.respond(token, reply));
         }
-        if pending.has_answers() {
+        if pending.has_responses() {
             write(network.as_ref(), &mut || pending.flush());
         }
     }
@@ -167,11 +167,12 @@ impl<P: Process, A: Answers<P>> Local<P, A> {
         while admits_messages && !self.stopping && batch.len() < self.batch_limit {
             match self.arrived.pop_front() {
                 Some(posted)
-                    if !admits_requests && !matches!(posted.input, Input::Messages { .. } | Input::Closed { .. }) =>
+                    if !admits_requests
+                        && !matches!(posted.input, Input::Messages { .. } | Input::PeerDisconnected { .. }) =>
                 {
                     waiting.push_back(posted);
                 }
-                Some(Posted { input, place }) => {
+                Some(QueuedInput { input, reservation: place }) => {
                     self.taken.push(place);
                     self.admit(input, batch, process);
                 }
@@ -183,7 +184,7 @@ impl<P: Process, A: Answers<P>> Local<P, A> {
         // Inputs also wait if the timer has taken their place in the batch.
         self.looked = Some(now).filter(|_| !admits_requests || first.is_some() && !self.arrived.is_empty());
         let Self { pending, answers, .. } = self;
-        pending.sweep(|token| answers.forget(token));
+        pending.remove_abandoned(|token| answers.forget(token));
     }
 
     /// Applies the seclusion to the events of the node itself. Returns how long the node may wait for further inputs.
@@ -203,7 +204,7 @@ impl<P: Process, A: Answers<P>> Local<P, A> {
                 Err(RecvTimeoutError::Disconnected) => self.stopping = true,
             }
         } else {
-            self.network.iter().for_each(Network::read);
+            self.network.iter().for_each(Network::read_incoming);
         }
         let room = self.batch_limit.saturating_sub(self.arrived.len());
         self.arrived.extend(self.inbox.0.try_iter().take(room));
@@ -211,18 +212,18 @@ impl<P: Process, A: Answers<P>> Local<P, A> {
     }
 
     /// Waits for the next input, but not longer than `limit`.
-    fn receive(&self, limit: Option<Duration>) -> Result<Posted<P, A>, RecvTimeoutError> {
+    fn receive(&self, limit: Option<Duration>) -> Result<QueuedInput<P, A>, RecvTimeoutError> {
         let inbox = &self.inbox;
         match (&self.network, limit) {
             (None, None) => Ok(inbox.0.recv()?),
             (None, Some(limit)) => inbox.0.recv_timeout(limit),
             (Some(network), Some(Duration::ZERO)) => {
-                network.read();
+                network.read_incoming();
                 inbox.0.try_recv().map_err(|_| RecvTimeoutError::Timeout)
             }
             // Inputs of this program can arrive without a pause, and the connections must be read nevertheless.
             (Some(network), _) if let Ok(posted) = inbox.0.try_recv() => {
-                network.read();
+                network.read_incoming();
                 Ok(posted)
             }
             (Some(network), None) => Ok(network.serve_until(inbox.next())),
@@ -232,7 +233,7 @@ impl<P: Process, A: Answers<P>> Local<P, A> {
 
     fn admit(&mut self, input: Input<P, A>, batch: &mut Vec<EventOf<P>>, process: &P) {
         match input {
-            Input::Closed { from } => _ = self.closed.insert(from),
+            Input::PeerDisconnected { from } => _ = self.closed.insert(from),
             Input::Messages { from, messages } => {
                 (self.closed, self.has_heard) = (self.closed.without(from), true);
                 batch.extend(messages.into_iter().map(|message| Event::Receive { from, message }));
@@ -240,7 +241,7 @@ impl<P: Process, A: Answers<P>> Local<P, A> {
             Input::Requests { connection, requests } => {
                 for ClientRequest { id, request, bytes } in requests {
                     if self.pending.is_operator(connection) && !self.answers.concerns_node(&request) {
-                        self.pending.refuse(connection, id);
+                        self.pending.reject_operator_request(connection, id);
                     } else if let Some(token) = self.pending.add(connection, id, bytes) {
                         self.request(token, request, batch, process);
                     }
@@ -252,12 +253,12 @@ impl<P: Process, A: Answers<P>> Local<P, A> {
                     self.request(token, request, batch, process);
                 }
             }
-            Input::Connected { connection, is_operator, answers } => {
-                self.pending.connect(connection, is_operator, answers);
+            Input::Connected { connection, is_operator, responses: answers } => {
+                self.pending.add_client(connection, is_operator, answers);
             }
-            Input::Disconnected { connection } => self.pending.disconnect(connection),
-            Input::Visit(visit) => visit(process),
-            Input::DiskIsDone => {} // it only ends the wait for an input
+            Input::Disconnected { connection } => self.pending.remove_client(connection),
+            Input::Inspect(visit) => visit(process),
+            Input::DiskJobFinished => {} // it only ends the wait for an input
             Input::Stop => self.stopping = true,
         }
     }
@@ -266,7 +267,7 @@ impl<P: Process, A: Answers<P>> Local<P, A> {
     fn request(&mut self, token: u64, ask: A::Ask, batch: &mut Vec<EventOf<P>>, process: &P) {
         match self.answers.at_once(&ask, process) {
             Some(reply) => {
-                self.pending.answer(token, reply);
+                self.pending.respond(token, reply);
                 write(self.network.as_ref(), &mut || self.pending.flush());
             }
             None => batch.push(Event::Request(self.answers.ask(token, ask))),
@@ -276,7 +277,7 @@ impl<P: Process, A: Answers<P>> Local<P, A> {
 
 fn write(network: Option<&Network>, pass: &mut dyn FnMut()) {
     match network {
-        Some(network) => network.write(pass),
+        Some(network) => network.write_outgoing(pass),
         None => pass(),
     }
 }

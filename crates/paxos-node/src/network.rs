@@ -1,11 +1,12 @@
-//! Runs the tasks of a node's connections on the thread of its process.
+//! Runs a node's connection tasks on the same thread as its process.
 //!
-//! To wake another thread takes longer than to read a request and to send its proposal. So the thread of the process
-//! serves the connections itself: while it waits for an input, and after it has sent something. A write then wakes only
-//! one thread on each node.
+//! Waking another thread takes longer than reading a request and sending its proposal. The process's thread therefore
+//! serves the connections itself, while it waits for input and after it has sent something. As a result, a write wakes
+//! only one thread on each node.
 //!
-//! The process can be busy for a long time, for example if its disk hangs. Peers and clients must not take this for a
-//! broken connection. So a second thread, the *relief*, serves the connections until the first one is back.
+//! The process can be busy for a long time, for example if its disk hangs, and peers and clients must not mistake this
+//! for a broken connection. A second thread, the *relief thread*, therefore serves the connections until the process's
+//! thread returns.
 
 use std::{
     cell::RefCell,
@@ -28,94 +29,105 @@ use tokio::{
     time::{Instant, Sleep, sleep},
 };
 
-/// The tasks of all connections. Dropping this value ends the relief, and closes the connections.
+/// Runs the tasks of all connections. Dropping it stops the relief thread and closes the connections.
 pub(crate) struct Network {
-    shared: Arc<Shared>,
-    relief: Thread,
-    /// The end of a wait. A new timer for each wait would need a system call.
-    alarm: RefCell<Pin<Box<Sleep>>>,
+    shared: Arc<SharedState>,
+    relief_thread: Thread,
+    /// The timer for `serve_for`. It is reused because creating a timer for each wait would need a system call.
+    timer: RefCell<Pin<Box<Sleep>>>,
 }
 
-struct Shared {
-    /// Any thread can run its tasks, but only one at a time.
+/// The state shared by the process's thread and the relief thread.
+struct SharedState {
+    /// Either thread can run the runtime's tasks, but only one at a time.
     runtime: Runtime,
-    /// Counts how often the thread of the process has begun or ended to serve. So the number is odd while it serves.
-    changes: AtomicU64,
-    /// Tells the relief that the thread of the process is back.
-    is_back: Notify,
-    /// Locked while the relief serves.
-    relieving: Mutex<()>,
+    /// Incremented whenever the process's thread starts or stops serving, so it is odd while that thread is serving.
+    transitions: AtomicU64,
+    /// Notifies the relief thread that the process's thread wants the runtime back.
+    process_returned: Notify,
+    /// Held by the relief thread while it serves.
+    relief_lock: Mutex<()>,
 }
 
 impl Network {
-    /// Starts `task`, and the relief with this name. The relief ends after the returned network was dropped, and
-    /// panics if `task` has.
+    /// Spawns `task` and a relief thread called `thread_name`. The thread exits once the returned network is dropped,
+    /// and propagates any panic from `task`.
     pub(crate) fn start(
-        name: String,
+        thread_name: String,
         task: impl Future<Output = ()> + Send + 'static,
     ) -> io::Result<(Self, JoinHandle<()>)> {
-        let runtime = Builder::new_current_thread().enable_io().enable_time().event_interval(TASKS).build()?;
+        let runtime =
+            Builder::new_current_thread().enable_io().enable_time().event_interval(MAX_TASKS_PER_TICK).build()?;
         let task = runtime.spawn(task);
-        let alarm = {
-            let _inside = runtime.enter();
+        let timer = {
+            let _runtime_guard = runtime.enter();
             RefCell::new(Box::pin(sleep(Duration::ZERO)))
         };
-        let (changes, is_back, relieving) = Default::default();
-        let shared = Arc::new(Shared { runtime, changes, is_back, relieving });
-        let of_relief = Arc::clone(&shared);
-        let relief = thread::Builder::new().name(name).spawn(move || {
-            of_relief.relieve();
+        let shared = Arc::new(SharedState {
+            runtime,
+            transitions: AtomicU64::new(0),
+            process_returned: Notify::new(),
+            relief_lock: Mutex::new(()),
+        });
+
+        let relief_state = Arc::clone(&shared);
+        let relief_handle = thread::Builder::new().name(thread_name).spawn(move || {
+            relief_state.run_relief_loop();
             task.abort();
-            if let Err(Ok(panic)) = of_relief.runtime.block_on(task).map_err(JoinError::try_into_panic) {
+            if let Err(Ok(panic)) = relief_state.runtime.block_on(task).map_err(JoinError::try_into_panic) {
                 resume_unwind(panic);
             }
         })?;
-        Ok((Self { shared, relief: relief.thread().clone(), alarm }, relief))
+        Ok((Self { shared, relief_thread: relief_handle.thread().clone(), timer }, relief_handle))
     }
 
-    /// Serves the connections until `done` is ready.
-    pub(crate) fn serve_until<T>(&self, done: impl Future<Output = T>) -> T {
+    /// Serves the connections until `future` completes, and returns its output.
+    pub(crate) fn serve_until<T>(&self, future: impl Future<Output = T>) -> T {
         let mut result = None;
-        self.serve(pin!(async { result = Some(done.await) }));
+        self.serve(pin!(async { result = Some(future.await) }));
         result.expect("the future is ready")
     }
 
-    /// Takes a trait object, because the scheduler of tokio is compiled again for each type of future.
-    fn serve(&self, done: Pin<&mut dyn Future<Output = ()>>) {
-        let Shared { runtime, changes, is_back, relieving } = &*self.shared;
-        changes.fetch_add(1, SeqCst);
-        is_back.notify_one();
-        drop(relieving.lock()); // while the relief has the runtime, a pause of this thread would run no task
-        runtime.block_on(done);
-        changes.fetch_add(1, SeqCst);
-        self.relief.unpark();
+    /// Serves the connections until `future` completes. It takes a trait object because tokio's scheduler would
+    /// otherwise be compiled again for each type of future.
+    fn serve(&self, future: Pin<&mut dyn Future<Output = ()>>) {
+        let SharedState { runtime, transitions, process_returned, relief_lock } = &*self.shared;
+        transitions.fetch_add(1, SeqCst);
+        process_returned.notify_one();
+
+        // Wait until the relief thread has released the runtime, or yielding here wouldn't run any tasks.
+        drop(relief_lock.lock());
+        runtime.block_on(future);
+
+        transitions.fetch_add(1, SeqCst);
+        self.relief_thread.unpark();
     }
 
-    /// Serves the connections until `done` is ready, but not longer than `limit`.
-    pub(crate) fn serve_for<T>(&self, limit: Duration, done: impl Future<Output = T>) -> Option<T> {
-        let mut alarm = self.alarm.borrow_mut();
+    /// Serves the connections until `future` completes, or returns `None` after `timeout`.
+    pub(crate) fn serve_for<T>(&self, timeout: Duration, future: impl Future<Output = T>) -> Option<T> {
+        let mut timer = self.timer.borrow_mut();
         self.serve_until(async {
-            alarm.as_mut().reset(Instant::now() + limit);
+            timer.as_mut().reset(Instant::now() + timeout);
             select! {
                 biased;
-                result = done => Some(result),
-                () = alarm.as_mut() => None,
+                result = future => Some(result),
+                () = timer.as_mut() => None,
             }
         })
     }
 
-    /// Lets the tasks write what `pass` passes to them. Does not wait for a socket. `pass` runs in the runtime, where
-    /// it can wake a task without a system call.
-    pub(crate) fn write(&self, pass: &mut dyn FnMut()) {
+    /// Calls `enqueue` to hand data to the tasks, and then lets them write it without waiting for any socket. `enqueue`
+    /// runs inside the runtime, where it can wake a task without a system call.
+    pub(crate) fn write_outgoing(&self, enqueue: &mut dyn FnMut()) {
         self.serve_until(async {
-            pass();
+            enqueue();
             yield_now().await;
         });
     }
 
-    /// Lets the tasks read what has arrived. The first pause finds the sockets with data, and their tasks run in the
-    /// second.
-    pub(crate) fn read(&self) {
+    /// Lets the tasks read whatever has arrived. The first yield finds the readable sockets, and the second runs their
+    /// tasks.
+    pub(crate) fn read_incoming(&self) {
         self.serve_until(async {
             yield_now().await;
             yield_now().await;
@@ -125,28 +137,38 @@ impl Network {
 
 impl Drop for Network {
     fn drop(&mut self) {
-        self.shared.changes.store(ENDED, SeqCst);
-        self.shared.is_back.notify_one();
-        self.relief.unpark();
+        self.shared.transitions.store(STOPPED, SeqCst);
+        self.shared.process_returned.notify_one();
+        self.relief_thread.unpark();
     }
 }
 
-impl Shared {
-    fn relieve(&self) {
-        let changes = || self.changes.load(SeqCst);
-        while let Some(seen) = Some(changes()).filter(|seen| *seen != ENDED) {
-            // The relief polls, because a signal before each sync would wake it for every write.
-            thread::sleep(AWAY);
-            let relieving = self.relieving.lock();
-            match changes() {
-                now if now != seen => {}
-                now if now % 2 == 1 => {
-                    drop(relieving);
-                    thread::park(); // the node is idle
+impl SharedState {
+    /// The relief thread's main loop. It serves the connections whenever the process's thread has been away for too
+    /// long, and returns once the network is dropped.
+    fn run_relief_loop(&self) {
+        let transitions = || self.transitions.load(SeqCst);
+        loop {
+            let before = transitions();
+            if before == STOPPED {
+                return;
+            }
+
+            // Poll, because a signal before each sync would wake this thread for every write.
+            thread::sleep(RELIEF_POLL_INTERVAL);
+            let guard = self.relief_lock.lock();
+            match transitions() {
+                // The process's thread has started or stopped serving in the meantime, so it isn't stuck.
+                current if current != before => {}
+                // It has been serving the whole time, so the node is idle.
+                current if current % 2 == 1 => {
+                    drop(guard);
+                    thread::park();
                 }
+                // It has been away the whole time, so take over until it returns.
                 _ => self.runtime.block_on(async {
-                    while changes() == seen {
-                        self.is_back.notified().await;
+                    while transitions() == before {
+                        self.process_returned.notified().await;
                     }
                 }),
             }
@@ -154,12 +176,12 @@ impl Shared {
     }
 }
 
-/// The relief takes over when the thread of the process has not served the connections for once or twice this time.
-const AWAY: Duration = Duration::from_millis(10);
-/// The number of tasks that can run before the process gets their inputs. Each connection has one.
-const TASKS: u32 = 8192;
-/// In place of the number of changes: the process has ended.
-const ENDED: u64 = u64::MAX;
+/// How often the relief thread polls. It takes over once the process's thread has been away for one to two intervals.
+const RELIEF_POLL_INTERVAL: Duration = Duration::from_millis(10);
+/// How many tasks may run before the process receives their inputs. Each connection has one task.
+const MAX_TASKS_PER_TICK: u32 = 8192;
+/// The special value of `transitions` which means that the process has stopped.
+const STOPPED: u64 = u64::MAX;
 
 #[cfg(test)]
 mod tests {
@@ -170,39 +192,46 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_relief_serves_only_while_the_process_is_busy() {
-        let ((ask, mut asked), (answer, answers)) = (unbounded_channel(), channel());
+    fn the_relief_thread_serves_only_while_the_process_is_busy() {
+        // The task responds to each request with the ID of the thread that is running it.
+        let (request_sender, mut requests) = unbounded_channel();
+        let (response_sender, responses) = channel();
         let task = async move {
-            while asked.recv().await == Some(()) {
-                answer.send(thread::current().id()).unwrap();
+            while requests.recv().await == Some(()) {
+                response_sender.send(thread::current().id()).unwrap();
             }
         };
-        let (network, relief) = Network::start("relief".into(), task).unwrap();
-        let answered = || answers.recv_timeout(Duration::from_secs(20));
+        let (network, relief_handle) = Network::start("relief".into(), task).unwrap();
+        let next_response = || responses.recv_timeout(Duration::from_secs(20));
+
         for _ in 0..2 {
-            ask.send(()).unwrap();
-            assert_eq!(answered(), Ok(relief.thread().id()));
-            network.write(&mut || ask.send(()).unwrap());
-            assert!(answers.try_recv().is_ok(), "the task has run, also if the relief has just served");
-            let served = network.serve_until(async {
-                ask.send(()).unwrap();
-                sleep(3 * AWAY).await; // lets the relief park
-                answered()
+            request_sender.send(()).unwrap();
+            assert_eq!(next_response(), Ok(relief_handle.thread().id()));
+
+            network.write_outgoing(&mut || request_sender.send(()).unwrap());
+            assert!(responses.try_recv().is_ok(), "the task has run, also if the relief has just served");
+
+            let serving_thread = network.serve_until(async {
+                request_sender.send(()).unwrap();
+                sleep(3 * RELIEF_POLL_INTERVAL).await; // lets the relief thread park
+                next_response()
             });
-            assert_eq!(served, Ok(thread::current().id()));
+            assert_eq!(serving_thread, Ok(thread::current().id()));
         }
-        for limit in [AWAY, Duration::ZERO, AWAY] {
+
+        for timeout in [RELIEF_POLL_INTERVAL, Duration::ZERO, RELIEF_POLL_INTERVAL] {
             assert_eq!(network.serve_for(Duration::from_secs(1_000), yield_now()), Some(()));
             let start = Instant::now();
             assert_eq!(
-                network.serve_for(limit, async { sleep(Duration::from_secs(20)).await }),
+                network.serve_for(timeout, async { sleep(Duration::from_secs(20)).await }),
                 None,
                 "the alarm can move to an earlier time"
             );
-            assert!(limit <= start.elapsed());
+            assert!(start.elapsed() >= timeout);
         }
+
         drop(network);
-        relief.join().unwrap();
-        assert!(ask.is_closed(), "the tasks have ended");
+        relief_handle.join().unwrap();
+        assert!(request_sender.is_closed(), "the tasks have ended");
     }
 }

@@ -158,7 +158,7 @@ where
     {
         let Config { identity, listen, peers: addresses, durations, answers, key, seed, delay } = config;
         let ((postbox, inbox), id) = (mailbox(INBOX), identity.node);
-        let seclusion = peers.leases.clone().unwrap_or_default().seclusion();
+        let seclusion = peers.leases.clone().unwrap_or_default().quarantine();
         let endpoint = Endpoint { identity, listen, peers: addresses, key, seed, delay };
         let Connections { address, net, receivers, pasts, stats, network, relief } =
             endpoint.connect(peers, Arc::new(postbox.clone()))?;
@@ -174,7 +174,7 @@ where
             recovered.into_iter().for_each(|record| process.replay(record));
             pasts.finish_replay(&|node| process.past(node), receivers);
             let desk = Desk::new(&mut disk);
-            with_disk_thread(id, &|| desk.work(), &|| own.put_always(Input::DiskIsDone), &mut |thread| {
+            with_disk_thread(id, &|| desk.work(), &|| own.force_push(Input::DiskJobFinished), &mut |thread| {
                 drive::run(&mut process, &desk, Some(thread), Around::new(id, &mut net, &mut local, &mut observer))
             })?;
             process.missing_past().into_iter().for_each(|missing| pasts.report_missing(missing));
@@ -226,7 +226,7 @@ impl<P: Process, A: Answers<P>> Handle<P, A> {
     where
         A::Ask: Serialize,
     {
-        let bytes = clients::check(&ask)?;
+        let bytes = clients::check_request_size(&ask)?;
         self.postbox.ask(ask, bytes)
     }
 
@@ -247,7 +247,7 @@ impl<P: Process, A: Answers<P>> Handle<P, A> {
     ///
     /// [`AskError::Busy`] if the inbox of the process is full.
     pub fn visit(&self, visit: impl FnOnce(&P) + Send + 'static) -> Result<(), AskError> {
-        if self.postbox.visit(Box::new(visit)) { Ok(()) } else { Err(AskError::Busy) }
+        if self.postbox.inspect(Box::new(visit)) { Ok(()) } else { Err(AskError::Busy) }
     }
 
     /// Stops the node after it has handled all earlier requests. Its records are synced, and its connections are

@@ -1,84 +1,91 @@
-//! The translation between clients and a process. The driver cannot determine which output answers which request, so
-//! the application provides this translation.
+//! The translation layer between clients and a process. The application provides it, because the driver cannot tell
+//! which of the process's outputs responds to which request.
 //!
-//! Clients and the process use different types. An [`Answers`] translates client requests into requests of the process,
-//! and outputs of the process into answers. So the application decides which requests clients can send, and can keep
-//! the other requests of the process for internal use. The translation runs on the thread of the process.
+//! Clients and the process use different types. An [`Answers`] implementation turns client requests into process
+//! requests, and process outputs into responses. This lets the application decide which requests clients can send and
+//! keep the others for internal use. The translation runs on the process's thread.
 
 use paxos_process::Process;
 use serde::{Serialize, de::DeserializeOwned};
 
-/// Translates client requests into requests of a process, and outputs of the process into answers.
+/// Translates client requests into process requests, and process outputs into responses.
 ///
-/// Each request has a *token*, a number that the node uses only once until it restarts. A token has no meaning after a
-/// restart or on another node, so do not put it into a record or a message.
+/// Each request is identified by a *token*, a number that the node doesn't reuse until it restarts. A token is
+/// meaningless after a restart or on another node, so don't put it into a record or a message.
 pub trait Answers<P: Process> {
-    /// The type of client requests.
+    /// The type of the requests that clients send.
     type Ask: DeserializeOwned + Send + 'static;
-    /// The type of answers to clients.
+    /// The type of the responses that clients receive.
     type Reply: Serialize + Send + 'static;
 
-    /// Whether this request is about the node itself, for example about its status. An operator may send only such
-    /// requests. They should be cheap, because a node accepts operators even when it has too many clients.
-    fn concerns_node(&self, ask: &Self::Ask) -> bool {
-        let _ = ask;
+    /// Returns whether `request` is about the node itself, such as a status query. These are the only requests that an
+    /// operator may send. They should be cheap, because a node accepts operators even when it has too many clients.
+    fn concerns_node(&self, request: &Self::Ask) -> bool {
+        let _ = request;
         false
     }
 
-    /// Whether this request from the same program is dropped if its caller stops waiting before the process takes it.
-    /// By default, the process still gets it.
-    fn ends_with_caller(&self, ask: &Self::Ask) -> bool {
-        let _ = ask;
+    /// Returns whether to drop a local `request` (one from the same program) if its caller stops waiting before the
+    /// request reaches the process. By default, the process still receives it.
+    fn ends_with_caller(&self, request: &Self::Ask) -> bool {
+        let _ = request;
         false
     }
 
-    /// Answers a request by looking at the process, between two of its steps. With `None`, which is the default, the
-    /// request goes to [`ask`](Self::ask). The process waits meanwhile, so this must not take long.
-    fn at_once(&mut self, ask: &Self::Ask, process: &P) -> Option<Self::Reply> {
-        let _ = (ask, process);
+    /// Responds to `request` immediately by inspecting the process between two of its steps. If this returns `None`, as
+    /// it does by default, the request goes to [`Answers::ask`]. The process is blocked during the call, so it must be
+    /// fast.
+    fn at_once(&mut self, request: &Self::Ask, process: &P) -> Option<Self::Reply> {
+        let _ = (request, process);
         None
     }
 
-    /// Translates a client request with this token into a request of the process.
-    fn ask(&mut self, token: u64, ask: Self::Ask) -> P::Request;
+    /// Translates the client request that `token` identifies into a process request.
+    fn ask(&mut self, token: u64, request: Self::Ask) -> P::Request;
 
-    /// The request with which the process makes a snapshot of its application, if it can do so. The node sends it
-    /// before it replaces its log, because a new snapshot makes the log shorter. The default is `None`.
+    /// Returns the request that makes the process take a snapshot of its application, or `None` (the default) if it
+    /// cannot take snapshots. The node sends this request before it replaces its log, because a fresh snapshot makes
+    /// the new log shorter.
     fn snapshot(&self) -> Option<P::Request> {
         None
     }
 
-    /// The request with which the process hands over to another node, if it leads. The node asks for it repeatedly
-    /// while its disk [is behind](paxos_process::Syncs::is_behind). The default is `None`: the other nodes then replace
-    /// a leader a little later, when it has to wait for its disk.
+    /// Returns the request that makes the process transfer leadership to another node, if it is the leader. The node
+    /// calls this repeatedly while its disk [is behind](paxos_process::Syncs::is_behind). With the default, `None`, the
+    /// other nodes replace the leader a little later, once it has to wait for its disk.
     fn hand_over(&mut self) -> Option<P::Request> {
         None
     }
 
-    /// Calls `tell` for each request that `output` answers, with its token and the answer. Further answers to the same
-    /// token are ignored, and so are answers to a client that has disconnected.
-    fn answered(&mut self, output: P::Output, tell: &mut dyn FnMut(u64, Self::Reply));
+    /// Translates `output` into responses, by calling `respond` with the token and the response for each request that
+    /// `output` completes. Further responses for the same token are ignored, as are responses to a client that has
+    /// disconnected.
+    fn answered(&mut self, output: P::Output, respond: &mut dyn FnMut(u64, Self::Reply));
 
-    /// The sender of the request with this token no longer waits for an answer. Remove the data that you store for this
-    /// request.
+    /// Called when the sender of the request with this token has stopped waiting for a response. Remove any data that
+    /// you store for the request.
     fn forget(&mut self, token: u64) {
         let _ = token;
     }
 }
 
-/// An [`Answers`] without translation: clients send requests of the process, and receive its outputs. A function
-/// decides whether an output answers a request. It is called for each output with every waiting request, so use this
-/// type only for a process with few outputs. One output can answer several clients.
+/// An [`Answers`] implementation that does no translation: clients send the process's own requests and receive its
+/// outputs.
+///
+/// A predicate decides whether an output responds to a request, and one output can respond to several clients. The
+/// predicate is called for every pair of an output and a pending request, so use this type only for a process that
+/// produces few outputs.
 pub struct Matching<P: Process> {
-    answers: fn(&P::Request, &P::Output) -> bool,
-    waiting: Vec<(u64, P::Request)>,
+    responds_to: fn(&P::Request, &P::Output) -> bool,
+    /// The requests that are awaiting a response, with their tokens.
+    pending: Vec<(u64, P::Request)>,
 }
 
 impl<P: Process> Matching<P> {
-    /// Creates a value. `answers` returns whether an output answers a request.
+    /// Creates a matcher. `responds_to` returns whether an output is the response to a request.
     #[must_use]
-    pub const fn new(answers: fn(&P::Request, &P::Output) -> bool) -> Self {
-        Self { answers, waiting: Vec::new() }
+    pub const fn new(responds_to: fn(&P::Request, &P::Output) -> bool) -> Self {
+        Self { responds_to, pending: Vec::new() }
     }
 }
 
@@ -90,34 +97,34 @@ where
     type Reply = P::Output;
 
     fn ask(&mut self, token: u64, request: P::Request) -> P::Request {
-        self.waiting.push((token, request.clone()));
+        self.pending.push((token, request.clone()));
         request
     }
 
-    fn answered(&mut self, output: P::Output, tell: &mut dyn FnMut(u64, P::Output)) {
-        for (token, _) in self.waiting.extract_if(.., |(_, request)| (self.answers)(request, &output)) {
-            tell(token, output.clone());
+    fn answered(&mut self, output: P::Output, respond: &mut dyn FnMut(u64, P::Output)) {
+        for (token, _) in self.pending.extract_if(.., |(_, request)| (self.responds_to)(request, &output)) {
+            respond(token, output.clone());
         }
     }
 
     fn forget(&mut self, token: u64) {
-        self.waiting.retain(|(waiting, _)| *waiting != token);
+        self.pending.retain(|(pending_token, _)| *pending_token != token);
     }
 }
 
-/// An [`Answers`] for a process that keeps the token of each request and returns it with the answer. The cost of an
-/// answer does not depend on the number of waiting clients.
+/// An [`Answers`] implementation for a process that carries each request's token through to its response. The cost of a
+/// response doesn't depend on the number of waiting clients.
 pub struct Carried<P: Process, Q, R> {
-    ask: fn(u64, Q) -> P::Request,
-    answer: fn(P::Output) -> Option<(u64, R)>,
+    to_request: fn(u64, Q) -> P::Request,
+    to_response: fn(P::Output) -> Option<(u64, R)>,
 }
 
 impl<P: Process, Q, R> Carried<P, Q, R> {
-    /// Creates a value. `ask` adds a token to a request. `answer` returns the token and the answer, if an output is an
-    /// answer.
+    /// Creates a translator. `to_request` attaches a token to a client request. `to_response` extracts the token and
+    /// the response from an output, or returns `None` if the output isn't a response.
     #[must_use]
-    pub const fn new(ask: fn(u64, Q) -> P::Request, answer: fn(P::Output) -> Option<(u64, R)>) -> Self {
-        Self { ask, answer }
+    pub const fn new(to_request: fn(u64, Q) -> P::Request, to_response: fn(P::Output) -> Option<(u64, R)>) -> Self {
+        Self { to_request, to_response }
     }
 }
 
@@ -130,13 +137,13 @@ where
     type Ask = Q;
     type Reply = R;
 
-    fn ask(&mut self, token: u64, ask: Q) -> P::Request {
-        (self.ask)(token, ask)
+    fn ask(&mut self, token: u64, request: Q) -> P::Request {
+        (self.to_request)(token, request)
     }
 
-    fn answered(&mut self, output: P::Output, tell: &mut dyn FnMut(u64, R)) {
-        if let Some((token, reply)) = (self.answer)(output) {
-            tell(token, reply);
+    fn answered(&mut self, output: P::Output, respond: &mut dyn FnMut(u64, R)) {
+        if let Some((token, response)) = (self.to_response)(output) {
+            respond(token, response);
         }
     }
 }

@@ -1,13 +1,13 @@
-//! Batches of answers to a client, and the limit for their memory.
+//! Collects the responses to a client into batches, and limits the memory that they use.
 //!
-//! The number of open requests of a client is limited. But a request of a few bytes can have an answer of half a
-//! megabyte, and the size of an answer is known only after the process has executed the request. So each long answer
-//! reserves memory as soon as it exists: as many bytes as it has on the connection. If the limit is reached, the answer
-//! is dropped at once, and the client gets [`Answer::Withheld`] instead. The request was executed nevertheless, so the
-//! client may repeat it only if the process recognizes repeated requests.
+//! Limiting the number of outstanding requests isn't enough: a request of a few bytes can produce a response of half a
+//! megabyte, and the size is known only after the process has executed the request. Each large response therefore
+//! reserves its encoded size from a memory budget as soon as it is created. If the budget is exhausted, the response is
+//! dropped and the client receives [`Answer::Withheld`] instead. The request has still been executed, so the client may
+//! retry it only if the process deduplicates requests.
 //!
-//! Short answers reserve no memory and are never dropped, because a client should learn the outcome of its writes.
-//! There are at most as many short answers as open requests.
+//! Small responses don't count against the budget and are never dropped, because a client should learn the outcome of
+//! its writes. Their number is bounded by the number of outstanding requests.
 
 use std::sync::Arc;
 
@@ -17,28 +17,30 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use crate::ClientError;
 
-/// A message from a node to a client.
+/// A response from a node to a client, as it is sent over the connection.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Answer<R> {
-    /// The answer to the request with this ID.
+    /// The process's response to the request with this ID.
     Reply(u64, R),
-    /// The request with this ID was not executed and will not be, because too many requests are open. The client can
-    /// send it again.
+    /// The request with this ID was not executed and never will be, because too many requests are outstanding. The
+    /// client can retry it.
     Busy(u64),
-    /// The request with this ID was not executed and will not be. The text gives the reason.
+    /// The request with this ID was rejected for the given reason. It was not executed and never will be.
     Refused(u64, String),
-    /// The connection is closed, for this reason. Requests without an answer may still be executed, or may have been.
+    /// The node is closing the connection for the given reason. Outstanding requests may have been executed, or may
+    /// still be.
     Closing(String),
-    /// The process has executed the request with this ID. But the answer was dropped, because this client, or all
-    /// clients together, have too many unread answers.
+    /// The process has executed the request with this ID, but its response was dropped because this client, or all
+    /// clients together, have too many unread responses.
     Withheld(u64),
 }
 
 impl<R> Answer<R> {
-    /// The ID of a request, and its result. If the node closes the connection, this is an error for all requests.
-    pub(crate) fn result(self) -> Result<(u64, Result<R, ClientError>), ClientError> {
+    /// Converts the response into a request's ID and that request's result. The outer error means that the node is
+    /// closing the connection, which fails all outstanding requests.
+    pub(crate) fn into_result(self) -> Result<(u64, Result<R, ClientError>), ClientError> {
         Ok(match self {
-            Self::Reply(id, reply) => (id, Ok(reply)),
+            Self::Reply(id, response) => (id, Ok(response)),
             Self::Busy(id) => (id, Err(ClientError::Busy)),
             Self::Refused(id, reason) => (id, Err(ClientError::Refused(reason))),
             Self::Withheld(id) => (id, Err(ClientError::Withheld)),
@@ -47,106 +49,125 @@ impl<R> Answer<R> {
     }
 }
 
-/// The answers of one batch of the process to one client.
-pub(crate) struct AnswerBatch<R> {
-    pub(crate) answers: Vec<Answer<R>>,
-    /// The memory that is reserved for the long answers, until this value is dropped.
-    pub(crate) room: Vec<OwnedSemaphorePermit>,
+/// The responses to one client that result from one batch of the process's events.
+pub(crate) struct ResponseBatch<R> {
+    pub(crate) responses: Vec<Answer<R>>,
+    /// The memory reserved for the large responses. Dropping the permits releases it.
+    pub(crate) permits: Vec<OwnedSemaphorePermit>,
 }
 
-impl<R> AnswerBatch<R> {
+impl<R> ResponseBatch<R> {
     pub(crate) const fn new() -> Self {
-        Self { answers: Vec::new(), room: Vec::new() }
+        Self { responses: Vec::new(), permits: Vec::new() }
     }
 }
 
-/// Limits the memory for the long answers to one client. Each permit of a semaphore is one byte.
-pub(crate) struct AnswerRoom {
+/// The memory budget for the large responses to one client. Each semaphore permit stands for one byte.
+pub(crate) struct ResponseBudget {
     client: Arc<Semaphore>,
     all_clients: Arc<Semaphore>,
 }
 
-impl AnswerRoom {
+impl ResponseBudget {
+    /// Creates the budget that all clients share.
     pub(crate) fn for_all_clients() -> Arc<Semaphore> {
-        Arc::new(Semaphore::new(ALL_CLIENTS))
+        Arc::new(Semaphore::new(MAX_BYTES_FOR_ALL_CLIENTS))
     }
 
+    /// Creates one client's budget, which also draws on the shared budget `all_clients`.
     pub(crate) fn new(all_clients: &Arc<Semaphore>) -> Self {
-        Self { client: Arc::new(Semaphore::new(CLIENT)), all_clients: Arc::clone(all_clients) }
+        Self { client: Arc::new(Semaphore::new(MAX_BYTES_PER_CLIENT)), all_clients: Arc::clone(all_clients) }
     }
 
-    /// Adds an answer to a batch. If it is long and a limit is reached, adds `Answer::Withheld` instead.
-    pub(crate) fn add<R: Serialize>(&self, answer: Answer<R>, batch: &mut AnswerBatch<R>) {
-        // If an answer cannot be encoded, this is reported when it is sent.
-        let bytes = encoded_len(&answer).unwrap_or(MAX_PAYLOAD);
-        batch.answers.push(match answer {
-            Answer::Reply(id, _) if SHORT < bytes && !self.take(bytes as u32, &mut batch.room) => Answer::Withheld(id),
-            answer => answer,
+    /// Adds `response` to `batch`, or adds `Answer::Withheld` instead if the response is large and exceeds the budget.
+    pub(crate) fn add_to_batch<R: Serialize>(&self, response: Answer<R>, batch: &mut ResponseBatch<R>) {
+        // An encoding error is reported later, when the response is sent.
+        let bytes = encoded_len(&response).unwrap_or(MAX_PAYLOAD);
+        batch.responses.push(match response {
+            Answer::Reply(id, _)
+                if bytes > MAX_SMALL_RESPONSE_BYTES && !self.try_reserve(bytes as u32, &mut batch.permits) =>
+            {
+                Answer::Withheld(id)
+            }
+            response => response,
         });
     }
 
-    /// Reserves memory for an answer, and returns whether that was possible. The limit for all clients does not apply
-    /// if no other long answer to this client is waiting. So unread answers to other clients never block this client
-    /// completely.
-    fn take(&self, bytes: u32, taken: &mut Vec<OwnedSemaphorePermit>) -> bool {
-        let is_first = self.client.available_permits() == CLIENT;
-        let take = |room: &Arc<Semaphore>| Arc::clone(room).try_acquire_many_owned(bytes).ok();
-        let (own, shared) = (take(&self.client), take(&self.all_clients));
-        let has_room = own.is_some() && (shared.is_some() || is_first);
-        if has_room {
-            taken.extend(own.into_iter().chain(shared));
+    /// Tries to reserve `bytes` for a response, adds the reservation to `permits`, and returns whether it succeeded.
+    ///
+    /// The shared budget doesn't apply if this client has no other large response queued. This keeps other clients'
+    /// unread responses from blocking it completely.
+    fn try_reserve(&self, bytes: u32, permits: &mut Vec<OwnedSemaphorePermit>) -> bool {
+        let is_first_in_queue = self.client.available_permits() == MAX_BYTES_PER_CLIENT;
+        let acquire = |budget: &Arc<Semaphore>| Arc::clone(budget).try_acquire_many_owned(bytes).ok();
+        let client_permit = acquire(&self.client);
+        let shared_permit = acquire(&self.all_clients);
+
+        let is_reserved = client_permit.is_some() && (shared_permit.is_some() || is_first_in_queue);
+        if is_reserved {
+            permits.extend(client_permit.into_iter().chain(shared_permit));
         }
-        has_room
+        is_reserved
     }
 }
 
-/// Maximum total size of the long answers that wait to be sent to one client, in bytes.
-const CLIENT: usize = 16 << 20;
-/// Maximum total size of the long answers that wait to be sent to all clients, in bytes. `take` allows one more answer
-/// for each client.
-const ALL_CLIENTS: usize = 256 << 20;
-/// An answer of at most this many bytes is never dropped. In the key-value store, all answers to writes are shorter.
-const SHORT: usize = 256;
+/// The maximum total size of the large responses queued for one client.
+const MAX_BYTES_PER_CLIENT: usize = 16 << 20;
+/// The maximum total size of the large responses queued for all clients. `try_reserve` allows one response per client
+/// on top of this.
+const MAX_BYTES_FOR_ALL_CLIENTS: usize = 256 << 20;
+/// Responses up to this size are never dropped. In the key-value store, all responses to writes are smaller.
+const MAX_SMALL_RESPONSE_BYTES: usize = 256;
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn long(id: u64) -> Answer<String> {
+    fn large_response(id: u64) -> Answer<String> {
         Answer::Reply(id, "x".repeat(1 << 19))
     }
 
-    /// Adds this many long answers to a new batch. Also returns how many of them were not dropped.
-    fn fill(room: &AnswerRoom, count: u64) -> (AnswerBatch<String>, usize) {
-        let mut batch = AnswerBatch::new();
-        (0..count).for_each(|id| room.add(long(id), &mut batch));
-        let kept = batch.answers.iter().filter(|answer| matches!(answer, Answer::Reply(..))).count();
-        (batch, kept)
+    /// Adds `count` large responses to a new batch. Returns the batch and the number of responses that were not
+    /// dropped.
+    fn fill_batch(budget: &ResponseBudget, count: u64) -> (ResponseBatch<String>, usize) {
+        let mut batch = ResponseBatch::new();
+        for id in 0..count {
+            budget.add_to_batch(large_response(id), &mut batch);
+        }
+        let kept_count = batch.responses.iter().filter(|response| matches!(response, Answer::Reply(..))).count();
+        (batch, kept_count)
     }
 
     #[test]
-    fn long_answers_are_dropped_when_a_client_reads_nothing() {
-        let room = AnswerRoom::new(&AnswerRoom::for_all_clients());
-        let (mut batch, kept) = fill(&room, 1000);
-        assert_eq!(kept, CLIENT / encoded_len(&long(0)).unwrap(), "as many as fit");
-        assert_eq!(batch.answers[999], Answer::Withheld(999));
-        room.add(Answer::Reply(5, "short".to_owned()), &mut batch);
-        assert_eq!(batch.answers[1000], Answer::Reply(5, "short".into()));
+    fn large_responses_are_dropped_if_the_client_does_not_read() {
+        let budget = ResponseBudget::new(&ResponseBudget::for_all_clients());
+        let (mut batch, kept_count) = fill_batch(&budget, 1000);
+        assert_eq!(kept_count, MAX_BYTES_PER_CLIENT / encoded_len(&large_response(0)).unwrap(), "as many as fit");
+        assert_eq!(batch.responses[999], Answer::Withheld(999));
+
+        budget.add_to_batch(Answer::Reply(5, "short".to_owned()), &mut batch);
+        assert_eq!(batch.responses[1000], Answer::Reply(5, "short".into()));
+
         drop(batch);
-        assert_eq!(fill(&room, 1).1, 1, "there is room again");
+        assert_eq!(fill_batch(&budget, 1).1, 1, "there is room again");
     }
 
     #[test]
-    fn a_client_that_reads_its_answers_gets_one_when_the_others_have_taken_all_room() {
-        let all = AnswerRoom::for_all_clients();
-        let mut batches: Vec<_> = (0..=ALL_CLIENTS / CLIENT).map(|_| fill(&AnswerRoom::new(&all), 1000).0).collect();
-        let last = AnswerRoom::new(&all);
-        let (first, kept) = fill(&last, 100);
-        assert_eq!((kept, fill(&last, 100).1), (1, 0));
-        batches.pop();
-        batches.pop();
-        assert!(fill(&last, 100).1 > 1, "there is room again");
-        drop((first, batches));
-        assert_eq!(all.available_permits(), ALL_CLIENTS);
+    fn a_client_still_gets_one_response_when_others_exhaust_the_shared_budget() {
+        let shared_budget = ResponseBudget::for_all_clients();
+        let mut other_batches: Vec<_> = (0..=MAX_BYTES_FOR_ALL_CLIENTS / MAX_BYTES_PER_CLIENT)
+            .map(|_| fill_batch(&ResponseBudget::new(&shared_budget), 1000).0)
+            .collect();
+
+        let last_client = ResponseBudget::new(&shared_budget);
+        let (first_batch, kept_count) = fill_batch(&last_client, 100);
+        assert_eq!((kept_count, fill_batch(&last_client, 100).1), (1, 0));
+
+        other_batches.pop();
+        other_batches.pop();
+        assert!(fill_batch(&last_client, 100).1 > 1, "there is room again");
+
+        drop((first_batch, other_batches));
+        assert_eq!(shared_budget.available_permits(), MAX_BYTES_FOR_ALL_CLIENTS);
     }
 }

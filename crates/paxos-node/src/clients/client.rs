@@ -1,9 +1,8 @@
-//! A client that sends one request at a time, and waits for the answer until a deadline.
+//! A blocking client that sends one request at a time and waits for the response until a deadline.
 //!
-//! It blocks the calling thread while it waits. For many requests at the same time, use a
-//! [`Connection`](crate::Connection).
+//! To have many requests in flight at once, use a [`Connection`](crate::Connection).
 
-mod repeating;
+mod pipelining;
 
 use std::{
     io::{ErrorKind, Read, Write},
@@ -24,26 +23,27 @@ use crate::{
     },
 };
 
-/// A connection to one node. `Q` is the type of requests, and `O` the type of answers.
+/// A blocking connection to one node. `Q` is the request type and `O` is the response type.
 pub struct Client<Q, O> {
     stream: BlockingStream,
     inbound: Inbound,
-    out: Outbound,
+    outbound: Outbound,
     node: NodeId,
     fingerprint: Fingerprint,
-    next: u64,
-    /// Whether a request was sent only in part. The rest must not follow, because the caller has given up the request.
+    next_id: u64,
+    /// Whether a request was only partly sent. The rest must never be sent, because the caller has abandoned the
+    /// request.
     is_broken: bool,
-    kinds: PhantomData<fn(Q) -> O>,
+    marker: PhantomData<fn(Q) -> O>,
 }
 
 impl<Q: Serialize, O: DeserializeOwned> Client<Q, O> {
-    /// Connects to the node of `cluster` at `address`. `key` is the key of the cluster, if it has one.
+    /// Connects to the node of `cluster` at `address`. `key` is the cluster key, if there is one.
     ///
     /// # Errors
     ///
-    /// If the node cannot be reached or refuses the connection, if it cannot prove that it has the key, or if the
-    /// handshake is not finished by `deadline`. No request was sent then.
+    /// Fails if the node is unreachable, rejects the connection or cannot prove that it holds the key, or if the
+    /// handshake doesn't finish by `deadline`. In all these cases, no request has been sent.
     pub fn connect(
         address: SocketAddr,
         cluster: &str,
@@ -53,12 +53,13 @@ impl<Q: Serialize, O: DeserializeOwned> Client<Q, O> {
         Self::connect_as(&Role::Client, address, cluster, key, deadline)
     }
 
-    /// Connects as an operator. An operator may only send requests that [concern the
-    /// node](crate::Answers::concerns_node), and it can connect even if the node accepts no more clients.
+    /// Connects as an operator. An operator may only send requests that
+    /// [concern the node](crate::Answers::concerns_node), but it can connect even when the node accepts no more
+    /// clients.
     ///
     /// # Errors
     ///
-    /// The same as for [`connect`](Self::connect).
+    /// Fails in the same cases as [`connect`](Self::connect).
     pub fn operate(
         address: SocketAddr,
         cluster: &str,
@@ -68,6 +69,8 @@ impl<Q: Serialize, O: DeserializeOwned> Client<Q, O> {
         Self::connect_as(&Role::Operator, address, cluster, key, deadline)
     }
 
+    /// Connects in the given role. Falls back to the previous handshake version if the node is older, and to plaintext
+    /// if TLS fails and `key` allows that.
     fn connect_as(
         role: &Role,
         address: SocketAddr,
@@ -75,132 +78,150 @@ impl<Q: Serialize, O: DeserializeOwned> Client<Q, O> {
         key: Option<&Key>,
         deadline: Instant,
     ) -> Result<Self, ClientError> {
-        let host = remembered_host(address); // while this call waits, another thread can find the address under another name
-        let attempt = |key| {
-            let call = |fields| {
-                Self::call(&CallerHandshake::new(cluster, key, role.clone(), fields)?, address, &host, key, deadline)
+        // Look the name up only once, because another thread may resolve a different name to this address meanwhile.
+        let host = remembered_host(address);
+        let try_connect = |key| {
+            let open = |fields| {
+                Self::open_and_handshake(
+                    &CallerHandshake::new(cluster, key, role.clone(), fields)?,
+                    address,
+                    &host,
+                    key,
+                    deadline,
+                )
             };
-            let client = match call(Some(Fields::default())) {
-                Err(ClientError::Refused(reason)) if is_version_rejection(&reason) => call(None),
-                connected => connected,
+            let client = match open(Some(Fields::default())) {
+                Err(ClientError::Refused(reason)) if is_version_rejection(&reason) => open(None),
+                result => result,
             }?;
             Key::check_binding(key, *role == Role::Operator, &client.fingerprint).map(|()| client)
         };
-        let first = attempt(key).map_err(ClientError::while_connecting);
-        let Err(ClientError::Refused(reason)) = &first else { return first };
-        let Some(plain) = Key::plaintext_fallback(key, reason) else { return first };
-        match attempt(Some(&plain)) {
-            Err(ClientError::Refused(second)) if is_tls_error(&second) => first,
-            second => second,
+
+        let first_result = try_connect(key).map_err(ClientError::while_connecting);
+        let Err(ClientError::Refused(reason)) = &first_result else { return first_result };
+        let Some(plaintext_key) = Key::plaintext_fallback(key, reason) else { return first_result };
+        match try_connect(Some(&plaintext_key)) {
+            Err(ClientError::Refused(second_reason)) if is_tls_error(&second_reason) => first_result,
+            second_result => second_result,
         }
     }
 
-    fn call(
+    /// Opens a connection and performs the handshake. With TLS, the node's certificate must name `host`.
+    fn open_and_handshake(
         caller: &CallerHandshake,
         address: SocketAddr,
         host: &str,
         key: Option<&Key>,
         deadline: Instant,
     ) -> Result<Self, ClientError> {
-        let stream = TcpStream::connect_timeout(&address, left(deadline)?).map_err(ClientError::Unreachable)?;
+        let stream = TcpStream::connect_timeout(&address, time_left(deadline)?).map_err(ClientError::Unreachable)?;
         stream.set_nodelay(true)?;
         let mut stream = BlockingStream::connect(stream, host, key, deadline)?;
         let mut inbound = Inbound::new();
-        write(&mut stream, caller.hello_frame(), deadline)?;
+
+        write_all(&mut stream, caller.hello_frame(), deadline)?;
         let greeting = loop {
-            if let Some(answer) = inbound.next_payload()? {
-                break caller.decode_reply(answer)?;
+            if let Some(payload) = inbound.next_payload()? {
+                break caller.decode_reply(payload)?;
             }
-            read(&mut stream, &mut inbound, deadline)?;
+            read_more(&mut stream, &mut inbound, deadline)?;
         };
-        let reached = caller.verify_reply(greeting).map_err(ClientError::Refused)?;
-        if let Some(proof) = &reached.proof_frame {
-            write(&mut stream, proof, deadline)?;
-            pull::<Admission>(&mut stream, &mut inbound, deadline)?.map_err(ClientError::Refused)?;
+
+        let handshake = caller.verify_reply(greeting).map_err(ClientError::Refused)?;
+        if let Some(proof) = &handshake.proof_frame {
+            write_all(&mut stream, proof, deadline)?;
+            read_value::<Admission>(&mut stream, &mut inbound, deadline)?.map_err(ClientError::Refused)?;
         }
-        inbound.finish_handshake(reached.incoming);
-        let (out, fingerprint) = (Outbound::new(reached.outgoing), Fields::fingerprint(reached.fields.as_ref()));
+
+        inbound.finish_handshake(handshake.incoming);
+        let outbound = Outbound::new(handshake.outgoing);
+        let fingerprint = Fields::fingerprint(handshake.fields.as_ref());
         Ok(Self {
             stream,
             inbound,
-            out,
-            node: reached.node,
+            outbound,
+            node: handshake.node,
             fingerprint,
-            next: 0,
+            next_id: 0,
             is_broken: false,
-            kinds: PhantomData,
+            marker: PhantomData,
         })
     }
 
-    /// The node at the other end.
+    /// Returns the ID of the node at the other end.
     #[must_use]
     pub const fn node(&self) -> NodeId {
         self.node
     }
 
-    /// Tells the node from others with the same ID and the same name of the cluster.
+    /// Returns the node's fingerprint, which distinguishes it from other nodes with the same ID and cluster name.
     #[must_use]
     pub const fn fingerprint(&self) -> &Fingerprint {
         &self.fingerprint
     }
 
-    /// Sends a request, and waits for the answer.
+    /// Sends a request and waits for the response.
     ///
-    /// If a request cannot be sent completely by `deadline`, the connection is closed. Later requests then fail with
-    /// [`ClientError::Unsent`]: connect again.
+    /// If the request cannot be sent completely by `deadline`, the connection is closed. Later requests then fail with
+    /// [`ClientError::Unsent`], and you have to reconnect.
     ///
     /// # Errors
     ///
-    /// If the request cannot be sent or is refused, if the connection ends, or if there is no answer by `deadline`.
-    /// [`ClientError::is_unknown`] returns whether the request may have been executed, for example because only its
-    /// answer was lost.
+    /// Fails if the request cannot be sent or is rejected, if the connection closes, or if no response arrives by
+    /// `deadline`. Use [`ClientError::is_unknown`] to find out whether the request may have been executed anyway, for
+    /// example because only the response was lost.
     pub fn ask(&mut self, request: &Q, deadline: Instant) -> Result<O, ClientError> {
         let id = self.send(request, deadline)?;
         loop {
             let mut result = None;
-            self.inbound.for_each_value(|answer: Answer<O>, _| match answer.result() {
-                Ok((of, answer)) if of == id => result = Some(answer),
-                Ok(_) => {} // the answer to an earlier request, whose deadline has passed
-                Err(closing) => result = Some(Err(closing)),
+            self.inbound.for_each_value(|response: Answer<O>, _| match response.into_result() {
+                Ok((response_id, request_result)) if response_id == id => result = Some(request_result),
+                Ok(_) => {} // a late response to an earlier request that has timed out
+                Err(error) => result = Some(Err(error)),
             })?;
             if let Some(result) = result {
                 return result;
             }
-            read(&mut self.stream, &mut self.inbound, deadline)?;
+
+            read_more(&mut self.stream, &mut self.inbound, deadline)?;
         }
     }
 
-    /// Sends a request, and returns its ID.
+    /// Sends a request and returns its ID.
     fn send(&mut self, request: &Q, deadline: Instant) -> Result<u64, ClientError> {
         if self.is_broken {
-            let why = "the connection was closed because an earlier request was only partly sent";
-            return Err(ClientError::Unsent(why.into()));
+            let reason = "the connection was closed because an earlier request was only partly sent";
+            return Err(ClientError::Unsent(reason.into()));
         }
-        left(deadline)?;
-        let id = self.next;
-        self.next += 1;
-        self.out.push(&(id, request)).map_err(|error| ClientError::Unsent(error.to_string()))?;
-        self.flush(deadline).map(|()| id)
+        time_left(deadline)?; // fail early if the deadline has already passed
+
+        let id = self.next_id;
+        self.next_id += 1;
+        self.outbound.push(&(id, request)).map_err(|error| ClientError::Unsent(error.to_string()))?;
+        self.flush(deadline)?;
+        Ok(id)
     }
 
+    /// Writes all buffered frames, and closes the connection if that fails.
     fn flush(&mut self, deadline: Instant) -> Result<(), ClientError> {
-        let length = self.out.unwritten().len();
-        if let Err(error) = write(&mut self.stream, self.out.unwritten(), deadline) {
+        let length = self.outbound.unwritten().len();
+        if let Err(error) = write_all(&mut self.stream, self.outbound.unwritten(), deadline) {
             self.is_broken = true;
             let _ = self.stream.socket.shutdown(Shutdown::Both); // it may be closed already
             return Err(error);
         }
-        self.out.mark_written(length);
+        self.outbound.mark_written(length);
         Ok(())
     }
 }
 
-fn write(stream: &mut BlockingStream, bytes: &[u8], deadline: Instant) -> Result<(), ClientError> {
-    stream.socket.set_write_timeout(Some(left(deadline)?))?;
+fn write_all(stream: &mut BlockingStream, bytes: &[u8], deadline: Instant) -> Result<(), ClientError> {
+    stream.socket.set_write_timeout(Some(time_left(deadline)?))?;
     Ok(stream.write_all(bytes)?)
 }
 
-fn pull<T: DeserializeOwned>(
+/// Reads the next frame and decodes it as a single value.
+fn read_value<T: DeserializeOwned>(
     stream: &mut BlockingStream,
     inbound: &mut Inbound,
     deadline: Instant,
@@ -209,23 +230,24 @@ fn pull<T: DeserializeOwned>(
         if let Some(value) = inbound.decode_next_frame()? {
             return Ok(value);
         }
-        read(stream, inbound, deadline)?;
+        read_more(stream, inbound, deadline)?;
     }
 }
 
-fn read(stream: &mut BlockingStream, inbound: &mut Inbound, deadline: Instant) -> Result<(), ClientError> {
-    stream.socket.set_read_timeout(Some(left(deadline)?))?;
+/// Reads from `stream` into `inbound` once. It may return without new data, so callers loop.
+fn read_more(stream: &mut BlockingStream, inbound: &mut Inbound, deadline: Instant) -> Result<(), ClientError> {
+    stream.socket.set_read_timeout(Some(time_left(deadline)?))?;
     match stream.read(inbound.read_buffer()) {
-        // This happens when a stopped process continues, for example after Ctrl-Z and `fg`. The caller reads again.
+        // This happens when a suspended program resumes, for example after Ctrl-Z and `fg`. The caller retries.
         Err(error) if error.kind() == ErrorKind::Interrupted => Ok(()),
-        length => Ok(inbound.mark_filled(length?)?),
+        result => Ok(inbound.mark_filled(result?)?),
     }
 }
 
-/// The time until `deadline`. If none is left, this is an error, because a socket does not accept zero as a time limit.
-fn left(deadline: Instant) -> Result<Duration, ClientError> {
-    let left = deadline.saturating_duration_since(Instant::now());
-    if left.is_zero() { Err(ClientError::TimedOut) } else { Ok(left) }
+/// Returns the time left until `deadline`. Fails if there is none, because a socket doesn't accept a timeout of zero.
+fn time_left(deadline: Instant) -> Result<Duration, ClientError> {
+    let remaining = deadline.saturating_duration_since(Instant::now());
+    if remaining.is_zero() { Err(ClientError::TimedOut) } else { Ok(remaining) }
 }
 
 #[cfg(test)]
@@ -235,43 +257,55 @@ mod tests {
     use super::*;
     use crate::link::Authenticator;
 
-    /// A client after its handshake, and the end of the node.
-    pub(super) fn connected() -> (Client<String, u8>, TcpStream) {
+    /// Returns a client that is past its handshake, and the node's end of the connection.
+    pub(super) fn connected_pair() -> (Client<String, u8>, TcpStream) {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let stream = TcpStream::connect(listener.local_addr().unwrap()).unwrap();
         let stream = BlockingStream::connect(stream, "", None, Instant::now()).unwrap();
         let (node, _) = listener.accept().unwrap();
-        let (inbound, out, kinds) = (Inbound::new(), Outbound::new(Authenticator::disabled()), PhantomData);
+
+        let inbound = Inbound::new();
+        let outbound = Outbound::new(Authenticator::disabled());
+        let marker = PhantomData;
         let client = Client {
             stream,
             inbound,
-            out,
+            outbound,
             node: NodeId(1),
             fingerprint: Fingerprint::default(),
-            next: 0,
+            next_id: 0,
             is_broken: false,
-            kinds,
+            marker,
         };
         (client, node)
     }
 
     #[test]
-    fn a_client_never_sends_the_rest_of_a_request_after_its_deadline() {
-        let (mut client, mut node) = connected();
-        // The node reads nothing, so the buffers of the operating system are full after some requests.
+    fn a_partly_sent_request_is_never_completed_after_its_deadline() {
+        let (mut client, mut node) = connected_pair();
+
+        // The node doesn't read, so the socket buffers fill up after a few requests.
         let request = "x".repeat(1_000_000);
         while !client.is_broken {
-            let answer = client.ask(&request, Instant::now() + Duration::from_millis(50));
-            assert!(matches!(answer, Err(ClientError::TimedOut)), "{answer:?}");
+            let result = client.ask(&request, Instant::now() + Duration::from_millis(50));
+            assert!(matches!(result, Err(ClientError::TimedOut)), "{result:?}");
         }
-        let again = client.ask(&request, Instant::now() + Duration::from_secs(20)).unwrap_err();
-        assert!(matches!(again, ClientError::Unsent(_)) && !again.is_unknown(), "{again}");
+
+        let error = client.ask(&request, Instant::now() + Duration::from_secs(20)).unwrap_err();
+        assert!(matches!(error, ClientError::Unsent(_)) && !error.is_unknown(), "{error}");
 
         let mut received = Vec::new();
         node.read_to_end(&mut received).unwrap();
-        let mut all = Outbound::new(Authenticator::disabled());
-        (0..client.next).for_each(|id| all.push(&(id, &request)).unwrap());
-        assert!(all.unwritten().starts_with(&received), "{} bytes in {} requests", received.len(), client.next);
-        assert!(received.len() < all.unwritten().len(), "the last one was not written to its end");
+        let mut all_requests = Outbound::new(Authenticator::disabled());
+        for id in 0..client.next_id {
+            all_requests.push(&(id, &request)).unwrap();
+        }
+        assert!(
+            all_requests.unwritten().starts_with(&received),
+            "{} bytes in {} requests",
+            received.len(),
+            client.next_id
+        );
+        assert!(received.len() < all_requests.unwritten().len(), "the last one was not written to its end");
     }
 }

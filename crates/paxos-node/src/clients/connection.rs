@@ -1,8 +1,8 @@
-//! A client connection for many requests at the same time. Client libraries can be built on it.
+//! An asynchronous client connection that can have many requests in flight. Client libraries can be built on it.
 //!
-//! A caller passes its request to the task of the connection, and gets a future. The task writes all requests that wait
-//! with one system call, and passes each answer to its future. So a thousand open requests cost a thousand futures and
-//! a few system calls.
+//! A caller hands its request to the connection's background task and gets a future back. The task writes all queued
+//! requests with one system call and routes each response to its future, so a thousand outstanding requests cost a
+//! thousand futures but only a few system calls.
 
 use std::{
     collections::HashMap,
@@ -28,7 +28,7 @@ use tokio::{
     time::{interval_at, timeout_at},
 };
 
-use super::{batch::Answer, serve::OPEN_REQUESTS};
+use super::{batch::Answer, serve::MAX_CLIENT_REQUESTS};
 use crate::{
     Address, ClientError, Fingerprint, Key,
     link::{
@@ -37,118 +37,127 @@ use crate::{
     },
 };
 
-/// A connection to one node for many requests at the same time. `Q` is the type of requests, and `O` the type of
-/// answers. Clones use the same connection. It is closed when the last clone is dropped, and open requests then fail.
+/// An asynchronous connection to one node that can have many requests in flight. `Q` is the request type and `O` is the
+/// response type.
+///
+/// Clones share the same connection. Dropping the last clone closes it and fails all outstanding requests.
 pub struct Connection<Q, O> {
-    shared: Arc<Shared>,
-    /// When the last clone drops this, the task closes the connection.
-    requests: mpsc::UnboundedSender<Asked<O>>,
-    kinds: PhantomData<fn(Q)>,
+    shared: Arc<SharedState>,
+    /// The queue to the background task, which closes the connection once all clones have dropped this sender.
+    requests: mpsc::UnboundedSender<QueuedRequest<O>>,
+    marker: PhantomData<fn(Q)>,
 }
 
-/// What the clones of a connection and its task share.
-struct Shared {
+/// The state shared by a connection's clones and its background task.
+struct SharedState {
     node: NodeId,
     fingerprint: Fingerprint,
-    /// The ID of the next request.
-    next: AtomicU64,
-    /// A place for each request that can be open at the same time.
-    places: Arc<Semaphore>,
-    /// The number of reads that have returned data.
-    reads: AtomicU64,
-    /// Why the connection has ended, if it has.
-    ended: OnceLock<String>,
+    next_id: AtomicU64,
+    /// One permit for each request that may be in flight.
+    permits: Arc<Semaphore>,
+    /// The number of socket reads that have returned data.
+    read_count: AtomicU64,
+    /// Set when the connection closes.
+    close_reason: OnceLock<String>,
 }
 
-/// An encoded request on its way to the task.
-struct Asked<O> {
+/// An encoded request that is queued for the background task.
+struct QueuedRequest<O> {
     id: u64,
-    request: Vec<u8>,
-    answer: Answering<O>,
+    bytes: Vec<u8>,
+    responder: Responder<O>,
 }
 
-/// The sender of the answer, and the place of the request.
-type Answering<O> = (oneshot::Sender<Result<O, ClientError>>, Place);
+/// The channel that delivers a request's result to its caller, and the request's permit.
+type Responder<O> = (oneshot::Sender<Result<O, ClientError>>, RequestPermit);
 
-/// The place of an open request. The task has one of two clones, and the future the other one. The place is free as
-/// soon as one of them is dropped: when the answer arrives, or when the caller stops waiting.
+/// The permit that counts a request as in flight. The background task holds one clone and the caller's future holds the
+/// other. Dropping either clone releases the permit, which happens when the response arrives or the caller stops
+/// waiting.
 #[derive(Clone)]
-struct Place(Arc<Mutex<Option<OwnedSemaphorePermit>>>);
+struct RequestPermit(Arc<Mutex<Option<OwnedSemaphorePermit>>>);
 
-impl Drop for Place {
+impl Drop for RequestPermit {
     fn drop(&mut self) {
         self.0.lock().expect("the lock is never poisoned").take();
     }
 }
 
 impl<Q: Serialize, O: DeserializeOwned + Send + 'static> Connection<Q, O> {
-    /// Connects to the node of `cluster` at `address`. `key` is the key of the cluster, if it has one. Call this on a
-    /// tokio runtime with network and time support. The connection needs this runtime as long as it is open.
+    /// Connects to the node of `cluster` at `address`. `key` is the cluster key, if there is one.
+    ///
+    /// Call this on a tokio runtime with I/O and timers enabled. The connection needs that runtime for as long as it is
+    /// open.
     ///
     /// # Errors
     ///
-    /// If the node cannot be reached or refuses the connection, if it cannot prove that it has the key, or if the
-    /// handshake is not finished by `deadline`. No request was sent then.
+    /// Fails if the node is unreachable, rejects the connection or cannot prove that it holds the key, or if the
+    /// handshake doesn't finish by `deadline`. In all these cases, no request has been sent.
     pub async fn connect(
         address: SocketAddr,
         cluster: &str,
         key: Option<&Key>,
         deadline: Instant,
     ) -> Result<Self, ClientError> {
-        Self::connect_to(address, &remembered_host(address), cluster, key, deadline).await
+        Self::connect_to_host(address, &remembered_host(address), cluster, key, deadline).await
     }
 
-    /// With TLS, the certificate of the node must name `host`.
-    async fn connect_to(
+    /// Connects to `address`, falling back to plaintext if TLS fails and `key` allows that. With TLS, the node's
+    /// certificate must name `host`.
+    async fn connect_to_host(
         address: SocketAddr,
         host: &str,
         cluster: &str,
         key: Option<&Key>,
         deadline: Instant,
     ) -> Result<Self, ClientError> {
-        let first = Self::attempt(address, host, cluster, key, deadline).await;
-        let Err(ClientError::Refused(reason)) = &first else { return first };
-        let Some(plain) = Key::plaintext_fallback(key, reason) else { return first };
-        match Self::attempt(address, host, cluster, Some(&plain), deadline).await {
-            Err(ClientError::Refused(second)) if is_tls_error(&second) => first,
-            second => second,
+        let first_result = Self::try_connect(address, host, cluster, key, deadline).await;
+        let Err(ClientError::Refused(reason)) = &first_result else { return first_result };
+        let Some(plaintext_key) = Key::plaintext_fallback(key, reason) else { return first_result };
+        match Self::try_connect(address, host, cluster, Some(&plaintext_key), deadline).await {
+            Err(ClientError::Refused(second_reason)) if is_tls_error(&second_reason) => first_result,
+            second_result => second_result,
         }
     }
 
-    async fn attempt(
+    /// Opens a connection and performs the handshake, falling back to the previous handshake version if the node is
+    /// older.
+    async fn try_connect(
         address: SocketAddr,
         host: &str,
         cluster: &str,
         key: Option<&Key>,
         deadline: Instant,
     ) -> Result<Self, ClientError> {
-        let call = |fields| async move {
+        let open = |fields| async move {
             let stream = TcpStream::connect(address).await.map_err(ClientError::Unreachable)?;
             stream.set_nodelay(true)?;
             let stream = Stream::connect(stream, host, key, false).await;
             let mut channel = Channel::new(stream.map_err(|error| ClientError::from_handshake_error(error.into()))?);
+
             let caller = CallerHandshake::new(cluster, key, Role::Client, fields)?;
             let (node, fields) =
                 channel.initiate_handshake(&caller).await.map_err(ClientError::from_handshake_error)?;
             let fingerprint = Fields::fingerprint(fields.as_ref());
             Key::check_binding(key, false, &fingerprint)?;
-            Ok(Self::begin(channel, node, fingerprint))
+            Ok(Self::start(channel, node, fingerprint))
         };
+
         let connecting = async {
-            match call(Some(Fields::default())).await {
-                Err(ClientError::Refused(reason)) if is_version_rejection(&reason) => call(None).await,
-                connected => connected,
+            match open(Some(Fields::default())).await {
+                Err(ClientError::Refused(reason)) if is_version_rejection(&reason) => open(None).await,
+                result => result,
             }
         };
         timeout_at(deadline.into(), connecting).await.map_err(|_| ClientError::TimedOut)?
     }
 
-    /// Connects like [`connect`](Self::connect) to a node with a host name. The name is resolved, and its addresses are
-    /// tried in turn until one of them works.
+    /// Like [`connect`](Self::connect), but accepts a host name. Resolves the name and tries its addresses in turn
+    /// until one of them works.
     ///
     /// # Errors
     ///
-    /// The same as for [`connect`](Self::connect), and if the name cannot be resolved.
+    /// Fails in the same cases as [`connect`](Self::connect), and if the name cannot be resolved.
     pub async fn reach(
         address: &Address,
         cluster: &str,
@@ -158,195 +167,221 @@ impl<Q: Serialize, O: DeserializeOwned + Send + 'static> Connection<Q, O> {
         Self::reach_node(None, address, cluster, key, deadline).await
     }
 
-    /// The same as [`reach`](Self::reach), but an address works only if the `wanted` node answers there. So one name
-    /// can have the addresses of several nodes.
+    /// Like [`reach`](Self::reach), but skips any address at which a node other than `expected_node` responds. This
+    /// allows one name to resolve to the addresses of several nodes.
     #[doc(hidden)]
     pub async fn reach_node(
-        wanted: Option<NodeId>,
+        expected_node: Option<NodeId>,
         address: &Address,
         cluster: &str,
         key: Option<&Key>,
         deadline: Instant,
     ) -> Result<Self, ClientError> {
-        let (mut failed, text) = (None, address.to_string());
-        let host = text.parse().map_or_else(|_| host_part(&text), remembered_host);
-        for (address, until) in
+        let mut best_error = None;
+        let address_text = address.to_string();
+        let host = address_text.parse().map_or_else(|_| host_part(&address_text), remembered_host);
+
+        for (address, attempt_deadline) in
             with_deadlines(address.resolve_async(deadline).await.map_err(ClientError::Unreachable)?, deadline)
         {
-            let error = match (Self::connect_to(address, &host, cluster, key, until).await, wanted) {
-                (Ok(other), Some(wanted)) if other.node() != wanted => {
-                    ClientError::Unsent(format!("expected {wanted} at {text}, but found {}", other.node()))
-                }
-                (Ok(connection), _) => return Ok(connection),
-                (Err(error), _) => error,
-            };
-            failed = Some(more_useful_error(failed, error));
+            let error =
+                match (Self::connect_to_host(address, &host, cluster, key, attempt_deadline).await, expected_node) {
+                    (Ok(connection), Some(expected)) if connection.node() != expected => ClientError::Unsent(format!(
+                        "expected {expected} at {address_text}, but found {}",
+                        connection.node()
+                    )),
+                    (Ok(connection), _) => return Ok(connection),
+                    (Err(error), _) => error,
+                };
+            best_error = Some(more_useful_error(best_error, error));
         }
-        Err(failed.expect("a host has at least one address"))
+        Err(best_error.expect("a host has at least one address"))
     }
 
-    /// Creates a connection after the handshake, and starts its task.
-    fn begin(channel: Channel<Stream>, node: NodeId, fingerprint: Fingerprint) -> Self {
-        let (places, ended) = (Arc::new(Semaphore::new(IN_FLIGHT)), OnceLock::new());
-        let shared =
-            Arc::new(Shared { node, fingerprint, next: AtomicU64::new(0), places, reads: AtomicU64::new(0), ended });
-        let (requests, asked) = mpsc::unbounded_channel();
-        tokio::spawn(Task { shared: Arc::clone(&shared), asked, open: HashMap::new() }.run(channel));
-        Self { shared, requests, kinds: PhantomData }
+    /// Starts the background task for a channel that has finished its handshake, and returns the connection.
+    fn start(channel: Channel<Stream>, node: NodeId, fingerprint: Fingerprint) -> Self {
+        let permits = Arc::new(Semaphore::new(MAX_IN_FLIGHT));
+        let close_reason = OnceLock::new();
+        let shared = Arc::new(SharedState {
+            node,
+            fingerprint,
+            next_id: AtomicU64::new(0),
+            permits,
+            read_count: AtomicU64::new(0),
+            close_reason,
+        });
+
+        let (requests, queue) = mpsc::unbounded_channel();
+        tokio::spawn(ConnectionTask { shared: Arc::clone(&shared), queue, in_flight: HashMap::new() }.run(channel));
+        Self { shared, requests, marker: PhantomData }
     }
 
-    /// The node at the other end.
+    /// Returns the ID of the node at the other end.
     #[must_use]
     pub fn node(&self) -> NodeId {
         self.shared.node
     }
 
-    /// Tells the node from others with the same ID and the same name of the cluster.
+    /// Returns the node's fingerprint, which distinguishes it from other nodes with the same ID and cluster name.
     #[must_use]
     pub fn fingerprint(&self) -> &Fingerprint {
         &self.shared.fingerprint
     }
 
-    /// Whether the connection is closed, so that no more requests can be sent.
+    /// Returns whether the connection is closed, in which case no more requests can be sent.
     #[must_use]
     pub fn is_over(&self) -> bool {
         self.requests.is_closed()
     }
 
-    /// A number that grows whenever data arrives from the node. If a device on the network has silently dropped the
-    /// connection, the operating system only detects this after many minutes. So if a request gets no answer, and this
-    /// number has not changed in the meantime, open another connection.
+    /// Returns a counter that increases whenever data arrives from the node.
+    ///
+    /// Use it to detect a dead connection. If a network device silently drops the connection, the operating system
+    /// takes many minutes to notice. If a request gets no response and this counter hasn't changed in the meantime,
+    /// open a new connection.
     #[must_use]
     pub fn heard(&self) -> u64 {
-        self.shared.reads.load(Relaxed)
+        self.shared.read_count.load(Relaxed)
     }
 
-    /// Whether `other` is a clone of this connection.
+    /// Returns whether `other` is a clone of this connection.
     #[must_use]
     pub fn is_same(&self, other: &Self) -> bool {
         Arc::ptr_eq(&self.shared, &other.shared)
     }
 
-    /// Sends a request, and returns a future with the answer. The request leaves even if the future is not polled, and
-    /// requests leave in the order of the calls. Dropping the future does not cancel the request, but the request then
-    /// no longer counts as open.
+    /// Sends a request and returns a future that resolves to the response.
     ///
-    /// There is no deadline: stop waiting when your own deadline has passed.
+    /// Requests are sent in the order of the calls, even if their futures are never polled. Dropping the future doesn't
+    /// cancel the request, but the request then no longer counts as in flight.
+    ///
+    /// There is no built-in timeout, so stop waiting when your own deadline has passed.
     ///
     /// # Errors
     ///
-    /// See [`ClientError`]. [`ClientError::is_unknown`] returns whether the outcome is unknown. All open requests fail
-    /// when the connection is interrupted, or when its runtime ends.
+    /// See [`ClientError`]. Use [`ClientError::is_unknown`] to find out whether the request may have been executed. All
+    /// outstanding requests fail when the connection breaks or its runtime shuts down.
     pub fn ask(&self, request: &Q) -> impl Future<Output = Result<O, ClientError>> + Send + use<Q, O> {
-        let asked = self.send(request);
+        let queued = self.enqueue(request);
         async move {
-            let (answered, _place) = asked?;
-            answered.await.unwrap_or_else(|_| Err(lost(io::ErrorKind::ConnectionAborted, NO_RUNTIME)))
+            let (receiver, _permit) = queued?;
+            receiver.await.unwrap_or_else(|_| Err(connection_lost(io::ErrorKind::ConnectionAborted, NO_RUNTIME_ERROR)))
         }
     }
 
-    /// Passes a request to the task.
-    fn send(&self, request: &Q) -> Result<(Answered<O>, Place), ClientError> {
-        let unsent = |why: &dyn ToString| ClientError::Unsent(why.to_string());
-        if let Some(why) = self.shared.ended.get() {
-            return Err(unsent(why)); // the request was never sent, so it has no effect
+    /// Encodes a request and queues it for the background task.
+    fn enqueue(&self, request: &Q) -> Result<(ResultReceiver<O>, RequestPermit), ClientError> {
+        let unsent_error = |reason: &dyn ToString| ClientError::Unsent(reason.to_string());
+        if let Some(reason) = self.shared.close_reason.get() {
+            return Err(unsent_error(reason)); // the request was never sent, so it has no effect
         }
-        let permit = Arc::clone(&self.shared.places).try_acquire_owned().map_err(|_| ClientError::Busy)?;
-        let place = Place(Arc::new(Mutex::new(Some(permit))));
-        let id = self.shared.next.fetch_add(1, Relaxed);
-        let mut bytes = Vec::with_capacity(encoded_len(&(id, request)).map_err(|error| unsent(&error))?);
-        encode(&(id, request), &mut bytes).map_err(|error| unsent(&error))?;
-        if MAX_VALUE_BYTES < bytes.len() {
-            return Err(unsent(&EncodeError::TooLong));
+
+        let permit = Arc::clone(&self.shared.permits).try_acquire_owned().map_err(|_| ClientError::Busy)?;
+        let permit = RequestPermit(Arc::new(Mutex::new(Some(permit))));
+
+        let id = self.shared.next_id.fetch_add(1, Relaxed);
+        let mut bytes = Vec::with_capacity(encoded_len(&(id, request)).map_err(|error| unsent_error(&error))?);
+        encode(&(id, request), &mut bytes).map_err(|error| unsent_error(&error))?;
+        if bytes.len() > MAX_VALUE_BYTES {
+            return Err(unsent_error(&EncodeError::TooLong));
         }
-        let (answer, answered) = oneshot::channel();
+
+        let (sender, receiver) = oneshot::channel();
         self.requests
-            .send(Asked { id, request: bytes, answer: (answer, place.clone()) })
-            .map_err(|_| unsent(&NO_RUNTIME))?;
-        Ok((answered, place))
+            .send(QueuedRequest { id, bytes, responder: (sender, permit.clone()) })
+            .map_err(|_| unsent_error(&NO_RUNTIME_ERROR))?;
+        Ok((receiver, permit))
     }
 }
 
-type Answered<O> = oneshot::Receiver<Result<O, ClientError>>;
+type ResultReceiver<O> = oneshot::Receiver<Result<O, ClientError>>;
 
 impl<Q, O> Clone for Connection<Q, O> {
     fn clone(&self) -> Self {
-        Self { shared: Arc::clone(&self.shared), requests: self.requests.clone(), kinds: PhantomData }
+        Self { shared: Arc::clone(&self.shared), requests: self.requests.clone(), marker: PhantomData }
     }
 }
 
-/// The task of a connection.
-struct Task<O> {
-    shared: Arc<Shared>,
-    asked: mpsc::UnboundedReceiver<Asked<O>>,
-    /// The callers that wait for an answer, by the IDs of their requests.
-    open: HashMap<u64, Answering<O>>,
+/// The background task that performs a connection's I/O.
+struct ConnectionTask<O> {
+    shared: Arc<SharedState>,
+    queue: mpsc::UnboundedReceiver<QueuedRequest<O>>,
+    /// The requests that are awaiting a response, by ID.
+    in_flight: HashMap<u64, Responder<O>>,
 }
 
-impl<O: DeserializeOwned> Task<O> {
-    /// Sends requests and receives answers until the connection ends. All open requests fail then.
+impl<O: DeserializeOwned> ConnectionTask<O> {
+    /// Sends requests and receives responses until the connection closes, and then fails all outstanding requests.
     async fn run(mut self, channel: Channel<Stream>) {
-        let Err(error) = self.serve(channel).await;
-        let _ = self.shared.ended.set(error.to_string()); // no other place sets it
-        self.asked.close();
-        while let Ok(Asked { id, answer, .. }) = self.asked.try_recv() {
-            self.open.insert(id, answer);
+        let Err(error) = self.run_until_error(channel).await;
+        let _ = self.shared.close_reason.set(error.to_string()); // nothing else sets it
+
+        self.queue.close();
+        while let Ok(QueuedRequest { id, responder, .. }) = self.queue.try_recv() {
+            self.in_flight.insert(id, responder);
         }
-        for (caller, _) in self.open.into_values() {
+
+        for (caller, _) in self.in_flight.into_values() {
             let _ = caller.send(Err(error.duplicate())); // the caller may have stopped waiting
         }
     }
 
-    async fn serve(&mut self, channel: Channel<Stream>) -> Result<Infallible, ClientError> {
+    async fn run_until_error(&mut self, channel: Channel<Stream>) -> Result<Infallible, ClientError> {
         let Channel { mut stream, mut inbound, authenticator: seal, .. } = channel;
         let (mut reader, mut writer) = stream.split();
-        let (mut out, mut batch) = (Outbound::new(seal), Vec::new());
-        let mut heartbeat = interval_at(tokio::time::Instant::now() + HEARTBEAT, HEARTBEAT);
+        let mut outbound = Outbound::new(seal);
+        let mut batch = Vec::new();
+        let mut heartbeat = interval_at(tokio::time::Instant::now() + HEARTBEAT_INTERVAL, HEARTBEAT_INTERVAL);
+
         loop {
-            let mut closing = Ok(());
-            inbound.for_each_value(|answer: Answer<O>, _| match answer.result() {
-                // The caller may have stopped waiting.
-                Ok((id, result)) => drop(self.open.remove(&id).map(|(caller, _)| caller.send(result))),
-                Err(error) => closing = Err(error),
-            })?;
-            closing?;
-            select! {
-                count = self.asked.recv_many(&mut batch, IN_FLIGHT) => {
-                    if count == 0 {
-                        return Err(lost(io::ErrorKind::NotConnected, "closed by this client"));
-                    }
-                    // At most half of these callers still wait.
-                    if 2 * IN_FLIGHT < self.open.len() {
-                        self.open.retain(|_, (caller, _)| !caller.is_closed());
-                    }
-                    for Asked { id, request, answer } in batch.drain(..) {
-                        out.push_encoded(&request);
-                        self.open.insert(id, answer);
+            let mut status = Ok(());
+            inbound.for_each_value(|response: Answer<O>, _| match response.into_result() {
+                Ok((id, result)) => {
+                    if let Some((caller, _permit)) = self.in_flight.remove(&id) {
+                        let _ = caller.send(result); // the caller may have stopped waiting
                     }
                 }
-                length = writer.write(out.unwritten()), if 0 < out.unwritten_len() => {
-                    out.mark_written(length.map_err(ClientError::Lost)?);
+                Err(error) => status = Err(error),
+            })?;
+            status?;
+
+            select! {
+                count = self.queue.recv_many(&mut batch, MAX_IN_FLIGHT) => {
+                    if count == 0 {
+                        return Err(connection_lost(io::ErrorKind::NotConnected, "closed by this client"));
+                    }
+                    // Discard abandoned requests. At this size, at most half of the callers are still waiting.
+                    if self.in_flight.len() > 2 * MAX_IN_FLIGHT {
+                        self.in_flight.retain(|_, (caller, _)| !caller.is_closed());
+                    }
+                    for QueuedRequest { id, bytes, responder } in batch.drain(..) {
+                        outbound.push_encoded(&bytes);
+                        self.in_flight.insert(id, responder);
+                    }
+                }
+                length = writer.write(outbound.unwritten()), if outbound.unwritten_len() > 0 => {
+                    outbound.mark_written(length.map_err(ClientError::Lost)?);
                 }
                 read = inbound.read_from(&mut reader) => {
                     read?;
-                    self.shared.reads.fetch_add(1, Relaxed);
+                    self.shared.read_count.fetch_add(1, Relaxed);
                 }
-                _ = heartbeat.tick() => out.push_frame(&[]),
+                _ = heartbeat.tick() => outbound.push_frame(&[]),
             }
         }
     }
 }
 
-fn lost(kind: io::ErrorKind, why: &str) -> ClientError {
-    ClientError::Lost(io::Error::new(kind, why))
+fn connection_lost(kind: io::ErrorKind, reason: &str) -> ClientError {
+    ClientError::Lost(io::Error::new(kind, reason))
 }
 
-const NO_RUNTIME: &str = "the connection's async runtime has shut down";
-/// Maximum number of open requests. A node accepts the same number from one client. But the node also counts requests
-/// whose caller has stopped waiting, so it can still refuse a request.
-const IN_FLIGHT: usize = OPEN_REQUESTS;
-/// The time between two heartbeats. A node closes a connection only after a much longer silence.
-const HEARTBEAT: Duration = Duration::from_secs(60);
+const NO_RUNTIME_ERROR: &str = "the connection's async runtime has shut down";
+/// The maximum number of requests in flight, which matches the node's limit for one client. The node can still reject a
+/// request as busy, because it also counts those whose callers have stopped waiting.
+const MAX_IN_FLIGHT: usize = MAX_CLIENT_REQUESTS;
+/// How often the client sends a heartbeat. The node's idle timeout is much longer.
+const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(60);
 
 #[cfg(test)]
 mod tests;

@@ -1,22 +1,24 @@
-//! The limit for the length of a request.
+//! The size limit for requests.
 //!
-//! A process puts the value of a request into records and messages. These contain more data, such as the ballot and the
-//! node that has voted. If a value filled a whole payload, no record or message with it could be encoded. A record that
-//! cannot be written ends the node, and this would happen on every node that is asked to vote for the value. So a
-//! request must be shorter than a record or a message.
+//! A process embeds a request's value in records and messages, which add data of their own, such as the ballot and the
+//! voting node. If a value filled an entire payload, no record or message containing it could be encoded. A record that
+//! cannot be written stops the node, and that would happen on every node that was asked to vote for the value. The
+//! limit for requests must therefore be lower than the limit for records and messages.
 
 use std::{error::Error, fmt};
 
 use paxos_codec::{EncodeError, MAX_PAYLOAD, encoded_len};
 use serde::Serialize;
 
-/// The maximum length of an encoded request in bytes. This is 1024 bytes less than the longest payload of a frame,
-/// because the process adds data when the value becomes part of a record or a message. The longest addition in Basic
-/// Paxos is 52 bytes, in a promise with a vote.
+/// The maximum size of an encoded request, in bytes.
+///
+/// This is 1024 bytes less than a frame's maximum payload, to leave space for the data that the process adds when it
+/// embeds the value in a record or message. In Basic Paxos, the largest overhead is 52 bytes, in a promise that reports
+/// a vote.
 pub const MAX_REQUEST: usize = MAX_PAYLOAD - 1024;
 
-/// Returns the size of `request` in bytes, if the request is allowed.
-pub(crate) fn check(request: &impl Serialize) -> Result<usize, AskError> {
+/// Checks that `request` can be encoded within [`MAX_REQUEST`] bytes, and returns its encoded size.
+pub(crate) fn check_request_size(request: &impl Serialize) -> Result<usize, AskError> {
     match encoded_len(request) {
         Ok(bytes) if bytes <= MAX_REQUEST => Ok(bytes),
         Ok(_) | Err(EncodeError::TooLong) => Err(AskError::TooLong),
@@ -24,14 +26,14 @@ pub(crate) fn check(request: &impl Serialize) -> Result<usize, AskError> {
     }
 }
 
-/// Why a request was not sent to the process. The request has no effect.
+/// The reason why a request could not be submitted to the process. The request has had no effect.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum AskError {
-    /// The request is longer than [`MAX_REQUEST`].
+    /// The request is larger than [`MAX_REQUEST`].
     TooLong,
-    /// The request cannot be encoded, so records and messages with it could not be encoded either.
+    /// The request cannot be encoded, so no record or message containing it could be encoded either.
     Unwritable(EncodeError),
-    /// Too many requests are waiting for the process. You can try again.
+    /// Too many requests are waiting for the process. You can retry.
     Busy,
 }
 

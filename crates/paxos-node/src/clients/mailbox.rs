@@ -1,7 +1,7 @@
-//! The mailbox of a process: a bounded queue with many writers and one reader.
+//! A process's mailbox: a bounded queue of inputs with many writers and one reader.
 //!
-//! The size of the queue is limited in bytes, because inputs can have any size. Clients can fill only half of it. The
-//! other half is reserved for peers and operators, so that client requests never displace the messages of the protocol.
+//! The queue's capacity is measured in bytes, because inputs vary in size. Clients can fill only half of it. The other
+//! half is reserved for peers and operators, so that client requests never crowd out protocol messages.
 
 use std::sync::{
     Arc,
@@ -12,195 +12,214 @@ use std::sync::{
 use paxos_process::{NodeId, Process};
 use tokio::sync::{Notify, mpsc, oneshot};
 
-use super::{answers::Answers, batch::AnswerBatch, limit::AskError, pending::ClientRequest};
+use super::{answers::Answers, batch::ResponseBatch, limit::AskError, pending::ClientRequest};
 
-/// An input of a process.
+/// An item in a process's mailbox.
 pub(crate) enum Input<P: Process, A: Answers<P>> {
-    /// Messages of another node.
+    /// Messages from a peer.
     Messages {
-        /// The sender, as established by the handshake. It is never read from a message.
+        /// The sender, as established by the handshake. It is never taken from a message's contents.
         from: NodeId,
         messages: Vec<P::Message>,
     },
-    /// The connection of another node was closed, perhaps because this node has crashed.
-    Closed { from: NodeId },
-    /// A client or an operator has connected. Its answers are sent to `answers`.
-    Connected { connection: u64, is_operator: bool, answers: mpsc::UnboundedSender<AnswerBatch<A::Reply>> },
-    /// Requests of a connected client.
+    /// A peer's connection has closed, perhaps because the peer has crashed.
+    PeerDisconnected { from: NodeId },
+    /// A client or an operator has connected. Its responses go to the `responses` channel.
+    Connected { connection: u64, is_operator: bool, responses: mpsc::UnboundedSender<ResponseBatch<A::Reply>> },
+    /// Requests from a connected client.
     Requests { connection: u64, requests: Vec<ClientRequest<A::Ask>> },
     /// A client has disconnected.
     Disconnected { connection: u64 },
-    /// A request from this program. If the receiver of `reply` is dropped, no answer is needed.
+    /// A request from within this program. If the receiver for `reply` is dropped, no response is needed.
     Local { request: A::Ask, reply: oneshot::Sender<A::Reply> },
-    /// A function of this program that reads the process.
-    Visit(Box<dyn FnOnce(&P) + Send>),
-    /// The disk has ended a job on its own thread.
-    DiskIsDone,
-    /// Stops the process after all earlier inputs.
+    /// A callback from within this program that inspects the process.
+    Inspect(Box<dyn FnOnce(&P) + Send>),
+    /// The disk thread has finished a job.
+    DiskJobFinished,
+    /// Stops the process once it has handled all earlier inputs.
     Stop,
 }
 
-/// Creates the mailbox of one process: one end for writing inputs, and one for reading them. It has room for about
-/// `bytes` bytes.
+/// Creates a process's mailbox with a capacity of about `capacity` bytes, and returns its writing and reading ends.
 #[must_use]
-pub fn mailbox<P: Process, A: Answers<P>>(bytes: usize) -> (Postbox<P, A>, Inbox<P, A>) {
+pub fn mailbox<P: Process, A: Answers<P>>(capacity: usize) -> (Postbox<P, A>, Inbox<P, A>) {
     let (sender, receiver) = channel();
-    let is_filled = Arc::new(Notify::new());
+    let input_added = Arc::new(Notify::new());
     (
-        Postbox { sender, is_filled: Arc::clone(&is_filled), size: Arc::default(), room: bytes },
-        Inbox(receiver, is_filled),
+        Postbox { sender, input_added: Arc::clone(&input_added), usage: Arc::default(), capacity },
+        Inbox(receiver, input_added),
     )
 }
 
-/// The size of all inputs that wait.
+/// The total size of the inputs that are waiting in the mailbox.
 #[derive(Default)]
-struct Size {
+struct Usage {
     bytes: AtomicUsize,
     /// The number of messages and requests.
     count: AtomicUsize,
 }
 
-impl Size {
-    /// Takes a place in a queue of `room` bytes.
-    fn reserve(self: &Arc<Self>, count: usize, bytes: usize, room: usize) -> Option<Place> {
-        // An input that is larger than the whole queue is accepted when the queue is empty.
-        let added = |waiting: usize| (waiting == 0 || waiting + bytes <= room).then_some(waiting + bytes);
-        self.bytes.fetch_update(Relaxed, Relaxed, added).ok()?;
+impl Usage {
+    /// Reserves `bytes` for `count` messages or requests, or returns `None` if that would exceed `capacity`.
+    fn reserve(self: &Arc<Self>, count: usize, bytes: usize, capacity: usize) -> Option<Reservation> {
+        // An empty queue accepts any input, even one that exceeds the capacity.
+        let add_if_fits = |used: usize| (used == 0 || used + bytes <= capacity).then_some(used + bytes);
+        self.bytes.fetch_update(Relaxed, Relaxed, add_if_fits).ok()?;
         self.count.fetch_add(count, Relaxed);
-        Some(Place { size: Arc::clone(self), bytes, count })
+        Some(Reservation { usage: Arc::clone(self), bytes, count })
     }
 }
 
-/// An input. It counts as waiting until its place is dropped.
-pub(crate) struct Posted<P: Process, A: Answers<P>> {
+/// An input in the mailbox. It counts as waiting until its reservation is dropped.
+pub(crate) struct QueuedInput<P: Process, A: Answers<P>> {
     pub(crate) input: Input<P, A>,
-    pub(crate) place: Place,
+    pub(crate) reservation: Reservation,
 }
 
-pub(crate) struct Place {
-    size: Arc<Size>,
+/// An input's share of the mailbox's capacity, which is released on drop.
+pub(crate) struct Reservation {
+    usage: Arc<Usage>,
     bytes: usize,
     count: usize,
 }
 
-impl Drop for Place {
+impl Drop for Reservation {
     fn drop(&mut self) {
-        self.size.bytes.fetch_sub(self.bytes, Relaxed);
-        self.size.count.fetch_sub(self.count, Relaxed);
+        self.usage.bytes.fetch_sub(self.bytes, Relaxed);
+        self.usage.count.fetch_sub(self.count, Relaxed);
     }
 }
 
-/// The writing end of a mailbox. You can use it from any thread, and clone it.
+/// The writing end of a mailbox. You can clone it and use it from any thread.
 pub struct Postbox<P: Process, A: Answers<P>> {
-    sender: Sender<Posted<P, A>>,
-    is_filled: Arc<Notify>,
-    size: Arc<Size>,
-    room: usize,
+    sender: Sender<QueuedInput<P, A>>,
+    /// Wakes the reader if it is waiting in `Inbox::next`.
+    input_added: Arc<Notify>,
+    usage: Arc<Usage>,
+    /// The mailbox's capacity in bytes.
+    capacity: usize,
 }
 
 impl<P: Process, A: Answers<P>> Postbox<P, A> {
-    /// Adds messages from the node `from`. Their total size is `bytes`. Returns false if there is no room: the messages
-    /// are then dropped.
+    /// Queues messages from the node `from`, whose total size is `bytes`. If the mailbox is full, drops them and
+    /// returns false.
     pub fn messages(&self, from: NodeId, messages: Vec<P::Message>, bytes: usize) -> bool {
         let count = messages.len();
-        self.put(count, bytes, self.room, || Input::Messages { from, messages })
+        self.try_push(count, bytes, self.capacity, || Input::Messages { from, messages })
     }
 
-    /// Adds a request from this program. Its size is `bytes`. The receiver gets the answer, or an error if there will
-    /// be none.
+    /// Queues a request from within this program, whose size is `bytes`. The returned receiver yields the response, or
+    /// an error if there won't be one.
     ///
     /// # Errors
     ///
-    /// [`AskError::Busy`] if there is no room.
-    pub fn ask(&self, ask: A::Ask, bytes: usize) -> Result<oneshot::Receiver<A::Reply>, AskError> {
-        let (reply, answer) = oneshot::channel();
-        let has_room = self.put(1, bytes, self.room / 2, || Input::Local { request: ask, reply });
-        if has_room { Ok(answer) } else { Err(AskError::Busy) }
+    /// Returns [`AskError::Busy`] if the mailbox has no space for the request.
+    pub fn ask(&self, request: A::Ask, bytes: usize) -> Result<oneshot::Receiver<A::Reply>, AskError> {
+        let (reply, receiver) = oneshot::channel();
+        let is_queued = self.try_push(1, bytes, self.capacity / 2, || Input::Local { request, reply });
+        if is_queued { Ok(receiver) } else { Err(AskError::Busy) }
     }
 
-    /// Adds a function that reads the process. Returns false if there is no room.
-    pub(crate) fn visit(&self, visit: Box<dyn FnOnce(&P) + Send>) -> bool {
-        self.put(1, size_of_val(&*visit), self.room / 2, || Input::Visit(visit))
+    /// Queues a callback that inspects the process. Returns false if the mailbox has no space for it.
+    pub(crate) fn inspect(&self, callback: Box<dyn FnOnce(&P) + Send>) -> bool {
+        self.try_push(1, size_of_val(&*callback), self.capacity / 2, || Input::Inspect(callback))
     }
 
-    /// Ends the process after it has handled all earlier inputs.
+    /// Stops the process once it has handled all earlier inputs.
     pub fn stop(&self) {
-        self.put_always(Input::Stop);
+        self.force_push(Input::Stop);
     }
 
-    /// The number of waiting messages and requests.
+    /// Returns the number of messages and requests that are waiting in the mailbox.
     #[must_use]
     pub fn waiting(&self) -> usize {
-        self.size.count.load(Relaxed)
+        self.usage.count.load(Relaxed)
     }
 
-    /// Adds a small input that must not be lost, even if the queue is full.
-    pub(crate) fn put_always(&self, input: Input<P, A>) {
-        self.put(0, 0, usize::MAX, || input);
+    /// Queues a small input that must not be lost, even if the mailbox is full.
+    pub(crate) fn force_push(&self, input: Input<P, A>) {
+        self.try_push(0, 0, usize::MAX, || input);
     }
 
-    /// Adds an input, or returns false if there is no room for it. If the inbox was dropped, the input is dropped too,
-    /// and this returns true.
-    fn put(&self, count: usize, bytes: usize, room: usize, input: impl FnOnce() -> Input<P, A>) -> bool {
-        let Some(place) = self.size.reserve(count, bytes + count * size_of::<Input<P, A>>(), room) else {
+    /// Queues an input, or returns false if it doesn't fit within `capacity`. If the inbox has been dropped, this
+    /// discards the input and still returns true.
+    fn try_push(&self, count: usize, bytes: usize, capacity: usize, make_input: impl FnOnce() -> Input<P, A>) -> bool {
+        let Some(reservation) = self.usage.reserve(count, bytes + count * size_of::<Input<P, A>>(), capacity) else {
             return false;
         };
-        let _ = self.sender.send(Posted { input: input(), place }); // the process may have ended
-        self.is_filled.notify_one();
+        let _ = self.sender.send(QueuedInput { input: make_input(), reservation }); // the process may have stopped
+        self.input_added.notify_one();
         true
     }
 }
 
 impl<P: Process, A: Answers<P>> Clone for Postbox<P, A> {
     fn clone(&self) -> Self {
-        let Self { sender, is_filled, size, room } = self;
-        Self { sender: sender.clone(), is_filled: Arc::clone(is_filled), size: Arc::clone(size), room: *room }
+        let Self { sender, input_added, usage, capacity } = self;
+        Self {
+            sender: sender.clone(),
+            input_added: Arc::clone(input_added),
+            usage: Arc::clone(usage),
+            capacity: *capacity,
+        }
     }
 }
 
-/// A [`Postbox`] for requests of type `Q` with replies of type `R`. The stores on all protocols have the same two
-/// types, so they share the code that serves a client.
-pub(crate) trait ForClients<Q, R>: Sync {
-    fn connected(&self, connection: u64, is_operator: bool, answers: mpsc::UnboundedSender<AnswerBatch<R>>);
+/// The part of a [`Postbox`] that client connections use. It depends only on the request type `Q` and the response type
+/// `R`. The stores on all protocols use the same two types, so they share the code that serves a client.
+pub(crate) trait ClientPostbox<Q, R>: Sync {
+    /// Reports a new client, whose responses should go to the `responses` channel.
+    fn client_connected(&self, connection: u64, is_operator: bool, responses: mpsc::UnboundedSender<ResponseBatch<R>>);
 
-    /// Moves the requests of a connected client into the queue. Returns false if there is no room: `requests` is then
-    /// unchanged. Operators can use the whole queue, like peers.
-    fn requests(&self, connection: u64, is_operator: bool, requests: &mut Vec<ClientRequest<Q>>, bytes: usize) -> bool;
-
-    fn disconnected(&self, connection: u64);
-}
-
-impl<P: Process<Message: Send>, A: Answers<P>> ForClients<A::Ask, A::Reply> for Postbox<P, A> {
-    fn connected(&self, connection: u64, is_operator: bool, answers: mpsc::UnboundedSender<AnswerBatch<A::Reply>>) {
-        self.put_always(Input::Connected { connection, is_operator, answers });
-    }
-
-    fn requests(
+    /// Moves a connected client's `incoming` requests into the queue. If they don't fit, returns false and leaves
+    /// `incoming` unchanged. Operators, like peers, can use the entire capacity.
+    fn push_requests(
         &self,
         connection: u64,
         is_operator: bool,
-        requests: &mut Vec<ClientRequest<A::Ask>>,
+        incoming: &mut Vec<ClientRequest<Q>>,
         bytes: usize,
-    ) -> bool {
-        let room = if is_operator { self.room } else { self.room / 2 };
-        let count = requests.len();
-        self.put(count, bytes, room, || Input::Requests { connection, requests: std::mem::take(requests) })
+    ) -> bool;
+
+    fn client_disconnected(&self, connection: u64);
+}
+
+impl<P: Process<Message: Send>, A: Answers<P>> ClientPostbox<A::Ask, A::Reply> for Postbox<P, A> {
+    fn client_connected(
+        &self,
+        connection: u64,
+        is_operator: bool,
+        responses: mpsc::UnboundedSender<ResponseBatch<A::Reply>>,
+    ) {
+        self.force_push(Input::Connected { connection, is_operator, responses });
     }
 
-    fn disconnected(&self, connection: u64) {
-        self.put_always(Input::Disconnected { connection });
+    fn push_requests(
+        &self,
+        connection: u64,
+        is_operator: bool,
+        incoming: &mut Vec<ClientRequest<A::Ask>>,
+        bytes: usize,
+    ) -> bool {
+        let capacity = if is_operator { self.capacity } else { self.capacity / 2 };
+        let count = incoming.len();
+        self.try_push(count, bytes, capacity, || Input::Requests { connection, requests: std::mem::take(incoming) })
+    }
+
+    fn client_disconnected(&self, connection: u64) {
+        self.force_push(Input::Disconnected { connection });
     }
 }
 
 /// The reading end of a mailbox.
-pub struct Inbox<P: Process, A: Answers<P>>(pub(crate) Receiver<Posted<P, A>>, Arc<Notify>);
+pub struct Inbox<P: Process, A: Answers<P>>(pub(crate) Receiver<QueuedInput<P, A>>, Arc<Notify>);
 
 impl<P: Process, A: Answers<P>> Inbox<P, A> {
-    /// Waits for the next input, without blocking the thread.
-    pub(crate) async fn next(&self) -> Posted<P, A> {
+    /// Waits for the next input without blocking the thread.
+    pub(crate) async fn next(&self) -> QueuedInput<P, A> {
         loop {
             match self.0.try_recv() {
-                Ok(posted) => return posted,
+                Ok(input) => return input,
                 Err(_) => self.1.notified().await,
             }
         }

@@ -1,11 +1,12 @@
-//! Clients and their requests, on both sides of a connection.
+//! Both ends of a client connection. A request passes through the modules in this order:
 //!
-//! 1. `client` sends one request at a time, and `connection` sends thousands.
-//! 2. `serve` receives the requests of one client on the node.
-//! 3. `mailbox` passes them to the process, together with the messages of peers. `limit` checks the size of each
-//!    request.
-//! 4. `pending` stores the requests without an answer. `answers` translates between them and the process.
-//! 5. `batch` collects the answers for one client, and limits their size. `serve` sends them back.
+//! 1. `client` sends one request at a time, whereas `connection` can have thousands in flight.
+//! 2. `serve` receives a client's requests on the node.
+//! 3. `mailbox` queues them for the process, together with the messages from peers. `limit` defines the maximum size of
+//!    a request.
+//! 4. `pending` tracks the requests that are awaiting a response, and `answers` translates between the clients' types
+//!    and those of the process.
+//! 5. `batch` collects the responses to one client and limits their size. `serve` then sends them back.
 
 mod answers;
 mod batch;
@@ -24,8 +25,8 @@ pub use mailbox::{Inbox, Postbox, mailbox};
 
 pub(crate) use batch::Answer;
 #[cfg(test)]
-pub(crate) use batch::AnswerBatch;
-pub(crate) use limit::check;
-pub(crate) use mailbox::{Input, Place, Posted};
+pub(crate) use batch::ResponseBatch;
+pub(crate) use limit::check_request_size;
+pub(crate) use mailbox::{Input, QueuedInput, Reservation};
 pub(crate) use pending::{ClientRequest, PendingRequests};
-pub(crate) use serve::{TimeLimits, serve};
+pub(crate) use serve::{ClientTimeouts, serve};

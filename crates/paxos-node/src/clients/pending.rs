@@ -1,55 +1,60 @@
-//! The requests without an answer. This list is used only on the thread of the process.
+//! Tracks the requests that are awaiting a response. Only the process's thread uses this table.
 //!
-//! Clients choose the IDs of their requests, so two clients can use the same ID. Here, each request gets a unique
-//! *token*. All answers of a batch to the same client leave together: see `batch.rs`.
+//! Clients choose their own request IDs, so two clients can use the same ID. The table therefore assigns each request a
+//! unique *token*. The responses that one batch of events produces for a client are sent together (see `batch.rs`).
 
 use std::{collections::HashMap, sync::Arc};
 
 use serde::Serialize;
 use tokio::sync::{Semaphore, mpsc, oneshot};
 
-use super::batch::{Answer, AnswerBatch, AnswerRoom};
+use super::batch::{Answer, ResponseBatch, ResponseBudget};
 
-/// One request of a connected client.
+/// A request from a connected client.
 pub(crate) struct ClientRequest<Q> {
-    /// The ID that the client has chosen.
+    /// The ID that the client chose.
     pub(crate) id: u64,
     pub(crate) request: Q,
-    /// The size of the request on the connection, in bytes.
+    /// The request's size on the wire.
     pub(crate) bytes: usize,
 }
 
-/// All requests that wait for a reply of type `R`.
+/// All requests that are awaiting a response of type `R`.
 pub(crate) struct PendingRequests<R> {
-    requests: HashMap<u64, Pending<R>>,
-    /// The total size of these requests, in bytes.
-    bytes: usize,
+    /// The requests, by token.
+    requests: HashMap<u64, PendingRequest<R>>,
+    /// The total size of `requests`.
+    total_bytes: usize,
     next_token: u64,
-    clients: HashMap<u64, Client<R>>,
-    /// Clients that have answers in their current batch.
-    answered: Vec<u64>,
-    /// Whether `requests` may contain requests whose senders no longer wait for an answer.
-    has_left: bool,
-    /// The memory for the long answers to all clients together.
-    room: Arc<Semaphore>,
+    /// The connected clients, by connection number.
+    clients: HashMap<u64, ConnectedClient<R>>,
+    /// The connections that have responses in their current batch.
+    connections_to_flush: Vec<u64>,
+    /// Whether `requests` may contain abandoned requests, whose senders have stopped waiting.
+    may_have_abandoned: bool,
+    /// The memory budget that all clients share for large responses.
+    shared_budget: Arc<Semaphore>,
 }
 
-struct Pending<R> {
-    sender: Sender<R>,
+struct PendingRequest<R> {
+    requester: Requester<R>,
     bytes: usize,
 }
 
-enum Sender<R> {
-    /// A client: the number of its connection, and its ID for the request.
+/// Who is waiting for a request's response.
+enum Requester<R> {
+    /// A client, with its connection number and the ID that it gave the request.
     Client(u64, u64),
-    /// A caller in this program.
+    /// A caller within this program.
     Local(oneshot::Sender<R>),
 }
 
-struct Client<R> {
-    answers: mpsc::UnboundedSender<AnswerBatch<R>>,
-    batch: AnswerBatch<R>,
-    room: AnswerRoom,
+struct ConnectedClient<R> {
+    /// The channel to the task that serves the client's connection.
+    responses: mpsc::UnboundedSender<ResponseBatch<R>>,
+    /// The responses collected since the last flush.
+    batch: ResponseBatch<R>,
+    budget: ResponseBudget,
     is_operator: bool,
 }
 
@@ -57,203 +62,227 @@ impl<R: Serialize> PendingRequests<R> {
     pub(crate) fn new() -> Self {
         Self {
             requests: HashMap::new(),
-            bytes: 0,
+            total_bytes: 0,
             next_token: 0,
             clients: HashMap::new(),
-            answered: Vec::new(),
-            has_left: false,
-            room: AnswerRoom::for_all_clients(),
+            connections_to_flush: Vec::new(),
+            may_have_abandoned: false,
+            shared_budget: ResponseBudget::for_all_clients(),
         }
     }
 
-    pub(crate) fn connect(
+    pub(crate) fn add_client(
         &mut self,
         connection: u64,
         is_operator: bool,
-        answers: mpsc::UnboundedSender<AnswerBatch<R>>,
+        responses: mpsc::UnboundedSender<ResponseBatch<R>>,
     ) {
-        let (batch, room) = (AnswerBatch::new(), AnswerRoom::new(&self.room));
-        self.clients.insert(connection, Client { answers, batch, room, is_operator });
+        let batch = ResponseBatch::new();
+        let budget = ResponseBudget::new(&self.shared_budget);
+        self.clients.insert(connection, ConnectedClient { responses, batch, budget, is_operator });
     }
 
-    pub(crate) fn disconnect(&mut self, connection: u64) {
+    pub(crate) fn remove_client(&mut self, connection: u64) {
         self.clients.remove(&connection);
-        self.has_left = true;
+        self.may_have_abandoned = true;
     }
 
     pub(crate) fn is_operator(&self, connection: u64) -> bool {
         self.clients.get(&connection).is_some_and(|client| client.is_operator)
     }
 
-    /// Refuses the request of an operator, because only clients may send it.
-    pub(crate) fn refuse(&mut self, connection: u64, id: u64) {
-        self.send(connection, Answer::Refused(id, "an operator connection can only ask about the node itself".into()));
+    /// Rejects an operator's request that only clients may send.
+    pub(crate) fn reject_operator_request(&mut self, connection: u64, id: u64) {
+        self.queue_response(
+            connection,
+            Answer::Refused(id, "an operator connection can only ask about the node itself".into()),
+        );
     }
 
-    /// Returns the token for a request of a client. If too many requests are waiting, or their total size is too large,
-    /// the client gets a busy answer, and there is no token. This limit does not apply to operators, because they are
-    /// few and have few open requests.
+    /// Registers a client's request and returns its token. If the pending requests are too many or too large, responds
+    /// with `Busy` and returns `None` instead. Operators are exempt from these limits, because there are few of them
+    /// and each has few outstanding requests.
     pub(crate) fn add(&mut self, connection: u64, id: u64, bytes: usize) -> Option<u64> {
-        if self.is_full(bytes) && !self.is_operator(connection) {
-            self.send(connection, Answer::Busy(id));
+        if self.check_if_full(bytes) && !self.is_operator(connection) {
+            self.queue_response(connection, Answer::Busy(id));
             return None;
         }
-        Some(self.insert(Sender::Client(connection, id), bytes))
+        Some(self.insert(Requester::Client(connection, id), bytes))
     }
 
-    /// Returns the token for a request from this program. If too many requests are waiting, there is no token, and the
-    /// caller gets an error instead of an answer.
+    /// Registers a request from within this program and returns its token. If too many requests are pending, drops
+    /// `reply` and returns `None`, so that the caller receives an error.
     pub(crate) fn add_local(&mut self, reply: oneshot::Sender<R>) -> Option<u64> {
-        (!self.is_full(0)).then(|| self.insert(Sender::Local(reply), 0))
+        if self.check_if_full(0) {
+            return None;
+        }
+        Some(self.insert(Requester::Local(reply), 0))
     }
 
-    /// Answers the request with this token, if its sender still waits.
-    pub(crate) fn answer(&mut self, token: u64, reply: R) {
-        let Some(Pending { sender, bytes }) = self.requests.remove(&token) else {
+    /// Responds to the request with this token, if its sender is still waiting.
+    pub(crate) fn respond(&mut self, token: u64, response: R) {
+        let Some(PendingRequest { requester, bytes }) = self.requests.remove(&token) else {
             return;
         };
-        self.bytes -= bytes;
-        match sender {
-            Sender::Client(connection, id) => self.send(connection, Answer::Reply(id, reply)),
-            Sender::Local(caller) => drop(caller.send(reply)), // the caller may have stopped waiting
+        self.total_bytes -= bytes;
+        match requester {
+            Requester::Client(connection, id) => self.queue_response(connection, Answer::Reply(id, response)),
+            Requester::Local(caller) => drop(caller.send(response)), // the caller may have stopped waiting
         }
     }
 
-    /// Passes the answers of this batch to their connections.
+    /// Hands each client's batch of responses to its connection.
     pub(crate) fn flush(&mut self) {
-        for connection in self.answered.drain(..) {
+        for connection in self.connections_to_flush.drain(..) {
             if let Some(client) = self.clients.get_mut(&connection) {
-                let batch = std::mem::replace(&mut client.batch, AnswerBatch::new());
-                let _ = client.answers.send(batch); // the connection may be closed
+                let batch = std::mem::replace(&mut client.batch, ResponseBatch::new());
+                let _ = client.responses.send(batch); // the connection may be closed
             }
         }
     }
 
-    /// Whether `flush` has answers to send.
-    pub(crate) const fn has_answers(&self) -> bool {
-        !self.answered.is_empty()
+    /// Returns whether `flush` has any responses to send.
+    pub(crate) const fn has_responses(&self) -> bool {
+        !self.connections_to_flush.is_empty()
     }
 
-    /// Removes all requests whose senders no longer wait, in one pass, and calls `forget` with their tokens.
-    pub(crate) fn sweep(&mut self, mut forget: impl FnMut(u64)) {
-        if !std::mem::take(&mut self.has_left) {
+    /// Removes all abandoned requests in a single pass, and calls `forget` with the token of each.
+    pub(crate) fn remove_abandoned(&mut self, mut forget: impl FnMut(u64)) {
+        if !std::mem::take(&mut self.may_have_abandoned) {
             return;
         }
-        let Self { requests, bytes, clients, .. } = self;
+
+        let Self { requests, total_bytes, clients, .. } = self;
         requests.retain(|token, pending| {
-            let stays = match &pending.sender {
-                Sender::Client(connection, _) => clients.contains_key(connection),
-                Sender::Local(reply) => !reply.is_closed(),
+            let is_awaited = match &pending.requester {
+                Requester::Client(connection, _) => clients.contains_key(connection),
+                Requester::Local(reply) => !reply.is_closed(),
             };
-            if !stays {
-                *bytes -= pending.bytes;
+            if !is_awaited {
+                *total_bytes -= pending.bytes;
                 forget(*token);
             }
-            stays
+            is_awaited
         });
     }
 
-    fn insert(&mut self, sender: Sender<R>, bytes: usize) -> u64 {
+    fn insert(&mut self, requester: Requester<R>, bytes: usize) -> u64 {
         let token = self.next_token;
         self.next_token += 1;
-        self.bytes += bytes;
-        self.requests.insert(token, Pending { sender, bytes });
+        self.total_bytes += bytes;
+        self.requests.insert(token, PendingRequest { requester, bytes });
         token
     }
 
-    fn send(&mut self, connection: u64, answer: Answer<R>) {
+    /// Adds `response` to a client's current batch, unless the client has disconnected.
+    fn queue_response(&mut self, connection: u64, response: Answer<R>) {
         if let Some(client) = self.clients.get_mut(&connection) {
-            if client.batch.answers.is_empty() {
-                self.answered.push(connection);
+            if client.batch.responses.is_empty() {
+                self.connections_to_flush.push(connection);
             }
-            client.room.add(answer, &mut client.batch);
+            client.budget.add_to_batch(response, &mut client.batch);
         }
     }
 
-    fn is_full(&mut self, bytes: usize) -> bool {
-        let is_full = WAITING <= self.requests.len() || (WAITING_BYTES < self.bytes + bytes && self.bytes > 0);
-        self.has_left |= is_full; // callers in this program give no notice when they stop waiting, so look for them
+    /// Returns whether another request of `bytes` would exceed the limits. If so, also schedules a search for abandoned
+    /// requests, because local callers don't report when they stop waiting.
+    fn check_if_full(&mut self, bytes: usize) -> bool {
+        let too_many = self.requests.len() >= MAX_PENDING_REQUESTS;
+        let is_full = too_many || (self.total_bytes + bytes > MAX_PENDING_BYTES && self.total_bytes > 0);
+        self.may_have_abandoned |= is_full;
         is_full
     }
 }
 
-/// Maximum number of open requests of all clients together.
-const WAITING: usize = 1 << 16;
-/// Maximum total size of these requests, in bytes.
-const WAITING_BYTES: usize = 128 << 20;
+/// The maximum number of pending requests across all clients.
+const MAX_PENDING_REQUESTS: usize = 1 << 16;
+/// The maximum total size of the pending requests.
+const MAX_PENDING_BYTES: usize = 128 << 20;
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    /// A list with the clients 1 and 2. Client 2 is an operator. The returned receiver gets the answers to both.
-    fn pending<R: Serialize>() -> (PendingRequests<R>, mpsc::UnboundedReceiver<AnswerBatch<R>>) {
-        let (sender, answers) = mpsc::unbounded_channel();
+    /// Returns a table with a client on connection 1 and an operator on connection 2, and a receiver for the responses
+    /// to both.
+    fn with_client_and_operator<R: Serialize>() -> (PendingRequests<R>, mpsc::UnboundedReceiver<ResponseBatch<R>>) {
+        let (sender, responses) = mpsc::unbounded_channel();
         let mut pending = PendingRequests::new();
-        pending.connect(1, false, sender.clone());
-        pending.connect(2, true, sender);
-        (pending, answers)
+        pending.add_client(1, false, sender.clone());
+        pending.add_client(2, true, sender);
+        (pending, responses)
     }
 
     #[test]
-    fn the_answers_of_a_batch_reach_their_clients_together() {
-        let (mut pending, mut answers) = pending();
+    fn responses_are_delivered_together_on_flush() {
+        let (mut pending, mut responses) = with_client_and_operator();
         let tokens: Vec<_> = [50, 51, 50].map(|id| pending.add(1, id, 1).unwrap()).into();
         let (reply, caller) = oneshot::channel();
-        let local = pending.add_local(reply).unwrap();
-        for (token, reply) in [(tokens[2], 'c'), (tokens[0], 'a'), (local, 'l'), (tokens[0], 'x'), (999, 'y')] {
-            pending.answer(token, reply);
+        let local_token = pending.add_local(reply).unwrap();
+
+        for (token, response) in [(tokens[2], 'c'), (tokens[0], 'a'), (local_token, 'l'), (tokens[0], 'x'), (999, 'y')]
+        {
+            pending.respond(token, response);
         }
-        assert!(answers.is_empty(), "the batch is not over");
+        assert!(responses.is_empty(), "the batch is not over");
+
         pending.flush();
-        assert_eq!(answers.try_recv().unwrap().answers, [Answer::Reply(50, 'c'), Answer::Reply(50, 'a')]);
+        assert_eq!(responses.try_recv().unwrap().responses, [Answer::Reply(50, 'c'), Answer::Reply(50, 'a')]);
         assert_eq!(caller.blocking_recv(), Ok('l'));
+
         pending.flush();
-        assert!(answers.is_empty());
+        assert!(responses.is_empty());
     }
 
     #[test]
-    fn the_requests_of_a_disconnected_client_are_removed() {
-        let (mut pending, answers) = pending::<char>();
-        let (left, stays) = (pending.add(1, 0, 10).unwrap(), pending.add(2, 0, 5).unwrap());
+    fn a_disconnected_clients_requests_are_removed() {
+        let (mut pending, responses) = with_client_and_operator::<char>();
+        let client_token = pending.add(1, 0, 10).unwrap();
+        let operator_token = pending.add(2, 0, 5).unwrap();
         let mut forgotten = Vec::new();
-        pending.sweep(|token| forgotten.push(token));
+        pending.remove_abandoned(|token| forgotten.push(token));
         assert!(forgotten.is_empty());
-        pending.disconnect(1);
-        pending.sweep(|token| forgotten.push(token));
-        assert_eq!((forgotten, pending.requests.len(), pending.bytes), (vec![left], 1, 5));
-        pending.answer(left, 'a');
-        pending.answer(stays, 'b');
+
+        pending.remove_client(1);
+        pending.remove_abandoned(|token| forgotten.push(token));
+        assert_eq!((forgotten, pending.requests.len(), pending.total_bytes), (vec![client_token], 1, 5));
+
+        pending.respond(client_token, 'a');
+        pending.respond(operator_token, 'b');
         pending.flush();
-        assert_eq!((answers.len(), pending.bytes), (1, 0));
+        assert_eq!((responses.len(), pending.total_bytes), (1, 0));
     }
 
     #[test]
-    fn clients_get_busy_answers_when_the_list_is_full_and_operators_do_not() {
-        let (mut pending, mut answers) = pending::<char>();
-        let tokens: Vec<_> = (0..WAITING as u64).map(|id| pending.add(1, id, 1).unwrap()).collect();
+    fn a_full_table_rejects_clients_as_busy_but_not_operators() {
+        let (mut pending, mut responses) = with_client_and_operator::<char>();
+        let tokens: Vec<_> = (0..MAX_PENDING_REQUESTS as u64).map(|id| pending.add(1, id, 1).unwrap()).collect();
         assert_eq!(pending.add(1, 77, 1), None);
         pending.flush();
-        assert_eq!(answers.try_recv().unwrap().answers, [Answer::Busy(77)]);
-        let token = pending.add(2, 7, 1).expect("there is room for an operator");
-        pending.answer(token, 'a');
-        pending.refuse(2, 8);
+        assert_eq!(responses.try_recv().unwrap().responses, [Answer::Busy(77)]);
+
+        let operator_token = pending.add(2, 7, 1).expect("there is room for an operator");
+        pending.respond(operator_token, 'a');
+        pending.reject_operator_request(2, 8);
         pending.flush();
-        let [Answer::Reply(7, 'a'), Answer::Refused(8, _)] = answers.try_recv().unwrap().answers[..] else { panic!() };
-        pending.answer(tokens[0], 'a');
-        assert!(pending.add(1, 77, WAITING_BYTES).is_none(), "bytes count too");
+        let [Answer::Reply(7, 'a'), Answer::Refused(8, _)] = responses.try_recv().unwrap().responses[..] else {
+            panic!()
+        };
+
+        pending.respond(tokens[0], 'a');
+        assert!(pending.add(1, 77, MAX_PENDING_BYTES).is_none(), "bytes count too");
         assert!(pending.add(1, 77, 1).is_some());
     }
 
-    /// If a client disconnects before its batch is sent, the memory for its answers must be released.
     #[test]
-    fn unsent_answers_of_a_disconnected_client_release_their_memory() {
-        let (mut pending, _answers) = pending::<String>();
-        let all = pending.room.available_permits();
-        pending.send(1, Answer::Reply(1, "x".repeat(1000)));
-        assert!(pending.room.available_permits() + 1000 < all);
-        pending.disconnect(1);
+    fn disconnecting_releases_the_memory_of_unsent_responses() {
+        let (mut pending, _responses) = with_client_and_operator::<String>();
+        let full_budget = pending.shared_budget.available_permits();
+        pending.queue_response(1, Answer::Reply(1, "x".repeat(1000)));
+        assert!(pending.shared_budget.available_permits() + 1000 < full_budget);
+
+        pending.remove_client(1);
         pending.flush();
-        assert_eq!(pending.room.available_permits(), all);
+        assert_eq!(pending.shared_budget.available_permits(), full_budget);
     }
 }

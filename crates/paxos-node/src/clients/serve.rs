@@ -1,13 +1,12 @@
-//! The connection of a client, on the node. It can carry many requests at the same time, and the answers come in any
-//! order.
+//! The node's end of a client connection. A connection can carry many concurrent requests, and their responses can come
+//! back in any order.
 //!
-//! All requests of one read go to the process together, and all answers of one batch of the process come back together.
-//! The memory for a client is limited:
+//! All requests from one socket read go to the process together, and all responses from one batch of the process's
+//! events come back together. Two limits bound the memory that a client can use:
 //!
-//! - The number of requests without an answer has a limit. Further requests are refused, which means that they will
-//!   never be executed.
-//! - The size of the answers in the write buffer has a limit. At this limit, the node reads no more requests until the
-//!   client has read some answers. A client that reads nothing for a while is disconnected.
+//! - The number of outstanding requests is limited. Further requests are rejected and will never be executed.
+//! - The size of the write buffer is limited. While the buffer is full, the node stops reading requests until the
+//!   client has read some responses. A client that reads nothing for a while is disconnected.
 //!
 //! An operator is served like a client, but with lower limits.
 
@@ -26,9 +25,9 @@ use tokio::{
 };
 
 use super::{
-    batch::{Answer, AnswerBatch},
+    batch::{Answer, ResponseBatch},
     limit::MAX_REQUEST,
-    mailbox::ForClients,
+    mailbox::ClientPostbox,
     pending::ClientRequest,
 };
 use crate::{
@@ -36,107 +35,118 @@ use crate::{
     link::{Authenticator, Channel, Outbound, ReadError, Stream},
 };
 
-/// The time limits after which a client is disconnected.
+/// The timeouts after which a client is disconnected.
 #[derive(Clone, Copy)]
-pub(crate) struct TimeLimits {
-    /// How long a client may send nothing. A client that only waits for answers sends heartbeats.
+pub(crate) struct ClientTimeouts {
+    /// How long a client may go without sending anything. A client that is only waiting for responses can send
+    /// heartbeats.
     pub(crate) idle: Duration,
-    /// How long a client may read nothing although answers are waiting.
+    /// How long a client may go without reading while responses are waiting for it.
     pub(crate) stalled: Duration,
 }
 
-impl Default for TimeLimits {
+impl Default for ClientTimeouts {
     fn default() -> Self {
         Self { idle: Duration::from_secs(300), stalled: Duration::from_secs(30) }
     }
 }
 
-/// Answers the requests of a client until it disconnects, sends invalid data, or exceeds a time limit. The time limits
-/// exist because a client can crash without closing its connection.
+/// Serves a client's requests until it disconnects, sends invalid data or times out. The timeouts are needed because a
+/// client can crash without closing its connection.
 pub(crate) async fn serve<Q: DeserializeOwned, R: Serialize>(
-    postbox: &dyn ForClients<Q, R>,
+    postbox: &dyn ClientPostbox<Q, R>,
     stats: &Stats,
     connection: u64,
     is_operator: bool,
     mut channel: Channel<Stream>,
-    mut limits: TimeLimits,
+    mut timeouts: ClientTimeouts,
 ) -> Result<(), ReadError> {
-    let (sender, answers) = mpsc::unbounded_channel();
-    postbox.connected(connection, is_operator, sender);
+    let (sender, responses) = mpsc::unbounded_channel();
+    postbox.client_connected(connection, is_operator, sender);
     if is_operator {
-        limits.idle = limits.idle.min(OPERATOR_IDLE);
+        timeouts.idle = timeouts.idle.min(OPERATOR_IDLE_TIMEOUT);
     }
-    let clients = usize::from(!is_operator);
-    stats.lock().clients += clients;
-    let writer = AnswerWriter::new(mem::replace(&mut channel.authenticator, Authenticator::disabled()));
-    let mut serving = Serving { connection, postbox, channel, is_operator, writer, requests: Vec::new() };
-    let ended = serving.run(answers, limits).await;
-    postbox.disconnected(connection);
-    stats.lock().clients -= clients;
-    if let Err(ReadError::Protocol(reason)) = &ended {
-        serving.close(reason).await;
+
+    let client_count = usize::from(!is_operator); // operators don't count as clients
+    stats.lock().clients += client_count;
+
+    let writer = ResponseWriter::new(mem::replace(&mut channel.authenticator, Authenticator::disabled()));
+    let mut handler = ClientHandler { connection, postbox, channel, is_operator, writer, requests: Vec::new() };
+    let result = handler.run(responses, timeouts).await;
+
+    postbox.client_disconnected(connection);
+    stats.lock().clients -= client_count;
+    if let Err(ReadError::Protocol(reason)) = &result {
+        handler.close_with_reason(reason).await;
     }
-    ended
+    result
 }
 
-/// The connection of one client.
-struct Serving<'a, Q, R> {
+/// The state of one client's connection.
+struct ClientHandler<'a, Q, R> {
     connection: u64,
-    postbox: &'a dyn ForClients<Q, R>,
+    postbox: &'a dyn ClientPostbox<Q, R>,
     channel: Channel<Stream>,
     is_operator: bool,
-    writer: AnswerWriter<R>,
-    /// The requests of the current read.
+    writer: ResponseWriter<R>,
+    /// The requests from the current socket read. The buffer is reused between reads.
     requests: Vec<ClientRequest<Q>>,
 }
 
-impl<Q: DeserializeOwned, R: Serialize> Serving<'_, Q, R> {
+impl<Q: DeserializeOwned, R: Serialize> ClientHandler<'_, Q, R> {
+    /// Reads requests and writes responses until the connection closes, fails or times out.
     async fn run(
         &mut self,
-        mut answers: mpsc::UnboundedReceiver<AnswerBatch<R>>,
-        TimeLimits { idle, stalled }: TimeLimits,
+        mut responses: mpsc::UnboundedReceiver<ResponseBatch<R>>,
+        ClientTimeouts { idle, stalled }: ClientTimeouts,
     ) -> Result<(), ReadError> {
-        let (mut received, mut progress) = (Instant::now(), Instant::now());
-        let mut check = interval((idle.min(stalled) / 4).min(CHECK));
-        check.set_missed_tick_behavior(MissedTickBehavior::Delay);
-        self.pass_requests()?; // requests can arrive together with the end of the handshake
+        let mut last_read_at = Instant::now();
+        let mut last_write_progress_at = Instant::now();
+        let mut timeout_check = interval((idle.min(stalled) / 4).min(MAX_TIMEOUT_CHECK_INTERVAL));
+        timeout_check.set_missed_tick_behavior(MissedTickBehavior::Delay);
+
+        self.submit_requests()?; // requests can arrive together with the end of the handshake
         loop {
-            self.writer.fill()?;
-            let Self { channel: Channel { stream, inbound, .. }, writer: answering, .. } = self;
-            let (is_writing, is_full) = (answering.out.unwritten_len() > 0, answering.is_full());
+            self.writer.fill_buffer()?;
+            let Self { channel: Channel { stream, inbound, .. }, writer: response_writer, .. } = self;
+            let has_unwritten_bytes = response_writer.outbound.unwritten_len() > 0;
+            let is_full = response_writer.is_full();
             let (mut reader, mut writer) = stream.split();
+
             select! {
-                batch = answers.recv(), if !is_full => {
-                    // `None` means that the process has ended.
+                batch = responses.recv(), if !is_full => {
+                    // `None` means that the process has stopped.
                     let Some(batch) = batch else { return Err(ReadError::Closed) };
-                    if !is_writing {
-                        progress = Instant::now();
+                    if !has_unwritten_bytes {
+                        last_write_progress_at = Instant::now();
                     }
-                    (answering.waiting, answering.room) = (batch.answers.into_iter(), batch.room);
+                    response_writer.queued = batch.responses.into_iter();
+                    response_writer.permits = batch.permits;
                 }
-                written = writer.write(answering.out.unwritten()), if is_writing => {
+                written = writer.write(response_writer.outbound.unwritten()), if has_unwritten_bytes => {
                     match written? {
                         0 => return Err(ReadError::Closed),
-                        length => answering.out.mark_written(length),
+                        length => response_writer.outbound.mark_written(length),
                     }
-                    progress = Instant::now();
+                    last_write_progress_at = Instant::now();
                 }
                 read = inbound.read_from(&mut reader), if !is_full => {
                     read?;
-                    received = Instant::now();
-                    if !is_writing {
-                        progress = received; // refusals can follow, and the client gets the full time to read them
+                    last_read_at = Instant::now();
+                    if !has_unwritten_bytes {
+                        // Rejections may follow, so give the client the full timeout to read them.
+                        last_write_progress_at = last_read_at;
                     }
-                    self.pass_requests()?;
+                    self.submit_requests()?;
                 }
-                _ = check.tick() => {
+                _ = timeout_check.tick() => {
                     if is_full {
-                        received = Instant::now(); // the node does not read its requests now
+                        last_read_at = Instant::now(); // the node has stopped reading, so the client isn't idle
                     }
-                    if idle < received.elapsed() {
+                    if last_read_at.elapsed() > idle {
                         return Err(ReadError::Protocol(format!("the client has sent nothing for {idle:?}")));
                     }
-                    if is_writing && stalled < progress.elapsed() {
+                    if has_unwritten_bytes && last_write_progress_at.elapsed() > stalled {
                         return Err(ReadError::Protocol(format!("the client has not read its responses for {stalled:?}")));
                     }
                 }
@@ -144,112 +154,131 @@ impl<Q: DeserializeOwned, R: Serialize> Serving<'_, Q, R> {
         }
     }
 
-    /// Passes the requests that have arrived to the process. Each refused request gets an answer.
-    fn pass_requests(&mut self) -> Result<(), ReadError> {
-        let most = if self.is_operator { OPERATOR_REQUESTS } else { OPEN_REQUESTS };
+    /// Decodes the requests that have arrived and submits them to the process. Responds directly to any that it
+    /// rejects.
+    fn submit_requests(&mut self) -> Result<(), ReadError> {
+        let max_outstanding = if self.is_operator { MAX_OPERATOR_REQUESTS } else { MAX_CLIENT_REQUESTS };
         let Self { channel, writer, requests, .. } = self;
-        let mut total = 0;
-        let read = channel.inbound.for_each_value(|(id, request), bytes| {
-            total += bytes;
+
+        let mut total_bytes = 0;
+        let decoded = channel.inbound.for_each_value(|(id, request), bytes| {
+            total_bytes += bytes;
             requests.push(ClientRequest { id, request, bytes });
         });
-        // Released `backup` clients look for the decoder's words, so the reason must still contain them.
-        read.map_err(|error| match error {
-            ReadError::Protocol(why) => ReadError::Protocol(format!(
-                "cannot read the client's request ({why}). This can happen if the client expects another kind or \
+        // Released `backup` clients search for the decoder's error message, so the reason must still include it.
+        decoded.map_err(|error| match error {
+            ReadError::Protocol(reason) => ReadError::Protocol(format!(
+                "cannot read the client's request ({reason}). This can happen if the client expects another kind or \
                  version of node. For example, a key-value client can't use a node that decides a single value"
             )),
             other => other,
         })?;
-        let mut refused = Vec::new();
+
+        let mut rejections = Vec::new();
         requests.retain(|&ClientRequest { id, bytes, .. }| {
-            if MAX_REQUEST < bytes - ID {
-                let reason = format!("the request is {} bytes long, but the limit is {MAX_REQUEST}", bytes - ID);
-                refused.push(Answer::Refused(id, reason));
-            } else if most <= writer.open_requests {
-                refused.push(Answer::Busy(id));
+            if bytes - REQUEST_ID_BYTES > MAX_REQUEST {
+                let reason =
+                    format!("the request is {} bytes long, but the limit is {MAX_REQUEST}", bytes - REQUEST_ID_BYTES);
+                rejections.push(Answer::Refused(id, reason));
+            } else if writer.outstanding_requests >= max_outstanding {
+                rejections.push(Answer::Busy(id));
             } else {
-                writer.open_requests += 1;
+                writer.outstanding_requests += 1;
                 return true;
             }
             false
         });
-        if !requests.is_empty() && !self.postbox.requests(self.connection, self.is_operator, requests, total) {
-            writer.open_requests -= requests.len();
-            refused.extend(requests.drain(..).map(|request| Answer::Busy(request.id)));
+
+        // If the mailbox has no space, reject the remaining requests as well.
+        if !requests.is_empty() && !self.postbox.push_requests(self.connection, self.is_operator, requests, total_bytes)
+        {
+            writer.outstanding_requests -= requests.len();
+            rejections.extend(requests.drain(..).map(|request| Answer::Busy(request.id)));
         }
-        requests.shrink_to(KEPT); // one frame can contain a hundred thousand refused requests
-        refused.iter().try_for_each(|answer| writer.push(answer))
+
+        requests.shrink_to(RETAINED_REQUEST_CAPACITY); // one frame can hold a hundred thousand rejected requests
+        rejections.iter().try_for_each(|rejection| writer.push(rejection))
     }
 
-    /// Sends the reason why the connection is closed.
-    async fn close(&mut self, reason: &str) {
-        let (message, out) = (Answer::<()>::Closing(reason.to_owned()), &mut self.writer.out);
-        if out.unwritten_len() < UNREAD && out.push(&message).is_ok() {
-            self.channel.send_and_shut_down(out.unwritten()).await;
+    /// Tells the client why its connection is being closed, unless the write buffer is full.
+    async fn close_with_reason(&mut self, reason: &str) {
+        let message = Answer::<()>::Closing(reason.to_owned());
+        let outbound = &mut self.writer.outbound;
+        if outbound.unwritten_len() < MAX_UNWRITTEN_BYTES && outbound.push(&message).is_ok() {
+            self.channel.send_and_shut_down(outbound.unwritten()).await;
         }
     }
 }
 
-/// Writes answers into the buffer of a connection, and keeps the answers that do not fit yet.
-struct AnswerWriter<R> {
-    out: Outbound,
-    /// Answers of one batch that wait until `out` has room. The next batch is taken only after them.
-    waiting: vec::IntoIter<Answer<R>>,
-    /// The memory that is reserved for this batch, until all of its answers are in `out`.
-    room: Vec<OwnedSemaphorePermit>,
-    /// The number of requests that were passed to the process and whose answers are not in `out` yet. Each of these
-    /// answers is in `waiting`, is in a later batch, or does not exist yet. `pass_requests` limits this number, so the
-    /// number of answers that wait is limited too.
-    open_requests: usize,
+/// Encodes responses into a connection's write buffer, and queues those that don't fit yet.
+struct ResponseWriter<R> {
+    /// The write buffer.
+    outbound: Outbound,
+    /// The responses from the current batch that are waiting for space in `outbound`. The next batch is accepted only
+    /// once they are gone.
+    queued: vec::IntoIter<Answer<R>>,
+    /// The memory reserved for the current batch, which is held until all its responses are in `outbound`.
+    permits: Vec<OwnedSemaphorePermit>,
+    /// The number of requests that have been submitted to the process and whose responses aren't in `outbound` yet.
+    /// Each of these responses is in `queued`, is in a later batch or doesn't exist yet. `submit_requests` limits this
+    /// number, which in turn limits the number of waiting responses.
+    outstanding_requests: usize,
 }
 
-impl<R: Serialize> AnswerWriter<R> {
+impl<R: Serialize> ResponseWriter<R> {
     fn new(seal: Authenticator) -> Self {
-        Self { out: Outbound::new(seal), waiting: vec::IntoIter::default(), room: Vec::new(), open_requests: 0 }
+        Self {
+            outbound: Outbound::new(seal),
+            queued: vec::IntoIter::default(),
+            permits: Vec::new(),
+            outstanding_requests: 0,
+        }
     }
 
-    /// Whether `out` has reached its limit, so that further answers must wait.
+    /// Returns whether the write buffer has reached its limit, so that further responses must wait.
     fn is_full(&self) -> bool {
-        UNREAD <= self.out.unwritten_len()
+        self.outbound.unwritten_len() >= MAX_UNWRITTEN_BYTES
     }
 
-    /// Moves waiting answers into `out`, as long as there is room.
-    fn fill(&mut self) -> Result<(), ReadError> {
+    /// Moves queued responses into the write buffer until it is full.
+    fn fill_buffer(&mut self) -> Result<(), ReadError> {
         while !self.is_full() {
-            let Some(answer) = self.waiting.next() else {
-                (self.waiting, self.room) = (vec::IntoIter::default(), Vec::new()); // frees the memory
+            let Some(response) = self.queued.next() else {
+                // The batch is finished, so release its memory.
+                self.queued = vec::IntoIter::default();
+                self.permits = Vec::new();
                 break;
             };
-            self.open_requests = self.open_requests.saturating_sub(1);
-            self.push(&answer)?;
+            self.outstanding_requests = self.outstanding_requests.saturating_sub(1);
+            self.push(&response)?;
         }
         Ok(())
     }
 
-    fn push(&mut self, answer: &Answer<R>) -> Result<(), ReadError> {
-        // If an answer cannot be encoded, its request must not be refused, because it was executed. So the connection
-        // ends, and the client knows that the outcome is unknown.
-        self.out.push(answer).map_err(|error| {
+    fn push(&mut self, response: &Answer<R>) -> Result<(), ReadError> {
+        // If a response cannot be encoded, we can't reject the request, because it has already been executed. Closing
+        // the connection instead tells the client that the outcome is unknown.
+        self.outbound.push(response).map_err(|error| {
             ReadError::Protocol(format!("cannot send a response ({error}), so the outcome is unknown"))
         })
     }
 }
 
-/// The size of the ID before each request, in bytes.
-const ID: usize = size_of::<u64>();
-/// Maximum number of unanswered requests of one client. Further requests are refused.
-pub(super) const OPEN_REQUESTS: usize = 8192;
-/// The same limit for an operator. The process accepts these requests even when it refuses those of clients.
-const OPERATOR_REQUESTS: usize = 4;
-/// Time limit for an operator that sends nothing. It is short, because a node accepts only a few operators.
-const OPERATOR_IDLE: Duration = Duration::from_secs(5);
-/// When this many bytes wait to be sent to a client, further answers wait, and the node reads no more requests.
-const UNREAD: usize = 4 << 20;
-/// The number of requests for which memory is kept between two reads.
-const KEPT: usize = 256;
-/// The longest time between two checks of the time limits.
-const CHECK: Duration = Duration::from_secs(1);
+/// The size of the ID that precedes each request.
+const REQUEST_ID_BYTES: usize = size_of::<u64>();
+/// The maximum number of outstanding requests from one client. Further requests are rejected.
+pub(super) const MAX_CLIENT_REQUESTS: usize = 8192;
+/// The maximum number of outstanding requests from one operator. The process accepts these requests even while it
+/// rejects those from clients.
+const MAX_OPERATOR_REQUESTS: usize = 4;
+/// How long an operator may go without sending anything. It is short because a node accepts only a few operators.
+const OPERATOR_IDLE_TIMEOUT: Duration = Duration::from_secs(5);
+/// Once a client's write buffer reaches this size, further responses wait and the node stops reading requests.
+const MAX_UNWRITTEN_BYTES: usize = 4 << 20;
+/// The capacity, in requests, that the request buffer keeps between reads.
+const RETAINED_REQUEST_CAPACITY: usize = 256;
+/// The longest interval between two checks of the timeouts.
+const MAX_TIMEOUT_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 #[cfg(test)]
 mod tests {
@@ -260,28 +289,37 @@ mod tests {
     use super::*;
 
     #[test]
-    fn answers_wait_until_the_client_has_read_earlier_ones() {
-        let (length, count) = (300 << 10, 50);
-        let mut writer = AnswerWriter::new(Authenticator::disabled());
-        writer.open_requests = count;
-        let answers: Vec<_> = (0..count as u64).map(|id| Answer::Reply(id, "x".repeat(length))).collect();
-        writer.waiting = answers.into_iter();
-        let memory = Arc::new(Semaphore::new(1));
-        writer.room = vec![Arc::clone(&memory).try_acquire_owned().unwrap()];
-        let mut sent = 0;
+    fn responses_wait_until_the_client_has_read_earlier_ones() {
+        let response_bytes = 300 << 10;
+        let response_count = 50;
+        let mut writer = ResponseWriter::new(Authenticator::disabled());
+        writer.outstanding_requests = response_count;
+        let responses: Vec<_> =
+            (0..response_count as u64).map(|id| Answer::Reply(id, "x".repeat(response_bytes))).collect();
+        writer.queued = responses.into_iter();
+        let budget = Arc::new(Semaphore::new(1));
+        writer.permits = vec![Arc::clone(&budget).try_acquire_owned().unwrap()];
+
+        let mut sent_bytes = 0;
         loop {
-            writer.fill().unwrap();
-            assert!(writer.out.unwritten_len() < UNREAD + length + 1024, "{} bytes", writer.out.unwritten_len());
-            assert_eq!(writer.open_requests, writer.waiting.len());
-            assert!(writer.is_full() || writer.open_requests == 0, "there was room for more");
-            if writer.out.unwritten_len() == 0 {
+            writer.fill_buffer().unwrap();
+            assert!(
+                writer.outbound.unwritten_len() < MAX_UNWRITTEN_BYTES + response_bytes + 1024,
+                "{} bytes",
+                writer.outbound.unwritten_len()
+            );
+            assert_eq!(writer.outstanding_requests, writer.queued.len());
+            assert!(writer.is_full() || writer.outstanding_requests == 0, "there was room for more");
+            if writer.outbound.unwritten_len() == 0 {
                 break;
             }
-            let written = writer.out.unwritten().len().min(100_000);
-            writer.out.mark_written(written);
-            sent += written;
+
+            let written = writer.outbound.unwritten().len().min(100_000);
+            writer.outbound.mark_written(written);
+            sent_bytes += written;
         }
-        assert!(count * length < sent, "{sent} bytes");
-        assert_eq!(memory.available_permits(), 1, "the client can get other long answers now");
+
+        assert!(sent_bytes > response_count * response_bytes, "{sent_bytes} bytes");
+        assert_eq!(budget.available_permits(), 1, "the client can get other long answers now");
     }
 }

@@ -171,7 +171,7 @@ impl PeerQueue {
         });
 
         if !messages.is_empty() {
-            self.stats.peer(self.peer, |counts| {
+            self.stats.update_peer(self.peer, |counts| {
                 counts.sent += messages.len() as u64;
                 counts.bytes_sent += messages.iter().map(Vec::len).sum::<usize>() as u64;
             });

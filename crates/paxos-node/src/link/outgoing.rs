@@ -116,7 +116,7 @@ impl Link {
                     let tls = channel.stream.is_encrypted.then_some(true);
                     info!(target: "paxos::link", node = %node_id, to = %peer, tls, "connected to a peer");
                     queue.supports_joined.store(supports_joined, Relaxed);
-                    self.context.stats.peer(peer, |counts| {
+                    self.context.stats.update_peer(peer, |counts| {
                         counts.connected = true;
                         counts.encrypted = channel.stream.is_encrypted;
                         counts.connections += 1;
@@ -138,7 +138,7 @@ impl Link {
 
                     queue.set_connected(false);
                     queue.supports_joined.store(false, Relaxed); // the peer may come back with an older version
-                    self.context.stats.peer(peer, |counts| counts.connected = false);
+                    self.context.stats.update_peer(peer, |counts| counts.connected = false);
                     info!(target: "paxos::link", node = %node_id, to = %peer, %error, "disconnected from a peer");
                     // Keep backing off if the peer closed the connection right away, because it will probably do so
                     // again.

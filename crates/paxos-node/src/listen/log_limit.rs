@@ -1,6 +1,6 @@
-//! Limits how often the same kind of event is logged: a few times a minute. Further events are only counted.
+//! Rate-limits log lines, so that a recurring event is logged only a few times a minute and otherwise just counted.
 //!
-//! Without this limit, any program that can cause a log line could fill the disk with log lines.
+//! Without this limit, any program that can trigger a log line could fill the disk.
 
 use std::{
     collections::BTreeSet,
@@ -9,58 +9,73 @@ use std::{
     time::{Duration, Instant},
 };
 
-/// Limits the log lines that incoming connections can cause.
+/// Limits the log lines that incoming connections can trigger.
 pub(crate) struct LogRateLimiter {
-    minute: Mutex<Minute>,
+    window: Mutex<Window>,
 }
 
-struct Minute {
-    began: Instant,
-    logged: u32,
-    skipped: u64,
-    causes: BTreeSet<(IpAddr, String)>,
+/// What has been logged in the current one-minute window.
+struct Window {
+    started_at: Instant,
+    logged_lines: u32,
+    /// The number of events suppressed since the last logged line. It carries over into the next window.
+    suppressed_events: u64,
+    logged_causes: BTreeSet<(IpAddr, String)>,
 }
 
 impl LogRateLimiter {
     pub(crate) fn new(now: Instant) -> Self {
-        Self { minute: Mutex::new(Minute { began: now, logged: 0, skipped: 0, causes: BTreeSet::new() }) }
+        Self {
+            window: Mutex::new(Window {
+                started_at: now,
+                logged_lines: 0,
+                suppressed_events: 0,
+                logged_causes: BTreeSet::new(),
+            }),
+        }
     }
 
-    /// Returns `None` if the current event must not be logged. Otherwise returns the number of events that were not
-    /// logged since the last line.
-    pub(crate) fn next(&self, now: Instant) -> Option<u64> {
-        let mut minute = self.minute(now);
-        if LINES <= minute.logged {
-            minute.skipped += 1;
+    /// Decides whether an event may be logged. If so, returns the number of events that have been suppressed since the
+    /// last logged line.
+    pub(crate) fn allow(&self, now: Instant) -> Option<u64> {
+        let mut window = self.current_window(now);
+        if window.logged_lines >= MAX_LINES {
+            window.suppressed_events += 1;
             return None;
         }
-        minute.logged += 1;
-        Some(std::mem::take(&mut minute.skipped))
+        window.logged_lines += 1;
+        Some(std::mem::take(&mut window.suppressed_events))
     }
 
-    /// The same for an event that is logged once a minute for each machine and cause. So a peer that tries again and
-    /// again with a wrong certificate does not hide what is wrong with another one.
-    pub(crate) fn once(&self, from: IpAddr, cause: String, now: Instant) -> Option<u64> {
-        let mut minute = self.minute(now);
-        let is_new = minute.causes.len() < CAUSES && minute.causes.insert((from, cause));
-        minute.skipped += u64::from(!is_new);
-        is_new.then(|| std::mem::take(&mut minute.skipped))
-    }
-
-    fn minute(&self, now: Instant) -> MutexGuard<'_, Minute> {
-        let mut minute = self.minute.lock().expect("the lock is never poisoned");
-        if MINUTE <= now.saturating_duration_since(minute.began) {
-            (minute.began, minute.logged, minute.causes) = (now, 0, BTreeSet::new());
+    /// Like [`allow`](Self::allow), but logs each combination of machine and cause once a minute. This keeps a peer
+    /// that constantly retries with an invalid certificate from hiding another peer's problem.
+    pub(crate) fn allow_once(&self, from: IpAddr, cause: String, now: Instant) -> Option<u64> {
+        let mut window = self.current_window(now);
+        let is_new = window.logged_causes.len() < MAX_CAUSES && window.logged_causes.insert((from, cause));
+        if !is_new {
+            window.suppressed_events += 1;
+            return None;
         }
-        minute
+        Some(std::mem::take(&mut window.suppressed_events))
+    }
+
+    /// Locks the current window, first starting a new one if a minute has passed.
+    fn current_window(&self, now: Instant) -> MutexGuard<'_, Window> {
+        let mut window = self.window.lock().expect("the lock is never poisoned");
+        if now.saturating_duration_since(window.started_at) >= WINDOW_PERIOD {
+            window.started_at = now;
+            window.logged_lines = 0;
+            window.logged_causes = BTreeSet::new();
+        }
+        window
     }
 }
 
-const MINUTE: Duration = Duration::from_secs(60);
-/// Maximum number of log lines in a minute.
-const LINES: u32 = 5;
-/// Maximum number of further lines in a minute, each with another cause.
-const CAUSES: usize = 16;
+const WINDOW_PERIOD: Duration = Duration::from_secs(60);
+/// The maximum number of lines that `allow` permits per window.
+const MAX_LINES: u32 = 5;
+/// The maximum number of additional lines that `allow_once` permits per window, each for a different machine or cause.
+const MAX_CAUSES: usize = 16;
 
 #[cfg(test)]
 mod tests {
@@ -70,8 +85,8 @@ mod tests {
     fn only_a_few_lines_are_logged_each_minute() {
         let start = Instant::now();
         let limiter = LogRateLimiter::new(start);
-        assert_eq!((0..100).filter(|_| limiter.next(start).is_some()).count(), LINES as usize);
-        assert_eq!(limiter.next(start + MINUTE), Some(100 - u64::from(LINES)));
-        assert_eq!(limiter.next(start + MINUTE), Some(0));
+        assert_eq!((0..100).filter(|_| limiter.allow(start).is_some()).count(), MAX_LINES as usize);
+        assert_eq!(limiter.allow(start + WINDOW_PERIOD), Some(100 - u64::from(MAX_LINES)));
+        assert_eq!(limiter.allow(start + WINDOW_PERIOD), Some(0));
     }
 }

@@ -1,7 +1,7 @@
-//! The mailbox of a process, as the listener sees it.
+//! The listener's view of a process's mailbox.
 //!
-//! Only decoding depends on the protocol. So the listener uses a trait object, and is compiled once for all protocols.
-//! This costs one indirect call for each read from a socket.
+//! Decoding is the only part of the listener that depends on the protocol. Hiding it behind a trait object lets the
+//! listener be compiled once for all protocols, at the cost of one indirect call per socket read.
 
 use std::pin::Pin;
 
@@ -10,78 +10,95 @@ use serde::de::DeserializeOwned;
 
 use crate::{
     Answers, Postbox, Stats,
-    clients::{Input, TimeLimits, serve},
+    clients::{ClientTimeouts, Input, serve},
     link::{Channel, Inbound, ReadError, Stream},
 };
 
-/// A [`Postbox`] without the type of its process.
+/// A [`Postbox`] with the type of its process erased.
 pub(crate) trait Recipient: Send + Sync {
-    /// Decodes the messages that have arrived. If there are any, calls `heard`, and then passes them to the process.
-    fn pass_messages(&self, from: NodeId, inbound: &mut Inbound, heard: &dyn Fn(Heard)) -> Result<Passed, ReadError>;
+    /// Decodes the messages that have arrived. If there are any, calls `on_received` and then queues them for the
+    /// process.
+    fn deliver_messages(
+        &self,
+        from: NodeId,
+        inbound: &mut Inbound,
+        on_received: &dyn Fn(MessageSummary),
+    ) -> Result<DeliveryOutcome, ReadError>;
 
-    /// The connection of this peer was closed.
-    fn closed(&self, from: NodeId);
+    /// Notifies the process that this peer's connection has closed.
+    fn peer_disconnected(&self, from: NodeId);
 
-    /// Answers the requests of a client: see [`serve`](fn@serve).
-    fn serve<'a>(
+    /// Serves a client's requests. See [`serve`](fn@serve).
+    fn serve_client<'a>(
         &'a self,
         stats: &'a Stats,
         connection: u64,
         is_operator: bool,
         channel: Channel<Stream>,
-        limits: TimeLimits,
-    ) -> Serving<'a>;
+        timeouts: ClientTimeouts,
+    ) -> ServeFuture<'a>;
 
-    /// Ends the process after it has handled all earlier inputs.
+    /// Stops the process once it has handled all earlier inputs.
     fn stop(&self);
 }
 
-/// The messages of one read.
-pub(crate) struct Heard {
+/// A summary of the messages from one socket read.
+pub(crate) struct MessageSummary {
     pub(super) count: u64,
     pub(super) bytes: usize,
-    /// What the messages prove about the disk of their sender.
+    /// What the messages prove that their sender has stored on disk.
     pub(super) past: Past,
 }
 
-/// The result of one read.
-pub(crate) struct Passed {
+/// The outcome of delivering the messages from one socket read.
+pub(crate) struct DeliveryOutcome {
+    /// Whether the peer sent a ping, which is an empty frame.
     pub(super) has_ping: bool,
-    /// The number of messages for which the mailbox had no room.
+    /// The number of messages that were dropped because the mailbox was full.
     pub(super) dropped: u64,
 }
 
-type Serving<'a> = Pin<Box<dyn Future<Output = Result<(), ReadError>> + Send + 'a>>;
+type ServeFuture<'a> = Pin<Box<dyn Future<Output = Result<(), ReadError>> + Send + 'a>>;
 
 impl<P: Process<Message: DeserializeOwned + Send>, A: Answers<P>> Recipient for Postbox<P, A> {
-    fn pass_messages(&self, from: NodeId, inbound: &mut Inbound, heard: &dyn Fn(Heard)) -> Result<Passed, ReadError> {
-        let (mut messages, mut bytes, mut past) = (Vec::new(), 0, Past::NONE);
+    fn deliver_messages(
+        &self,
+        from: NodeId,
+        inbound: &mut Inbound,
+        on_received: &dyn Fn(MessageSummary),
+    ) -> Result<DeliveryOutcome, ReadError> {
+        let mut messages = Vec::new();
+        let mut bytes = 0;
+        let mut past = Past::NONE;
         let has_ping = inbound.for_each_value(|message, length| {
             past = past.merge(P::past_in(&message));
             messages.push(message);
             bytes += length;
         })?;
+
         let count = messages.len() as u64;
         if count == 0 {
-            return Ok(Passed { has_ping, dropped: 0 });
+            return Ok(DeliveryOutcome { has_ping, dropped: 0 });
         }
-        heard(Heard { count, bytes, past });
-        Ok(Passed { has_ping, dropped: if self.messages(from, messages, bytes) { 0 } else { count } })
+
+        on_received(MessageSummary { count, bytes, past });
+        let is_queued = self.messages(from, messages, bytes);
+        Ok(DeliveryOutcome { has_ping, dropped: if is_queued { 0 } else { count } })
     }
 
-    fn closed(&self, from: NodeId) {
-        self.put_always(Input::Closed { from });
+    fn peer_disconnected(&self, from: NodeId) {
+        self.force_push(Input::PeerDisconnected { from });
     }
 
-    fn serve<'a>(
+    fn serve_client<'a>(
         &'a self,
         stats: &'a Stats,
         connection: u64,
         is_operator: bool,
         channel: Channel<Stream>,
-        limits: TimeLimits,
-    ) -> Serving<'a> {
-        Box::pin(serve(self, stats, connection, is_operator, channel, limits))
+        timeouts: ClientTimeouts,
+    ) -> ServeFuture<'a> {
+        Box::pin(serve(self, stats, connection, is_operator, channel, timeouts))
     }
 
     fn stop(&self) {

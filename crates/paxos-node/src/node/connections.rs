@@ -67,7 +67,7 @@ impl Endpoint {
 
         let leases = leases.unwrap_or_default();
         let own = NodeContext {
-            identity: leases.reported(self.identity),
+            identity: leases.append_duration_to(self.identity),
             key: self.key,
             known_nodes: known.clone(),
             leases: leases.clone(),
@@ -76,8 +76,9 @@ impl Endpoint {
             pasts: pasts.clone(),
             stats: stats.clone(),
         };
-        let incoming =
-            Arc::new(Listener::new(own.clone(), peers, Arc::clone(&process), keeps_file_limit).delaying(self.delay));
+        let incoming = Arc::new(
+            Listener::new(own.clone(), peers, Arc::clone(&process), keeps_file_limit).with_message_delay(self.delay),
+        );
         let (delay, seed) = (self.delay, self.seed);
         let link = move |peer, address| Link {
             context: own.clone(),
@@ -93,7 +94,7 @@ impl Endpoint {
             let listener = tokio::net::TcpListener::from_std(listener).expect("the runtime supports sockets");
             tokio::spawn(stop_if_unfit(id, known, watched.clone(), roster, process));
             watching.map(tokio::spawn);
-            leases.earlier_have_ended(id).await;
+            leases.wait_for_old_leases(id).await;
             watched.wait_until_replayed().await;
             tokio::spawn(links);
             incoming.run(listener).await;

@@ -55,7 +55,7 @@ impl Outside {
             let clock = Clock::new(0, Box::new(|_| Duration::ZERO..=Duration::ZERO));
             let (mut local, mut disk) = (Local::new(inbox, clock, HandsOver, 1), &outside);
             let desk = Desk::new(&mut disk);
-            let (work, wake) = (|| desk.work(), || postbox.put_always(Input::DiskIsDone));
+            let (work, wake) = (|| desk.work(), || postbox.force_push(Input::DiskJobFinished));
             let result = thread::scope(|scope| {
                 if outside.stops_after_vote {
                     scope.spawn(|| {

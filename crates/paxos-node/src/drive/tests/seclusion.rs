@@ -1,7 +1,7 @@
 //! A test of a process that may have confirmed a lease before its start.
 
 use super::*;
-use crate::leases::Seclusion;
+use crate::leases::Quarantine;
 
 /// Stops the process when a message arrives.
 struct UntilMessage(Postbox<Scripted, Matching<Scripted>>);
@@ -23,7 +23,7 @@ fn a_secluded_process_answers_and_stops_but_gets_its_own_vote_only_at_the_end() 
             postbox.stop();
         }
         let clock = Clock::new(0, Box::new(|_| Duration::ZERO..=Duration::ZERO));
-        let mut local = Local::new(inbox, clock, Matching::new(|_, _| true), 1).secluded(Seclusion::until(Some(end)));
+        let mut local = Local::new(inbox, clock, Matching::new(|_, _| true), 1).secluded(Quarantine::until(Some(end)));
         let (calls, mut process) = (Calls::default(), Scripted::default());
         let mut disk = TestDisk { calls: &calls, setting: WORKS };
         drive(ME, &mut process, vec![], &mut disk, &mut &calls, &mut local, &mut UntilMessage(postbox)).unwrap();

@@ -1,0 +1,199 @@
+//! Tests what a node concludes when its outgoing connection is rejected, either by a peer or by a program that doesn't
+//! hold the key.
+
+use std::{
+    pin::pin,
+    sync::OnceLock,
+    task::{Context, Wake, Waker},
+};
+
+use paxos_codec::decode;
+use paxos_host::peers::OWN_PEERS_ONLY;
+
+use super::*;
+use crate::{KnownNodes, Origin, Roster, link::Admission};
+
+const REMOVED_MESSAGE: &str = "n2 was removed from the cluster";
+const OLDER_VERSION_MESSAGE: &str = "it speaks version 8 of the protocol, this node speaks 7";
+
+/// Returns the context for a node whose cluster supports membership changes.
+fn context_with_roster(node: u8, key: Option<&Key>) -> NodeContext {
+    let roster = Roster::new(NodeId(node), [(NodeId(node), "here:1".parse().unwrap())].into());
+    NodeContext { roster: Some(roster), ..node_context(node, key) }
+}
+
+/// Makes n2 connect to n1 at `address`, which must fail. Returns whether n2 now believes that it has been removed.
+async fn believes_it_was_removed(key: Option<&Key>, address: SocketAddr) -> bool {
+    let link = link_to_n1(context_with_roster(2, key), address.into(), WAIT_LIMIT);
+    assert!(link.connect().await.is_err());
+    link.context.roster.unwrap().is_removed()
+}
+
+/// Spawns a server that rejects every `Hello` with `reason`. Returns its address and the versions of the `Hello`s that
+/// it receives.
+async fn spawn_rejecting_server(reason: &'static str) -> (SocketAddr, Arc<Mutex<Vec<u8>>>) {
+    let socket = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let address = socket.local_addr().unwrap();
+    let versions = Arc::new(Mutex::new(Vec::new()));
+
+    let recorded_versions = Arc::clone(&versions);
+    tokio::spawn(async move {
+        while let Ok((stream, _)) = socket.accept().await {
+            let mut caller = Channel::new(stream);
+            let hello = caller.read_payload().await.unwrap();
+            recorded_versions.lock().unwrap().push(hello[0]);
+            caller.reject(reason).await;
+        }
+    });
+    (address, versions)
+}
+
+/// Spawns a proxy that relays one handshake to the node at `target`, but replaces the last message with `forged`.
+/// Returns the proxy's address.
+async fn spawn_forging_proxy(target: SocketAddr, forged: Vec<u8>) -> SocketAddr {
+    let socket = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let address = socket.local_addr().unwrap();
+
+    tokio::spawn(async move {
+        let mut caller = Channel::new(socket.accept().await.unwrap().0);
+        let mut node = Channel::new(TcpStream::connect(target).await.unwrap());
+
+        // Relay the `Hello` and the challenge, then reply to the caller's proof with the forgery.
+        node.stream.write_all(&frame_of(&caller.read_payload().await.unwrap())).await.unwrap();
+        caller.stream.write_all(&frame_of(&node.read_payload().await.unwrap())).await.unwrap();
+        caller.read_payload().await.unwrap();
+        caller.send_and_shut_down(&forged).await;
+    });
+    address
+}
+
+fn frame_of(payload: &[u8]) -> Vec<u8> {
+    let mut outbound = Outbound::new(Authenticator::disabled());
+    outbound.push_frame(payload);
+    outbound.unwritten().to_vec()
+}
+
+#[tokio::test]
+async fn a_node_learns_of_its_removal_with_or_without_a_key() {
+    for key in [None, Some(Key::generate().unwrap())] {
+        let n1 = context_with_roster(1, key.as_ref());
+        n1.roster.as_ref().unwrap().change([], NodeSet::only(NodeId(2)));
+        assert!(believes_it_was_removed(key.as_ref(), spawn_listener(&new_listener(n1, 1000).0).await).await);
+    }
+}
+
+/// n1 is dead, and its address now belongs to another cluster that once removed its own n2.
+#[tokio::test]
+async fn a_joining_node_initially_calls_only_live_members() {
+    let directory = tempfile::tempdir().unwrap();
+    let (address, hello_versions) = spawn_rejecting_server(REMOVED_MESSAGE).await;
+    let known_nodes = KnownNodes::open(&directory, NodeId(2), Origin::Lost).unwrap();
+    let context = context_with_roster(2, None);
+    context.roster.as_ref().unwrap().call_first(NodeSet::only(NodeId(3)));
+    let mut link = link_to_n1(NodeContext { known_nodes: Some(known_nodes), ..context }, address.into(), WAIT_LIMIT);
+
+    for (opened_at, has_just_started) in
+        [(Instant::now() + 1_000 * OWN_PEERS_ONLY, true), (Instant::now() - OWN_PEERS_ONLY, false)]
+    {
+        link.context.known_nodes.as_mut().unwrap().opened = opened_at;
+        assert!(link.connect().await.is_err());
+        assert_eq!(hello_versions.lock().unwrap().is_empty(), has_just_started);
+    }
+}
+
+#[tokio::test]
+async fn a_program_without_the_key_cannot_remove_a_node() {
+    let key = Key::generate().unwrap();
+    assert!(!believes_it_was_removed(Some(&key), spawn_rejecting_server(REMOVED_MESSAGE).await.0).await);
+
+    let rejection = Admission::Err(REMOVED_MESSAGE.into());
+    for forged in
+        [to_frame(&rejection), to_frame(&(&rejection, [0_u8; 32])), to_frame(&Admission::Ok(()))].map(Result::unwrap)
+    {
+        for node in 1..=3 {
+            let address = spawn_listener(&new_listener(context_with_roster(node, Some(&key)), 1000).0).await;
+            assert!(
+                !believes_it_was_removed(Some(&key), spawn_forging_proxy(address, forged.clone()).await).await,
+                "with the proof of n{node}"
+            );
+        }
+    }
+}
+
+/// Older versions don't send field 4 (the cluster ID), so their admissions carry no proof.
+#[tokio::test]
+async fn a_rejection_across_versions_counts_only_from_the_expected_peer() {
+    let key = Key::generate().unwrap();
+    for node in [1, 3] {
+        let address = spawn_listener(&new_listener(node_context(node, Some(&key)), 1000).0).await;
+        let address = spawn_forging_proxy(address, to_frame(&Admission::Err(REMOVED_MESSAGE.into())).unwrap()).await;
+        let Identity { node: id, membership, protocol, .. } = node_context(2, None).identity;
+        let role = Role::Peer { id, to: NodeId(1), membership, protocol };
+        let caller = CallerHandshake::new("test", Some(&key), role, Some(decode(&[0; 8]).unwrap())).unwrap();
+
+        let error =
+            Channel::new(TcpStream::connect(address).await.unwrap()).initiate_handshake(&caller).await.unwrap_err();
+        assert_eq!(error.to_string(), REMOVED_MESSAGE);
+        assert_eq!(matches!(error, ReadError::RejectedByPeer(_)), node == 1);
+    }
+}
+
+#[tokio::test]
+async fn version_7_is_tried_only_if_the_peer_may_be_running_it() {
+    let key = Key::generate().unwrap();
+    let directories = [(); 2].map(|()| tempfile::tempdir().unwrap());
+    let start_node = |node: u8| {
+        let known_nodes =
+            KnownNodes::open(&directories[usize::from(node) - 1], NodeId(node), Origin::NewCluster).unwrap();
+        NodeContext { known_nodes: Some(known_nodes), ..node_context(node, Some(&key)) }
+    };
+    let versions_tried = async |context: &NodeContext| {
+        let (address, versions) = spawn_rejecting_server(OLDER_VERSION_MESSAGE).await;
+        assert!(link_to_n1(context.clone(), address.into(), WAIT_LIMIT).connect().await.is_err());
+        versions.lock().unwrap().clone()
+    };
+
+    // Once n2 has reached n1 with version 8, it no longer falls back to version 7.
+    let n1_address = spawn_listener(&new_listener(start_node(1), 1000).0).await;
+    for n2 in [start_node(2), node_context(2, Some(&key))] {
+        assert_eq!(versions_tried(&n2).await, [8, 7]);
+        assert!(link_to_n1(n2.clone(), n1_address.into(), WAIT_LIMIT).connect().await.is_ok());
+        assert_eq!(versions_tried(&n2).await, [8]);
+    }
+
+    let n2 = start_node(2);
+    assert_eq!(versions_tried(&n2).await, [8], "also after a restart");
+
+    // The operator has downgraded n1 to version 7, and n1 now calls n2.
+    let (n2_listener, _inbox) =
+        new_listener_with(n2.clone(), 1000, |listener| listener.peers = NodeSet::only(NodeId(1)));
+    let Identity { node: id, membership, protocol, .. } = node_context(1, None).identity;
+    let caller =
+        CallerHandshake::new("test", Some(&key), Role::Peer { id, to: NodeId(2), membership, protocol }, None).unwrap();
+    Channel::new(TcpStream::connect(spawn_listener(&n2_listener).await).await.unwrap())
+        .initiate_handshake(&caller)
+        .await
+        .unwrap();
+    assert_eq!(versions_tried(&n2).await, [8, 7]);
+}
+
+#[test]
+fn a_rejection_wakes_the_links_but_replying_to_a_hello_does_not() {
+    struct WakeFlag(OnceLock<()>);
+    impl Wake for WakeFlag {
+        fn wake(self: Arc<Self>) {
+            self.0.get_or_init(|| ());
+        }
+    }
+
+    let context = context_with_roster(2, None);
+    let flag = Arc::new(WakeFlag(OnceLock::new()));
+    let mut disconnection = pin!(context.wait_until_must_disconnect(NodeId(1)));
+    assert!(disconnection.as_mut().poll(&mut Context::from_waker(&Waker::from(Arc::clone(&flag)))).is_pending());
+
+    context.read_state(|handshake| handshake.answer(None));
+    assert_eq!(flag.0.get(), None);
+
+    context.update_state(|handshake| handshake.refused(NodeId(1), REMOVED_MESSAGE));
+    assert_eq!(flag.0.get(), Some(&()));
+}
