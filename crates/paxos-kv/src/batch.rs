@@ -1,8 +1,8 @@
-//! Batches: many commands as one value of the log.
+//! Batches, which pack many commands into a single log value.
 //!
-//! A slot costs one round of messages and one disk sync on each node, even if its value is small. So a slot contains
-//! all commands that wait for it, up to the limits of a batch. The leader encodes them once. The nodes vote for the
-//! bytes, store them and send them on without decoding them.
+//! Each slot costs a round of messages and a disk sync on every node, however small its value is. To spread this cost,
+//! a slot holds all the waiting commands, up to the batch limits. The leader encodes the commands once, and the nodes
+//! vote on, store and forward the bytes without decoding them.
 //!
 //! Numbers are little-endian. A command is encoded as follows:
 //!
@@ -13,12 +13,13 @@
 //!   Put, Append   key, bytes
 //!   Compare       key, u8 (1 if a value is expected), the expected bytes, the new bytes
 //!   Range         start key, u8 (1 if there is an end), end key, limit u32
-//!   Custom, Ask   an empty key, bytes
+//!   Custom        an empty key, bytes (for both commands and queries)
 //! ```
 //!
-//! A key is stored as its length in a `u16` and its bytes. For other bytes, the length is a `u32`.
+//! A key is prefixed with its length as a `u16`. All other byte strings are prefixed with their length as a `u32`.
 //!
-//! A change of members is a batch of its own, without commands: its kind, and the text of `Change` in `paxos-members`.
+//! A membership change forms a batch of its own and contains no commands. It is encoded as a kind byte followed by the
+//! text form of `Change` from `paxos-members`.
 
 use alloc::{format, vec::Vec};
 use core::fmt;
@@ -31,73 +32,79 @@ use crate::{
     wire::{Reader, put_bytes, put_key},
 };
 
-/// Several commands as one value of the log. Clones share the same memory.
+/// A sequence of commands encoded as a single log value. Clones share the same memory.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize), serde(transparent))]
 pub struct Batch(Bytes);
 
 impl Batch {
-    /// How batches represent changes of members. Pass this to `changeable` of a replica.
+    /// Converts between batches and membership changes. Pass this to the replica's `changeable` method.
     pub const CHANGES: paxos_members::Commands<Self> = paxos_members::Commands::new(Self::change, Self::of_change);
 
-    /// Creates the batch that is this change of members.
+    /// Creates a batch that holds a membership change.
     #[must_use]
     pub fn of_change(change: &Change) -> Self {
-        Self(format!("{}{change}", char::from(CHANGE)).into_bytes().into())
+        Self(format!("{}{change}", char::from(KIND_CHANGE)).into_bytes().into())
     }
 
-    /// The change of members that this batch is, if it is one.
+    /// Returns the membership change that this batch holds, if any.
     #[must_use]
     pub fn change(&self) -> Option<Change> {
-        core::str::from_utf8(self.0.as_slice().strip_prefix(&[CHANGE])?).ok()?.parse().ok()
+        let text = self.0.as_slice().strip_prefix(&[KIND_CHANGE])?;
+        core::str::from_utf8(text).ok()?.parse().ok()
     }
 
-    /// Creates a batch of these commands.
+    /// Creates a batch that holds the given commands.
     #[must_use]
     pub fn of(commands: &[Command]) -> Self {
-        let mut draft = Draft::default();
-        commands.iter().for_each(|command| draft.push(&command.borrowed()));
-        draft.finish()
+        let mut builder = BatchBuilder::default();
+        for command in commands {
+            builder.push(&command.borrowed());
+        }
+        builder.finish()
     }
 
-    /// The length in bytes.
+    /// Returns the encoded length in bytes.
     #[must_use]
     pub fn len(&self) -> usize {
         self.0.len()
     }
 
-    /// Whether the batch contains no commands.
+    /// Returns whether the batch is empty.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
-    /// The commands in order. If the bytes are not valid commands, the last item is an error.
+    /// Returns an iterator over the commands, in order. If the batch is malformed, the last item is an error.
     #[must_use]
     pub fn commands(&self) -> Commands<'_> {
         Commands(Reader::new(if self.change().is_some() { &[] } else { self.0.as_slice() }))
     }
 }
 
-/// Uses the bytes as they are. They are only checked when the commands are read.
+/// Wraps the bytes as they are. They are validated only when the commands are read.
 impl From<Bytes> for Batch {
     fn from(bytes: Bytes) -> Self {
         Self(bytes)
     }
 }
 
-/// Shown as `put k v; append k w`. A command that several clients can send in the same form, such as `get k`, is shown
-/// with its session and sequence number. So different batches have different texts, as long as all written values are
-/// different and short enough to be shown.
+/// Formats the batch as `put k v; append k w`. Commands that several clients might send in the same form, such as
+/// `get k`, also show their session and sequence number. Different batches therefore have different texts, provided
+/// that all written values are distinct and short enough to be shown.
 impl fmt::Display for Batch {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.change().iter().try_for_each(|change| change.fmt(f))?;
+        if let Some(change) = self.change() {
+            change.fmt(f)?;
+        }
+
         for (position, command) in self.commands().enumerate() {
             f.write_str(if position == 0 { "" } else { "; " })?;
             match command {
                 Ok(Command::Open { nonce }) => write!(f, "open {nonce}")?,
                 Ok(Command::Do { session, sequence, operation, .. }) => {
-                    show(&operation, f)?;
+                    fmt_operation(&operation, f)?;
                     if matches!(operation, Operation::Read(_) | Operation::Delete { .. } | Operation::Custom { .. }) {
                         write!(f, " as {}.{sequence}", session.0)?;
                     }
@@ -109,7 +116,7 @@ impl fmt::Display for Batch {
     }
 }
 
-fn show(operation: &Operation<&[u8]>, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+fn fmt_operation(operation: &Operation<&[u8]>, f: &mut fmt::Formatter<'_>) -> fmt::Result {
     let text = |bytes: &[u8]| Bytes::from(bytes);
     match operation {
         Operation::Read(Query::Get { key }) => write!(f, "get {}", text(key)),
@@ -123,38 +130,40 @@ fn show(operation: &Operation<&[u8]>, f: &mut fmt::Formatter<'_>) -> fmt::Result
     }
 }
 
-/// A batch that is being written.
+/// Encodes a batch one command at a time.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub(crate) struct Draft(Vec<u8>);
+pub(crate) struct BatchBuilder(Vec<u8>);
 
-impl Draft {
+impl BatchBuilder {
     pub(crate) const fn len(&self) -> usize {
         self.0.len()
     }
 
-    /// Appends a command that has been [checked](Command::check).
+    /// Appends a command, which must already have been [checked](Command::check).
     pub(crate) fn push(&mut self, command: &Command<&[u8]>) {
         let out = &mut self.0;
         let (session, sequence, acknowledged, operation) = match command {
             Command::Do { session, sequence, acknowledged, operation } => (session, sequence, acknowledged, operation),
             Command::Open { nonce } => {
-                out.push(OPEN);
+                out.push(KIND_OPEN);
                 return out.extend_from_slice(&nonce.to_le_bytes());
             }
         };
+
         out.push(match operation {
-            Operation::Read(Query::Get { .. }) => GET,
-            Operation::Read(Query::Range { .. }) => RANGE,
-            Operation::Put { .. } => PUT,
-            Operation::Delete { .. } => DELETE,
-            Operation::CompareAndSwap { .. } => COMPARE,
-            Operation::Append { .. } => APPEND,
-            Operation::Custom { .. } => CUSTOM,
-            Operation::Read(Query::Custom { .. }) => ASK,
+            Operation::Read(Query::Get { .. }) => KIND_GET,
+            Operation::Read(Query::Range { .. }) => KIND_RANGE,
+            Operation::Put { .. } => KIND_PUT,
+            Operation::Delete { .. } => KIND_DELETE,
+            Operation::CompareAndSwap { .. } => KIND_COMPARE,
+            Operation::Append { .. } => KIND_APPEND,
+            Operation::Custom { .. } => KIND_CUSTOM,
+            Operation::Read(Query::Custom { .. }) => KIND_CUSTOM_QUERY,
         });
         for number in [session.0, *sequence, *acknowledged] {
             out.extend_from_slice(&number.to_le_bytes());
         }
+
         match operation {
             Operation::Read(Query::Get { key }) | Operation::Delete { key } => put_key(out, key),
             Operation::Put { key, value: bytes } | Operation::Append { key, suffix: bytes } => {
@@ -168,13 +177,17 @@ impl Draft {
             Operation::CompareAndSwap { key, expected, value } => {
                 put_key(out, key);
                 out.push(expected.is_some().into());
-                expected.iter().for_each(|expected| put_bytes(out, expected));
+                if let Some(expected) = expected {
+                    put_bytes(out, expected);
+                }
                 put_bytes(out, value);
             }
             Operation::Read(Query::Range { start, end, limit }) => {
                 put_key(out, start);
                 out.push(end.is_some().into());
-                end.iter().for_each(|end| put_key(out, end));
+                if let Some(end) = end {
+                    put_key(out, end);
+                }
                 out.extend_from_slice(&limit.to_le_bytes());
             }
         }
@@ -185,13 +198,14 @@ impl Draft {
     }
 }
 
-/// An upper bound for the size of a command in a batch, in bytes. It is at most a few bytes too high.
-pub(crate) fn most_bytes(command: &Command<&[u8]>) -> usize {
+/// Returns an upper bound on a command's encoded size in bytes. It overestimates by at most a few bytes.
+pub(crate) fn max_encoded_len(command: &Command<&[u8]>) -> usize {
+    // `Open` consists of a kind byte and a nonce.
     let Command::Do { operation, .. } = command else { return 1 + 8 };
-    AROUND + operation.parts().into_iter().flatten().flatten().map(<[u8]>::len).sum::<usize>()
+    MAX_OVERHEAD_BYTES + operation.keys_and_values().into_iter().flatten().flatten().map(<[u8]>::len).sum::<usize>()
 }
 
-/// The commands of a batch. They use the memory of the batch.
+/// An iterator over the commands in a batch. The commands borrow the batch's memory.
 #[derive(Clone, Debug)]
 pub struct Commands<'a>(Reader<'a>);
 
@@ -202,7 +216,8 @@ impl<'a> Iterator for Commands<'a> {
         if self.0.is_empty() {
             return None;
         }
-        let command = read(&mut self.0).ok_or(Failure::Unreadable);
+
+        let command = decode_command(&mut self.0).ok_or(Failure::Unreadable);
         if command.is_err() {
             self.0 = Reader::new(&[]);
         }
@@ -210,49 +225,54 @@ impl<'a> Iterator for Commands<'a> {
     }
 }
 
-/// Reads the next command. Returns `None` if the bytes are not a command. Keys and values can still be too long. This
-/// is [checked](Command::check) when the command is applied.
-fn read<'a>(bytes: &mut Reader<'a>) -> Option<Command<&'a [u8]>> {
-    let kind = bytes.byte()?;
-    if kind == OPEN {
-        return Some(Command::Open { nonce: bytes.u64()? });
+/// Decodes the next command, or returns `None` if the bytes are malformed. Its keys and values may still be too long,
+/// which is [checked](Command::check) when the command is applied.
+fn decode_command<'a>(reader: &mut Reader<'a>) -> Option<Command<&'a [u8]>> {
+    let kind = reader.byte()?;
+    if kind == KIND_OPEN {
+        return Some(Command::Open { nonce: reader.u64()? });
     }
-    let (session, sequence, acknowledged) = (SessionId(bytes.u64()?), bytes.u64()?, bytes.u64()?);
-    let key = bytes.key()?;
+
+    let session = SessionId(reader.u64()?);
+    let sequence = reader.u64()?;
+    let acknowledged = reader.u64()?;
+    let key = reader.key()?;
+
     let operation = match kind {
-        GET => Operation::Read(Query::Get { key }),
-        RANGE => {
-            let end = if bytes.flag()? { Some(bytes.key()?) } else { None };
-            Operation::Read(Query::Range { start: key, end, limit: bytes.u32()? })
+        KIND_GET => Operation::Read(Query::Get { key }),
+        KIND_RANGE => {
+            let end = if reader.flag()? { Some(reader.key()?) } else { None };
+            Operation::Read(Query::Range { start: key, end, limit: reader.u32()? })
         }
-        PUT => Operation::Put { key, value: bytes.bytes()? },
-        DELETE => Operation::Delete { key },
-        COMPARE => {
-            let expected = if bytes.flag()? { Some(bytes.bytes()?) } else { None };
-            Operation::CompareAndSwap { key, expected, value: bytes.bytes()? }
+        KIND_PUT => Operation::Put { key, value: reader.bytes()? },
+        KIND_DELETE => Operation::Delete { key },
+        KIND_COMPARE => {
+            let expected = if reader.flag()? { Some(reader.bytes()?) } else { None };
+            Operation::CompareAndSwap { key, expected, value: reader.bytes()? }
         }
-        APPEND => Operation::Append { key, suffix: bytes.bytes()? },
-        CUSTOM if key.is_empty() => Operation::Custom { command: bytes.bytes()? },
-        ASK if key.is_empty() => Operation::Read(Query::Custom { query: bytes.bytes()? }),
+        KIND_APPEND => Operation::Append { key, suffix: reader.bytes()? },
+        KIND_CUSTOM if key.is_empty() => Operation::Custom { command: reader.bytes()? },
+        KIND_CUSTOM_QUERY if key.is_empty() => Operation::Read(Query::Custom { query: reader.bytes()? }),
         _ => return None,
     };
     Some(Command::Do { session, sequence, acknowledged, operation })
 }
 
-/// The maximum length of one command in a batch, in bytes: a key, two values, and their headers.
-pub const MAX_COMMAND: usize = AROUND + MAX_KEY + 2 * MAX_VALUE;
+/// The maximum encoded length of a command in bytes: a key, two values and their headers.
+pub const MAX_COMMAND: usize = MAX_OVERHEAD_BYTES + MAX_KEY + 2 * MAX_VALUE;
 
-/// An upper bound for the size of a command without its keys and values, in bytes: its kind, three numbers, three
-/// lengths and a flag.
-const AROUND: usize = 1 + 3 * 8 + 3 * 4 + 1;
+/// An upper bound on a command's encoded size without its keys and values: the kind, three numbers, three lengths and a
+/// flag.
+const MAX_OVERHEAD_BYTES: usize = 1 + 3 * 8 + 3 * 4 + 1;
 
-const OPEN: u8 = 0;
-const GET: u8 = 1;
-const RANGE: u8 = 2;
-const PUT: u8 = 3;
-const DELETE: u8 = 4;
-const COMPARE: u8 = 5;
-const APPEND: u8 = 6;
-const CUSTOM: u8 = 7;
-const ASK: u8 = 8;
-const CHANGE: u8 = 9;
+// The kind byte that starts each encoded command or membership change.
+const KIND_OPEN: u8 = 0;
+const KIND_GET: u8 = 1;
+const KIND_RANGE: u8 = 2;
+const KIND_PUT: u8 = 3;
+const KIND_DELETE: u8 = 4;
+const KIND_COMPARE: u8 = 5;
+const KIND_APPEND: u8 = 6;
+const KIND_CUSTOM: u8 = 7;
+const KIND_CUSTOM_QUERY: u8 = 8;
+const KIND_CHANGE: u8 = 9;

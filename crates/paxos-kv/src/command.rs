@@ -1,18 +1,18 @@
-//! The commands of clients, and their outcomes.
+//! The commands that clients send to the store, their outcomes, and the store's size limits.
 
 use alloc::vec::Vec;
 use core::fmt;
 
 use paxos_messages::Bytes;
 
-/// The number of a client's session. The store assigns the numbers in order, and begins with 1.
+/// Identifies a client's session. The store assigns IDs sequentially, starting at 1.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct SessionId(pub u64);
 
 impl SessionId {
-    /// No session. Only the nodes of a state machine propose such commands: see `NodePart`. They are executed as often
-    /// as they are in the log.
+    /// Marks a command that doesn't belong to a session. Only the nodes of a custom state machine propose such commands
+    /// (see `NodePart`). They aren't deduplicated, so each copy in the log is executed.
     pub const NONE: Self = Self(0);
 }
 
@@ -24,70 +24,70 @@ impl fmt::Display for SessionId {
 
 /// A command in the log.
 ///
-/// `B` is the type of the bytes. A command that a client creates owns its bytes. A command that is read from a batch
-/// borrows them.
+/// `B` is the byte string type. A command created by a client owns its bytes, whereas one read from a batch borrows
+/// them.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum Command<B = Bytes> {
-    /// Open a session. If this is repeated, two sessions are open, which does no harm.
+    /// Opens a session. A retry opens a second session, which is harmless.
     Open {
-        /// A number that no other client uses, such as a random number. A node recognizes its own batches by their
-        /// bytes. Suppose that two clients sent the same number to two nodes. Then one node could take the batch of the
-        /// other node for its own, and both clients would get the same session.
+        /// A number that no other client uses, such as a random number. A node recognises its own batches by their
+        /// bytes. If two clients sent the same nonce to two nodes, one node could mistake the other's batch for its
+        /// own, and both clients would get the same session.
         nonce: u64,
     },
-    /// Execute this operation once, even if the request is repeated.
+    /// Executes an operation only once, even if the request is retried.
     Do {
-        /// The session of the client.
+        /// The client's session.
         session: SessionId,
-        /// The number of the operation in its session, from 0. A repeated request has the same number.
+        /// The operation's sequence number within the session, starting at 0. A retry uses the same number.
         sequence: u64,
-        /// The client no longer waits for the answers to the operations below this number. So the store need not keep
-        /// these answers.
+        /// The client is no longer waiting for any operation below this sequence number, so the store can discard the
+        /// responses to those operations.
         acknowledged: u64,
-        /// The operation.
+        /// The operation to execute.
         operation: Operation<B>,
     },
 }
 
-/// An operation on the keys and values of the store. Keys and values are bytes, and keys are ordered by their bytes.
+/// An operation on the store. Keys and values are byte strings, and keys are ordered lexicographically.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum Operation<B = Bytes> {
-    /// Read through the log. The read is ordered like a write, and costs as much.
+    /// Reads through the log. The read is ordered like a write and costs as much as one.
     Read(Query<B>),
-    /// Set the value of a key.
+    /// Sets a key's value.
     Put {
         /// The key.
         key: B,
         /// The new value.
         value: B,
     },
-    /// Remove a key.
+    /// Removes a key.
     Delete {
         /// The key.
         key: B,
     },
-    /// Set the value of a key if it has the expected value.
+    /// Sets a key's value if its current value is the expected one.
     CompareAndSwap {
         /// The key.
         key: B,
-        /// The expected value. `None`: the key must have no value.
+        /// The expected value, or `None` if the key must be absent.
         expected: Option<B>,
         /// The new value.
         value: B,
     },
-    /// Append bytes to the value of a key. A key without a value counts as empty. The store copies the whole value each
-    /// time, so this is slow for long values.
+    /// Appends bytes to a key's value, treating a missing value as empty. Every append copies the whole value, so it is
+    /// slow for long values.
     Append {
         /// The key.
         key: B,
         /// The bytes to append.
         suffix: B,
     },
-    /// Let a [state machine of your own](crate::State) execute a command. The key-value store refuses it.
+    /// Executes a command on a [custom state machine](crate::State). The key-value store rejects this operation.
     Custom {
-        /// The command, as the state machine encodes it: at most [`MAX_VALUE`] bytes.
+        /// The command in the state machine's encoding, at most [`MAX_VALUE`] bytes long.
         command: B,
     },
 }
@@ -96,30 +96,30 @@ pub enum Operation<B = Bytes> {
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum Query<B = Bytes> {
-    /// The value of a key.
+    /// Returns a key's value.
     Get {
         /// The key.
         key: B,
     },
-    /// The keys from `start` on and before `end`, in order, with their values.
+    /// Returns the entries from `start` up to but excluding `end`, in key order.
     Range {
-        /// The beginning of the range.
+        /// The inclusive start of the range.
         start: B,
-        /// The end of the range, which is not included. `None`: the range has no end.
+        /// The exclusive end of the range, or `None` if the range is unbounded.
         end: Option<B>,
-        /// The maximum number of entries. The result never has more than [`MAX_PAGE`] entries or [`MAX_PAGE_BYTES`]
-        /// bytes.
+        /// The maximum number of entries to return. Regardless of this limit, the result never exceeds [`MAX_PAGE`]
+        /// entries or [`MAX_PAGE_BYTES`] bytes.
         limit: u32,
     },
-    /// A question to a [state machine of your own](crate::State). The key-value store refuses it.
+    /// Queries a [custom state machine](crate::State). The key-value store rejects this query.
     Custom {
-        /// The question, as the state machine encodes it: at most [`MAX_VALUE`] bytes.
+        /// The query in the state machine's encoding, at most [`MAX_VALUE`] bytes long.
         query: B,
     },
 }
 
 impl Command<Bytes> {
-    /// The same command with borrowed bytes.
+    /// Returns a view of this command that borrows its bytes.
     #[must_use]
     pub fn borrowed(&self) -> Command<&[u8]> {
         match self {
@@ -135,7 +135,7 @@ impl Command<Bytes> {
 }
 
 impl Operation<Bytes> {
-    /// The same operation with borrowed bytes.
+    /// Returns a view of this operation that borrows its bytes.
     #[must_use]
     pub fn borrowed(&self) -> Operation<&[u8]> {
         match self {
@@ -154,7 +154,7 @@ impl Operation<Bytes> {
 }
 
 impl Query<Bytes> {
-    /// The same query with borrowed bytes.
+    /// Returns a view of this query that borrows its bytes.
     #[must_use]
     pub fn borrowed(&self) -> Query<&[u8]> {
         match self {
@@ -168,9 +168,9 @@ impl Query<Bytes> {
 }
 
 impl Command<&[u8]> {
-    /// Checks the length of keys and values. A node does this before it proposes the command, so that the client gets
-    /// the error at once. The store does it again when it applies the command, because it does not rely on the content
-    /// of the log.
+    /// Checks that the keys and values are within their length limits. A node calls this before proposing a command, so
+    /// that the client gets the error immediately. The store checks again when it applies the command, because it
+    /// doesn't trust the log's contents.
     ///
     /// # Errors
     ///
@@ -184,24 +184,24 @@ impl Command<&[u8]> {
 }
 
 impl<'a> Operation<&'a [u8]> {
-    /// Checks the length of keys and values.
+    /// Checks that the keys and values are within their length limits.
     ///
     /// # Errors
     ///
     /// If a key or a value is too long.
     pub fn check(&self) -> Result<(), Failure> {
-        let [keys, values] = self.parts();
-        if keys.into_iter().flatten().any(|key| MAX_KEY < key.len()) {
+        let [keys, values] = self.keys_and_values();
+        if keys.into_iter().flatten().any(|key| key.len() > MAX_KEY) {
             Err(Failure::KeyTooLong)
-        } else if values.into_iter().flatten().any(|value| MAX_VALUE < value.len()) {
+        } else if values.into_iter().flatten().any(|value| value.len() > MAX_VALUE) {
             Err(Failure::ValueTooLong)
         } else {
             Ok(())
         }
     }
 
-    /// The keys and the values in this operation.
-    pub(crate) const fn parts(&self) -> [[Option<&'a [u8]>; 2]; 2] {
+    /// Returns the operation's byte strings as `[keys, values]`. An operation has at most two of each.
+    pub(crate) const fn keys_and_values(&self) -> [[Option<&'a [u8]>; 2]; 2] {
         match *self {
             Self::Read(Query::Get { key }) | Self::Delete { key } => [[Some(key), None], [None, None]],
             Self::Read(Query::Range { start, end, .. }) => [[Some(start), end], [None, None]],
@@ -215,22 +215,22 @@ impl<'a> Operation<&'a [u8]> {
 }
 
 impl Query<&[u8]> {
-    /// Checks the length of the keys.
+    /// Checks that the keys, or the bytes of a custom query, are within their length limits.
     ///
     /// # Errors
     ///
-    /// If a key is too long.
+    /// If a key or a custom query is too long.
     pub fn check(&self) -> Result<(), Failure> {
         Operation::Read(self.clone()).check()
     }
 }
 
-/// The outcome of a command. It is the same on every node. A repeated write gets the outcome of its first execution, as
-/// long as the store keeps this outcome.
+/// The outcome of a command, which is the same on every node. A retried write gets the outcome of its first execution
+/// for as long as the store keeps that outcome.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum Outcome {
-    /// The session is open.
+    /// A session was opened.
     Opened(SessionId),
     /// The result of a write.
     Wrote(Written),
@@ -242,31 +242,31 @@ pub enum Outcome {
 
 /// The result of a write.
 ///
-/// It is small, because the store keeps it until the client has received it, and includes it in every snapshot. So it
-/// does not contain the old value.
+/// It doesn't include the old value, because it has to stay small: the store keeps each result until the client has
+/// received it, and includes it in every snapshot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum Written {
     /// The value was set.
     Put {
-        /// Whether the key had a value before.
+        /// Whether the key already had a value.
         existed: bool,
     },
     /// The key was removed.
     Deleted {
-        /// Whether the key had a value before.
+        /// Whether the key had a value.
         existed: bool,
     },
-    /// The value was compared with the expected one.
+    /// A compare-and-swap was executed.
     Compared {
-        /// Whether it was the expected value, and was replaced.
+        /// Whether the value matched and was replaced.
         swapped: bool,
-        /// Whether the key had a value before.
+        /// Whether the key already had a value.
         existed: bool,
     },
     /// The bytes were appended.
     Appended {
-        /// The new length of the value in bytes.
+        /// The value's new length in bytes.
         length: u64,
     },
 }
@@ -275,52 +275,52 @@ pub enum Written {
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum Found {
-    /// The value of the key, if it has one.
+    /// The key's value, or `None` if the key is absent.
     Value(Option<Bytes>),
-    /// A part of the range.
+    /// One page of a range.
     Page(Page),
 }
 
-/// The first entries of a range.
+/// A page of results, which holds the first entries of a range.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Page {
-    /// Keys and values, in the order of the keys.
+    /// The key-value pairs, in key order.
     pub entries: Vec<(Bytes, Bytes)>,
-    /// The first key of the range that is not in this page. Use it as the start of the next query. `None` if the page
-    /// contains the whole range.
+    /// The first key in the range that this page omits, or `None` if the page covers the whole range. Use it as the
+    /// start of the next query.
     pub next: Option<Bytes>,
 }
 
-/// Why a command was not executed.
+/// The reason why a command was not executed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum Failure {
-    /// A key has more than [`MAX_KEY`] bytes. Nothing was changed.
+    /// A key is longer than [`MAX_KEY`] bytes. Nothing was changed.
     KeyTooLong,
-    /// A value has, or would have, more than [`MAX_VALUE`] bytes. Nothing was changed.
+    /// A value is, or would become, longer than [`MAX_VALUE`] bytes. Nothing was changed.
     ValueTooLong,
-    /// The session is not open, or no longer open. Nothing was changed now, but the command may have been executed
-    /// before.
+    /// The session has expired or was never opened. This attempt changed nothing, but an earlier one may have been
+    /// executed.
     SessionExpired,
-    /// The client has already acknowledged the answer to this command. Nothing was changed now, and the answer is no
-    /// longer stored.
+    /// The client has already acknowledged the response to this command, so the response is no longer stored. This
+    /// attempt changed nothing.
     Acknowledged,
-    /// The client has sent too many operations without acknowledging their answers. The store cannot keep more answers
-    /// for one session. Nothing was changed. The client of this crate waits for room, and never returns this failure.
+    /// The session has too many unacknowledged operations, and the store cannot keep any more responses for it. Nothing
+    /// was changed. This crate's client waits until the session has capacity, so it never returns this failure.
     TooManyUnderWay,
-    /// The bytes are not a valid command, or a query has panicked. Nothing was changed.
+    /// The bytes are not a valid command, or a query panicked. Nothing was changed.
     Unreadable,
-    /// The store has no room for a new entry of this size: see [`MAX_STORE`]. A write to an existing key needs the same
-    /// room. Nothing was changed.
-    StoreFull,
-    /// This store has no log and decides about each key separately. So it cannot read several keys at the same moment.
+    /// A new entry of this size would exceed [`MAX_STORE`]. A write to an existing key needs just as much free space.
     /// Nothing was changed.
+    StoreFull,
+    /// Range queries are unsupported. A store without a log runs consensus for each key separately, so it cannot read
+    /// several keys atomically. Nothing was changed.
     NoRanges,
 }
 
 impl Failure {
-    /// Whether an earlier copy of the same request may have been executed.
+    /// Returns whether the outcome is unknown, because an earlier attempt of the same request may have been executed.
     #[must_use]
     pub const fn is_unknown(self) -> bool {
         match self {
@@ -362,8 +362,8 @@ impl fmt::Display for Failure {
     }
 }
 
-/// The maximum size of all keys and values, with 16 additional bytes for each entry: 512 MiB. Nodes accept snapshots of
-/// up to 1 GiB. So a snapshot of the store is never too large, and the log before it can always be removed.
+/// The maximum total size of all keys and values: 512 MiB, counting 16 extra bytes per entry. Nodes accept snapshots of
+/// up to 1 GiB, so this limit ensures that the store's snapshot is never too large and the log can always be compacted.
 pub const MAX_STORE: usize = 512 << 20;
 /// The maximum length of a key: 1 KiB.
 pub const MAX_KEY: usize = 1 << 10;
@@ -371,5 +371,5 @@ pub const MAX_KEY: usize = 1 << 10;
 pub const MAX_VALUE: usize = 256 << 10;
 /// The maximum number of entries in a [`Page`].
 pub const MAX_PAGE: usize = 1_024;
-/// The maximum size of a [`Page`] in bytes, for keys and values together.
+/// The maximum combined size of the keys and values in a [`Page`], in bytes.
 pub const MAX_PAGE_BYTES: usize = 512 << 10;

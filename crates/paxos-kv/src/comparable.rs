@@ -1,7 +1,8 @@
-//! What a program needs to compare the states of its nodes.
+//! A hook that lets a program check that its nodes have the same state.
 //!
-//! States are comparable only after the same slots, but one step of a node can apply many slots. So the service shows
-//! its state to the program after each slot. The program has a clock, and decides when a digest is worth its cost.
+//! Two states can be compared only if they have applied the same slots, but a node may apply many slots in one step.
+//! The service therefore passes its state to a callback after every slot. Unlike the service, the program has a clock,
+//! so it decides when a digest is worth computing.
 
 use alloc::{boxed::Box, sync::Arc, vec::Vec};
 use core::{
@@ -15,15 +16,15 @@ use paxos_messages::Slot;
 
 use crate::{Machine, State, Witness};
 
-/// A [`Machine`] with any state.
+/// A type-erased view of a [`Machine`], with the methods needed to compare it with another node's.
 pub trait Comparable {
-    /// See [`Machine::applied`].
+    /// Returns the first slot that has not been applied. See [`Machine::applied`].
     fn applied(&self) -> Slot;
-    /// See [`Machine::digest`].
+    /// Returns a hash of the state. See [`Machine::digest`].
     fn digest(&self) -> u64;
-    /// See [`State::version`].
+    /// Returns the state's active version. See [`State::version`].
     fn version(&self) -> u32;
-    /// See [`State::content`].
+    /// Returns a function that hashes the contents that the digest doesn't cover, if any. See [`State::content`].
     fn content(&self) -> Option<Box<dyn FnOnce() -> Option<u64> + Send>>;
 }
 
@@ -45,22 +46,22 @@ impl<S: State> Comparable for Machine<S> {
     }
 }
 
-/// A function that sees the state after each slot. It has no effect on the service, so all such functions are equal.
+/// A callback that observes the state after each slot. It cannot affect the service, so all callbacks compare equal.
 #[derive(Clone)]
 pub struct AfterSlot {
-    pub(crate) see: Arc<See>,
+    pub(crate) callback: Arc<Callback>,
     pub(crate) witnesses: Vec<Arc<dyn Witness>>,
 }
 
-type See = dyn Fn(&dyn Comparable) + Send + Sync + RefUnwindSafe;
+type Callback = dyn Fn(&dyn Comparable) + Send + Sync + RefUnwindSafe;
 
 impl AfterSlot {
-    /// Wraps a function for [`Service::after_slot`](crate::Service::after_slot).
-    pub fn new(see: impl Fn(&dyn Comparable) + Send + Sync + RefUnwindSafe + 'static) -> Self {
-        Self { see: Arc::new(see), witnesses: Vec::new() }
+    /// Wraps a callback for [`Service::after_slot`](crate::Service::after_slot).
+    pub fn new(callback: impl Fn(&dyn Comparable) + Send + Sync + RefUnwindSafe + 'static) -> Self {
+        Self { callback: Arc::new(callback), witnesses: Vec::new() }
     }
 
-    /// Adds a witness, which also sees what happens inside each slot.
+    /// Adds a [`Witness`], which also observes the individual operations within each slot.
     #[must_use]
     pub fn with(mut self, witness: Arc<dyn Witness>) -> Self {
         self.witnesses.push(witness);

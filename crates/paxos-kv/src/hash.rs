@@ -1,49 +1,51 @@
-//! A hash that is the same on every machine and in every version, because nodes compare their results.
+//! The hash function for digests and snapshot checksums. Nodes compare its results, so they must be the same on every
+//! machine and in every version.
 //!
-//! It detects accidental differences. It does not protect against a client that creates different data with the same
-//! hash on purpose. The store trusts every client that may propose commands.
+//! The hash detects accidental differences, but doesn't protect against a client that deliberately constructs a
+//! collision. The store trusts every client that is allowed to propose commands.
 
-/// Combines words into a hash of 64 bits. Each word is combined with the hash by one multiplication. The result has 128
-/// bits, and its two halves are then combined.
+/// An incremental 64-bit hasher. It mixes in each word with a single multiplication, and then folds the two halves of
+/// the 128-bit product together.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Fold(u64);
 
 impl Fold {
-    /// The hash of nothing.
+    /// Creates a hasher with no input.
     #[must_use]
     #[expect(clippy::new_without_default, reason = "a hash has no default")]
     pub const fn new() -> Self {
         Self(SEED)
     }
 
-    /// Adds a number.
+    /// Adds a 64-bit word to the hash.
     #[must_use]
     pub const fn word(self, word: u64) -> Self {
         let product = (self.0 ^ word) as u128 * FACTOR as u128;
         Self(product as u64 ^ (product >> 64) as u64 ^ word.rotate_left(32))
     }
 
-    /// Adds the number of bytes, and then the bytes. So the hash also depends on where one part ends and the next
-    /// begins.
+    /// Adds a byte string to the hash, prefixed with its length so that the boundaries between strings affect the
+    /// result.
     #[must_use]
     pub fn bytes(self, bytes: &[u8]) -> Self {
-        self.word(bytes.len() as u64).words(bytes)
+        self.word(bytes.len() as u64).raw_bytes(bytes)
     }
 
-    /// Adds the next part of a sequence of bytes. The caller has already added the length of the whole sequence. The
-    /// length of each part except the last must be a multiple of 8.
-    pub(crate) fn words(self, bytes: &[u8]) -> Self {
-        let (words, rest) = bytes.as_chunks::<8>();
-        let fold = words.iter().fold(self, |fold, word| fold.word(u64::from_le_bytes(*word)));
-        if rest.is_empty() {
-            return fold;
+    /// Adds the next chunk of a byte string whose total length the caller has already added. The length of every chunk
+    /// except the last must be a multiple of 8.
+    pub(crate) fn raw_bytes(self, bytes: &[u8]) -> Self {
+        let (words, remainder) = bytes.as_chunks::<8>();
+        let hasher = words.iter().fold(self, |hasher, word| hasher.word(u64::from_le_bytes(*word)));
+        if remainder.is_empty() {
+            return hasher;
         }
-        let mut last = [0; 8];
-        last[..rest.len()].copy_from_slice(rest);
-        fold.word(u64::from_le_bytes(last))
+
+        let mut padded = [0; 8];
+        padded[..remainder.len()].copy_from_slice(remainder);
+        hasher.word(u64::from_le_bytes(padded))
     }
 
-    /// The hash of everything that was added.
+    /// Returns the hash of everything added so far.
     #[must_use]
     pub const fn finish(self) -> u64 {
         self.word(SEED).word(FACTOR).0
@@ -62,38 +64,41 @@ mod tests {
     use super::Fold;
 
     fn hash(parts: &[&[u8]]) -> u64 {
-        parts.iter().fold(Fold::new(), |fold, part| fold.bytes(part)).finish()
+        parts.iter().fold(Fold::new(), |hasher, part| hasher.bytes(part)).finish()
     }
 
-    /// Nodes with different versions of this program compare their digests, so these numbers must never change.
+    /// Nodes that run different versions compare their digests, so these values must never change.
     #[test]
-    fn the_hash_never_changes() {
+    fn hash_values_are_stable() {
         assert_eq!(hash(&[]), 15_216_676_304_093_706_918);
         assert_eq!(hash(&[b"key", b"a longer value"]), 14_531_725_907_889_013_925);
     }
 
     #[test]
-    fn each_bit_and_each_length_changes_the_hash() {
-        let (mut inputs, mut hashes) = (BTreeSet::new(), BTreeSet::new());
-        let mut see = |parts: &[&[u8]]| {
+    fn inputs_that_differ_in_a_bit_or_a_length_do_not_collide() {
+        let mut inputs = BTreeSet::new();
+        let mut hashes = BTreeSet::new();
+        let mut record = |parts: &[&[u8]]| {
             inputs.insert(parts.iter().map(|part| part.to_vec()).collect::<Vec<_>>());
             hashes.insert(hash(parts));
         };
+
         for length in 0..40 {
             let mut bytes: Vec<u8> = (0..length).collect();
-            see(&[&bytes]);
+            record(&[&bytes]);
             for split in 0..bytes.len() {
-                see(&[&bytes[..split], &bytes[split..]]);
+                record(&[&bytes[..split], &bytes[split..]]);
             }
             for bit in 0..8 * bytes.len() {
                 bytes[bit / 8] ^= 1 << (bit % 8);
-                see(&[&bytes]);
+                record(&[&bytes]);
                 bytes[bit / 8] ^= 1 << (bit % 8);
             }
         }
-        for zeroes in 1..100 {
-            see(&[&[0; 100][..zeroes]]);
+        for zero_count in 1..100 {
+            record(&[&[0; 100][..zero_count]]);
         }
+
         assert_eq!(hashes.len(), inputs.len());
     }
 }

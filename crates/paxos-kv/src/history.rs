@@ -1,5 +1,5 @@
-//! Translates between the operations of a client history and those of the store. With this module, all programs that
-//! record a history for `paxos-judge` record it in the same way.
+//! Converts between the actions in a client history and the store's operations, so that every program records its
+//! history for the linearizability checker, `paxos-judge`, in the same way.
 
 use alloc::string::String;
 
@@ -8,51 +8,57 @@ use paxos_messages::Bytes;
 
 use crate::{Found, Operation, Outcome, Query, Written};
 
-/// The operation that a client sends to the store for this action. A read becomes [`Operation::Read`], which goes
-/// through the log. To read without the log, take the [`Query`] out of it and send the query as
+/// Returns the operation that a client sends to the store to perform `action`. A read becomes an [`Operation::Read`],
+/// which goes through the log. To bypass the log, extract its [`Query`] and send that as an
 /// [`Ask::Read`](crate::Ask::Read).
 #[must_use]
 pub fn operation(key: &str, action: &Action) -> Operation {
-    let bytes = |text: &str| Bytes::from(text.as_bytes());
-    let key = bytes(key);
+    let to_bytes = |text: &str| Bytes::from(text.as_bytes());
+    let key = to_bytes(key);
     match action {
         Action::Get { .. } => Operation::Read(Query::Get { key }),
-        Action::Put { value, .. } => Operation::Put { key, value: bytes(value) },
+        Action::Put { value, .. } => Operation::Put { key, value: to_bytes(value) },
         Action::Delete { .. } => Operation::Delete { key },
         Action::CompareAndSwap { expect, value, .. } => {
-            Operation::CompareAndSwap { key, expected: expect.as_deref().map(bytes), value: bytes(value) }
+            Operation::CompareAndSwap { key, expected: expect.as_deref().map(to_bytes), value: to_bytes(value) }
         }
-        Action::Append { suffix, .. } => Operation::Append { key, suffix: bytes(suffix) },
+        Action::Append { suffix, .. } => Operation::Append { key, suffix: to_bytes(suffix) },
     }
 }
 
-/// The same action with its answer. `None` if `outcome` is not an answer to this action.
+/// Returns a copy of `action` with its result filled in from `outcome`, or `None` if the outcome doesn't belong to this
+/// kind of action.
 #[must_use]
 pub fn answered(action: &Action, outcome: &Outcome) -> Option<Action> {
-    let known = |existed| Before { existed: Some(existed), value: None };
+    let previous_state = |existed| Before { existed: Some(existed), value: None };
     let mut action = action.clone();
+
     match (&mut action, outcome) {
-        (Action::Get { result }, Outcome::Found(Found::Value(value))) => *result = value.as_ref().map(text),
+        (Action::Get { result }, Outcome::Found(Found::Value(value))) => *result = value.as_ref().map(full_text),
         (Action::Put { before, .. }, Outcome::Wrote(Written::Put { existed }))
-        | (Action::Delete { before }, Outcome::Wrote(Written::Deleted { existed })) => *before = known(*existed),
+        | (Action::Delete { before }, Outcome::Wrote(Written::Deleted { existed })) => {
+            *before = previous_state(*existed)
+        }
         (
             Action::CompareAndSwap { swapped, before, .. },
-            Outcome::Wrote(Written::Compared { swapped: done, existed }),
+            Outcome::Wrote(Written::Compared { swapped: did_swap, existed }),
         ) => {
-            (*swapped, *before) = (*done, known(*existed));
+            *swapped = *did_swap;
+            *before = previous_state(*existed);
         }
-        // If the new value is only as long as the suffix, the key had an empty value or no value. The answer does not
-        // show which.
+        // If the new value is only as long as the suffix, the key was either empty or absent, and the response doesn't
+        // say which.
         (Action::Append { suffix, before }, Outcome::Wrote(Written::Appended { length })) => {
-            before.existed = ((suffix.len() as u64) < *length).then_some(true);
+            before.existed = (*length > suffix.len() as u64).then_some(true);
         }
         _ => return None,
     }
+
     Some(action)
 }
 
-/// The whole value as text. `Display` shows only the length of a long value.
-fn text(value: &Bytes) -> String {
+/// Converts the whole value to text. `Display` won't do, because it shows only the length of a long value.
+fn full_text(value: &Bytes) -> String {
     String::from_utf8_lossy(value.as_slice()).into_owned()
 }
 
@@ -63,7 +69,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_append_reports_an_old_value_only_if_there_was_one_for_certain() {
+    fn append_reports_a_previous_value_only_when_certain() {
         let existed = |length| match answered(&Action::append("ab"), &Outcome::Wrote(Written::Appended { length })) {
             Some(Action::Append { before, .. }) => before.existed,
             other => panic!("{other:?}"),
@@ -72,7 +78,7 @@ mod tests {
     }
 
     #[test]
-    fn an_answer_to_another_action_is_refused() {
+    fn an_outcome_for_a_different_action_is_rejected() {
         let found = Outcome::Found(Found::Value(Some(b"v"[..].into())));
         assert_eq!(answered(&Action::get(), &found), Some(Action::Get { result: Some("v".to_string()) }));
         assert_eq!(answered(&Action::put("v"), &found), None);

@@ -28,8 +28,8 @@
 //! - `machine` applies the commands, `session` deduplicates retried ones, and `snapshot` serialises the whole state.
 //! - `state` is the interface to the state beneath the session layer. `store` keeps the keys and values in the sorted
 //!   map from `map`, and `custom` supports your own state machine.
-//! - `ask` defines client requests and responses, and `status` describes a node's state. `comparable` lets a program
-//!   compare the states of its nodes, and `witness` lets it observe every executed operation.
+//! - `request` defines client requests and responses, and `status` describes a node's state. `comparable` lets a
+//!   program compare the states of its nodes, and `witness` lets it observe every executed operation.
 //! - `service` is the node. `queue` batches commands, `reads` confirms reads, and `part` covers the node-local work
 //!   that the state needs outside the log.
 //!
@@ -97,8 +97,8 @@ pub mod map;
 
 mod snapshot;
 
-mod ask;
 mod comparable;
+mod request;
 mod status;
 mod witness;
 
@@ -121,11 +121,10 @@ mod custom;
 pub mod history;
 
 mod hash;
-mod wire;
 #[cfg(any(feature = "client", feature = "custom"))]
-mod wording;
+mod phrases;
+mod wire;
 
-pub use ask::{Ask, Output, Reply, Request};
 pub use batch::{Batch, Commands, MAX_COMMAND};
 pub use command::{
     Command, Failure, Found, MAX_KEY, MAX_PAGE, MAX_PAGE_BYTES, MAX_STORE, MAX_VALUE, Operation, Outcome, Page, Query,
@@ -146,6 +145,7 @@ pub use part::{Actions, Timer};
 pub use paxos_members as members;
 pub use paxos_messages::{self as messages, Tunable, Tuning};
 pub use paxos_process as process;
+pub use request::{Ask, Output, Reply, Request};
 pub use service::{Log, Service};
 pub use session::{MAX_SESSIONS, WINDOW};
 pub use snapshot::RestoreError;

@@ -1,7 +1,7 @@
-//! The state machine: the same log gives the same state on every node.
+//! The deterministic state machine, which turns the same log into the same state on every node.
 //!
-//! The entries, in slot order, are its only input. It uses no clock, no random numbers and no node ID. So two machines
-//! that have applied the same slots are equal, and so are their [digests](Machine::digest).
+//! Its only input is the log's entries in slot order. It doesn't use a clock, random numbers or a node ID, so two
+//! machines that have applied the same slots are equal and have equal [digests](Machine::digest).
 
 use alloc::sync::Arc;
 
@@ -12,19 +12,20 @@ use crate::{
     hash::Fold, session::Sessions,
 };
 
-/// The state after some slots of the log: that of the store, or another [`State`].
+/// The replicated state machine: the client sessions and a [`State`] after applying a prefix of the log. The state is
+/// the key-value [`Store`] by default.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Machine<S = Store> {
     /// The first slot that has not been applied.
     pub(crate) applied: Slot,
-    /// The number of applied commands. Sessions use it instead of a clock.
-    pub(crate) commands: u64,
+    /// The number of commands applied so far. Sessions use it as a logical clock.
+    pub(crate) command_count: u64,
     pub(crate) sessions: Sessions,
     pub(crate) state: S,
 }
 
 impl Machine {
-    /// Creates an empty store, before the first slot.
+    /// Creates an empty store that hasn't applied any slots.
     #[must_use]
     pub const fn new() -> Self {
         Self::with(Store::new())
@@ -32,42 +33,43 @@ impl Machine {
 }
 
 impl<S> Machine<S> {
-    /// Creates a machine with this state, before the first slot.
+    /// Creates a machine that starts from `state` and hasn't applied any slots.
     #[must_use]
     pub const fn with(state: S) -> Self {
-        Self { applied: Slot(0), commands: 0, sessions: Sessions::new(), state }
+        Self { applied: Slot(0), command_count: 0, sessions: Sessions::new(), state }
     }
 
-    /// The state, without its sessions.
+    /// Returns the state, without the sessions.
     #[must_use]
     pub const fn state(&self) -> &S {
         &self.state
     }
 
-    /// The first slot that has not been applied.
+    /// Returns the first slot that has not been applied.
     #[must_use]
     pub const fn applied(&self) -> Slot {
         self.applied
     }
 
-    /// The number of open sessions.
+    /// Returns the number of open sessions.
     #[must_use]
     pub fn sessions(&self) -> usize {
-        self.sessions.open.len()
+        self.sessions.by_id.len()
     }
 }
 
 impl<S: State> Machine<S> {
-    /// Applies an entry, and calls `answer` with the outcome of each of its commands, in order.
+    /// Applies a log entry and calls `on_outcome` with the outcome of each of its commands, in order.
     ///
     /// # Panics
     ///
-    /// If `slot` is not the next one. With a gap in the log, the state would differ from that of all other nodes.
-    pub fn apply(&mut self, slot: Slot, entry: &Entry<Batch>, answer: impl FnMut(Outcome)) {
-        self.apply_on_node(slot, entry, &mut S::Part::default(), &mut Actions::default(), &[], answer);
+    /// If `slot` is not the next slot. Skipping part of the log would make this state diverge from the other nodes'.
+    pub fn apply(&mut self, slot: Slot, entry: &Entry<Batch>, on_outcome: impl FnMut(Outcome)) {
+        self.apply_on_node(slot, entry, &mut S::Part::default(), &mut Actions::default(), &[], on_outcome);
     }
 
-    /// Applies an entry on a node with this part.
+    /// Applies an entry like [`apply`](Self::apply), but also involves the node-local `part` and notifies the
+    /// `witnesses`.
     pub(crate) fn apply_on_node(
         &mut self,
         slot: Slot,
@@ -75,56 +77,70 @@ impl<S: State> Machine<S> {
         part: &mut S::Part,
         out: &mut Actions<S::Timer>,
         witnesses: &[Arc<dyn Witness>],
-        mut answer: impl FnMut(Outcome),
+        mut on_outcome: impl FnMut(Outcome),
     ) {
         assert!(slot == self.applied, "slot {slot} is applied, but the next slot is {}", self.applied);
         self.applied = slot.next();
+
         let mut execute = |state: &mut S, operation: &Operation<&[u8]>| {
-            let version = state.version();
+            let previous_version = state.version();
             let outcome = state.run_on_node(operation, part, out);
             for witness in witnesses {
-                witness.executed(&Execution::of(slot, operation, &outcome, version, state));
+                witness.executed(&Execution::new(slot, operation, &outcome, previous_version, state));
             }
             outcome
         };
-        witnesses.iter().for_each(|witness| witness.before_slot());
+
+        for witness in witnesses {
+            witness.before_slot();
+        }
         match entry {
             Entry::Noop => {}
-            Entry::Command(batch) => batch.commands().for_each(|command| answer(self.run(command, &mut execute))),
+            Entry::Command(batch) => {
+                for command in batch.commands() {
+                    on_outcome(self.apply_command(command, &mut execute));
+                }
+            }
         }
-        witnesses.iter().for_each(|witness| witness.after_slot(slot));
+        for witness in witnesses {
+            witness.after_slot(slot);
+        }
     }
 
-    /// Executes one command, and returns its outcome. If the command is too long or cannot be read, the outcome is an
-    /// error, so its client also gets an answer.
-    fn run(
+    /// Applies one command and returns its outcome. A command that is malformed or too long produces a failure, so that
+    /// its client still gets a response.
+    fn apply_command(
         &mut self,
         command: Result<Command<&[u8]>, Failure>,
         execute: impl FnOnce(&mut S, &Operation<&[u8]>) -> Outcome,
     ) -> Outcome {
-        self.commands += 1;
-        let check = |command: &Command<&[u8]>| match command {
+        self.command_count += 1;
+
+        let check_lengths = |command: &Command<&[u8]>| match command {
             Command::Do { operation: Operation::Custom { command }, .. } if command.len() <= S::MAX_CUSTOM => Ok(()),
             _ => command.check(),
         };
-        let command = match command.and_then(|command| check(&command).map(|()| command)) {
+        let command = match command.and_then(|command| check_lengths(&command).map(|()| command)) {
             Ok(command) => command,
             Err(failure) => return Outcome::Failed(failure),
         };
+
         match command {
-            Command::Open { .. } => Outcome::Opened(self.sessions.open(self.commands)),
+            Command::Open { .. } => Outcome::Opened(self.sessions.open(self.command_count)),
             Command::Do { session: SessionId::NONE, operation: operation @ Operation::Custom { .. }, .. } => {
                 execute(&mut self.state, &operation)
             }
             Command::Do { session, sequence, acknowledged, operation } => {
-                let Self { commands, sessions, state, .. } = self;
+                let Self { command_count, sessions, state, .. } = self;
                 let is_read = matches!(operation, Operation::Read(_));
-                sessions.once((session, sequence, acknowledged), *commands, is_read, || execute(state, &operation))
+                sessions.execute_once((session, sequence, acknowledged), *command_count, is_read, || {
+                    execute(state, &operation)
+                })
             }
         }
     }
 
-    /// Answers a query from the current state.
+    /// Evaluates a query against the current state.
     ///
     /// # Errors
     ///
@@ -134,27 +150,28 @@ impl<S: State> Machine<S> {
         query.check().and_then(|()| self.state.read(&query))
     }
 
-    /// The number of keys with a value.
+    /// Returns the number of keys in the store.
     #[must_use]
     pub fn keys(&self) -> usize {
         self.state.summary()[0] as usize
     }
 
-    /// The size of all keys and values in bytes.
+    /// Returns the total size of all keys and values in bytes.
     #[must_use]
     pub fn bytes(&self) -> usize {
         self.state.bytes()
     }
 
-    /// A number that is the same for equal states, also on different machines. Two different states have the same
-    /// number only by chance, 1 in 2^64.
+    /// Returns a hash of the whole state. Equal states have the same digest, even on different computers. Two different
+    /// states have the same digest only by chance, with a probability of 1 in 2^64.
     ///
-    /// The digest of the entries is updated with each write, so this call does not take longer for many keys. It takes
-    /// longer if many answers are stored.
+    /// The hash of the entries is updated on every write, so the cost of this call doesn't depend on the number of
+    /// keys. It does grow with the number of stored responses.
     #[must_use]
     pub fn digest(&self) -> u64 {
-        let fold = Fold::new().word(self.applied.0).word(self.commands);
-        self.sessions.fold(self.state.summary().into_iter().fold(fold, Fold::word)).finish()
+        let hasher = Fold::new().word(self.applied.0).word(self.command_count);
+        let hasher = self.state.summary().into_iter().fold(hasher, Fold::word);
+        self.sessions.add_to_digest(hasher).finish()
     }
 }
 

@@ -1,8 +1,8 @@
-//! A sorted map that is cheap to clone.
+//! A sorted, copy-on-write map that is cheap to clone.
 //!
-//! A node continues to work while it writes a snapshot. The snapshot needs the entries as they were at its beginning,
-//! and a copy of all entries would block the node. So the entries are in chunks, which clones share. A write copies
-//! only the chunk that contains its key, and only if a clone still shares this chunk.
+//! A node keeps serving requests while it writes a snapshot. The snapshot needs the entries as they were when it
+//! started, but copying them all would block the node. This map therefore stores its entries in chunks, which clones
+//! share. A write copies only the chunk that contains its key, and only if a clone still shares that chunk.
 
 mod entry;
 mod iter;
@@ -25,8 +25,8 @@ pub use self::{
     iter::{IntoIter, Iter, IterMut},
 };
 
-/// Entries in the order of their keys, like a `BTreeMap`. To clone a map with a million entries takes microseconds, so
-/// a [`StateMachine`](crate::StateMachine) can use it for a large state that is
+/// A sorted map like `BTreeMap`, but cheap to clone. Cloning a million entries takes microseconds, so a
+/// [`StateMachine`](crate::StateMachine) can use this map for a large state that is
 /// [saved in parts](crate::StateMachine::part).
 ///
 /// ```
@@ -36,34 +36,35 @@ pub use self::{
 /// assert!(stock.keys().eq(&["apples", "plums"]));
 /// ```
 ///
-/// Clones share their entries until these change. So [`retain`](Self::retain) and the iterators that can change values
-/// copy all shared entries that they visit.
+/// Clones share their entries until one of them is modified. As a result, [`retain`](Self::retain) and the mutable
+/// iterators copy every shared entry that they visit.
 #[derive(Clone)]
 pub struct Map<K, V> {
-    /// The chunks, by their first possible key. A chunk ends where the next one begins. No chunk is empty.
+    /// The chunks, indexed by the lowest key that each may contain. A chunk ends where the next one starts, and is
+    /// never empty.
     chunks: BTreeMap<K, Arc<BTreeMap<K, V>>>,
     len: usize,
-    /// In an unchanged [part](Self::part), and in a map that ends with one: the chunk from which the last chunk was
-    /// cut.
-    last_cut_from: Weak<BTreeMap<K, V>>,
-    /// In an unchanged part: the same for the first chunk.
-    first_cut_from: Weak<BTreeMap<K, V>>,
+    /// The chunk that this map's last chunk was cut from. Set only in an unmodified [part](Self::part), or in a map
+    /// that ends with one.
+    last_chunk_origin: Weak<BTreeMap<K, V>>,
+    /// The chunk that this map's first chunk was cut from. Set only in an unmodified part.
+    first_chunk_origin: Weak<BTreeMap<K, V>>,
 }
 
 impl<K, V> Map<K, V> {
-    /// Creates a map without entries.
+    /// Creates an empty map.
     #[must_use]
     pub const fn new() -> Self {
-        Self { chunks: BTreeMap::new(), len: 0, last_cut_from: Weak::new(), first_cut_from: Weak::new() }
+        Self { chunks: BTreeMap::new(), len: 0, last_chunk_origin: Weak::new(), first_chunk_origin: Weak::new() }
     }
 
-    /// The number of entries.
+    /// Returns the number of entries.
     #[must_use]
     pub const fn len(&self) -> usize {
         self.len
     }
 
-    /// Whether there are no entries.
+    /// Returns whether the map is empty.
     #[must_use]
     pub const fn is_empty(&self) -> bool {
         self.len == 0
@@ -74,13 +75,13 @@ impl<K, V> Map<K, V> {
         *self = Self::new();
     }
 
-    /// The entry with the lowest key.
+    /// Returns the entry with the lowest key.
     #[must_use]
     pub fn first_key_value(&self) -> Option<(&K, &V)> {
         self.iter().next()
     }
 
-    /// The entry with the highest key.
+    /// Returns the entry with the highest key.
     #[must_use]
     pub fn last_key_value(&self) -> Option<(&K, &V)> {
         self.iter().next_back()
@@ -88,7 +89,7 @@ impl<K, V> Map<K, V> {
 }
 
 impl<K: Ord + Clone, V: Clone> Map<K, V> {
-    /// The value of a key.
+    /// Returns the value for `key`.
     pub fn get<Q: Ord + ?Sized>(&self, key: &Q) -> Option<&V>
     where
         K: Borrow<Q>,
@@ -96,15 +97,16 @@ impl<K: Ord + Clone, V: Clone> Map<K, V> {
         self.get_key_value(key).map(|(_, value)| value)
     }
 
-    /// The stored key and its value.
+    /// Returns the stored key and value for `key`.
     pub fn get_key_value<Q: Ord + ?Sized>(&self, key: &Q) -> Option<(&K, &V)>
     where
         K: Borrow<Q>,
     {
-        self.chunks.range::<Q, _>(to(key)).next_back()?.1.get_key_value(key)
+        let (_, chunk) = self.chunks.range::<Q, _>(up_to(key)).next_back()?;
+        chunk.get_key_value(key)
     }
 
-    /// Whether a key has a value.
+    /// Returns whether the map contains `key`.
     pub fn contains_key<Q: Ord + ?Sized>(&self, key: &Q) -> bool
     where
         K: Borrow<Q>,
@@ -112,35 +114,40 @@ impl<K: Ord + Clone, V: Clone> Map<K, V> {
         self.get(key).is_some()
     }
 
-    /// The value of a key, to change it.
+    /// Returns a mutable reference to the value for `key`.
     pub fn get_mut<Q: Ord + ?Sized>(&mut self, key: &Q) -> Option<&mut V>
     where
         K: Borrow<Q>,
     {
-        let chunk = self.chunk(key)?.1;
-        let is_shared = 1 < Arc::strong_count(chunk);
+        let chunk = self.covering_chunk_mut(key)?.1;
+        let is_shared = Arc::strong_count(chunk) > 1;
+        // Avoid copying a shared chunk that doesn't contain the key.
         if is_shared && !chunk.contains_key(key) { None } else { Arc::make_mut(chunk).get_mut(key) }
     }
 
-    /// Sets the value of a key, and returns the former one.
+    /// Inserts a value and returns the key's previous value, if any.
     pub fn insert(&mut self, key: K, value: V) -> Option<V> {
-        if self.chunks.first_key_value().is_none_or(|(first, _)| key < *first) {
+        // If the key lies below every chunk, extend the first chunk downwards, or create it.
+        if self.chunks.first_key_value().is_none_or(|(first_key, _)| key < *first_key) {
             let chunk = self.chunks.pop_first().map_or_else(Arc::default, |(_, chunk)| chunk);
             self.chunks.insert(key.clone(), chunk);
         }
-        let (_, chunk) = self.chunk(&key).expect("the first chunk starts at or before this key");
+
+        let (_, chunk) = self.covering_chunk_mut(&key).expect("the first chunk starts at or before this key");
         let chunk = Arc::make_mut(chunk);
-        let former = chunk.insert(key, value);
-        if LARGEST < chunk.len() {
-            let middle = chunk.keys().nth(chunk.len() / 2).expect("the chunk is not empty").clone();
-            let upper = chunk.split_off(&middle);
-            self.chunks.insert(middle, Arc::new(upper));
+        let previous = chunk.insert(key, value);
+
+        if chunk.len() > MAX_CHUNK_ENTRIES {
+            let middle_key = chunk.keys().nth(chunk.len() / 2).expect("the chunk is not empty").clone();
+            let upper_half = chunk.split_off(&middle_key);
+            self.chunks.insert(middle_key, Arc::new(upper_half));
         }
-        self.len += usize::from(former.is_none());
-        former
+
+        self.len += usize::from(previous.is_none());
+        previous
     }
 
-    /// Removes a key, and returns its value.
+    /// Removes a key and returns its value.
     pub fn remove<Q: Ord + ?Sized>(&mut self, key: &Q) -> Option<V>
     where
         K: Borrow<Q>,
@@ -148,32 +155,36 @@ impl<K: Ord + Clone, V: Clone> Map<K, V> {
         self.remove_entry(key).map(|(_, value)| value)
     }
 
-    /// Removes a key, and returns it with its value.
+    /// Removes a key and returns it with its value.
     pub fn remove_entry<Q: Ord + ?Sized>(&mut self, key: &Q) -> Option<(K, V)>
     where
         K: Borrow<Q>,
     {
-        let (begin, chunk) = self.chunk(key)?;
-        let removed = chunk.contains_key(key).then(|| Arc::make_mut(chunk).remove_entry(key))??;
+        let (chunk_key, chunk) = self.covering_chunk_mut(key)?;
+        if !chunk.contains_key(key) {
+            return None;
+        }
+
+        let removed = Arc::make_mut(chunk).remove_entry(key)?;
         if chunk.is_empty() {
-            let begin = begin.clone();
-            self.chunks.remove(begin.borrow());
+            let chunk_key = chunk_key.clone();
+            self.chunks.remove(chunk_key.borrow());
         }
         self.len -= 1;
         Some(removed)
     }
 
-    /// Removes the entry with the lowest key, and returns it.
+    /// Removes and returns the entry with the lowest key.
     pub fn pop_first(&mut self) -> Option<(K, V)> {
         self.first_entry().map(OccupiedEntry::remove_entry)
     }
 
-    /// Removes the entry with the highest key, and returns it.
+    /// Removes and returns the entry with the highest key.
     pub fn pop_last(&mut self) -> Option<(K, V)> {
         self.last_entry().map(OccupiedEntry::remove_entry)
     }
 
-    /// Keeps only the entries for which `keep` returns true. It gets them in the order of their keys.
+    /// Keeps only the entries for which `keep` returns true. The entries are visited in key order.
     pub fn retain(&mut self, mut keep: impl FnMut(&K, &mut V) -> bool) {
         self.chunks_mut().retain(|_, chunk| {
             Arc::make_mut(chunk).retain(&mut keep);
@@ -182,49 +193,58 @@ impl<K: Ord + Clone, V: Clone> Map<K, V> {
         self.len = self.chunks.values().map(|chunk| chunk.len()).sum();
     }
 
-    /// Removes the entries from `key` on, and returns them.
+    /// Splits the map in two, returning the entries from `key` onwards.
     #[must_use]
     pub fn split_off<Q: Ord + ?Sized>(&mut self, key: &Q) -> Self
     where
         K: Borrow<Q>,
     {
-        let (later, mut upper) = (self.chunks_mut().split_off(key), Self::new());
-        if let Some(mut last) = self.chunks.last_entry() {
-            upper.push(Arc::new(Arc::make_mut(last.get_mut()).split_off(key)));
-            if last.get().is_empty() {
-                last.remove();
+        let later_chunks = self.chunks_mut().split_off(key);
+        let mut upper = Self::new();
+
+        // The last remaining chunk may straddle `key`.
+        if let Some(mut last_chunk) = self.chunks.last_entry() {
+            upper.push_chunk(Arc::new(Arc::make_mut(last_chunk.get_mut()).split_off(key)));
+            if last_chunk.get().is_empty() {
+                last_chunk.remove();
             }
         }
-        later.into_values().for_each(|chunk| upper.push(chunk));
+
+        for chunk in later_chunks.into_values() {
+            upper.push_chunk(chunk);
+        }
         self.len -= upper.len;
         upper
     }
 
-    /// Adds a chunk whose keys are above all others.
-    fn push(&mut self, chunk: Arc<BTreeMap<K, V>>) {
-        if let Some(first) = chunk.keys().next() {
+    /// Appends a chunk whose keys are all higher than the map's. An empty chunk is ignored.
+    fn push_chunk(&mut self, chunk: Arc<BTreeMap<K, V>>) {
+        if let Some(first_key) = chunk.keys().next() {
             self.len += chunk.len();
-            self.chunks.insert(first.clone(), chunk);
+            self.chunks.insert(first_key.clone(), chunk);
         }
     }
 
-    /// The chunk for this key, to change it, and its first possible key. `None` if all keys are higher.
-    fn chunk<Q: Ord + ?Sized>(&mut self, key: &Q) -> Option<(&K, &mut Arc<BTreeMap<K, V>>)>
+    /// Returns the chunk that covers `key`, along with its lowest possible key, or `None` if `key` lies below every
+    /// chunk.
+    fn covering_chunk_mut<Q: Ord + ?Sized>(&mut self, key: &Q) -> Option<(&K, &mut Arc<BTreeMap<K, V>>)>
     where
         K: Borrow<Q>,
     {
-        self.chunks_mut().range_mut::<Q, _>(to(key)).next_back()
+        self.chunks_mut().range_mut::<Q, _>(up_to(key)).next_back()
     }
 
-    /// The chunks, to change them. The map is then no unchanged part any more.
+    /// Returns the chunks for modification and clears their origins, since the map no longer counts as an unmodified
+    /// part.
     fn chunks_mut(&mut self) -> &mut BTreeMap<K, Arc<BTreeMap<K, V>>> {
-        (self.first_cut_from, self.last_cut_from) = (Weak::new(), Weak::new());
+        self.first_chunk_origin = Weak::new();
+        self.last_chunk_origin = Weak::new();
         &mut self.chunks
     }
 }
 
-/// The range of all keys up to this one, which is included.
-const fn to<Q: ?Sized>(key: &Q) -> (Bound<&Q>, Bound<&Q>) {
+/// Returns the range of all keys up to and including `key`.
+const fn up_to<Q: ?Sized>(key: &Q) -> (Bound<&Q>, Bound<&Q>) {
     (Bound::Unbounded, Bound::Included(key))
 }
 
@@ -245,13 +265,13 @@ impl<K: Ord + Clone + Borrow<Q>, V: Clone, Q: Ord + ?Sized> Index<&Q> for Map<K,
 
     /// # Panics
     ///
-    /// If the key has no value.
+    /// If the key is not in the map.
     fn index(&self, key: &Q) -> &V {
         self.get(key).expect("the key is not in the map")
     }
 }
 
-/// Write `pairs.into()`, because `Map::from` is the method for the entries from a key on.
+/// Call this as `pairs.into()`, because `Map::from` resolves to the inherent method that iterates from a given key.
 impl<K: Ord + Clone, V: Clone, const N: usize> From<[(K, V); N]> for Map<K, V> {
     fn from(pairs: [(K, V); N]) -> Self {
         pairs.into_iter().collect()
@@ -260,9 +280,10 @@ impl<K: Ord + Clone, V: Clone, const N: usize> From<[(K, V); N]> for Map<K, V> {
 
 impl<K: Ord + Clone, V: Clone> From<BTreeMap<K, V>> for Map<K, V> {
     fn from(entries: BTreeMap<K, V>) -> Self {
-        let (mut entries, mut map) = (entries.into_iter(), Self::new());
-        while 0 < entries.len() {
-            map.push(Arc::new(entries.by_ref().take(LARGEST).collect()));
+        let mut entries = entries.into_iter();
+        let mut map = Self::new();
+        while entries.len() > 0 {
+            map.push_chunk(Arc::new(entries.by_ref().take(MAX_CHUNK_ENTRIES).collect()));
         }
         map
     }
@@ -278,18 +299,22 @@ impl<K: Ord + Clone, V: Clone> FromIterator<(K, V)> for Map<K, V> {
 
 impl<K: Ord + Clone, V: Clone> Extend<(K, V)> for Map<K, V> {
     fn extend<I: IntoIterator<Item = (K, V)>>(&mut self, entries: I) {
-        entries.into_iter().for_each(|(key, value)| _ = self.insert(key, value));
+        for (key, value) in entries {
+            self.insert(key, value);
+        }
     }
 }
 
-/// Two maps are equal if their entries are equal. Their chunks may begin at different keys, because this depends on
-/// earlier entries.
+/// Two maps are equal if their entries are equal. Their chunk boundaries may differ, because those depend on each map's
+/// history.
 impl<K: PartialEq, V: PartialEq> PartialEq for Map<K, V> {
     fn eq(&self, other: &Self) -> bool {
-        let pairs = self.chunks.values().zip(other.chunks.values());
-        let shared = pairs.take_while(|(own, other)| Arc::ptr_eq(own, other)).count();
-        let [own, others] = [self, other].map(|map| map.chunks.values().skip(shared).flat_map(|chunk| chunk.iter()));
-        self.len == other.len && own.eq(others)
+        // Skip the leading chunks that both maps share.
+        let chunk_pairs = self.chunks.values().zip(other.chunks.values());
+        let shared_count = chunk_pairs.take_while(|(left, right)| Arc::ptr_eq(left, right)).count();
+        let [left, right] =
+            [self, other].map(|map| map.chunks.values().skip(shared_count).flat_map(|chunk| chunk.iter()));
+        self.len == other.len && left.eq(right)
     }
 }
 
@@ -310,7 +335,9 @@ impl<K: Ord, V: Ord> Ord for Map<K, V> {
 impl<K: Hash, V: Hash> Hash for Map<K, V> {
     fn hash<H: Hasher>(&self, state: &mut H) {
         state.write_usize(self.len);
-        self.iter().for_each(|entry| entry.hash(state));
+        for entry in self {
+            entry.hash(state);
+        }
     }
 }
 
@@ -319,7 +346,9 @@ impl<K: serde::Serialize, V: serde::Serialize> serde::Serialize for Map<K, V> {
     fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         use serde::ser::SerializeMap as _;
         let mut map = serializer.serialize_map(Some(self.len))?;
-        self.iter().try_for_each(|(key, value)| map.serialize_entry(key, value))?;
+        for (key, value) in self {
+            map.serialize_entry(key, value)?;
+        }
         map.end()
     }
 }
@@ -335,5 +364,5 @@ where
     }
 }
 
-/// The maximum number of entries in a chunk. While a clone exists, a write copies one chunk at most.
-const LARGEST: usize = 256;
+/// The maximum number of entries in a chunk. While a clone exists, each write copies at most one chunk.
+const MAX_CHUNK_ENTRIES: usize = 256;

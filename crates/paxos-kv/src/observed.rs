@@ -1,9 +1,9 @@
-//! Translates the messages and outputs of the service into facts for the checkers. These are the facts that the replica
-//! of its log reports.
+//! Translates the service's messages and outputs into facts for the invariant checkers. The facts are those that the
+//! underlying log replica reports.
 //!
-//! `Validity` requires that every chosen value was requested. The chosen values are batches, so each requested command
-//! counts as a batch with only this command. A batch of several commands would violate `Validity`. To check this
-//! invariant, set [`Options::batch_commands`](crate::Options) to 1.
+//! The `Validity` invariant requires every chosen value to have been requested. The chosen values are batches, so each
+//! requested command counts as a batch that contains only that command. A batch of several commands would violate the
+//! invariant, so set [`Options::batch_commands`](crate::Options) to 1 when checking it.
 
 use alloc::{string::String, vec::Vec};
 
@@ -51,8 +51,8 @@ impl<R: Log + Observed<Decree = Entry<Batch>>, S: State> Observed for Service<R,
         R::unasked()
     }
 
-    fn without_memory(&self, life: u64) -> Option<Self> {
-        Some(self.blank(self.replica().without_memory(life)?))
+    fn without_memory(&self, incarnation: u64) -> Option<Self> {
+        Some(self.empty_with_same_settings(self.replica().without_memory(incarnation)?))
     }
 
     fn first_members(&self) -> Option<String> {

@@ -1,4 +1,4 @@
-//! The effect of an operation on its key. The stores with and without a log share this code.
+//! Executes an operation on a single key. The stores with and without a log share this code.
 
 use alloc::vec::Vec;
 
@@ -6,20 +6,20 @@ use paxos_messages::Bytes;
 
 use crate::{Failure, Found, MAX_VALUE, Operation, Outcome, Query, Written};
 
-/// The new value of a key.
+/// The effect of an operation on its key's value.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Next {
-    /// The value does not change.
+    /// The value is unchanged.
     Same,
-    /// The key has this value.
+    /// The key is set to this value.
     Value(Bytes),
-    /// The key has no value.
+    /// The key is removed.
     Nothing,
 }
 
 impl Operation<&[u8]> {
-    /// The key that this operation reads or writes. `None` if it reads a range, or if it is for a state machine of your
-    /// own.
+    /// Returns the key that this operation reads or writes, or `None` for range queries and for a custom state
+    /// machine's operations.
     #[must_use]
     pub const fn key(&self) -> Option<&[u8]> {
         match self {
@@ -32,33 +32,35 @@ impl Operation<&[u8]> {
         }
     }
 
-    /// Executes this operation on a key with `value`. Returns the outcome and the new value. A query for a range fails,
-    /// because it needs more than one key.
+    /// Executes this operation on a key whose value is `current`, and returns the outcome and the effect on the value.
+    /// A range query fails, because it involves more than one key.
     #[must_use]
-    pub fn on(&self, value: Option<&Bytes>) -> (Outcome, Next) {
-        let existed = value.is_some();
+    pub fn on(&self, current: Option<&Bytes>) -> (Outcome, Next) {
+        let existed = current.is_some();
         let (written, next) = match *self {
-            Self::Read(Query::Get { .. }) => return (Outcome::Found(Found::Value(value.cloned())), Next::Same),
+            Self::Read(Query::Get { .. }) => return (Outcome::Found(Found::Value(current.cloned())), Next::Same),
             Self::Read(Query::Range { .. }) => return (Outcome::Failed(Failure::NoRanges), Next::Same),
             Self::Read(Query::Custom { .. }) | Self::Custom { .. } => {
                 return (Outcome::Failed(Failure::Unreadable), Next::Same);
             }
             Self::Put { value, .. } => (Written::Put { existed }, Next::Value(value.into())),
             Self::Delete { .. } => (Written::Deleted { existed }, Next::Nothing),
-            Self::CompareAndSwap { expected, value: new, .. } => {
-                let swapped = value.map(Bytes::as_slice) == expected;
-                (Written::Compared { swapped, existed }, if swapped { Next::Value(new.into()) } else { Next::Same })
+            Self::CompareAndSwap { expected, value: new_value, .. } => {
+                let swapped = current.map(Bytes::as_slice) == expected;
+                let next = if swapped { Next::Value(new_value.into()) } else { Next::Same };
+                (Written::Compared { swapped, existed }, next)
             }
             Self::Append { suffix, .. } => {
-                let former = value.map_or(&[][..], Bytes::as_slice);
-                let length = former.len() + suffix.len();
-                if MAX_VALUE < length {
+                let prefix = current.map_or(&[][..], Bytes::as_slice);
+                let length = prefix.len() + suffix.len();
+                if length > MAX_VALUE {
                     return (Outcome::Failed(Failure::ValueTooLong), Next::Same);
                 }
-                let mut longer = Vec::with_capacity(length);
-                longer.extend_from_slice(former);
-                longer.extend_from_slice(suffix);
-                (Written::Appended { length: length as u64 }, Next::Value(longer.into()))
+
+                let mut new_value = Vec::with_capacity(length);
+                new_value.extend_from_slice(prefix);
+                new_value.extend_from_slice(suffix);
+                (Written::Appended { length: length as u64 }, Next::Value(new_value.into()))
             }
         };
         (Outcome::Wrote(written), next)

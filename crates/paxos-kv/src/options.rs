@@ -1,28 +1,30 @@
-//! The options of the store: how it groups commands, and when it makes a snapshot.
+//! Options that control how the store batches commands and when it takes snapshots.
 
-/// Settings that may differ between the nodes of one cluster.
+/// A node's batching and snapshot settings. They may differ between the nodes of a cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Options {
-    /// The maximum number of batches that are proposed and have no result yet. Further commands wait for the next
-    /// batch. With [overlapping reads](crate::Service::with_overlapping_reads), it also limits their confirmations.
+    /// The maximum number of batches in flight, meaning proposed but without a result yet. Further commands wait for
+    /// the next batch. With [overlapping reads](crate::Service::with_overlapping_reads), this also limits the number of
+    /// read confirmations in flight.
     pub pipeline: usize,
-    /// The size in bytes at which a batch is full. One command can be longer than this. No batch is longer than
-    /// [`MAX_COMMAND`](crate::MAX_COMMAND), so that it fits into a message.
+    /// The size in bytes at which a batch is full, although a single command may be larger. A batch never exceeds
+    /// [`MAX_COMMAND`](crate::MAX_COMMAND), so that it fits in a message.
     pub batch_bytes: usize,
     /// The number of commands at which a batch is full.
     pub batch_commands: usize,
-    /// The maximum size of all waiting commands in bytes. Further commands are refused as busy.
+    /// The maximum total size of the queued commands in bytes. Further commands are rejected as busy.
     pub queue_bytes: usize,
-    /// The minimum number of applied bytes between two snapshots. After a snapshot of S bytes, the number is also at
-    /// least S / 3, and at least the smaller one of 4 S and 8 MiB. A snapshot replaces the log before it. With
-    /// [`Tuning::shrinking`](crate::Tuning::shrinking), the state must lose an eighth of this number to get an earlier
-    /// one.
+    /// The minimum number of bytes to apply between snapshots. Each snapshot replaces the log that precedes it.
+    ///
+    /// After a snapshot of S bytes, the effective threshold is the largest of this value, S / 3 and min(4 × S, 8 MiB).
+    /// With [`Tuning::shrinking`](crate::Tuning::shrinking), the state must shrink by at least an eighth of this value
+    /// to trigger an early snapshot.
     pub compact_after: u64,
 }
 
 impl Default for Options {
-    /// Up to 4 batches are proposed at the same time. A batch is full at 256 KiB or 4,096 commands. Up to 8 MiB of
-    /// commands can wait. A snapshot is made after at least 8 MiB of applied commands.
+    /// Allows up to 4 batches in flight, each holding up to 256 KiB or 4,096 commands, and up to 8 MiB of queued
+    /// commands. Takes a snapshot after at least 8 MiB of commands have been applied.
     fn default() -> Self {
         Self {
             pipeline: 4,

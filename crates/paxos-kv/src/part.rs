@@ -1,7 +1,8 @@
-//! What a state does on one node, besides the log: it keeps requests waiting, measures time, and proposes commands.
+//! Support for a state's node-local work outside the log: holding on to requests, setting timers and proposing
+//! commands.
 //!
-//! A replicated state cannot do this itself, because it must be the same on all nodes. So each node has a *part*. It is
-//! not in the log and not in snapshots, and a restarted node begins with an empty one.
+//! The replicated state cannot do any of this itself, because it must be identical on all nodes. Each node therefore
+//! has a local *part*. The part isn't stored in the log or in snapshots, so it is empty after a restart.
 
 use alloc::vec::Vec;
 use core::{fmt, ops::RangeInclusive, time::Duration};
@@ -10,12 +11,12 @@ use paxos_messages::{Timed, Timeouts, multi};
 
 use crate::{Operation, Reply};
 
-/// The timers of a node whose part measures time.
+/// The timer type of a node whose local part sets timers of its own.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Timer {
-    /// A timer of the log.
+    /// One of the log replica's timers.
     Log(multi::Timer),
-    /// A timer of the part. Timers of different lengths are different timers.
+    /// A timer set by the node-local part. It is identified by its duration.
     Own(Duration),
 }
 
@@ -31,7 +32,7 @@ impl TryFrom<Timer> for multi::Timer {
     fn try_from(timer: Timer) -> Result<Self, Duration> {
         match timer {
             Timer::Log(timer) => Ok(timer),
-            Timer::Own(length) => Err(length),
+            Timer::Own(duration) => Err(duration),
         }
     }
 }
@@ -40,7 +41,7 @@ impl Timed for Timer {
     fn length(self, timeouts: &Timeouts) -> RangeInclusive<Duration> {
         match self {
             Self::Log(timer) => timer.length(timeouts),
-            Self::Own(length) => length..=length,
+            Self::Own(duration) => duration..=duration,
         }
     }
 
@@ -53,17 +54,17 @@ impl fmt::Display for Timer {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Log(timer) => timer.fmt(f),
-            Self::Own(length) => write!(f, "own-{length:?}"),
+            Self::Own(duration) => write!(f, "own-{duration:?}"),
         }
     }
 }
 
-/// What a part wants its node to do. `T` is the type of the node's timers.
+/// The actions that a node-local part requests from its node. `T` is the node's timer type.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Actions<T> {
-    /// Operations to propose, if this node leads.
+    /// Operations to propose if this node is the leader.
     pub operations: Vec<Operation>,
-    /// Answers to the requests with these tokens.
+    /// Responses to send, each with the token of its request.
     pub answers: Vec<(u64, Reply)>,
     /// Timers to set.
     pub timers: Vec<T>,

@@ -1,152 +1,171 @@
-//! The queue of the leader: commands that wait to be proposed, and proposed batches without a result.
+//! The leader's queue, which groups commands into batches and tracks each proposed batch until its result is known.
 //!
-//! If fewer than `pipeline` batches are in progress, a command is proposed at once. Otherwise it joins a waiting batch,
-//! which is proposed when an earlier batch is chosen. So batches are small under low load, and grow when the log is
-//! slow. No command waits for a batch to be full.
+//! While fewer than `pipeline` batches are in flight, a command is proposed immediately. Otherwise it joins a pending
+//! batch, which is proposed once an earlier batch is chosen. Batches are therefore small under light load and grow when
+//! the log is slow. A command never waits for its batch to fill up.
 
 use alloc::{collections::VecDeque, vec, vec::Vec};
 
 use crate::{
     Batch, Command, MAX_COMMAND, Options,
-    batch::{Draft, most_bytes},
+    batch::{BatchBuilder, max_encoded_len},
 };
 
-/// The waiting commands and the proposed batches. Each batch has the tokens of its client requests, in the order of its
+/// The pending and in-flight batches. Each batch carries the tokens of its client requests, in the same order as its
 /// commands.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct Queue {
-    waiting: VecDeque<Waiting>,
-    waiting_bytes: usize,
-    /// A change of members that waits, and its token. It is proposed before the commands.
-    alone: Option<(Batch, u64)>,
-    inflight: VecDeque<Inflight>,
+    pending: VecDeque<PendingBatch>,
+    pending_bytes: usize,
+    /// A pending membership change and its token. It is proposed ahead of the pending commands.
+    pending_change: Option<(Batch, u64)>,
+    inflight: VecDeque<InflightBatch>,
     /// The number of batches in `inflight` that this node has proposed since it last became the leader. Only these
-    /// batches occupy places in the pipeline.
-    led: usize,
+    /// count towards the pipeline limit.
+    pipeline_len: usize,
 }
 
+/// A batch that has not been proposed yet.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
-struct Waiting {
-    draft: Draft,
+struct PendingBatch {
+    builder: BatchBuilder,
     tokens: Vec<u64>,
 }
 
+/// A batch that has been proposed, but has no result yet.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-struct Inflight {
+struct InflightBatch {
     batch: Batch,
     tokens: Vec<u64>,
-    /// `None` if this node has led without interruption since it proposed the batch. Otherwise the batch is an
-    /// *orphan*. It can still be chosen, so its clients wait until this number is 0. Each heartbeat of a leader and
-    /// each timeout of this node's replica reduces the number by 1. At 0, the clients get the answer that the outcome
-    /// is unknown.
-    patience: Option<u8>,
+    /// `None` if this node has been the leader ever since it proposed the batch. Otherwise the batch is an *orphan*,
+    /// which may still be chosen, so its clients keep waiting. Every heartbeat from a leader and every timeout of this
+    /// node's replica decrements the count. When it reaches 0, the clients are told that the outcome is unknown.
+    ticks_left: Option<u8>,
 }
 
 impl Queue {
     pub(crate) const fn new() -> Self {
-        Self { waiting: VecDeque::new(), waiting_bytes: 0, alone: None, inflight: VecDeque::new(), led: 0 }
+        Self {
+            pending: VecDeque::new(),
+            pending_bytes: 0,
+            pending_change: None,
+            inflight: VecDeque::new(),
+            pipeline_len: 0,
+        }
     }
 
-    /// Adds the command of the client request `token`. Returns false if there is no room.
+    /// Queues the command of the client request identified by `token`. Returns false if the queue is full.
     pub(crate) fn push(&mut self, options: &Options, token: u64, command: &Command<&[u8]>) -> bool {
         let Options { batch_bytes, batch_commands, queue_bytes, .. } = *options;
-        let (size, batch_bytes) = (most_bytes(command), batch_bytes.min(MAX_COMMAND));
-        if queue_bytes < self.waiting_bytes + size {
+        let size = max_encoded_len(command);
+        if self.pending_bytes + size > queue_bytes {
             return false;
         }
-        let fits = |last: &Waiting| last.draft.len() + size <= batch_bytes && last.tokens.len() < batch_commands;
-        if !self.waiting.back().is_some_and(fits) {
-            self.waiting.push_back(Waiting::default());
+
+        let max_batch_bytes = batch_bytes.min(MAX_COMMAND);
+        let has_space =
+            |batch: &PendingBatch| batch.builder.len() + size <= max_batch_bytes && batch.tokens.len() < batch_commands;
+        if !self.pending.back().is_some_and(has_space) {
+            self.pending.push_back(PendingBatch::default());
         }
-        if let Some(Waiting { draft, tokens }) = self.waiting.back_mut() {
-            let before = draft.len();
-            draft.push(command);
+
+        if let Some(PendingBatch { builder, tokens }) = self.pending.back_mut() {
+            let len_before = builder.len();
+            builder.push(command);
             tokens.push(token);
-            self.waiting_bytes += draft.len() - before;
+            self.pending_bytes += builder.len() - len_before;
         }
         true
     }
 
-    /// Adds a batch that no command can join. Returns false if another such batch waits.
-    pub(crate) fn push_alone(&mut self, token: u64, batch: Batch) -> bool {
-        let is_free = self.alone.is_none();
-        self.alone.get_or_insert((batch, token));
-        is_free
+    /// Queues a membership change, which forms a batch of its own. Returns false if another change is already pending.
+    pub(crate) fn push_change(&mut self, token: u64, batch: Batch) -> bool {
+        if self.pending_change.is_some() {
+            return false;
+        }
+        self.pending_change = Some((batch, token));
+        true
     }
 
-    /// Returns the next batch to propose, if there is one and the pipeline has room for it. The batch is then in
-    /// progress.
-    pub(crate) fn propose(&mut self, pipeline: usize) -> Option<Batch> {
-        if pipeline <= self.led {
+    /// Returns the next batch to propose and marks it as in flight. Returns `None` if nothing is pending or the
+    /// pipeline is full.
+    pub(crate) fn next_proposal(&mut self, max_inflight: usize) -> Option<Batch> {
+        if self.pipeline_len >= max_inflight {
             return None;
         }
-        let (batch, tokens) = if let Some((batch, token)) = self.alone.take() {
+
+        let (batch, tokens) = if let Some((batch, token)) = self.pending_change.take() {
             (batch, vec![token])
         } else {
-            let Waiting { draft, tokens } = self.waiting.pop_front()?;
-            self.waiting_bytes -= draft.len();
-            (draft.finish(), tokens)
+            let PendingBatch { builder, tokens } = self.pending.pop_front()?;
+            self.pending_bytes -= builder.len();
+            (builder.finish(), tokens)
         };
-        self.led += 1;
-        self.inflight.push_back(Inflight { batch: batch.clone(), tokens, patience: None });
+
+        self.pipeline_len += 1;
+        self.inflight.push_back(InflightBatch { batch: batch.clone(), tokens, ticks_left: None });
         Some(batch)
     }
 
-    /// Removes a batch that was chosen, or that the log has refused. Returns the tokens of the clients that wait for
-    /// its commands, in the order of the commands. The result is empty if no client of this node waits for the batch.
+    /// Removes a batch that the log has chosen or rejected, and returns the tokens of the clients waiting for it, in
+    /// command order. The result is empty if none of this node's clients is waiting for the batch.
     ///
-    /// Batches are compared by their bytes. Two equal batches contain the same operations of the same sessions. So it
-    /// does not matter which of them was chosen: the outcome of one is the answer to the other. (Requests to open a
-    /// session contain different numbers for this purpose.) Numbers for the batches would not work: after a restart,
-    /// they would begin at 0 again, and clients could get the answers to an older batch.
+    /// Batches are matched by their bytes. Equal batches contain the same operations from the same sessions, so it
+    /// doesn't matter which copy was chosen: its outcomes are valid for both. (This is why requests to open a session
+    /// carry a unique nonce.) Numbering the batches wouldn't work, because the numbers would start from 0 again after a
+    /// restart, and clients could get the responses to an older batch.
     ///
-    /// If a client has repeated a request, this node can wait for several equal batches. Then each result removes the
-    /// newest of them. There are two reasons:
+    /// If a client has retried a request, several equal batches may be in flight. Each result then removes the newest
+    /// copy, for two reasons:
     ///
-    /// - If one of them was refused, it is the newest, because the log refuses a batch at once or never.
-    /// - If any of them occupies a place in the pipeline, the newest one does, because batches from an earlier
-    ///   leadership are older. If an older one were removed instead, the place could stay occupied.
+    /// - If one of the copies was rejected, it must be the newest, because the log rejects a batch either immediately
+    ///   or not at all.
+    /// - If any copy counts towards the pipeline limit, the newest one does, because orphans are always older. Removing
+    ///   an older copy instead could leave that pipeline capacity in use.
     ///
-    /// The clients of an older copy get the same answer if that copy is chosen too. Otherwise their outcome is unknown.
-    /// This matters little: the same command was requested again, so the clients probably no longer wait for the answer
-    /// to the first request.
+    /// The clients of an older copy get the same response if that copy is also chosen, and otherwise their outcome is
+    /// unknown. This rarely matters: the command was retried, so its client is probably no longer waiting for the first
+    /// attempt.
     pub(crate) fn settle(&mut self, batch: &Batch) -> Vec<u64> {
-        let found = self.inflight.iter().rposition(|inflight| inflight.batch == *batch);
-        let Some(settled) = found.and_then(|position| self.inflight.remove(position)) else { return Vec::new() };
-        self.led -= usize::from(settled.patience.is_none());
+        let position = self.inflight.iter().rposition(|inflight| inflight.batch == *batch);
+        let Some(settled) = position.and_then(|position| self.inflight.remove(position)) else { return Vec::new() };
+        self.pipeline_len -= usize::from(settled.ticks_left.is_none());
         settled.tokens
     }
 
-    /// This node no longer leads. Returns the tokens of the commands that it has not proposed, and will not propose.
-    pub(crate) fn stop_leading(&mut self, patience: u8) -> impl Iterator<Item = u64> {
-        for inflight in self.inflight.iter_mut().filter(|inflight| inflight.patience.is_none()) {
-            inflight.patience = Some(patience);
+    /// Turns the in-flight batches into orphans that expire after `orphan_ticks` ticks, because this node is no longer
+    /// the leader. Discards everything that hasn't been proposed and returns its tokens.
+    pub(crate) fn stop_leading(&mut self, orphan_ticks: u8) -> impl Iterator<Item = u64> {
+        for inflight in self.inflight.iter_mut().filter(|inflight| inflight.ticks_left.is_none()) {
+            inflight.ticks_left = Some(orphan_ticks);
         }
-        (self.led, self.waiting_bytes) = (0, 0);
-        let alone = self.alone.take().map(|(_, token)| token);
-        core::mem::take(&mut self.waiting).into_iter().flat_map(|waiting| waiting.tokens).chain(alone)
+
+        self.pipeline_len = 0;
+        self.pending_bytes = 0;
+        let change_token = self.pending_change.take().map(|(_, token)| token);
+        core::mem::take(&mut self.pending).into_iter().flat_map(|batch| batch.tokens).chain(change_token)
     }
 
-    /// A leader has sent a heartbeat, or a timer of this node's replica has fired, so time has passed. Removes the
-    /// orphans that have waited long enough, and returns the tokens of their commands.
-    pub(crate) fn expire(&mut self) -> Vec<u64> {
-        let mut lost = Vec::new();
+    /// Counts one tick, which is a heartbeat from a leader or a timeout of this node's replica. Removes the orphans
+    /// that have waited long enough and returns the tokens of their commands.
+    pub(crate) fn expire_orphans(&mut self) -> Vec<u64> {
+        let mut expired_tokens = Vec::new();
         self.inflight.retain_mut(|inflight| {
-            let Some(patience) = &mut inflight.patience else { return true };
-            *patience = patience.saturating_sub(1);
-            if *patience == 0 {
-                lost.append(&mut inflight.tokens);
+            let Some(ticks_left) = &mut inflight.ticks_left else { return true };
+            *ticks_left = ticks_left.saturating_sub(1);
+            if *ticks_left == 0 {
+                expired_tokens.append(&mut inflight.tokens);
             }
-            0 < *patience
+            *ticks_left > 0
         });
-        lost
+        expired_tokens
     }
 
-    pub(crate) fn inflight(&self) -> usize {
+    pub(crate) fn inflight_batches(&self) -> usize {
         self.inflight.len()
     }
 
-    pub(crate) fn queued(&self) -> usize {
-        self.waiting.iter().map(|waiting| waiting.tokens.len()).sum()
+    pub(crate) fn pending_commands(&self) -> usize {
+        self.pending.iter().map(|batch| batch.tokens.len()).sum()
     }
 }

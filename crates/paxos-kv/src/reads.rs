@@ -1,95 +1,100 @@
-//! Reads that wait until the leader is confirmed.
+//! Holds linearizable reads until the leader has confirmed its leadership.
 //!
-//! Another node may have replaced the leader, and the leader may not know this. So before the leader answers reads from
-//! its own state, it asks a quorum whether it still leads. With a lease, this is not necessary. The replica of the log
-//! makes this check ([`Request::Read`](paxos_messages::multi::Request::Read)). One confirmation is enough for all reads
-//! that arrived before it was requested. Later reads need another one, and share it if they must wait for room.
+//! A leader may have been replaced without knowing it. Before serving reads from its own state, it therefore checks
+//! with a quorum that it is still the leader, unless it holds a lease. The log replica performs this check
+//! ([`Request::Read`](paxos_messages::multi::Request::Read)). One confirmation covers all the reads that arrived before
+//! it was requested. Later reads need a new confirmation, which they share if it cannot start immediately.
 
 use alloc::{collections::VecDeque, vec::Vec};
 use core::hash::{Hash, Hasher};
 
 use crate::Query;
 
-/// Reads with their tokens.
-type Group = Vec<(u64, Query)>;
+/// Reads that share a confirmation, each with its request's token.
+type ReadGroup = Vec<(u64, Query)>;
 
-/// The waiting reads.
+/// The reads that are waiting for a leadership confirmation.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Reads {
-    /// Whether the last confirmation was allowed to overlap with others. Only the hash needs this.
-    overlaps: bool,
-    /// The number of requested confirmations. It is also the number of the last one.
-    asked: u64,
-    /// The numbers of the confirmations in progress, with their reads.
-    confirming: VecDeque<(u64, Group)>,
-    /// The reads that arrived later. They wait for the next confirmation.
-    next: Group,
-    /// The cost of answering all waiting reads. It is limited, because many reads are answered in one step.
-    cost: usize,
+pub(crate) struct PendingReads {
+    /// Whether the latest confirmation was allowed to overlap with others. Used only for hashing.
+    may_overlap: bool,
+    /// The ID of the latest confirmation, which is also the number of confirmations requested so far.
+    last_id: u64,
+    /// The confirmations in flight, each with its ID and its reads.
+    confirming: VecDeque<(u64, ReadGroup)>,
+    /// The reads that have arrived since the latest confirmation was requested, and must wait for the next one.
+    next_group: ReadGroup,
+    /// The total cost of serving all pending reads. It is limited because many reads are served in a single step.
+    total_cost: usize,
 }
 
-impl Reads {
+impl PendingReads {
     pub(crate) const fn new() -> Self {
-        Self { overlaps: false, asked: 0, confirming: VecDeque::new(), next: Vec::new(), cost: 0 }
+        Self { may_overlap: false, last_id: 0, confirming: VecDeque::new(), next_group: Vec::new(), total_cost: 0 }
     }
 
-    /// Adds a read. Returns false if there is no room.
+    /// Adds a read. Returns false if that would exceed the cost limit.
     pub(crate) fn push(&mut self, token: u64, query: Query) -> bool {
-        let cost = cost(&query);
-        let room = self.cost + cost <= MAX_COST;
-        if room {
-            self.cost += cost;
-            self.next.push((token, query));
+        let cost = query_cost(&query);
+        if self.total_cost + cost > MAX_TOTAL_COST {
+            return false;
         }
-        room
+
+        self.total_cost += cost;
+        self.next_group.push((token, query));
+        true
     }
 
-    /// Starts a confirmation if reads wait for one, and if fewer than `most` are in progress. Returns its number.
-    pub(crate) fn ask(&mut self, most: usize) -> Option<u64> {
-        if self.next.is_empty() || most <= self.confirming.len() {
+    /// Starts a confirmation and returns its ID, provided that some reads need one and fewer than `max_inflight`
+    /// confirmations are in flight.
+    pub(crate) fn start_confirmation(&mut self, max_inflight: usize) -> Option<u64> {
+        if self.next_group.is_empty() || self.confirming.len() >= max_inflight {
             return None;
         }
-        self.overlaps = 1 < most;
-        self.asked += 1;
-        self.confirming.push_back((self.asked, core::mem::take(&mut self.next)));
-        Some(self.asked)
+
+        self.may_overlap = max_inflight > 1;
+        self.last_id += 1;
+        self.confirming.push_back((self.last_id, core::mem::take(&mut self.next_group)));
+        Some(self.last_id)
     }
 
-    /// Takes the reads that waited for this confirmation. With a new lease, it can end before earlier ones.
-    pub(crate) fn confirmed(&mut self, number: u64) -> Group {
-        let position = self.confirming.iter().position(|(asked, _)| *asked == number);
-        let (_, confirmed) = position.and_then(|position| self.confirming.remove(position)).unwrap_or_default();
-        self.cost -= confirmed.iter().map(|(_, query)| cost(query)).sum::<usize>();
-        confirmed
+    /// Removes a finished confirmation and returns its reads. With a new lease, a confirmation can finish before
+    /// earlier ones.
+    pub(crate) fn finish_confirmation(&mut self, id: u64) -> ReadGroup {
+        let position = self.confirming.iter().position(|(group_id, _)| *group_id == id);
+        let (_, reads) = position.and_then(|position| self.confirming.remove(position)).unwrap_or_default();
+        self.total_cost -= reads.iter().map(|(_, query)| query_cost(query)).sum::<usize>();
+        reads
     }
 
-    /// Takes all waiting reads, because this node no longer leads.
-    pub(crate) fn take_all(&mut self) -> Group {
-        self.cost = 0;
-        self.confirming.drain(..).flat_map(|(_, reads)| reads).chain(self.next.drain(..)).collect()
+    /// Removes and returns all pending reads. Called when this node is no longer the leader.
+    pub(crate) fn take_all(&mut self) -> ReadGroup {
+        self.total_cost = 0;
+        self.confirming.drain(..).flat_map(|(_, reads)| reads).chain(self.next_group.drain(..)).collect()
     }
 
     pub(crate) fn len(&self) -> usize {
-        self.confirming.iter().map(|(_, reads)| reads.len()).sum::<usize>() + self.next.len()
+        self.confirming.iter().map(|(_, reads)| reads.len()).sum::<usize>() + self.next_group.len()
     }
 }
 
-/// With one confirmation at a time, only its reads count, because saved searches contain such hashes.
-impl Hash for Reads {
+/// Without overlapping confirmations, only the current confirmation's reads are hashed, so that the hashes in saved
+/// searches stay valid.
+impl Hash for PendingReads {
     fn hash<H: Hasher>(&self, state: &mut H) {
-        self.asked.hash(state);
-        if self.overlaps {
+        self.last_id.hash(state);
+        if self.may_overlap {
             self.confirming.hash(state);
         } else {
             self.confirming.front().map_or(&[][..], |(_, reads)| reads).hash(state);
         }
-        (&self.next, self.cost).hash(state);
+        (&self.next_group, self.total_cost).hash(state);
     }
 }
 
-/// The cost of an answer. A single value needs no copy, because the answer shares the memory of the store. A page costs
-/// more: its keys and values are shared too, but it is a new list of up to 1,024 entries.
-fn cost(query: &Query) -> usize {
+/// Estimates the cost of serving a query. A single value is cheap, because the response shares the store's memory. A
+/// page shares its keys and values too, but needs a new list of up to 1,024 entries.
+fn query_cost(query: &Query) -> usize {
     match query {
         Query::Get { .. } => 1,
         Query::Range { .. } => 16,
@@ -97,5 +102,5 @@ fn cost(query: &Query) -> usize {
     }
 }
 
-/// The maximum cost of all waiting reads: this many reads of one value.
-const MAX_COST: usize = 1 << 16;
+/// The maximum total cost of the pending reads, where reading a single value costs 1.
+const MAX_TOTAL_COST: usize = 1 << 16;

@@ -1,17 +1,18 @@
-//! The service on one node. It connects the clients with the replica of the log.
+//! The service that runs on each node and connects clients to the log replica.
 //!
-//! The service is a process that contains another process, the replica. All messages, records and timers belong to the
-//! replica. The service takes the place of the replica's application: it combines commands into batches, applies the
-//! chosen entries, sends each client its outcome, and makes a snapshot when the log has grown or the state has shrunk.
+//! The service is a process that wraps another process, the replica. All messages, records and timers belong to the
+//! replica, and the service acts as its application. It batches commands, applies the chosen entries, sends each client
+//! its outcome, and takes a snapshot when the log has grown or the state has shrunk.
 //!
-//! Three rules for answers are easy to get wrong:
+//! Three rules about responses are easy to get wrong:
 //!
-//! - Only a command that this node has not proposed may be reported as not executed (`NotLeader`, `Busy`).
-//! - A proposed command can be chosen as long as any node stores a vote for it, even under another leader. So it is
-//!   never reported as failed. Its client gets the outcome when it is chosen, or `Unknown` after a while.
-//! - A read is answered from the applied state, but only if this node certainly still leads. Either a quorum has
-//!   confirmed this after the read arrived, or the leader has a lease.
+//! - A command may be reported as not executed (`NotLeader`, `Busy`) only if this node hasn't proposed it.
+//! - A proposed command must never be reported as failed, because it can still be chosen, even under another leader, as
+//!   long as any node stores a vote for it. Its client gets the outcome once it is chosen, or `Unknown` after a while.
+//! - A read is served from the applied state only if this node is certainly still the leader: either a quorum has
+//!   confirmed its leadership since the read arrived, or it holds a lease.
 
+mod grouping;
 mod members;
 mod node_part;
 mod receive;
@@ -19,7 +20,6 @@ mod shrinking;
 mod snapshots;
 mod status;
 mod time;
-mod together;
 mod tuning;
 mod versions;
 
@@ -34,17 +34,17 @@ use paxos_process::{
     Awaited, BulkId, Effects, EffectsOf, Event, EventOf, MissingPast, NodeId, NodeSet, Past, Process, Wait,
 };
 
-use self::{shrinking::Shrinking, tuning::Switches};
+use self::{shrinking::ShrinkTracker, tuning::UnhashedTuning};
 use crate::{
     Actions, AfterSlot, Ask, Batch, Command, Failure, Machine, Operation, Options, Output, Query, Reply, Request,
     SessionId, State, Store,
-    ask::OWN,
     queue::Queue,
-    reads::Reads,
-    snapshot::{Sharing, Writing},
+    reads::PendingReads,
+    request::INTERNAL_TOKEN,
+    snapshot::{SnapshotSharing, SnapshotWriter},
 };
 
-/// A replica of a log, such as `paxos_multi::Replica<Batch>` or `paxos_raft::Replica<Batch>`.
+/// A log replica that a [`Service`] can run on, such as `paxos_multi::Replica<Batch>` or `paxos_raft::Replica<Batch>`.
 pub trait Log:
     Process<Message: Heartbeat, Timer = Timer, Request = multi::Request<Batch>, Output = multi::Output<Batch>>
 {
@@ -55,246 +55,268 @@ impl<R> Log for R where
 {
 }
 
-/// Asks a replica about its members.
-type Reporter<R> = Function<fn(&R) -> Option<Report>>;
+/// A function that returns a replica's membership report.
+type MembershipReporter<R> = Function<fn(&R) -> Option<Report>>;
 
-/// A node of the replicated key-value store, or of another [`State`]. `R` is the replica of its log.
+/// One node of the replicated key-value store, or of another replicated [`State`]. `R` is the node's log replica.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Service<R, S: State = Store> {
     replica: R,
-    /// `None` if the members cannot change.
-    report: Option<Reporter<R>>,
+    /// `None` if the membership is fixed.
+    membership_reporter: Option<MembershipReporter<R>>,
     machine: Machine<S>,
+    /// The node-local part of the state, which isn't replicated.
     part: S::Part,
     queue: Queue,
-    reads: Reads,
-    /// The ballot in which this node leads. `None` if it does not lead.
-    leads: Option<Ballot>,
+    reads: PendingReads,
+    /// The ballot in which this node leads, or `None` if it isn't the leader.
+    leading_ballot: Option<Ballot>,
     /// The leader, as last reported by the replica.
     leader: Option<NodeId>,
-    /// The highest ballot with a heartbeat, and the first slot that its leader did not know to be chosen.
-    heartbeat: Option<(Ballot, Slot)>,
-    /// The bytes of batches applied since the last snapshot.
-    since_snapshot: u64,
-    /// The value of `since_snapshot` at which the next snapshot begins.
-    compact_after: u64,
-    /// How many bytes of a snapshot may be written now. The number grows with each applied batch, so that a snapshot
-    /// takes only a part of the time of each step.
-    may_write: usize,
+    /// The highest ballot seen in a heartbeat, and the first slot that its leader didn't know to be chosen.
+    latest_heartbeat: Option<(Ballot, Slot)>,
+    /// The total size of the batches applied since the last snapshot.
+    bytes_since_snapshot: u64,
+    /// The value of `bytes_since_snapshot` that triggers the next snapshot.
+    snapshot_threshold: u64,
+    /// The number of snapshot bytes that may be written now. Each applied batch adds to this budget, so that a snapshot
+    /// takes only a fraction of each step's time.
+    snapshot_budget: usize,
     /// The snapshot that is being written.
-    writing: Option<Writing<S>>,
-    /// The last snapshot, until all unchanged values in the store share its memory.
-    sharing: Option<Sharing>,
-    shrinking: Shrinking,
-    /// What the driver has last reported about the programs of the members.
+    snapshot_writer: Option<SnapshotWriter<S>>,
+    /// The latest snapshot, held here until all the store's unchanged values share its memory.
+    snapshot_sharing: Option<SnapshotSharing>,
+    shrink_tracker: ShrinkTracker,
+    /// The driver's latest report on which program versions the members run, as an encoded `Survey`.
     survey: Option<Bytes>,
     after_slot: Option<AfterSlot>,
     options: Options,
-    tuning: Switches,
+    tuning: UnhashedTuning,
 }
 
 impl<R: Log> Service<R> {
-    /// Creates a node of the key-value store, without data. After a restart, replay the records of the node before you
-    /// use it. The replica then delivers again all chosen values that it knows.
+    /// Creates an empty node of the key-value store. After a restart, replay the node's records before using it. The
+    /// replica then redelivers all the chosen values that it knows.
     ///
     /// # Panics
     ///
-    /// If `pipeline` or `batch_commands` is 0, because nothing could be proposed.
+    /// If `pipeline` or `batch_commands` is 0, because nothing could ever be proposed.
     #[must_use]
     pub const fn new(replica: R, options: Options) -> Self {
-        Self::with(replica, Store::new(), (), options)
+        Self::with_state(replica, Store::new(), (), options)
     }
 }
 
 impl<R: Log, S: State> Service<R, S> {
-    /// Creates a node like [`new`](Service::new), with any state. It begins with the default of its type.
+    /// Creates a node like [`new`](Service::new), but for any state type. The state starts at its default value.
     ///
     /// # Panics
     ///
-    /// As for [`new`](Service::new).
+    /// Under the same conditions as [`new`](Service::new).
     #[must_use]
     pub fn of(replica: R, options: Options) -> Self {
-        Self::with(replica, S::default(), S::Part::default(), options)
+        Self::with_state(replica, S::default(), S::Part::default(), options)
     }
 
-    const fn with(replica: R, state: S, part: S::Part, options: Options) -> Self {
-        let can_propose = 0 < options.pipeline && 0 < options.batch_commands;
+    const fn with_state(replica: R, state: S, part: S::Part, options: Options) -> Self {
+        let can_propose = options.pipeline > 0 && options.batch_commands > 0;
         assert!(can_propose, "the pipeline and the batch must each have room for at least one command");
+
         Self {
             replica,
-            report: None,
+            membership_reporter: None,
             machine: Machine::with(state),
             part,
             queue: Queue::new(),
-            reads: Reads::new(),
-            leads: None,
+            reads: PendingReads::new(),
+            leading_ballot: None,
             leader: None,
-            heartbeat: None,
-            since_snapshot: 0,
-            compact_after: options.compact_after,
-            may_write: 0,
-            writing: None,
-            sharing: None,
-            shrinking: Shrinking::NEW,
+            latest_heartbeat: None,
+            bytes_since_snapshot: 0,
+            snapshot_threshold: options.compact_after,
+            snapshot_budget: 0,
+            snapshot_writer: None,
+            snapshot_sharing: None,
+            shrink_tracker: ShrinkTracker::INITIAL,
             survey: None,
             after_slot: None,
             options,
-            tuning: Switches(Tuning::NONE),
+            tuning: UnhashedTuning(Tuning::NONE),
         }
     }
 
-    /// The replica of the log.
+    /// Returns the log replica.
     #[must_use]
     pub const fn replica(&self) -> &R {
         &self.replica
     }
 
-    /// The settings of this node.
+    /// Returns this node's options.
     #[must_use]
     pub const fn options(&self) -> Options {
         self.options
     }
 
-    /// The replicated state on this node.
+    /// Returns this node's copy of the replicated state machine.
     #[must_use]
     pub const fn machine(&self) -> &Machine<S> {
         &self.machine
     }
 
-    /// The [`part`](Self::part), for a process that contains this one.
+    /// Returns the node-local [`part`](Self::part) mutably, for use by a process that wraps this one.
     pub const fn part_mut(&mut self) -> &mut S::Part {
         &mut self.part
     }
 
-    /// What this node keeps besides the replicated state.
+    /// Returns the node-local part of the state, which isn't replicated.
     #[must_use]
     pub const fn part(&self) -> &S::Part {
         &self.part
     }
 
-    /// Handles a client request. If it cannot be answered yet, it waits in the queue or among the reads.
-    fn ask(&mut self, token: u64, ask: Ask, out: &mut EffectsOf<Self>) {
+    /// Handles a client's request. A request that cannot be served yet waits in `queue` or `reads`.
+    fn on_client_request(&mut self, token: u64, ask: Ask, out: &mut EffectsOf<Self>) {
         if let Some(reply) = self.intercept(&ask) {
             return out.emit(Output::Answer { token, reply });
         }
+
         let reply = match ask {
             Ask::Execute(command) => {
                 let command = command.borrowed();
-                let check = match &command {
+                let validity = match &command {
                     Command::Open { .. } => Ok(()),
-                    // Batches are compared by their bytes. So a client could get the answer to an equal command.
+                    // Batches are matched by their bytes, so without a session a client could get the response to
+                    // someone else's identical command.
                     Command::Do { session: SessionId::NONE, operation: Operation::Custom { .. }, .. } => {
                         Err(Failure::SessionExpired)
                     }
                     Command::Do { operation, .. } => S::check(operation),
                 };
-                self.push(check, |service| service.queue.push(&service.options, token, &command))
+                self.admit(validity, |service| service.queue.push(&service.options, token, &command))
             }
             Ask::Read(query) => {
-                let check = S::check(&Operation::Read(query.borrowed()));
-                self.push(check, |service| service.reads.push(token, query))
+                let validity = S::check(&Operation::Read(query.borrowed()));
+                self.admit(validity, |service| service.reads.push(token, query))
             }
-            Ask::ReadStale(Query::Custom { query }) if token == OWN => return self.on_survey(query),
-            Ask::ReadStale(query) => return self.read(token, &query, false, out),
-            // The program around the service completes the answers to `Inspect` and `Recovery`.
+            Ask::ReadStale(Query::Custom { query }) if token == INTERNAL_TOKEN => return self.on_survey(query),
+            Ask::ReadStale(query) => return self.serve_read(token, &query, false, out),
+            // The surrounding program completes the responses to all of these except `Status`.
             Ask::Status | Ask::Inspect | Ask::Recovery | Ask::Progress | Ask::Founding => {
                 Some(Reply::Status(self.status()))
             }
-            Ask::Members => Some(self.members()),
-            Ask::Change(members) => self.change(token, *members),
-            Ask::Transfer(_) => None, // `step` has passed it to the replica
+            Ask::Members => Some(self.membership_reply()),
+            Ask::Change(members) => self.enqueue_change(token, *members),
+            Ask::Transfer(_) => None, // `step` passes this request to the replica
         };
+
         if let Some(reply) = reply {
             out.emit(Output::Answer { token, reply });
         }
     }
 
-    /// Passes a valid request to the queue or to the reads, if this node leads. Returns the reply if there is one at
-    /// once. `push` returns whether there was room.
-    fn push(&mut self, check: Result<(), Failure>, push: impl FnOnce(&mut Self) -> bool) -> Option<Reply> {
-        match check {
-            // This comes first: a follower with an older program may not know a command that its leader knows.
-            _ if self.leads.is_none() => Some(Reply::NotLeader { leader: self.leader }),
+    /// Admits a request by calling `enqueue`, provided that this node is the leader and the request is valid. `enqueue`
+    /// returns false if there is no capacity. Returns the rejection to send, or `None` if the request was admitted.
+    fn admit(&mut self, validity: Result<(), Failure>, enqueue: impl FnOnce(&mut Self) -> bool) -> Option<Reply> {
+        match validity {
+            // Check leadership first, because a follower that runs an older version may not recognise a command that
+            // its leader does.
+            _ if self.leading_ballot.is_none() => Some(Reply::NotLeader { leader: self.leader }),
             Err(failure) => Some(Reply::Failed(failure)),
-            Ok(()) if push(self) => None,
+            Ok(()) if enqueue(self) => None,
             Ok(()) => Some(Reply::Busy),
         }
     }
 
-    /// Handles an output of the replica.
-    fn on_output(&mut self, output: multi::Output<Batch>, out: &mut EffectsOf<Self>) {
+    /// Handles an output from the replica.
+    fn on_replica_output(&mut self, output: multi::Output<Batch>, out: &mut EffectsOf<Self>) {
         match output {
             multi::Output::Chosen { slot, value } => self.apply(slot, value, out),
-            multi::Output::Installed { upto, state } => self.restore(upto, &state, out),
+            multi::Output::Installed { upto, state } => self.install_snapshot(upto, &state, out),
             multi::Output::Leads { ballot } => {
-                (self.leads, self.leader) = (Some(ballot), Some(ballot.node));
+                self.leading_ballot = Some(ballot);
+                self.leader = Some(ballot.node);
                 out.emit(Output::Leads { ballot });
                 self.with_part(out, |state, part, actions| state.leads(Some(ballot), part, actions));
             }
             multi::Output::Follows { leader } => {
-                (self.leads, self.leader) = (None, leader);
+                self.leading_ballot = None;
+                self.leader = leader;
                 self.stop_leading(out);
                 out.emit(Output::Follows { leader });
                 self.with_part(out, |state, part, actions| state.leads(None, part, actions));
             }
-            multi::Output::Refused { value, why } => answer_all(self.queue.settle(&value), &why.into(), out),
-            multi::Output::Readable(number) => {
-                for (token, query) in self.reads.confirmed(number) {
-                    self.read(token, &query, true, out);
+            multi::Output::Refused { value, why: refusal } => {
+                respond_to_all(self.queue.settle(&value), &refusal.into(), out)
+            }
+            multi::Output::Readable(id) => {
+                for (token, query) in self.reads.finish_confirmation(id) {
+                    self.serve_read(token, &query, true, out);
                 }
             }
-            multi::Output::Unreadable { read, why } => {
-                let tokens = self.reads.confirmed(read).into_iter().map(|(token, _)| token);
-                answer_all(tokens, &why.into(), out);
+            multi::Output::Unreadable { read: id, why: refusal } => {
+                let tokens = self.reads.finish_confirmation(id).into_iter().map(|(token, _)| token);
+                respond_to_all(tokens, &refusal.into(), out);
             }
         }
     }
 
-    /// Applies the next chosen entry. If this node has proposed the batch, its clients get the outcomes.
+    /// Applies the next chosen entry. If this node proposed the batch, it sends the outcomes to the waiting clients.
     fn apply(&mut self, slot: Slot, entry: Entry<Batch>, out: &mut EffectsOf<Self>) {
-        let mut tokens = match &entry {
+        let tokens = match &entry {
             Entry::Noop => Vec::new(),
             Entry::Command(batch) => {
-                self.since_snapshot += batch.len() as u64;
-                self.may_write += PIECE.max(8 * batch.len());
+                self.bytes_since_snapshot += batch.len() as u64;
+                // Pace the snapshot by the write load: each applied byte pays for eight snapshot bytes.
+                self.snapshot_budget += MIN_SNAPSHOT_CHUNK_BYTES.max(8 * batch.len());
                 self.queue.settle(batch)
             }
-        }
-        .into_iter();
+        };
+        let mut tokens = tokens.into_iter();
+
         let mut actions = Actions::default();
-        let witnesses = self.after_slot.as_ref().map_or(&[][..], |after| &after.witnesses);
+        let witnesses = self.after_slot.as_ref().map_or(&[][..], |hook| &hook.witnesses);
         self.machine.apply_on_node(slot, &entry, &mut self.part, &mut actions, witnesses, |outcome| {
-            if let Some(token) = tokens.next().filter(|token| *token != OWN) {
+            if let Some(token) = tokens.next().filter(|token| *token != INTERNAL_TOKEN) {
                 out.emit(Output::Answer { token, reply: Reply::Done(outcome) });
             }
         });
-        // A change of members has a token, but no command.
-        tokens.for_each(|token| out.emit(Output::Answer { token, reply: self.members() }));
-        self.act(actions, out);
-        self.follow_size();
-        self.after_slot.iter().for_each(|after| (after.see)(&self.machine));
+
+        // A membership change contains no commands, so its token is left over.
+        for token in tokens {
+            out.emit(Output::Answer { token, reply: self.membership_reply() });
+        }
+
+        self.perform_actions(actions, out);
+        self.schedule_snapshot_if_shrunk();
+        if let Some(hook) = &self.after_slot {
+            (hook.callback)(&self.machine);
+        }
         out.emit(Output::Applied { slot, entry });
     }
 
-    /// The next request to the replica: a batch, a confirmation for reads, or a snapshot.
-    fn next_request(&mut self) -> Option<multi::Request<Batch>> {
-        if self.leads.is_some() {
-            let proposal = self.queue.propose(self.options.pipeline).map(multi::Request::Propose);
-            let request = proposal.or_else(|| self.reads.ask(self.most_confirmations()).map(multi::Request::Read));
-            if request.is_some() {
-                return request;
+    /// Returns the next request for the replica: a batch to propose, a read confirmation or a finished snapshot.
+    fn next_replica_request(&mut self) -> Option<multi::Request<Batch>> {
+        if self.leading_ballot.is_some() {
+            if let Some(batch) = self.queue.next_proposal(self.options.pipeline) {
+                return Some(multi::Request::Propose(batch));
+            }
+            if let Some(id) = self.reads.start_confirmation(self.max_confirmations()) {
+                return Some(multi::Request::Read(id));
             }
         }
-        self.next_snapshot().map(|(upto, state)| multi::Request::Compact { upto, state })
+
+        self.advance_snapshot().map(|(upto, state)| multi::Request::Compact { upto, state })
     }
 
-    /// Passes an event to the replica, handles its outputs, and continues with the next request until there is none.
-    fn drive(&mut self, event: EventOf<R>, out: &mut EffectsOf<Self>) {
-        let mut event = Some(event);
-        while let Some(next) = event {
-            let outputs = out.inside_with_timers(|out| self.replica.step(next, out));
-            outputs.into_iter().for_each(|output| self.on_output(output, out));
-            event = self.next_request().map(Event::Request);
+    /// Passes an event to the replica and handles its outputs, then keeps submitting requests until none remain.
+    fn drive_replica(&mut self, event: EventOf<R>, out: &mut EffectsOf<Self>) {
+        let mut next_event = Some(event);
+        while let Some(event) = next_event {
+            let outputs = out.inside_with_timers(|out| self.replica.step(event, out));
+            for output in outputs {
+                self.on_replica_output(output, out);
+            }
+            next_event = self.next_replica_request().map(Event::Request);
         }
     }
 }
@@ -307,19 +329,19 @@ impl<R: Log, S: State> Process for Service<R, S> {
     type Output = Output;
 
     fn step(&mut self, event: EventOf<Self>, out: &mut EffectsOf<Self>) {
-        let event = match event {
+        let replica_event = match event {
             Event::Request(Request::Transfer(node) | Request::Client { ask: Ask::Transfer(node), .. }) => {
                 Event::Request(multi::Request::Transfer(node))
             }
             Event::Request(Request::Client { token, ask }) => {
-                self.ask(token, ask, out);
-                match self.next_request() {
+                self.on_client_request(token, ask, out);
+                match self.next_replica_request() {
                     Some(request) => Event::Request(request),
                     None => return,
                 }
             }
             Event::Request(Request::Snapshot) => {
-                self.compact_after = 1; // the next applied batch begins the snapshot
+                self.snapshot_threshold = 1; // the next applied batch starts the snapshot
                 return;
             }
             Event::Request(Request::Campaign) => Event::Request(multi::Request::Campaign),
@@ -327,21 +349,23 @@ impl<R: Log, S: State> Process for Service<R, S> {
             Event::Receive { from, message } => Event::Receive { from, message },
             Event::Timeout(timer) => match timer.try_into() {
                 Ok(timer) => Event::Timeout(timer),
+                // The timer belongs to the node-local part.
                 Err(_) => {
                     self.with_part(out, |state, part, actions| state.timeout(timer, part, actions));
-                    match self.next_request() {
+                    match self.next_replica_request() {
                         Some(request) => Event::Request(request),
                         None => return,
                     }
                 }
             },
         };
-        self.note_time(&event, out);
-        self.drive(event, out);
+
+        self.track_time(&replica_event, out);
+        self.drive_replica(replica_event, out);
     }
 
     fn step_all(&mut self, events: impl IntoIterator<Item = EventOf<Self>>, out: &mut EffectsOf<Self>) {
-        self.step_together(events, out);
+        self.step_grouped(events, out);
     }
 
     fn replay(&mut self, record: R::Record) {
@@ -381,15 +405,15 @@ impl<R: Log, S: State> Process for Service<R, S> {
     }
 
     fn times_shrunk(&self) -> u64 {
-        self.shrinking.times
+        self.shrink_tracker.times_shrunk
     }
 }
 
-fn answer_all<M, R, T>(tokens: impl IntoIterator<Item = u64>, reply: &Reply, out: &mut Effects<M, R, T, Output>) {
-    let clients = tokens.into_iter().filter(|token| *token != OWN);
-    out.outputs.extend(clients.map(|token| Output::Answer { token, reply: reply.clone() }));
+/// Sends the same response to every client in `tokens`, skipping this node's internal requests.
+fn respond_to_all<M, R, T>(tokens: impl IntoIterator<Item = u64>, reply: &Reply, out: &mut Effects<M, R, T, Output>) {
+    let client_tokens = tokens.into_iter().filter(|token| *token != INTERNAL_TOKEN);
+    out.outputs.extend(client_tokens.map(|token| Output::Answer { token, reply: reply.clone() }));
 }
 
-/// The minimum number of bytes of a snapshot that are written for each applied batch. This takes less than a
-/// millisecond.
-const PIECE: usize = 256 << 10;
+/// The minimum number of snapshot bytes written per applied batch. Writing this much takes less than a millisecond.
+const MIN_SNAPSHOT_CHUNK_BYTES: usize = 256 << 10;

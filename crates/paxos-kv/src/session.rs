@@ -1,23 +1,22 @@
-//! Sessions: each command is executed only once, even if the log contains it twice.
+//! Client sessions, which ensure that each command is executed only once even if it appears in the log twice.
 //!
-//! A client that receives no answer repeats its command, perhaps at another node. But the first command may have been
-//! chosen too. So each command contains its session and its number in this session, and the store keeps the answers of
-//! each session. If an operation is in the log twice, the store executes it once and gives the same answer again
+//! A client that gets no response retries its command, possibly on another node, but the first attempt may have been
+//! chosen too. Each command therefore carries a session ID and a sequence number, and the store keeps each session's
+//! responses. When it sees a duplicate, the store returns the stored response instead of executing the operation again
 //! (Ongaro, *Consensus: Bridging Theory and Practice*, 2014, §6.3).
 //!
-//! There are three rules. They depend only on the log, so every node keeps the same answers:
+//! Sessions follow three rules. The rules depend only on the log, so every node keeps the same responses:
 //!
-//! - **A session is opened through the log**, and its number is never used again. If clients could choose the numbers,
-//!   a command of an expired session would look like the first command of a new session, and would be executed a second
-//!   time. With this rule, a session that is not open has expired.
-//! - **A session keeps the answers of [`WINDOW`] operations**, from the first one that its client has not acknowledged.
-//!   So a client can have many operations in progress at the same time, and they can arrive in any order. An operation
-//!   above the window is not executed. An operation below it was acknowledged, and is not executed again.
-//! - **A session expires only if there is no room** for a new one. The new session replaces the one that has been
-//!   unused for the largest number of commands. The store uses no clock, so a session does not expire because its
-//!   client is silent, or because other clients send many commands. It expires only if [`MAX_SESSIONS`] other sessions
-//!   were opened or used after its last command, or if a state machine of your own gives long answers that the clients
-//!   do not acknowledge.
+//! - **A session is opened through the log**, and its ID is never reused. Any session that isn't open has therefore
+//!   expired. If clients chose their own IDs, a command from an expired session would look like the first command of a
+//!   new one, and would be executed a second time.
+//! - **A session keeps the responses to [`WINDOW`] operations**, starting at the first one that its client hasn't
+//!   acknowledged. This lets a client have many operations in flight, and they may arrive in any order. An operation
+//!   above the window isn't executed. An operation below it has been acknowledged and isn't executed again.
+//! - **A session expires only when the session table runs out of space**, and the least recently used session goes
+//!   first. The store has no clock, so a session never expires just because its client is idle or because other clients
+//!   send many commands. It expires only if [`MAX_SESSIONS`] other sessions have been opened or used since its last
+//!   command, or if a custom state machine returns large responses that clients don't acknowledge.
 
 use alloc::collections::{BTreeMap, VecDeque};
 
@@ -25,212 +24,236 @@ use paxos_messages::Bytes;
 
 use crate::{Failure, Found, Outcome, SessionId, Written, hash::Fold};
 
-/// The number of operations in the window of a session. The window begins at the first operation whose answer the
-/// client has not acknowledged. Only operations in the window are executed.
+/// The number of operations in a session's window. The window starts at the first operation whose response the client
+/// hasn't acknowledged, and only operations within it are executed.
 pub const WINDOW: u64 = 1_024;
 /// The maximum number of open sessions.
 pub const MAX_SESSIONS: usize = 4_096;
 
-/// The answer to a write. Answers to reads are not stored, because a repeated read can be executed again.
+/// The stored response to a write. Responses to reads aren't stored, because a retried read can be executed again.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub(crate) enum Answer {
+pub(crate) enum Response {
     Wrote(Written),
     Failed(Failure),
-    /// The answer of a state machine of your own. `None` if it was too long.
+    /// A custom state machine's response, or `None` if it was too long.
     Custom(Option<Bytes>),
 }
 
-/// All sessions that are open.
+/// The table of open sessions.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct Sessions {
-    /// The number of sessions that were opened. It is also the number of the last one.
-    pub(crate) opened: u64,
-    pub(crate) open: BTreeMap<SessionId, Session>,
-    /// The bytes in the answers of all sessions.
-    bytes: usize,
+    /// The number of sessions ever opened, which is also the ID of the latest one.
+    pub(crate) last_id: u64,
+    pub(crate) by_id: BTreeMap<SessionId, Session>,
+    /// The total size of the stored responses of all sessions.
+    response_bytes: usize,
 }
 
-/// One session.
+/// The deduplication state for one client.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct Session {
-    /// The number of the last command that used this session. The store counts all commands.
-    pub(crate) used: u64,
-    /// The client has acknowledged all operations below this number.
+    /// When this session was last used, measured by the store's count of all applied commands.
+    pub(crate) last_used: u64,
+    /// The client has acknowledged all operations below this sequence number.
     pub(crate) acknowledged: u64,
-    /// The answers to the operations from `acknowledged` on. `None` if an operation has not arrived, or was a read.
-    answers: VecDeque<Option<Answer>>,
-    /// The bytes in these answers. Only those of a state machine of your own have some.
-    bytes: usize,
+    /// The responses to the operations from `acknowledged` onwards. An element is `None` if its operation hasn't
+    /// arrived or was a read.
+    responses: VecDeque<Option<Response>>,
+    /// The total size of `responses`. Only a custom state machine's responses count towards it.
+    response_bytes: usize,
 }
 
-/// If the stored answers of a session have more bytes than this, its next write is refused.
-pub(crate) const MAX_ANSWERS: usize = 1 << 20;
-/// If the stored answers of all sessions have more bytes than this, the session with the oldest last command expires.
-const MAX_ALL_ANSWERS: usize = 128 << 20;
+/// If a session's stored responses exceed this size, its next write is rejected.
+pub(crate) const MAX_SESSION_RESPONSE_BYTES: usize = 1 << 20;
+/// If the stored responses of all sessions exceed this size, the least recently used session expires.
+const MAX_TOTAL_RESPONSE_BYTES: usize = 128 << 20;
 
 impl Sessions {
     pub(crate) const fn new() -> Self {
-        Self { opened: 0, open: BTreeMap::new(), bytes: 0 }
+        Self { last_id: 0, by_id: BTreeMap::new(), response_bytes: 0 }
     }
 
-    /// Opens a session for the command number `now`. If there are too many sessions, one expires.
+    /// Opens a session, evicting another one if the table is full. `now` is the store's command count.
     pub(crate) fn open(&mut self, now: u64) -> SessionId {
-        if MAX_SESSIONS <= self.open.len() {
-            self.expire();
+        if self.by_id.len() >= MAX_SESSIONS {
+            self.evict_least_recently_used();
         }
-        self.opened += 1;
-        let id = SessionId(self.opened);
-        self.open.insert(id, Session::new(now, 0));
+
+        self.last_id += 1;
+        let id = SessionId(self.last_id);
+        self.by_id.insert(id, Session::new(now, 0));
         id
     }
 
-    /// Removes the session with the oldest last command.
-    fn expire(&mut self) {
-        let unused = self.open.iter().min_by_key(|(id, session)| (session.used, **id)).map(|(id, _)| *id);
-        if let Some(session) = unused.and_then(|id| self.open.remove(&id)) {
-            self.bytes -= session.bytes;
+    fn evict_least_recently_used(&mut self) {
+        let oldest_id = self.by_id.iter().min_by_key(|(id, session)| (session.last_used, **id)).map(|(id, _)| *id);
+        if let Some(session) = oldest_id.and_then(|id| self.by_id.remove(&id)) {
+            self.response_bytes -= session.response_bytes;
         }
     }
 
-    /// Adds a restored session.
+    /// Adds a session that was read from a snapshot.
     pub(crate) fn restore(&mut self, id: SessionId, session: Session) {
-        self.bytes += session.bytes;
-        self.open.insert(id, session);
+        self.response_bytes += session.response_bytes;
+        self.by_id.insert(id, session);
     }
 
-    /// Executes an operation [once](Session::once). `now` is the number of this command among all commands of the log.
-    pub(crate) fn once(
+    /// Executes an operation in its session, [unless it is a duplicate](Session::execute_once). `now` is the store's
+    /// command count.
+    pub(crate) fn execute_once(
         &mut self,
         (id, sequence, acknowledged): (SessionId, u64, u64),
         now: u64,
         is_read: bool,
-        run: impl FnOnce() -> Outcome,
+        execute: impl FnOnce() -> Outcome,
     ) -> Outcome {
-        let Some(session) = self.open.get_mut(&id) else {
+        let Some(session) = self.by_id.get_mut(&id) else {
             return Outcome::Failed(Failure::SessionExpired);
         };
-        let before = session.bytes;
-        session.used = now;
-        let outcome = session.once(sequence, acknowledged, is_read, run);
-        self.bytes = self.bytes - before + session.bytes;
-        while MAX_ALL_ANSWERS < self.bytes {
-            self.expire();
+
+        let bytes_before = session.response_bytes;
+        session.last_used = now;
+        let outcome = session.execute_once(sequence, acknowledged, is_read, execute);
+
+        self.response_bytes = self.response_bytes - bytes_before + session.response_bytes;
+        while self.response_bytes > MAX_TOTAL_RESPONSE_BYTES {
+            self.evict_least_recently_used();
         }
         outcome
     }
 
-    /// Adds the sessions to a digest. This takes longer if many answers are stored.
-    pub(crate) fn fold(&self, fold: Fold) -> Fold {
-        self.open.iter().fold(fold.word(self.opened).word(self.open.len() as u64), |fold, (id, session)| {
-            let fold = fold.word(id.0).word(session.used).word(session.acknowledged);
-            session.answers.iter().fold(fold.word(session.answers.len() as u64), |fold, answer| {
-                let (kind, number, _) = encode(answer.as_ref()); // `Custom` has a hash of its answers
-                fold.word(kind.into()).word(number)
-            })
-        })
+    /// Adds the sessions to a digest. The cost grows with the number of stored responses.
+    pub(crate) fn add_to_digest(&self, mut hasher: Fold) -> Fold {
+        hasher = hasher.word(self.last_id).word(self.by_id.len() as u64);
+        for (id, session) in &self.by_id {
+            hasher = hasher.word(id.0).word(session.last_used).word(session.acknowledged);
+            hasher = hasher.word(session.responses.len() as u64);
+            for response in &session.responses {
+                // Skip the payload, because a `Custom` state hashes its own responses.
+                let (kind, number, _) = encode_response(response.as_ref());
+                hasher = hasher.word(kind.into()).word(number);
+            }
+        }
+        hasher
     }
 }
 
 impl Session {
-    pub(crate) const fn new(used: u64, acknowledged: u64) -> Self {
-        Self { used, acknowledged, answers: VecDeque::new(), bytes: 0 }
+    pub(crate) const fn new(last_used: u64, acknowledged: u64) -> Self {
+        Self { last_used, acknowledged, responses: VecDeque::new(), response_bytes: 0 }
     }
 
     /// Executes an operation or, if it has already been executed, returns the stored response.
-    fn once(&mut self, sequence: u64, acknowledged: u64, is_read: bool, run: impl FnOnce() -> Outcome) -> Outcome {
+    fn execute_once(
+        &mut self,
+        sequence: u64,
+        acknowledged: u64,
+        is_read: bool,
+        execute: impl FnOnce() -> Outcome,
+    ) -> Outcome {
         self.acknowledge(acknowledged);
-        let Some(ahead) = sequence.checked_sub(self.acknowledged) else {
+        let Some(offset) = sequence.checked_sub(self.acknowledged) else {
             return Outcome::Failed(Failure::Acknowledged);
         };
-        if WINDOW <= ahead {
+        if offset >= WINDOW {
             return Outcome::Failed(Failure::TooManyUnderWay);
         }
-        if let Some(answer) = self.answer(ahead as usize) {
-            return answer.into();
+
+        if let Some(response) = self.stored_response(offset as usize) {
+            return response.into();
         }
         if is_read {
-            return run(); // the response isn't stored, because a retried read can be executed again
+            return execute(); // the response isn't stored, because a retried read can be executed again
         }
-        let is_full = MAX_ANSWERS < self.bytes;
-        let outcome = if is_full { Outcome::Failed(Failure::TooManyUnderWay) } else { run() };
+
+        let is_full = self.response_bytes > MAX_SESSION_RESPONSE_BYTES;
+        let outcome = if is_full { Outcome::Failed(Failure::TooManyUnderWay) } else { execute() };
         match &outcome {
-            Outcome::Wrote(written) => self.keep(ahead as usize, Answer::Wrote(*written)),
-            Outcome::Failed(failure) => self.keep(ahead as usize, Answer::Failed(*failure)),
-            Outcome::Found(Found::Value(answer)) => self.keep(ahead as usize, Answer::Custom(answer.clone())),
+            Outcome::Wrote(written) => self.store_response(offset as usize, Response::Wrote(*written)),
+            Outcome::Failed(failure) => self.store_response(offset as usize, Response::Failed(*failure)),
+            Outcome::Found(Found::Value(payload)) => {
+                self.store_response(offset as usize, Response::Custom(payload.clone()))
+            }
             Outcome::Found(Found::Page(_)) | Outcome::Opened(_) => {}
         }
         outcome
     }
 
+    /// Discards the responses to all operations whose sequence number is less than `below`.
     fn acknowledge(&mut self, below: u64) {
-        let Some(more) = below.checked_sub(self.acknowledged) else { return };
-        let dropped = usize::try_from(more).map_or(self.answers.len(), |more| more.min(self.answers.len()));
-        self.bytes -= self.answers.drain(..dropped).map(|answer| length(answer.as_ref())).sum::<usize>();
+        let Some(count) = below.checked_sub(self.acknowledged) else { return };
+        let count = usize::try_from(count).map_or(self.responses.len(), |count| count.min(self.responses.len()));
+        self.response_bytes -=
+            self.responses.drain(..count).map(|response| payload_len(response.as_ref())).sum::<usize>();
         self.acknowledged = below;
     }
 
-    fn answer(&self, ahead: usize) -> Option<Answer> {
-        self.answers.get(ahead).cloned().flatten()
+    /// Returns the stored response at `offset` from the start of the window.
+    fn stored_response(&self, offset: usize) -> Option<Response> {
+        self.responses.get(offset).cloned().flatten()
     }
 
-    fn keep(&mut self, ahead: usize, answer: Answer) {
-        if self.answers.len() <= ahead {
-            self.answers.resize(ahead + 1, None);
+    fn store_response(&mut self, offset: usize, response: Response) {
+        if offset >= self.responses.len() {
+            self.responses.resize(offset + 1, None);
         }
-        self.bytes += length(Some(&answer));
-        self.answers[ahead] = Some(answer);
+        self.response_bytes += payload_len(Some(&response));
+        self.responses[offset] = Some(response);
     }
 
-    /// The answers to the operations from `acknowledged` on.
-    pub(crate) const fn answers(&self) -> &VecDeque<Option<Answer>> {
-        &self.answers
+    /// Returns the responses to the operations from `acknowledged` onwards.
+    pub(crate) const fn responses(&self) -> &VecDeque<Option<Response>> {
+        &self.responses
     }
 
-    /// Adds the next answer of a restored session.
-    pub(crate) fn restore(&mut self, answer: Option<Answer>) {
-        self.bytes += length(answer.as_ref());
-        self.answers.push_back(answer);
+    /// Appends a response that was read from a snapshot.
+    pub(crate) fn restore_response(&mut self, response: Option<Response>) {
+        self.response_bytes += payload_len(response.as_ref());
+        self.responses.push_back(response);
     }
 }
 
-fn length(answer: Option<&Answer>) -> usize {
-    if let Some(Answer::Custom(Some(bytes))) = answer { bytes.len() } else { 0 }
+/// Returns the size that a response counts towards the memory limits.
+fn payload_len(response: Option<&Response>) -> usize {
+    if let Some(Response::Custom(Some(bytes))) = response { bytes.len() } else { 0 }
 }
 
-impl From<Answer> for Outcome {
-    fn from(answer: Answer) -> Self {
-        match answer {
-            Answer::Wrote(written) => Self::Wrote(written),
-            Answer::Failed(failure) => Self::Failed(failure),
-            Answer::Custom(answer) => Self::Found(Found::Value(answer)),
+impl From<Response> for Outcome {
+    fn from(response: Response) -> Self {
+        match response {
+            Response::Wrote(written) => Self::Wrote(written),
+            Response::Failed(failure) => Self::Failed(failure),
+            Response::Custom(payload) => Self::Found(Found::Value(payload)),
         }
     }
 }
 
-/// An answer as a kind and a number, for digests and snapshots. If the kind is [`BYTES`], this number of bytes follows.
-pub(crate) fn encode(answer: Option<&Answer>) -> (u8, u64, &[u8]) {
-    let (kind, number) = match answer {
+/// Encodes a response as a kind, a number and a payload, for digests and snapshots. Only [`KIND_PAYLOAD`] has a
+/// payload, and its number is the payload's length.
+pub(crate) fn encode_response(response: Option<&Response>) -> (u8, u64, &[u8]) {
+    let (kind, number) = match response {
         None => (0, 0),
-        Some(Answer::Wrote(Written::Put { existed })) => (1, u64::from(*existed)),
-        Some(Answer::Wrote(Written::Deleted { existed })) => (2, u64::from(*existed)),
-        Some(Answer::Wrote(Written::Compared { swapped, existed })) => {
+        Some(Response::Wrote(Written::Put { existed })) => (1, u64::from(*existed)),
+        Some(Response::Wrote(Written::Deleted { existed })) => (2, u64::from(*existed)),
+        Some(Response::Wrote(Written::Compared { swapped, existed })) => {
             (3, u64::from(*swapped) << 1 | u64::from(*existed))
         }
-        Some(Answer::Wrote(Written::Appended { length })) => (4, *length),
-        Some(Answer::Failed(failure)) => (5, *failure as u64),
-        Some(Answer::Custom(Some(bytes))) => return (BYTES, bytes.len() as u64, bytes.as_slice()),
-        Some(Answer::Custom(None)) => (7, 0),
+        Some(Response::Wrote(Written::Appended { length })) => (4, *length),
+        Some(Response::Failed(failure)) => (5, *failure as u64),
+        Some(Response::Custom(Some(bytes))) => return (KIND_PAYLOAD, bytes.len() as u64, bytes.as_slice()),
+        Some(Response::Custom(None)) => (7, 0),
     };
     (kind, number, &[])
 }
 
-/// Decodes a result of [`encode`]. `bytes` returns as many bytes as it is asked for. Returns `None` if there are too
-/// few, or if the numbers are not such a result.
-pub(crate) fn decode<'a>(
+/// Decodes the output of [`encode_response`], calling `read_payload` with the payload's length if there is one. Returns
+/// `None` if the payload is truncated or the kind and number are invalid.
+pub(crate) fn decode_response<'a>(
     kind: u8,
     number: u64,
-    bytes: impl FnOnce(usize) -> Option<&'a [u8]>,
-) -> Option<Option<Answer>> {
+    read_payload: impl FnOnce(usize) -> Option<&'a [u8]>,
+) -> Option<Option<Response>> {
+    /// Indexed by discriminant, so the order must match the declaration of [`Failure`].
     const FAILURES: [Failure; 8] = [
         Failure::KeyTooLong,
         Failure::ValueTooLong,
@@ -241,22 +264,23 @@ pub(crate) fn decode<'a>(
         Failure::StoreFull,
         Failure::NoRanges,
     ];
-    let flag = |number: u64| if number < 2 { Some(number == 1) } else { None };
+
+    let to_bool = |number: u64| if number < 2 { Some(number == 1) } else { None };
     Some(Some(match kind {
         0 if number == 0 => return Some(None),
-        1 => Answer::Wrote(Written::Put { existed: flag(number)? }),
-        2 => Answer::Wrote(Written::Deleted { existed: flag(number)? }),
-        3 => Answer::Wrote(Written::Compared { swapped: flag(number >> 1)?, existed: number & 1 == 1 }),
-        4 => Answer::Wrote(Written::Appended { length: number }),
-        5 => Answer::Failed(*FAILURES.get(usize::try_from(number).ok()?)?),
-        BYTES => Answer::Custom(Some(bytes(usize::try_from(number).ok()?)?.into())),
-        7 if number == 0 => Answer::Custom(None),
+        1 => Response::Wrote(Written::Put { existed: to_bool(number)? }),
+        2 => Response::Wrote(Written::Deleted { existed: to_bool(number)? }),
+        3 => Response::Wrote(Written::Compared { swapped: to_bool(number >> 1)?, existed: number & 1 == 1 }),
+        4 => Response::Wrote(Written::Appended { length: number }),
+        5 => Response::Failed(*FAILURES.get(usize::try_from(number).ok()?)?),
+        KIND_PAYLOAD => Response::Custom(Some(read_payload(usize::try_from(number).ok()?)?.into())),
+        7 if number == 0 => Response::Custom(None),
         _ => return None,
     }))
 }
 
-/// The kind of an answer that consists of bytes.
-const BYTES: u8 = 6;
+/// The kind of an encoded response that is followed by a payload.
+const KIND_PAYLOAD: u8 = 6;
 
 #[cfg(test)]
 mod tests {
@@ -265,17 +289,26 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_session_with_the_oldest_command_expires_if_all_answers_need_too_much_memory() {
-        let (mut sessions, answer) = (Sessions::new(), Bytes::from(vec![0; MAX_ANSWERS]));
-        let fit = (MAX_ALL_ANSWERS / MAX_ANSWERS) as u64;
-        (0..=fit).for_each(|now| _ = sessions.open(now));
+    fn the_least_recently_used_session_expires_when_responses_exceed_the_limit() {
+        let mut sessions = Sessions::new();
+        let response = Bytes::from(vec![0; MAX_SESSION_RESPONSE_BYTES]);
+        let capacity = (MAX_TOTAL_RESPONSE_BYTES / MAX_SESSION_RESPONSE_BYTES) as u64;
+        for now in 0..=capacity {
+            sessions.open(now);
+        }
         let mut write = |id, now| {
-            sessions.once((SessionId(id), 0, 0), now, false, || Outcome::Found(Found::Value(Some(answer.clone()))))
+            sessions.execute_once((SessionId(id), 0, 0), now, false, || {
+                Outcome::Found(Found::Value(Some(response.clone())))
+            })
         };
-        (1..=fit).for_each(|id| _ = write(id, 1_000 + id));
-        write(1, 2_000); // the answer is repeated, but the session has been used
-        write(fit + 1, 3_000);
-        assert_eq!([1, 2].map(|id| sessions.open.contains_key(&SessionId(id))), [true, false]);
-        assert_eq!(sessions.bytes, MAX_ALL_ANSWERS);
+
+        for id in 1..=capacity {
+            write(id, 1_000 + id);
+        }
+        write(1, 2_000); // a duplicate, which still counts as using the session
+        write(capacity + 1, 3_000);
+
+        assert_eq!([1, 2].map(|id| sessions.by_id.contains_key(&SessionId(id))), [true, false]);
+        assert_eq!(sessions.response_bytes, MAX_TOTAL_RESPONSE_BYTES);
     }
 }

@@ -1,19 +1,19 @@
-//! Writes the state of a machine as bytes, and restores it. Such a snapshot replaces the slots that are removed from
+//! Serialises a machine's state as a snapshot, and restores it. A snapshot replaces the slots that are compacted out of
 //! the log.
 //!
-//! Equal states give equal bytes. Numbers are little-endian:
+//! Equal states produce identical bytes. Numbers are little-endian:
 //!
 //! ```text
 //! "paxos-kv", version u16, next slot u64, commands u64
 //! sessions opened u64, sessions open u64, and for each open session, in ascending order:
-//!   session u64, used u64, acknowledged u64, answers u32, and for each answer:
-//!     kind u8, number u64, and for an answer of a state machine of your own: this number of bytes
+//!   session u64, last used u64, acknowledged u64, responses u32, and for each response:
+//!     kind u8, number u64, and for a custom state machine's response: that number of bytes
 //! keys u64, and the state as bytes: see `store.rs` and `custom.rs`
-//! hash of everything above u64
+//! checksum of everything above u64
 //! ```
 //!
-//! The sessions are part of the state. Without them, a node that has installed the snapshot could execute a command
-//! twice, when its client repeats the request.
+//! The sessions are part of the snapshot. Without them, a node that installed it could execute a command a second time
+//! when the client retried.
 
 use alloc::{
     string::{String, ToString},
@@ -31,13 +31,13 @@ use crate::{
 };
 
 impl Machine {
-    /// Adds the hash of a snapshot to `body`. Fuzzing needs this: otherwise [`restore`](Self::restore) would refuse
-    /// nearly all generated inputs because of their hash.
+    /// Appends the snapshot checksum to `body`. Fuzzing needs this, because [`restore`](Self::restore) would otherwise
+    /// reject almost every generated input for having the wrong checksum.
     #[doc(hidden)]
     #[must_use]
     pub fn sealed(mut body: Vec<u8>) -> Bytes {
-        let hash = Fold::new().bytes(&body).finish();
-        put_u64(&mut body, hash);
+        let checksum = Fold::new().bytes(&body).finish();
+        put_u64(&mut body, checksum);
         body.into()
     }
 
@@ -45,114 +45,129 @@ impl Machine {
     ///
     /// # Errors
     ///
-    /// If the bytes are not a snapshot, have another version, or are damaged.
+    /// If the bytes are not a snapshot, use a different format version, or are corrupt.
     pub fn restore(bytes: &Bytes) -> Result<Self, RestoreError> {
         Self::of_snapshot(bytes)
     }
 }
 
 impl<S: State> Machine<S> {
-    /// Returns the whole state as bytes. For 100,000 keys this takes about ten milliseconds.
+    /// Serialises the whole state. This takes about ten milliseconds for 100,000 keys.
     ///
     /// # Panics
     ///
-    /// If the bytes would not restore a state machine of your own.
+    /// If a custom state machine could not be restored from the resulting bytes.
     #[must_use]
     pub fn snapshot(&self) -> Bytes {
-        Writing::new(self).advance(usize::MAX).expect("a piece without a limit contains the whole snapshot")
+        SnapshotWriter::new(self).advance(usize::MAX).expect("a piece without a limit contains the whole snapshot")
     }
 
-    /// The beginning of a snapshot, before the entries.
-    fn head(&self) -> Vec<u8> {
+    /// Encodes the start of a snapshot, which is everything before the state's entries.
+    fn encode_header(&self) -> Vec<u8> {
         let mut out = Vec::new();
         out.extend_from_slice(MAGIC);
-        out.extend_from_slice(&VERSION.to_le_bytes());
-        for number in [self.applied.0, self.commands, self.sessions.opened, self.sessions() as u64] {
+        out.extend_from_slice(&FORMAT_VERSION.to_le_bytes());
+        for number in [self.applied.0, self.command_count, self.sessions.last_id, self.sessions() as u64] {
             put_u64(&mut out, number);
         }
-        for (id, session) in &self.sessions.open {
-            for number in [id.0, session.used, session.acknowledged] {
+
+        for (id, session) in &self.sessions.by_id {
+            for number in [id.0, session.last_used, session.acknowledged] {
                 put_u64(&mut out, number);
             }
-            out.extend_from_slice(&(session.answers().len() as u32).to_le_bytes());
-            for answer in session.answers() {
-                let (kind, number, bytes) = session::encode(answer.as_ref());
+            out.extend_from_slice(&(session.responses().len() as u32).to_le_bytes());
+            for response in session.responses() {
+                let (kind, number, payload) = session::encode_response(response.as_ref());
                 out.push(kind);
                 put_u64(&mut out, number);
-                out.extend_from_slice(bytes);
+                out.extend_from_slice(payload);
             }
         }
+
         put_u64(&mut out, self.keys() as u64);
         out
     }
 
-    /// Restores a machine with any state from the bytes of a [`snapshot`](Self::snapshot).
+    /// Restores a machine with any state type from the bytes of a [`snapshot`](Self::snapshot).
     ///
     /// # Errors
     ///
-    /// If the bytes are not a snapshot, have another version, or are damaged.
+    /// If the bytes are not a snapshot, use a different format version, or are corrupt.
     pub fn of_snapshot(snapshot: &Bytes) -> Result<Self, RestoreError> {
         Self::decode(snapshot, &mut None)
     }
 
-    /// The same as [`of_snapshot`](Self::of_snapshot), with an error for the user.
+    /// Like [`of_snapshot`](Self::of_snapshot), but the error is a message for the user.
     pub(crate) fn restore_or_explain(snapshot: &Bytes) -> Result<Self, String> {
         let mut explanation = None;
         Self::decode(snapshot, &mut explanation).map_err(|error| explanation.unwrap_or_else(|| error.to_string()))
     }
 
+    /// Validates and decodes a snapshot. If the state rejects its bytes, it may leave a message in `explanation`.
     fn decode(snapshot: &Bytes, explanation: &mut Option<String>) -> Result<Self, RestoreError> {
         let bytes = snapshot.as_slice();
-        let (head, rest) = bytes.split_at_checked(MAGIC.len()).ok_or(RestoreError::Short)?;
-        if head != MAGIC {
+        let (magic, rest) = bytes.split_at_checked(MAGIC.len()).ok_or(RestoreError::Short)?;
+        if magic != MAGIC {
             return Err(RestoreError::NoSnapshot);
         }
         let mut reader = Reader::new(rest);
         match reader.u16().ok_or(RestoreError::Short)? {
-            VERSION => {}
+            FORMAT_VERSION => {}
             version => return Err(RestoreError::Version(version)),
         }
-        let (body, hash) = bytes.split_last_chunk::<8>().ok_or(RestoreError::Short)?;
-        if Fold::new().bytes(body).finish() != u64::from_le_bytes(*hash) {
+
+        let (body, checksum) = bytes.split_last_chunk::<8>().ok_or(RestoreError::Short)?;
+        if Fold::new().bytes(body).finish() != u64::from_le_bytes(*checksum) {
             return Err(RestoreError::Damaged);
         }
-        let head = MAGIC.len() + size_of_val(&VERSION);
-        let mut reader = Reader::new(body.get(head..).ok_or(RestoreError::Short)?);
-        let (applied, commands) = (reader.u64().ok_or(RestoreError::Short)?, reader.u64().ok_or(RestoreError::Short)?);
-        // The store continues to count from these numbers, so there must be room above them. Opening a session is a
-        // command, so the limit also applies to the numbers of sessions.
-        if LAST < applied.max(commands) {
+
+        let prefix_len = MAGIC.len() + size_of_val(&FORMAT_VERSION);
+        let mut reader = Reader::new(body.get(prefix_len..).ok_or(RestoreError::Short)?);
+        let applied = reader.u64().ok_or(RestoreError::Short)?;
+        let command_count = reader.u64().ok_or(RestoreError::Short)?;
+        // The store keeps counting from these values, so they need headroom. Opening a session is a command, so this
+        // limit also covers session IDs.
+        if applied.max(command_count) > MAX_COUNTER {
             return Err(RestoreError::Numbers);
         }
-        let sessions = sessions(&mut reader, commands).ok_or(RestoreError::Sessions)?;
-        let keys = reader.u64().ok_or(RestoreError::Entries)?;
-        let mut unread = body.len() - reader.left()..body.len();
-        let state = S::restore_or_explain(keys, snapshot, &mut unread).map_err(|why| {
-            *explanation = why;
+
+        let sessions = decode_sessions(&mut reader, command_count).ok_or(RestoreError::Sessions)?;
+        let key_count = reader.u64().ok_or(RestoreError::Entries)?;
+        let mut unread = body.len() - reader.remaining()..body.len();
+        let state = S::restore_or_explain(key_count, snapshot, &mut unread).map_err(|message| {
+            *explanation = message;
             RestoreError::Entries
         })?;
+
         match unread.len() {
-            0 => Ok(Self { applied: Slot(applied), commands, sessions, state }),
-            more => Err(RestoreError::Long(more)),
+            0 => Ok(Self { applied: Slot(applied), command_count, sessions, state }),
+            extra_bytes => Err(RestoreError::Long(extra_bytes)),
         }
     }
 }
 
-/// Reads the sessions. Their numbers must ascend, because equal states have equal bytes. No session may have been
-/// opened or used by a command that the state does not include.
-fn sessions(reader: &mut Reader<'_>, commands: u64) -> Option<Sessions> {
+/// Decodes the sessions. Their IDs must be in ascending order, because equal states must have identical bytes. No
+/// session may have been opened or used by a command that the state doesn't include.
+fn decode_sessions(reader: &mut Reader<'_>, command_count: u64) -> Option<Sessions> {
     let mut sessions = Sessions::new();
-    sessions.opened = reader.u64().filter(|opened| *opened <= commands)?;
-    for _ in 0..reader.u64().filter(|open| *open <= MAX_SESSIONS as u64)? {
+    sessions.last_id = reader.u64().filter(|id| *id <= command_count)?;
+    let session_count = reader.u64().filter(|count| *count <= MAX_SESSIONS as u64)?;
+
+    for _ in 0..session_count {
         let id = SessionId(reader.u64()?);
-        let (used, acknowledged) = (reader.u64()?, reader.u64()?);
-        let mut session = Session::new(used, acknowledged);
-        for _ in 0..reader.u32().filter(|answers| u64::from(*answers) <= WINDOW)? {
-            let (kind, number) = (reader.byte()?, reader.u64()?);
-            session.restore(session::decode(kind, number, |length| reader.take(length))?);
+        let last_used = reader.u64()?;
+        let acknowledged = reader.u64()?;
+        let mut session = Session::new(last_used, acknowledged);
+
+        let response_count = reader.u32().filter(|count| u64::from(*count) <= WINDOW)?;
+        for _ in 0..response_count {
+            let kind = reader.byte()?;
+            let number = reader.u64()?;
+            session.restore_response(session::decode_response(kind, number, |length| reader.take(length))?);
         }
-        let ascends = sessions.open.last_key_value().is_none_or(|(last, _)| *last < id);
-        if sessions.opened < id.0 || commands < session.used || !ascends {
+
+        let is_ascending = sessions.by_id.last_key_value().is_none_or(|(previous_id, _)| *previous_id < id);
+        if id.0 > sessions.last_id || session.last_used > command_count || !is_ascending {
             return None;
         }
         sessions.restore(id, session);
@@ -160,92 +175,98 @@ fn sessions(reader: &mut Reader<'_>, commands: u64) -> Option<Sessions> {
     Some(sessions)
 }
 
-/// A snapshot that is written in pieces, while the machine continues to work.
+/// Writes a snapshot in chunks, so that the machine can keep applying commands in between.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub(crate) struct Writing<S: State> {
+pub(crate) struct SnapshotWriter<S: State> {
     upto: Slot,
-    state: S::Saving,
-    out: Vec<u8>,
-    /// The position of the state.
-    begins: usize,
-    /// When everything is written: the hash of the first bytes, and their number.
-    hashed: Option<(Fold, usize)>,
+    saving: S::Saving,
+    buffer: Vec<u8>,
+    /// The offset in `buffer` at which the state's bytes start.
+    state_offset: usize,
+    /// The running checksum and the number of bytes that it covers. `None` until the whole state has been written.
+    checksum_progress: Option<(Fold, usize)>,
 }
 
-impl<S: State> Writing<S> {
+impl<S: State> SnapshotWriter<S> {
     pub(crate) fn new(machine: &Machine<S>) -> Self {
-        let ((state, length), mut out) = (machine.state.save(), machine.head());
-        let begins = out.len();
-        out.reserve_exact(length + HASH);
-        Self { upto: machine.applied, state, out, begins, hashed: None }
+        let (saving, state_len) = machine.state.save();
+        let mut buffer = machine.encode_header();
+        let state_offset = buffer.len();
+        buffer.reserve_exact(state_len + CHECKSUM_BYTES);
+        Self { upto: machine.applied, saving, buffer, state_offset, checksum_progress: None }
     }
 
-    /// The first slot that is not in the snapshot.
+    /// Returns the first slot that the snapshot doesn't cover.
     pub(crate) const fn upto(&self) -> Slot {
         self.upto
     }
 
-    /// Writes about `piece` more bytes, or continues with the hash. Returns the snapshot when it is complete.
-    pub(crate) fn advance(&mut self, piece: usize) -> Option<Bytes> {
-        let out = &mut self.out;
-        let (fold, hashed) = match self.hashed {
-            Some(hashed) => hashed,
-            None if S::write(&mut self.state, out, out.len().saturating_add(piece)) => {
-                (Fold::new().word(out.len() as u64), 0)
+    /// Writes about `chunk_bytes` more bytes or, once the state is written, extends the checksum over that many.
+    /// Returns the snapshot when it is complete.
+    pub(crate) fn advance(&mut self, chunk_bytes: usize) -> Option<Bytes> {
+        let buffer = &mut self.buffer;
+        let (hasher, hashed_len) = match self.checksum_progress {
+            Some(progress) => progress,
+            None if S::write(&mut self.saving, buffer, buffer.len().saturating_add(chunk_bytes)) => {
+                (Fold::new().word(buffer.len() as u64), 0)
             }
             None => return None,
         };
-        let end = hashed.saturating_add(piece.max(8) & !7).min(out.len());
-        let fold = fold.words(&out[hashed..end]);
-        self.hashed = Some((fold, end));
-        (end == out.len()).then(|| {
-            put_u64(out, fold.finish());
-            core::mem::take(out).into()
-        })
+
+        // Every chunk except the last must be a multiple of 8 bytes long.
+        let end = hashed_len.saturating_add(chunk_bytes.max(8) & !7).min(buffer.len());
+        let hasher = hasher.raw_bytes(&buffer[hashed_len..end]);
+        self.checksum_progress = Some((hasher, end));
+        if end < buffer.len() {
+            return None;
+        }
+
+        put_u64(buffer, hasher.finish());
+        Some(core::mem::take(buffer).into())
     }
 
-    /// Returns the [`Sharing`] with which the machine takes over the memory of the finished snapshot.
-    pub(crate) const fn sharing(&self, snapshot: Bytes) -> Sharing {
-        Sharing { snapshot, next: self.begins }
+    /// Returns the [`SnapshotSharing`] that lets the machine reuse the finished snapshot's memory.
+    pub(crate) const fn start_sharing(&self, snapshot: Bytes) -> SnapshotSharing {
+        SnapshotSharing { snapshot, next_offset: self.state_offset }
     }
 }
 
-/// A snapshot whose memory the machine takes over for its own state, so that each value is in memory only once.
+/// Incrementally points the machine's values at a snapshot's memory, so that each value is held in memory only once.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub(crate) struct Sharing {
+pub(crate) struct SnapshotSharing {
     snapshot: Bytes,
-    /// The position of the first value that is not shared yet.
-    next: usize,
+    /// The offset of the first value that isn't shared yet.
+    next_offset: usize,
 }
 
-impl Sharing {
-    /// Shares about `piece` more bytes. Returns whether there are more.
-    pub(crate) fn advance<S: State>(&mut self, machine: &mut Machine<S>, piece: usize) -> bool {
-        let mut rest = self.next..self.snapshot.len() - HASH;
-        machine.state.share(&self.snapshot, &mut rest, piece);
-        self.next = rest.start;
-        !rest.is_empty()
+impl SnapshotSharing {
+    /// Shares about `chunk_bytes` more bytes. Returns whether any bytes remain.
+    pub(crate) fn advance<S: State>(&mut self, machine: &mut Machine<S>, chunk_bytes: usize) -> bool {
+        let mut remaining = self.next_offset..self.snapshot.len() - CHECKSUM_BYTES;
+        machine.state.share(&self.snapshot, &mut remaining, chunk_bytes);
+        self.next_offset = remaining.start;
+        !remaining.is_empty()
     }
 }
 
-/// Why bytes are not a valid snapshot of the store.
+/// The reason why a snapshot could not be restored.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RestoreError {
-    /// The bytes do not begin like a snapshot.
+    /// The bytes don't start with the snapshot format's magic number.
     NoSnapshot,
-    /// The bytes have another version of the format.
+    /// The snapshot uses a different format version.
     Version(u16),
-    /// The bytes end before the state is complete.
+    /// The snapshot is truncated.
     Short,
-    /// The bytes are damaged: the hash is wrong.
+    /// The snapshot is corrupt: its checksum doesn't match.
     Damaged,
-    /// The number of slots or commands is too high to be possible, although the hash is right.
+    /// The checksum matches, but the number of slots or commands is impossibly high.
     Numbers,
-    /// The sessions are not valid, although the hash is right.
+    /// The checksum matches, but the sessions are invalid.
     Sessions,
-    /// The entries are not valid, although the hash is right.
+    /// The checksum matches, but the entries are invalid.
     Entries,
-    /// This many bytes follow after the complete state, although the hash is right.
+    /// The checksum matches, but this many extra bytes follow the state.
     Long(usize),
 }
 
@@ -254,7 +275,7 @@ impl fmt::Display for RestoreError {
         match self {
             Self::NoSnapshot => f.write_str("not a snapshot of a replicated state"),
             Self::Version(version) => {
-                write!(f, "the snapshot has format version {version}, but this program reads version {VERSION}")
+                write!(f, "the snapshot has format version {version}, but this program reads version {FORMAT_VERSION}")
             }
             Self::Short => f.write_str("the snapshot is incomplete"),
             Self::Damaged => f.write_str("the snapshot is damaged: its hash does not match its content"),
@@ -273,12 +294,12 @@ impl fmt::Display for RestoreError {
 impl Error for RestoreError {}
 
 const MAGIC: &[u8; 8] = b"paxos-kv";
-const VERSION: u16 = 1;
-/// The bytes of the hash at the end.
-const HASH: usize = size_of::<u64>();
-/// The highest valid number of slots or commands. Half of all numbers are above it, so the counters cannot overflow
-/// later.
-const LAST: u64 = u64::MAX / 2;
+const FORMAT_VERSION: u16 = 1;
+/// The length of the checksum at the end of a snapshot.
+const CHECKSUM_BYTES: usize = size_of::<u64>();
+/// The highest valid number of slots or commands. It leaves half of the `u64` range free, so that the counters cannot
+/// overflow later.
+const MAX_COUNTER: u64 = u64::MAX / 2;
 
 #[cfg(test)]
 mod tests {
@@ -292,29 +313,38 @@ mod tests {
     }
 
     #[test]
-    fn a_snapshot_in_pieces_is_the_state_at_its_beginning_and_then_shares_its_memory() {
+    fn an_incremental_snapshot_ignores_later_writes_and_shares_its_memory() {
         let mut machine = Machine::new();
-        (0..2_000).for_each(|key| put(&mut machine, key, &[key as u8; 700]));
-        let before = machine.clone();
-        for piece in [1, 5_000, 1_000_000, usize::MAX] {
-            let (mut writing, mut changed) = (Writing::new(&machine), 0);
+        for key in 0..2_000 {
+            put(&mut machine, key, &[key as u8; 700]);
+        }
+        let original = machine.clone();
+
+        for chunk_bytes in [1, 5_000, 1_000_000, usize::MAX] {
+            // Keep writing to the store while the snapshot is in progress.
+            let mut writer = SnapshotWriter::new(&machine);
+            let mut write_count = 0;
             let snapshot = loop {
-                if let Some(snapshot) = writing.advance(piece) {
+                if let Some(snapshot) = writer.advance(chunk_bytes) {
                     break snapshot;
                 }
-                put(&mut machine, changed % 2_100, b"changed meanwhile");
-                changed += 1;
+                put(&mut machine, write_count % 2_100, b"changed meanwhile");
+                write_count += 1;
             };
-            assert_eq!(Machine::restore(&snapshot).as_ref(), Ok(&before), "in pieces of {piece} bytes");
-            assert_eq!(snapshot, before.snapshot());
-            let (mut sharing, now) = (writing.sharing(snapshot.clone()), machine.clone());
-            while sharing.advance(&mut machine, piece) {}
-            assert_eq!(machine, now, "the same values");
-            let memory = snapshot.as_slice().as_ptr_range();
-            let is_shared = |value: &[u8]| memory.contains(&value.as_ptr());
-            let shared = machine.state.entries(&[]).filter(|(_, value)| is_shared(value)).count();
-            assert_eq!(shared, 2_000_usize.saturating_sub(changed as usize));
-            machine = before.clone();
+            assert_eq!(Machine::restore(&snapshot).as_ref(), Ok(&original), "in pieces of {chunk_bytes} bytes");
+            assert_eq!(snapshot, original.snapshot());
+
+            // Sharing must preserve all values, and must cover exactly those that weren't overwritten.
+            let mut sharing = writer.start_sharing(snapshot.clone());
+            let before_sharing = machine.clone();
+            while sharing.advance(&mut machine, chunk_bytes) {}
+            assert_eq!(machine, before_sharing, "the same values");
+            let snapshot_memory = snapshot.as_slice().as_ptr_range();
+            let is_shared = |value: &[u8]| snapshot_memory.contains(&value.as_ptr());
+            let shared_count = machine.state.entries(&[]).filter(|(_, value)| is_shared(value)).count();
+            assert_eq!(shared_count, 2_000_usize.saturating_sub(write_count as usize));
+
+            machine = original.clone();
         }
     }
 }

@@ -1,4 +1,4 @@
-//! What a service replicates: the state that the operations of clients read and change.
+//! The [`State`] trait, which describes the data that a service replicates and the operations on it.
 
 use alloc::{boxed::Box, string::String, vec::Vec};
 use core::{fmt::Display, ops::Range};
@@ -8,95 +8,99 @@ use paxos_process::Value;
 
 use crate::{Actions, Failure, Found, MAX_VALUE, Operation, Outcome, Query, Reply};
 
-/// The state of a [`Machine`](crate::Machine), without its sessions. It is the same on all nodes that have applied the
-/// same slots, so it must not depend on a clock, on random numbers or on the node.
+/// The replicated data in a [`Machine`](crate::Machine), excluding its sessions. The state must be identical on all
+/// nodes that have applied the same slots, so it must not depend on a clock, on random numbers or on the node.
 ///
-/// [`Store`](crate::Store) contains keys and values. For a state of your own, implement the much simpler trait
-/// `StateMachine`, which needs the feature `custom`. This trait can still change.
+/// [`Store`](crate::Store) implements this trait for keys and values. To replicate your own state, implement the much
+/// simpler `StateMachine` trait, which requires the `custom` feature. `State` itself is not stable yet.
 pub trait State: Value + Default + Send + Sync + 'static {
-    /// A snapshot that is being written. It contains the state as it was at the beginning.
+    /// A snapshot in progress. It holds the state as it was when the snapshot started.
     type Saving: Value + Send + Sync + 'static;
-    /// What a node keeps besides this state: see `NodePart`, with the feature `custom`. `()` if there is nothing.
+    /// The node-local data that accompanies this state and isn't replicated, or `()` if there is none. See `NodePart`,
+    /// which requires the `custom` feature.
     type Part: Value + Default + Send + Sync + 'static;
-    /// The timers of a node: `multi::Timer`, or [`Timer`](crate::Timer) if the part has timers of its own.
+    /// The node's timer type: `multi::Timer`, or [`Timer`](crate::Timer) if the node-local part sets timers of its own.
     type Timer: Value + Copy + Timed + Display + From<multi::Timer> + TryInto<multi::Timer> + Send + Sync + 'static;
 
-    /// The maximum length of the command in [`Operation::Custom`]. A message with it must fit into a frame of 1 MiB.
+    /// The maximum length of the command in an [`Operation::Custom`]. A message that carries such a command must fit in
+    /// a 1 MiB frame.
     const MAX_CUSTOM: usize = MAX_VALUE;
 
-    /// Checks an operation. The leader does this before it proposes the operation, so that the client gets the error at
-    /// once.
+    /// Validates an operation. The leader calls this before proposing the operation, so that the client gets any error
+    /// immediately.
     ///
     /// # Errors
     ///
-    /// If this state has no such operation, or if a part of it is too long.
+    /// If this state doesn't support the operation, or if one of its fields is too long.
     fn check(operation: &Operation<&[u8]>) -> Result<(), Failure>;
 
-    /// The reply to an operation that a leader must not pass on, because of the programs of the members. `survey` has
-    /// the bytes of the last `Survey`, or none.
+    /// Returns an immediate response if the members' program versions prevent the leader from serving this operation.
+    /// `survey` holds the latest encoded `Survey`, and is empty if there is none.
     fn intercept(&self, _operation: &Operation<&[u8]>, _survey: &[u8]) -> Option<Reply> {
         None
     }
 
-    /// The version that is in effect.
+    /// Returns the state's active version.
     fn version(&self) -> u32 {
         1
     }
 
-    /// The operation that raises the version of this state, if the programs of the members allow it.
+    /// Returns the operation that upgrades this state to a newer version, if the members' program versions allow it.
     fn next_version(&self, _survey: &[u8]) -> Option<Operation> {
         None
     }
 
-    /// Executes an operation whose lengths are valid.
+    /// Executes an operation whose lengths have already been validated.
     fn run(&mut self, operation: &Operation<&[u8]>) -> Outcome;
 
-    /// Answers a query.
+    /// Evaluates a query.
     ///
     /// # Errors
     ///
-    /// If this state has no such query.
+    /// If this state doesn't support the query.
     fn read(&self, query: &Query<&[u8]>) -> Result<Found, Failure>;
 
-    /// The number of keys, and a hash of the state. Equal states have equal numbers, on all machines.
+    /// Returns the number of keys and a hash of the state. Equal states must have the same summary on all computers.
     fn summary(&self) -> [u64; 2];
 
-    /// If the [`summary`](Self::summary) does not cover the content of the state: a function that hashes a copy of this
-    /// content. It can take long, so another thread calls it. It returns `None` if the content cannot be encoded.
+    /// Returns a function that hashes a copy of the state's contents, or `None` if the [`summary`](Self::summary)
+    /// already covers them. The function may be slow, so it runs on another thread. It returns `None` if the contents
+    /// cannot be encoded.
     fn content(&self) -> Option<Box<dyn FnOnce() -> Option<u64> + Send>> {
         None
     }
 
-    /// The size of the state in bytes, or 0 if it is not known.
+    /// Returns the size of the state in bytes, or 0 if it is unknown.
     fn bytes(&self) -> usize;
 
-    /// Begins a snapshot. Also returns its length in bytes, or 0 if it is not known.
+    /// Starts a snapshot. Also returns the snapshot's length in bytes, or 0 if it is unknown.
     fn save(&self) -> (Self::Saving, usize);
 
-    /// Appends the next part of the snapshot to `out`, until `out` has about `end` bytes. Returns whether the snapshot
-    /// is complete.
-    fn write(saving: &mut Self::Saving, out: &mut Vec<u8>, end: usize) -> bool;
+    /// Appends the next chunk of the snapshot to `out`, stopping when `out` is about `target_len` bytes long. Returns
+    /// whether the snapshot is complete.
+    fn write(saving: &mut Self::Saving, out: &mut Vec<u8>, target_len: usize) -> bool;
 
-    /// Restores a state with this number of keys from the bytes of `snapshot` in `unread`, and removes them from this
-    /// range. Returns `None` if they are not valid.
-    fn restore(keys: u64, snapshot: &Bytes, unread: &mut Range<usize>) -> Option<Self>;
+    /// Restores a state with `key_count` keys from the `unread` range of `snapshot`, and advances the range past the
+    /// bytes that it consumed. Returns `None` if the bytes are invalid.
+    fn restore(key_count: u64, snapshot: &Bytes, unread: &mut Range<usize>) -> Option<Self>;
 
-    /// The same as [`restore`](Self::restore).
+    /// Like [`restore`](Self::restore), but can explain a failure.
     ///
     /// # Errors
     ///
-    /// If the bytes are not valid. The error can say why, and what to do.
-    fn restore_or_explain(keys: u64, snapshot: &Bytes, unread: &mut Range<usize>) -> Result<Self, Option<String>> {
-        Self::restore(keys, snapshot, unread).ok_or(None)
+    /// If the bytes are invalid. The error may hold a message that gives the cause and what to do about it.
+    fn restore_or_explain(key_count: u64, snapshot: &Bytes, unread: &mut Range<usize>) -> Result<Self, Option<String>> {
+        Self::restore(key_count, snapshot, unread).ok_or(None)
     }
 
-    /// Lets the state use the memory of a complete snapshot, so that its content is in memory only once. Begins at the
-    /// start of `rest`, stops after about `piece` bytes, and removes them from this range.
-    fn share(&mut self, _snapshot: &Bytes, rest: &mut Range<usize>, _piece: usize) {
-        rest.start = rest.end;
+    /// Lets the state reuse the memory of a finished snapshot, so that its contents are held in memory only once.
+    /// Processes about `chunk_bytes` bytes from the start of `remaining`, and advances the range past them.
+    fn share(&mut self, _snapshot: &Bytes, remaining: &mut Range<usize>, _chunk_bytes: usize) {
+        remaining.start = remaining.end;
     }
 
-    /// Executes an operation on a node. The part can then answer requests that have waited for it.
+    /// Executes an operation with access to the node-local part, which can then respond to requests that were waiting
+    /// for the operation.
     fn run_on_node(
         &mut self,
         operation: &Operation<&[u8]>,
@@ -106,8 +110,9 @@ pub trait State: Value + Default + Send + Sync + 'static {
         self.run(operation)
     }
 
-    /// Answers a query on a node. Returns `None` if the part has answered it, or will do so. `is_confirmed` means that
-    /// the node is the leader, and that this state contains everything that was answered before the query arrived.
+    /// Evaluates a query with access to the node-local part. Returns `None` if the part has responded or will respond
+    /// later. `is_confirmed` means that this node is the leader and that the state reflects every request that
+    /// completed before the query arrived.
     fn read_on_node(
         &self,
         query: &Query<&[u8]>,
@@ -119,12 +124,12 @@ pub trait State: Value + Default + Send + Sync + 'static {
         Some(self.read(query))
     }
 
-    /// This node begins to lead in this ballot, or stops leading.
+    /// Called when this node becomes the leader in `ballot`, or with `None` when it stops leading.
     fn leads(&self, _ballot: Option<Ballot>, _part: &mut Self::Part, _out: &mut Actions<Self::Timer>) {}
 
-    /// A timer of the part has fired.
+    /// Called when one of the node-local part's timers fires.
     fn timeout(&self, _timer: Self::Timer, _part: &mut Self::Part, _out: &mut Actions<Self::Timer>) {}
 
-    /// This state was replaced by a snapshot.
+    /// Called after this state has been replaced by a snapshot.
     fn restored(&self, _part: &mut Self::Part, _out: &mut Actions<Self::Timer>) {}
 }

@@ -1,4 +1,4 @@
-//! The state of a node, as it reports it to clients and operators.
+//! The status and statistics that a node reports to clients and operators.
 
 use alloc::vec::Vec;
 use core::time::Duration;
@@ -6,92 +6,92 @@ use core::time::Duration;
 use paxos_messages::{Ballot, Slot};
 use paxos_process::NodeId;
 
-/// The status of a node.
+/// A node's role, progress and store size.
 ///
-/// A store without a log has no leader and no slots, and its `digest` is 0. On Egalitarian Paxos, `applied` is the
-/// number of executed commands, and the digest is 0 until all nodes have executed the same ones.
+/// A store without a log has no leader or slots, and its `digest` is 0. With Egalitarian Paxos, `applied` is the number
+/// of executed commands, and the digest is 0 until all nodes have executed the same commands.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Status {
-    /// Whether this store works without a leader: it has no log, and every node answers.
+    /// Whether the store is leaderless: it has no log, and every node serves requests.
     pub leaderless: bool,
     /// The leader, as far as this node knows.
     pub leader: Option<NodeId>,
     /// Whether this node is the leader and accepts requests.
     pub leads: bool,
-    /// The ballot in which this node leads, or the highest ballot in which it has received a heartbeat, whichever is
-    /// higher.
+    /// The higher of the ballot in which this node leads and the highest ballot that it has seen in a heartbeat.
     pub ballot: Option<Ballot>,
-    /// The first slot that this node does not know to be chosen. This node may still lack the values of earlier slots.
+    /// The first slot that this node doesn't know to be chosen. The node may still be missing the values of earlier
+    /// slots.
     pub chosen: Slot,
     /// The first slot that this node has not applied.
     pub applied: Slot,
-    /// The digest of the state after all slots below `applied`.
+    /// The digest of the state after applying all slots below `applied`.
     pub digest: u64,
-    /// The number of keys with a value.
+    /// The number of keys in the store.
     pub keys: u64,
-    /// The size of all keys and values in bytes.
+    /// The total size of all keys and values in bytes.
     pub bytes: u64,
-    /// The number of open sessions. A store without a log never closes a session, so there it is the number of all
-    /// sessions.
+    /// The number of open sessions. A store without a log never closes a session, so it counts every session ever
+    /// opened.
     pub sessions: u64,
-    /// The number of batches that this node has proposed and does not know to be chosen. In a store without a log, the
-    /// number of keys with a change in progress.
+    /// The number of batches in flight, which this node has proposed but doesn't know to be chosen. In a store without
+    /// a log, this is the number of keys with an update in progress.
     pub under_way: u64,
-    /// The number of commands that wait to be proposed.
+    /// The number of commands waiting to be proposed.
     pub queued: u64,
-    /// The number of reads that wait for an answer.
+    /// The number of reads waiting for a response.
     pub reads: u64,
 }
 
-/// The state of a node: its store, its disk and its connections. The counters start at 0 when the node starts.
+/// A detailed report on a node's store, disk and connections. The counters are reset when the node starts.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Inspection {
-    /// The status of the store.
+    /// The store's status.
     pub status: Status,
-    /// Number of records that were written.
+    /// The number of records written.
     pub records: u64,
-    /// Number of bytes in these records.
+    /// The total size of the records written, in bytes.
     pub bytes_appended: u64,
-    /// Length of the log, in bytes.
+    /// The size of the log in bytes.
     pub log_bytes: u64,
-    /// Number of syncs of the log, without those of checkpoints.
+    /// The number of log syncs, excluding those for checkpoints.
     pub syncs: u64,
-    /// Total time of these syncs.
+    /// The total time spent in log syncs.
     pub sync_time: Duration,
-    /// Time of the longest of these syncs.
+    /// The duration of the longest log sync.
     pub longest_sync: Duration,
-    /// Number of times that the log was compacted.
+    /// The number of times that the log has been compacted.
     pub checkpoints: u64,
-    /// Total time of all compactions.
+    /// The total time spent compacting the log.
     pub checkpoint_time: Duration,
-    /// Number of messages that were dropped because a queue was full.
+    /// The number of messages dropped because a queue was full.
     pub dropped: u64,
-    /// Number of clients that are connected now.
+    /// The number of clients currently connected.
     pub clients: u64,
-    /// Number of connections that were refused before their handshake was finished.
+    /// The number of connections rejected before they completed their handshake.
     pub strangers_refused: u64,
     /// The connections to the other nodes.
     pub peers: Vec<PeerConnection>,
 }
 
-/// The connection to another node.
+/// Statistics about the connection to a peer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct PeerConnection {
-    /// The other node.
+    /// The peer's ID.
     pub node: NodeId,
-    /// Whether this node has a connection to the other node now.
+    /// Whether this node is currently connected to the peer.
     pub connected: bool,
-    /// Number of bytes that wait to be sent.
+    /// The number of bytes waiting to be sent.
     pub queued_bytes: u64,
-    /// Number of messages sent.
+    /// The number of messages sent.
     pub sent: u64,
-    /// Number of bytes sent.
+    /// The number of bytes sent.
     pub bytes_sent: u64,
-    /// Number of messages received.
+    /// The number of messages received.
     pub received: u64,
-    /// Number of bytes received.
+    /// The number of bytes received.
     pub bytes_received: u64,
 }

@@ -1,4 +1,4 @@
-//! Keys and values, in the order of keys.
+//! The key-value store's state: a sorted map of keys to values, and its snapshot encoding.
 
 use alloc::vec::Vec;
 use core::{mem, ops::Range};
@@ -13,47 +13,50 @@ use crate::{
     wire::{Reader, put_bytes, put_key},
 };
 
-/// The state of the key-value store: its entries, with their total size and a hash of all of them.
+/// The state of the key-value store: its entries, their total size and their combined hash.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Store {
-    /// The entries share their keys and values with the pages that contain them. So a page copies no keys or values.
-    entries: Map<Bytes, Cell>,
-    /// The sum of the hashes of all entries. It does not depend on their order. A write only subtracts the old hash of
-    /// its entry, and adds the new one.
-    sum: u64,
-    /// The bytes of all keys and values.
-    bytes: usize,
+    /// Keys and values are shared with the pages that return them, so building a page doesn't copy them.
+    entries: Map<Bytes, HashedValue>,
+    /// The wrapping sum of all the entries' hashes. A sum doesn't depend on order, so a write only has to subtract its
+    /// entry's old hash and add the new one.
+    hash_sum: u64,
+    /// The total size of all keys and values.
+    total_bytes: usize,
 }
 
-/// A value, and a hash of its key and the value together.
+/// A value, along with the hash of its key and the value.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-struct Cell {
+struct HashedValue {
     value: Bytes,
     hash: u64,
 }
 
 impl Store {
     pub(crate) const fn new() -> Self {
-        Self { entries: Map::new(), sum: 0, bytes: 0 }
+        Self { entries: Map::new(), hash_sum: 0, total_bytes: 0 }
     }
 
-    fn run_within(&mut self, most: usize, operation: &Operation<&[u8]>) -> Outcome {
+    /// Executes an operation, rejecting any write that might take the store over `max_bytes`.
+    fn run_with_limit(&mut self, max_bytes: usize, operation: &Operation<&[u8]>) -> Outcome {
         if let Operation::Put { key, value }
         | Operation::CompareAndSwap { key, value, .. }
         | Operation::Append { key, suffix: value } = operation
-            && most < self.bytes + (self.entries.len() + 1) * PER_ENTRY + key.len() + value.len()
+            && self.total_bytes + (self.entries.len() + 1) * ENTRY_OVERHEAD_BYTES + key.len() + value.len() > max_bytes
         {
             return Outcome::Failed(Failure::StoreFull);
         }
+
         if let Operation::Read(query) = operation {
             return self.read(query).map_or_else(Outcome::Failed, Outcome::Found);
         }
         if let Operation::Put { key, value } = *operation {
-            // The most common write needs no former value, so one search for its key is enough.
-            let keys = self.entries.len();
+            // Fast path for the most common write, which doesn't need to look up the previous value first.
+            let len_before = self.entries.len();
             self.put(key, value.into());
-            return Outcome::Wrote(Written::Put { existed: keys == self.entries.len() });
+            return Outcome::Wrote(Written::Put { existed: self.entries.len() == len_before });
         }
+
         let key = operation.key();
         let (outcome, next) = operation.on(key.and_then(|key| self.get(key)));
         match (key, next) {
@@ -65,50 +68,53 @@ impl Store {
     }
 
     fn get(&self, key: &[u8]) -> Option<&Bytes> {
-        self.entries.get(key).map(|cell| &cell.value)
+        self.entries.get(key).map(|stored| &stored.value)
     }
 
     pub(crate) fn put(&mut self, key: &[u8], value: Bytes) {
         let hash = Fold::new().bytes(key).bytes(value.as_slice()).finish();
-        self.sum = self.sum.wrapping_add(hash);
-        self.bytes += key.len() + value.len();
-        let cell = Cell { value, hash };
-        let former = match self.entries.get_mut(key) {
-            Some(former) => Some(mem::replace(former, cell)),
-            None => self.entries.insert(key.into(), cell),
+        self.hash_sum = self.hash_sum.wrapping_add(hash);
+        self.total_bytes += key.len() + value.len();
+
+        let stored = HashedValue { value, hash };
+        let previous = match self.entries.get_mut(key) {
+            Some(existing) => Some(mem::replace(existing, stored)),
+            None => self.entries.insert(key.into(), stored),
         };
-        self.subtract(key, former);
+        self.subtract_entry(key, previous);
     }
 
     fn delete(&mut self, key: &[u8]) {
-        let former = self.entries.remove(key);
-        self.subtract(key, former);
+        let previous = self.entries.remove(key);
+        self.subtract_entry(key, previous);
     }
 
-    /// Subtracts the former entry of a key from the sum and the size.
-    fn subtract(&mut self, key: &[u8], former: Option<Cell>) {
-        if let Some(Cell { value, hash }) = former {
-            self.sum = self.sum.wrapping_sub(hash);
-            self.bytes -= key.len() + value.len();
+    /// Subtracts a replaced or deleted entry, if any, from the hash sum and the total size.
+    fn subtract_entry(&mut self, key: &[u8], previous: Option<HashedValue>) {
+        if let Some(HashedValue { value, hash }) = previous {
+            self.hash_sum = self.hash_sum.wrapping_sub(hash);
+            self.total_bytes -= key.len() + value.len();
         }
     }
 
-    /// Keys and values in order, beginning at the key `from`.
-    pub(crate) fn entries<'a>(&'a self, from: &'a [u8]) -> impl Iterator<Item = (&'a [u8], &'a [u8])> {
-        self.entries.from(from).map(|(key, cell)| (key.as_slice(), cell.value.as_slice()))
+    /// Returns an iterator over the keys and values from `start` onwards, in key order.
+    pub(crate) fn entries<'a>(&'a self, start: &'a [u8]) -> impl Iterator<Item = (&'a [u8], &'a [u8])> {
+        self.entries.from(start).map(|(key, stored)| (key.as_slice(), stored.value.as_slice()))
     }
 }
 
 impl Page {
-    /// The first page of the keys below `end`, with at most `limit` entries. `entries` are sorted, and begin at the
-    /// start of the range.
+    /// Builds the first page of a range from `entries`, which must be sorted and start at the range's first key. The
+    /// page holds at most `limit` entries, all with keys below `end`.
     pub fn of<'a>(entries: impl Iterator<Item = (&'a Bytes, &'a Bytes)>, end: Option<&[u8]>, limit: u32) -> Self {
-        let (mut page, mut bytes) = (Self { entries: Vec::new(), next: None }, 0);
+        let mut page = Self { entries: Vec::new(), next: None };
+        let mut page_bytes = 0;
         let limit = usize::try_from(limit).map_or(MAX_PAGE, |limit| limit.min(MAX_PAGE));
+
         for (key, value) in entries.take_while(|(key, _)| end.is_none_or(|end| key.as_slice() < end)) {
-            bytes += key.len() + value.len();
-            let full = MAX_PAGE_BYTES < bytes && !page.entries.is_empty();
-            if full || page.entries.len() == limit {
+            page_bytes += key.len() + value.len();
+            let is_full = page_bytes > MAX_PAGE_BYTES && !page.entries.is_empty();
+            if is_full || page.entries.len() == limit {
                 page.next = Some(key.clone());
                 break;
             }
@@ -118,10 +124,10 @@ impl Page {
     }
 }
 
-/// A snapshot contains for each entry, in the order of the keys: length of the key `u16`, key, length of the value
-/// `u32`, value.
+/// A snapshot lists the entries in key order. Each consists of the key's length as a `u16`, the key, the value's length
+/// as a `u32`, and the value.
 impl State for Store {
-    /// A clone, which shares its entries with the store, and the first key that is not written yet.
+    /// A clone that shares its entries with the store, and the first key that hasn't been written yet.
     type Saving = (Self, Bytes);
     type Part = ();
     type Timer = multi::Timer;
@@ -134,85 +140,97 @@ impl State for Store {
     }
 
     fn run(&mut self, operation: &Operation<&[u8]>) -> Outcome {
-        self.run_within(MAX_STORE, operation)
+        self.run_with_limit(MAX_STORE, operation)
     }
 
     fn read(&self, query: &Query<&[u8]>) -> Result<Found, Failure> {
         match *query {
             Query::Get { key } => Ok(Found::Value(self.get(key).cloned())),
-            Query::Range { start, end, limit } => {
-                Ok(Found::Page(Page::of(self.entries.from(start).map(|(key, cell)| (key, &cell.value)), end, limit)))
-            }
+            Query::Range { start, end, limit } => Ok(Found::Page(Page::of(
+                self.entries.from(start).map(|(key, stored)| (key, &stored.value)),
+                end,
+                limit,
+            ))),
             Query::Custom { .. } => Err(Failure::Unreadable),
         }
     }
 
     fn summary(&self) -> [u64; 2] {
-        [self.entries.len() as u64, self.sum]
+        [self.entries.len() as u64, self.hash_sum]
     }
 
     fn bytes(&self) -> usize {
-        self.bytes
+        self.total_bytes
     }
 
     fn save(&self) -> (Self::Saving, usize) {
-        let per_entry = size_of::<u16>() + size_of::<u32>();
-        ((self.clone(), Bytes::default()), self.bytes + self.entries.len() * per_entry)
+        let length_prefix_bytes = size_of::<u16>() + size_of::<u32>();
+        ((self.clone(), Bytes::default()), self.total_bytes + self.entries.len() * length_prefix_bytes)
     }
 
-    fn write((store, next): &mut Self::Saving, out: &mut Vec<u8>, end: usize) -> bool {
-        let mut rest = store.entries(next.as_slice());
-        while out.len() < end {
-            let Some((key, value)) = rest.next() else { return true };
+    fn write((store, next_key): &mut Self::Saving, out: &mut Vec<u8>, target_len: usize) -> bool {
+        let mut remaining = store.entries(next_key.as_slice());
+        while out.len() < target_len {
+            let Some((key, value)) = remaining.next() else { return true };
             put_key(out, key);
             put_bytes(out, value);
         }
-        let Some(first) = rest.next().map(|(key, _)| key.into()) else { return true };
-        drop(rest);
-        *next = first;
+
+        // Remember where to resume.
+        let Some(resume_key) = remaining.next().map(|(key, _)| key.into()) else { return true };
+        drop(remaining);
+        *next_key = resume_key;
         false
     }
 
-    /// The values share the memory of the snapshot.
-    fn restore(keys: u64, snapshot: &Bytes, unread: &mut Range<usize>) -> Option<Self> {
+    /// The restored values share the snapshot's memory.
+    fn restore(key_count: u64, snapshot: &Bytes, unread: &mut Range<usize>) -> Option<Self> {
         let mut reader = Reader::new(&snapshot.as_slice()[unread.clone()]);
-        let (mut store, mut before) = (Self::new(), None);
-        for _ in 0..keys {
-            let (key, value) = entry(snapshot, unread.end, &mut reader)?;
-            if MAX_KEY < key.len() || MAX_VALUE < value.len() || before.is_some_and(|before| key <= before) {
+        let mut store = Self::new();
+        let mut previous_key = None;
+
+        for _ in 0..key_count {
+            let (key, value) = read_entry(snapshot, unread.end, &mut reader)?;
+            if key.len() > MAX_KEY || value.len() > MAX_VALUE || previous_key.is_some_and(|previous| key <= previous) {
                 return None;
             }
             store.put(key, value);
-            before = Some(key);
+            previous_key = Some(key);
         }
-        unread.start = unread.end - reader.left();
+
+        unread.start = unread.end - reader.remaining();
         Some(store)
     }
 
-    fn share(&mut self, snapshot: &Bytes, rest: &mut Range<usize>, piece: usize) {
-        let mut reader = Reader::new(&snapshot.as_slice()[rest.clone()]);
-        let stop = reader.left().saturating_sub(piece);
-        while stop < reader.left() {
-            let (key, value) = entry(snapshot, rest.end, &mut reader).expect("this node wrote the snapshot");
-            // Values that were changed since then keep their own memory.
-            if let Some(cell) = self.entries.get_mut(key).filter(|cell| cell.value == value) {
-                cell.value = value;
+    fn share(&mut self, snapshot: &Bytes, unshared: &mut Range<usize>, chunk_bytes: usize) {
+        let mut reader = Reader::new(&snapshot.as_slice()[unshared.clone()]);
+        let stop_at = reader.remaining().saturating_sub(chunk_bytes);
+
+        while reader.remaining() > stop_at {
+            let (key, value) = read_entry(snapshot, unshared.end, &mut reader).expect("this node wrote the snapshot");
+            // A value that has changed since the snapshot keeps its own memory.
+            if let Some(stored) = self.entries.get_mut(key)
+                && stored.value == value
+            {
+                stored.value = value;
             }
         }
-        rest.start = rest.end - reader.left();
+
+        unshared.start = unshared.end - reader.remaining();
     }
 }
 
-/// Reads the next entry of a snapshot, whose entries end at `end`.
-fn entry<'a>(snapshot: &Bytes, end: usize, reader: &mut Reader<'a>) -> Option<(&'a [u8], Bytes)> {
-    let (key, value) = (reader.key()?, reader.bytes()?);
-    let end = end - reader.left();
-    Some((key, snapshot.slice(end - value.len()..end)))
+/// Reads the next entry from a snapshot whose entries end at offset `end`. The value shares the snapshot's memory.
+fn read_entry<'a>(snapshot: &Bytes, end: usize, reader: &mut Reader<'a>) -> Option<(&'a [u8], Bytes)> {
+    let key = reader.key()?;
+    let value = reader.bytes()?;
+    let value_end = end - reader.remaining();
+    Some((key, snapshot.slice(value_end - value.len()..value_end)))
 }
 
-/// The bytes that are counted for each entry in addition to its key and value. A snapshot needs 6 of them for the
-/// lengths of key and value.
-const PER_ENTRY: usize = 16;
+/// The overhead that each entry counts towards [`MAX_STORE`] on top of its key and value. A snapshot uses 6 of these
+/// bytes for the two length prefixes.
+const ENTRY_OVERHEAD_BYTES: usize = 16;
 
 #[cfg(test)]
 mod tests {
@@ -220,17 +238,23 @@ mod tests {
     use crate::Written;
 
     #[test]
-    fn a_full_store_refuses_writes_until_a_key_is_deleted() {
-        let (mut store, most) = (Store::new(), 3 * (PER_ENTRY + 10));
+    fn a_full_store_rejects_writes_until_a_key_is_deleted() {
+        let mut store = Store::new();
+        let max_bytes = 3 * (ENTRY_OVERHEAD_BYTES + 10);
         let put = |key: &'static [u8]| Operation::Put { key, value: b"12345678".as_slice() };
         for key in [b"k1", b"k2", b"k3"] {
-            assert_eq!(store.run_within(most, &put(key)), Outcome::Wrote(Written::Put { existed: false }));
+            assert_eq!(store.run_with_limit(max_bytes, &put(key)), Outcome::Wrote(Written::Put { existed: false }));
         }
-        let full = Outcome::Failed(Failure::StoreFull);
-        assert_eq!(store.run_within(most, &put(b"k4")), full);
-        assert_eq!(store.run_within(most, &Operation::Append { key: b"k1".as_slice(), suffix: b"9" }), full);
+
+        let store_full = Outcome::Failed(Failure::StoreFull);
+        assert_eq!(store.run_with_limit(max_bytes, &put(b"k4")), store_full);
+        assert_eq!(
+            store.run_with_limit(max_bytes, &Operation::Append { key: b"k1".as_slice(), suffix: b"9" }),
+            store_full
+        );
         assert_eq!((store.entries.len(), store.bytes()), (3, 30), "the store has not changed");
-        store.run_within(most, &Operation::Delete { key: b"k1".as_slice() });
-        assert_eq!(store.run_within(most, &put(b"k4")), Outcome::Wrote(Written::Put { existed: false }));
+
+        store.run_with_limit(max_bytes, &Operation::Delete { key: b"k1".as_slice() });
+        assert_eq!(store.run_with_limit(max_bytes, &put(b"k4")), Outcome::Wrote(Written::Put { existed: false }));
     }
 }

@@ -1,9 +1,9 @@
-//! The binary format of batches and snapshots: numbers, keys and bytes, one after the other.
+//! The encoding primitives that batches and snapshots share: little-endian integers and length-prefixed byte strings.
 
 use alloc::vec::Vec;
 
-/// Reads from the front of some bytes. Each method that reads returns `None` if too few bytes are left, or if they are
-/// not valid.
+/// A cursor that consumes bytes from the front of a slice. Its reading methods return `None` if too few bytes remain or
+/// if they are invalid.
 #[derive(Clone, Debug)]
 pub(crate) struct Reader<'a>(&'a [u8]);
 
@@ -16,7 +16,7 @@ impl<'a> Reader<'a> {
         self.0.is_empty()
     }
 
-    pub(crate) const fn left(&self) -> usize {
+    pub(crate) const fn remaining(&self) -> usize {
         self.0.len()
     }
 
@@ -36,7 +36,7 @@ impl<'a> Reader<'a> {
         self.array().map(|[byte]| byte)
     }
 
-    /// Reads a flag, which is 0 or 1. Other numbers are not valid, so that each value has only one encoding.
+    /// Reads a boolean, which must be 0 or 1 so that each value has only one encoding.
     pub(crate) fn flag(&mut self) -> Option<bool> {
         match self.byte()? {
             0 => Some(false),
@@ -57,17 +57,19 @@ impl<'a> Reader<'a> {
         self.array().map(u64::from_le_bytes)
     }
 
+    /// Reads a key that is prefixed with its length as a `u16`.
     pub(crate) fn key(&mut self) -> Option<&'a [u8]> {
         let length = self.u16()?;
         self.take(length.into())
     }
 
+    /// Reads a byte string that is prefixed with its length as a `u32`.
     pub(crate) fn bytes(&mut self) -> Option<&'a [u8]> {
         let length = self.u32()?;
         self.take(length.try_into().ok()?)
     }
 
-    /// Reads a part of a large state. Its length takes eight bytes.
+    /// Reads one part of a large state, which is prefixed with its length as a `u64`.
     #[cfg(feature = "custom")]
     pub(crate) fn part(&mut self) -> Option<&'a [u8]> {
         let length = self.u64()?;
@@ -79,22 +81,22 @@ pub(crate) fn put_u64(out: &mut Vec<u8>, number: u64) {
     out.extend_from_slice(&number.to_le_bytes());
 }
 
-/// Writes the length of a key, and the key.
+/// Writes a key, prefixed with its length as a `u16`.
 ///
 /// # Panics
 ///
-/// If the key has 64 KiB or more. The caller must check its length before.
+/// If the key is 64 KiB or longer. The caller must check its length first.
 pub(crate) fn put_key(out: &mut Vec<u8>, key: &[u8]) {
     let length = u16::try_from(key.len()).expect("the key's length has already been checked");
     out.extend_from_slice(&length.to_le_bytes());
     out.extend_from_slice(key);
 }
 
-/// Writes the length of some bytes, and the bytes.
+/// Writes a byte string, prefixed with its length as a `u32`.
 ///
 /// # Panics
 ///
-/// If there are 4 GiB or more. The caller must check the length before.
+/// If the string is 4 GiB or longer. The caller must check its length first.
 pub(crate) fn put_bytes(out: &mut Vec<u8>, bytes: &[u8]) {
     let length = u32::try_from(bytes.len()).expect("the value's length has already been checked");
     out.extend_from_slice(&length.to_le_bytes());

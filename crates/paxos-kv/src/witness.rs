@@ -1,7 +1,7 @@
-//! Shows a program each operation that its service executes.
+//! Lets a program observe every operation that its service executes.
 //!
-//! The entries of the log are not enough for this: they also contain repeated and refused commands, and only the
-//! sessions tell these from the others.
+//! The log's entries aren't enough for this, because they also contain duplicate and rejected commands, which only the
+//! sessions can tell apart from the rest.
 
 use core::panic::RefUnwindSafe;
 
@@ -9,50 +9,52 @@ use paxos_messages::Slot;
 
 use crate::{Operation, Outcome, State};
 
-/// Sees how a service changes its state, and has no effect on the service. Add it with
-/// [`AfterSlot::with`](crate::AfterSlot::with). The service waits for each call.
+/// An observer that is notified as a service changes its state, but cannot affect the service. Register it with
+/// [`AfterSlot::with`](crate::AfterSlot::with). The service blocks until each call returns.
 pub trait Witness: Send + Sync + RefUnwindSafe {
-    /// The service begins to apply a slot.
+    /// Called before the service applies a slot.
     fn before_slot(&self) {}
 
-    /// The state has executed an operation. A repeated or refused operation is not executed.
+    /// Called after the state executes an operation. Duplicate and rejected operations aren't executed, so they aren't
+    /// reported.
     fn executed(&self, _execution: &Execution<'_>) {}
 
-    /// The service has applied this slot.
+    /// Called after the service has applied `slot`.
     fn after_slot(&self, _slot: Slot) {}
 
-    /// A snapshot has replaced the state, so the service has skipped some slots.
+    /// Called when a snapshot has replaced the state, which means that the service has skipped some slots.
     fn restored(&self) {}
 }
 
-/// An operation that a state has executed.
+/// An executed operation and its outcome, as reported to a [`Witness`].
 #[derive(Clone, Copy, Debug)]
 #[non_exhaustive]
 pub struct Execution<'a> {
     /// The slot that contains the operation.
     pub slot: Slot,
-    /// The operation.
+    /// The operation that was executed.
     pub operation: &'a Operation<&'a [u8]>,
-    /// What its client gets.
+    /// The outcome that its client receives.
     pub outcome: &'a Outcome,
-    /// The [version](State::version) that is in effect after the operation.
+    /// The state's active [version](State::version) after the operation.
     pub version: u32,
-    /// Whether the operation has converted the state to this version. The first version of a new log needs no
-    /// conversion.
+    /// Whether the operation upgraded the state to `version`. Setting the first version of a new log doesn't count,
+    /// because there is nothing to convert.
     pub is_upgrade: bool,
 }
 
 impl<'a> Execution<'a> {
-    /// `before` is the version before the operation, and `state` the state after it.
-    pub(crate) fn of<S: State>(
+    /// Describes an operation, given the version before it and the `state` after it.
+    pub(crate) fn new<S: State>(
         slot: Slot,
         operation: &'a Operation<&'a [u8]>,
         outcome: &'a Outcome,
-        before: u32,
+        previous_version: u32,
         state: &S,
     ) -> Self {
         let version = state.version();
-        let is_upgrade = before < version && (1 < before || state.summary() != S::default().summary());
+        let is_upgrade =
+            version > previous_version && (previous_version > 1 || state.summary() != S::default().summary());
         Self { slot, operation, outcome, version, is_upgrade }
     }
 }

@@ -7,7 +7,7 @@ use std::{collections::BTreeMap, format, io::ErrorKind, string::String, vec::Vec
 use paxos_node::ClientError;
 use paxos_process::{NodeId, NodeSet};
 
-use crate::wording::list;
+use crate::phrases::list_nodes;
 
 /// The kind of a failed attempt.
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
@@ -71,18 +71,18 @@ impl Refusals {
         let tried: NodeSet = self.last.keys().copied().collect();
         let mut clauses = Vec::new();
         if !self.reached.is_empty() {
-            clauses.push(format!("{} may have received the request", list(self.reached)));
+            clauses.push(format!("{} may have received the request", list_nodes(self.reached)));
         }
         for node in tried {
             let result = self.result(node, false);
             let same: NodeSet = tried.iter().filter(|other| self.result(*other, false) == result).collect();
             if same.iter().next() == Some(node) {
-                clauses.push(list(same) + &self.result(node, 1 < same.len()));
+                clauses.push(list_nodes(same) + &self.result(node, 1 < same.len()));
             }
         }
         let untried = nodes.difference(tried);
         if !untried.is_empty() {
-            clauses.push(format!("the deadline left no time to try {}", list(untried)));
+            clauses.push(format!("the deadline left no time to try {}", list_nodes(untried)));
         }
         clauses.join("; ")
     }

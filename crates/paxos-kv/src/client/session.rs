@@ -23,7 +23,7 @@ use tokio::{
 
 use self::window::{End, Window};
 use super::{Error, leader::Leader};
-use crate::{Ask, Command, Found, Operation, Outcome, Reply, SessionId, batch::most_bytes};
+use crate::{Ask, Command, Found, Operation, Outcome, Reply, SessionId, batch::max_encoded_len};
 
 /// A session. It is opened for the first operation, and again when it has expired, or its cluster was replaced.
 pub(super) struct Session {
@@ -77,7 +77,7 @@ impl Session {
     /// Adds a caller at the end of the queue.
     pub(super) fn join(&self, operation: &Operation) -> Caller<'_> {
         let operation = operation.borrowed();
-        let bytes = most_bytes(&Command::Do { session: SessionId::NONE, sequence: 0, acknowledged: 0, operation });
+        let bytes = max_encoded_len(&Command::Do { session: SessionId::NONE, sequence: 0, acknowledged: 0, operation });
         let ticket = self.change(|state| {
             state.tickets += 1;
             state.enqueue(state.tickets, bytes);

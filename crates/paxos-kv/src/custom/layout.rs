@@ -79,7 +79,7 @@ impl Layout {
                 (Field::Number(width), Field::Number(same)) if width == same => _ = number(unread, *width)?,
                 (Field::Counted(width, own), Field::Counted(same, other)) if width == same => {
                     // Elements without bytes would otherwise let a client choose the length of this loop.
-                    let count = number(unread, *width)?.min(unread.left() + 1);
+                    let count = number(unread, *width)?.min(unread.remaining() + 1);
                     (0..count).try_for_each(|_| own.read(other, unread))?;
                 }
                 (Field::Enum(own), Field::Enum(other)) => {

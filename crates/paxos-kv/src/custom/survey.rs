@@ -94,7 +94,7 @@ pub struct Outdated {
 impl fmt::Display for Outdated {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { in_effect, wanted, .. } = self;
-        let nodes = crate::wording::list(self.nodes);
+        let nodes = crate::phrases::list_nodes(self.nodes);
         if in_effect < wanted {
             write!(f, "version {in_effect} is in effect and doesn't support this request. ")?;
             write!(f, "Run version {wanted} on {nodes}, or remove these nodes from the cluster")

@@ -1,26 +1,26 @@
-//! The place of one key in a map, with or without a value.
+//! The entry API of [`Map`], which mirrors that of `BTreeMap`.
 
 use core::mem;
 
 use super::Map;
 
-/// The result of [`Map::entry`].
+/// A view into a single entry of a map, which is either vacant or occupied. Returned by [`Map::entry`].
 #[derive(Debug)]
 pub enum Entry<'a, K, V> {
-    /// The key has no value.
+    /// The key is not in the map.
     Vacant(VacantEntry<'a, K, V>),
-    /// The key has a value.
+    /// The key is in the map.
     Occupied(OccupiedEntry<'a, K, V>),
 }
 
-/// A key without a value.
+/// A view into a vacant entry of a [`Map`].
 #[derive(Debug)]
 pub struct VacantEntry<'a, K, V> {
     map: &'a mut Map<K, V>,
     key: K,
 }
 
-/// A key with a value.
+/// A view into an occupied entry of a [`Map`].
 #[derive(Debug)]
 pub struct OccupiedEntry<'a, K, V> {
     map: &'a mut Map<K, V>,
@@ -28,7 +28,7 @@ pub struct OccupiedEntry<'a, K, V> {
 }
 
 impl<K: Ord + Clone, V: Clone> Map<K, V> {
-    /// The place of a key, to insert or change its value.
+    /// Returns the entry for `key`, for in-place insertion or modification.
     pub fn entry(&mut self, key: K) -> Entry<'_, K, V> {
         if self.contains_key(&key) {
             Entry::Occupied(OccupiedEntry { map: self, key })
@@ -37,19 +37,19 @@ impl<K: Ord + Clone, V: Clone> Map<K, V> {
         }
     }
 
-    /// The entry with the lowest key, to change or remove it.
+    /// Returns the entry with the lowest key, for in-place modification or removal.
     pub fn first_entry(&mut self) -> Option<OccupiedEntry<'_, K, V>> {
         Some(OccupiedEntry { key: self.first_key_value()?.0.clone(), map: self })
     }
 
-    /// The entry with the highest key, to change or remove it.
+    /// Returns the entry with the highest key, for in-place modification or removal.
     pub fn last_entry(&mut self) -> Option<OccupiedEntry<'_, K, V>> {
         Some(OccupiedEntry { key: self.last_key_value()?.0.clone(), map: self })
     }
 }
 
 impl<'a, K: Ord + Clone, V: Clone> Entry<'a, K, V> {
-    /// The key.
+    /// Returns the entry's key.
     pub fn key(&self) -> &K {
         match self {
             Self::Vacant(entry) => entry.key(),
@@ -57,28 +57,28 @@ impl<'a, K: Ord + Clone, V: Clone> Entry<'a, K, V> {
         }
     }
 
-    /// The value. If there is none, `value` is inserted first.
-    pub fn or_insert(self, value: V) -> &'a mut V {
-        self.or_insert_with(|| value)
+    /// Inserts `default` if the entry is vacant, and returns a mutable reference to the value.
+    pub fn or_insert(self, default: V) -> &'a mut V {
+        self.or_insert_with(|| default)
     }
 
-    /// The value. If there is none, the result of `value` is inserted first.
-    pub fn or_insert_with(self, value: impl FnOnce() -> V) -> &'a mut V {
-        self.or_insert_with_key(|_| value())
+    /// Inserts the result of `default` if the entry is vacant, and returns a mutable reference to the value.
+    pub fn or_insert_with(self, default: impl FnOnce() -> V) -> &'a mut V {
+        self.or_insert_with_key(|_| default())
     }
 
-    /// The same as [`or_insert_with`](Self::or_insert_with), but `value` gets the key.
-    pub fn or_insert_with_key(self, value: impl FnOnce(&K) -> V) -> &'a mut V {
+    /// Like [`or_insert_with`](Self::or_insert_with), but passes the key to `default`.
+    pub fn or_insert_with_key(self, default: impl FnOnce(&K) -> V) -> &'a mut V {
         match self {
             Self::Vacant(entry) => {
-                let value = value(entry.key());
+                let value = default(entry.key());
                 entry.insert(value)
             }
             Self::Occupied(entry) => entry.into_mut(),
         }
     }
 
-    /// The value. If there is none, the default is inserted first.
+    /// Inserts the default value if the entry is vacant, and returns a mutable reference to the value.
     pub fn or_default(self) -> &'a mut V
     where
         V: Default,
@@ -86,28 +86,28 @@ impl<'a, K: Ord + Clone, V: Clone> Entry<'a, K, V> {
         self.or_insert_with(V::default)
     }
 
-    /// Changes the value, if there is one.
+    /// Calls `modify` on the value if the entry is occupied.
     #[expect(clippy::return_self_not_must_use, reason = "it is also called only for its effect")]
-    pub fn and_modify(mut self, change: impl FnOnce(&mut V)) -> Self {
+    pub fn and_modify(mut self, modify: impl FnOnce(&mut V)) -> Self {
         if let Self::Occupied(entry) = &mut self {
-            change(entry.get_mut());
+            modify(entry.get_mut());
         }
         self
     }
 }
 
 impl<'a, K: Ord + Clone, V: Clone> VacantEntry<'a, K, V> {
-    /// The key.
+    /// Returns the entry's key.
     pub const fn key(&self) -> &K {
         &self.key
     }
 
-    /// Returns the key, and inserts nothing.
+    /// Takes ownership of the key without inserting anything.
     pub fn into_key(self) -> K {
         self.key
     }
 
-    /// Sets the value, and returns it.
+    /// Inserts the value and returns a mutable reference to it.
     pub fn insert(self, value: V) -> &'a mut V {
         let Self { map, key } = self;
         map.insert(key.clone(), value);
@@ -116,40 +116,40 @@ impl<'a, K: Ord + Clone, V: Clone> VacantEntry<'a, K, V> {
 }
 
 impl<'a, K: Ord + Clone, V: Clone> OccupiedEntry<'a, K, V> {
-    /// The stored key.
+    /// Returns the key that is stored in the map.
     pub fn key(&self) -> &K {
-        self.map.get_key_value(&self.key).expect(OCCUPIED).0
+        self.map.get_key_value(&self.key).expect(OCCUPIED_MESSAGE).0
     }
 
-    /// The value.
+    /// Returns the entry's value.
     pub fn get(&self) -> &V {
         &self.map[&self.key]
     }
 
-    /// The value, to change it.
+    /// Returns a mutable reference to the entry's value.
     pub fn get_mut(&mut self) -> &mut V {
-        self.map.get_mut(&self.key).expect(OCCUPIED)
+        self.map.get_mut(&self.key).expect(OCCUPIED_MESSAGE)
     }
 
-    /// The value, to change it as long as the map is borrowed.
+    /// Converts the entry into a mutable reference to its value, which lives as long as the borrow of the map.
     pub fn into_mut(self) -> &'a mut V {
-        self.map.get_mut(&self.key).expect(OCCUPIED)
+        self.map.get_mut(&self.key).expect(OCCUPIED_MESSAGE)
     }
 
-    /// Sets the value, and returns the former one.
+    /// Replaces the value and returns the previous one.
     pub fn insert(&mut self, value: V) -> V {
         mem::replace(self.get_mut(), value)
     }
 
-    /// Removes the entry, and returns its value.
+    /// Removes the entry and returns its value.
     pub fn remove(self) -> V {
         self.remove_entry().1
     }
 
-    /// Removes the entry, and returns it.
+    /// Removes the entry and returns its key and value.
     pub fn remove_entry(self) -> (K, V) {
-        self.map.remove_entry(&self.key).expect(OCCUPIED)
+        self.map.remove_entry(&self.key).expect(OCCUPIED_MESSAGE)
     }
 }
 
-const OCCUPIED: &str = "an occupied entry's key is in the map";
+const OCCUPIED_MESSAGE: &str = "an occupied entry's key is in the map";

@@ -1,67 +1,84 @@
-//! Divides a map into parts for a snapshot, and joins them.
+//! Splits a map into parts for a snapshot, and joins the parts back together.
 //!
-//! To check the snapshot, the node divides the map into parts, joins them, and compares the result with the map.
-//! Unchanged parts join to the very chunks from which they were cut. So the result needs little memory, and is compared
-//! and freed fast.
+//! To verify a snapshot, a node splits the map into parts, joins them and compares the result with the original.
+//! Joining unmodified parts yields the very chunks that they were cut from, so the result needs little memory and is
+//! fast to compare and drop.
 
 use alloc::sync::{Arc, Weak};
 use core::ops::Bound;
 
-use super::{LARGEST, Map};
+use super::{MAX_CHUNK_ENTRIES, Map};
 
 impl<K: Ord + Clone, V: Clone> Map<K, V> {
-    /// The next `entries` entries after those of the part `after`, or the first ones. `None` after the last entry. With
-    /// [`append`](Self::append), all parts together give this map again.
+    /// Returns the next part of the map: up to `max_entries` entries that follow the part `after`, or the first entries
+    /// if `after` is `None`. Returns `None` once no entries remain. Joining all the parts with [`append`](Self::append)
+    /// reproduces this map.
     #[must_use]
-    pub fn part(&self, after: Option<&Self>, entries: usize) -> Option<Self> {
-        let last = after.and_then(|after| after.chunks.last_key_value()?.1.last_key_value());
-        let start = last.map_or(Bound::Unbounded, |(last, _)| Bound::Excluded(last));
-        let begin = last.and_then(|(last, _)| self.chunks.range(..=last).next_back());
-        let begin = begin.map_or(Bound::Unbounded, |(begin, _)| Bound::Included(begin));
+    pub fn part(&self, after: Option<&Self>, max_entries: usize) -> Option<Self> {
+        let last_entry = after.and_then(|previous| previous.chunks.last_key_value()?.1.last_key_value());
+        let last_key = last_entry.map(|(key, _)| key);
+        let start = last_key.map_or(Bound::Unbounded, Bound::Excluded);
+        let first_chunk = last_key.and_then(|key| self.chunks.range(..=key).next_back());
+        let chunk_bound = first_chunk.map_or(Bound::Unbounded, |(chunk_key, _)| Bound::Included(chunk_key));
+
         let mut part = Self::new();
-        for (_, chunk) in self.chunks.range::<K, _>((begin, Bound::Unbounded)) {
-            let room = entries - part.len;
-            if room == 0 {
+        for (_, chunk) in self.chunks.range::<K, _>((chunk_bound, Bound::Unbounded)) {
+            let remaining = max_entries - part.len;
+            if remaining == 0 {
                 break;
             }
+
             if part.is_empty() {
-                part.first_cut_from = Arc::downgrade(chunk);
+                part.first_chunk_origin = Arc::downgrade(chunk);
             }
-            part.last_cut_from = Arc::downgrade(chunk);
-            if chunk.len() <= room && last.map(|(last, _)| last) < chunk.keys().next() {
-                part.push(Arc::clone(chunk));
+            part.last_chunk_origin = Arc::downgrade(chunk);
+
+            // Share the chunk if all of it belongs in this part. Otherwise copy the entries that do.
+            if chunk.len() <= remaining && chunk.keys().next() > last_key {
+                part.push_chunk(Arc::clone(chunk));
             } else {
-                let cut = chunk.range::<K, _>((start, Bound::Unbounded)).take(room);
-                part.push(Arc::new(cut.map(|(key, value)| (key.clone(), value.clone())).collect()));
+                let slice = chunk.range::<K, _>((start, Bound::Unbounded)).take(remaining);
+                part.push_chunk(Arc::new(slice.map(|(key, value)| (key.clone(), value.clone())).collect()));
             }
         }
+
         (!part.is_empty()).then_some(part)
     }
 
-    /// Adds all entries of another map.
+    /// Moves all entries of `other` into this map.
     pub fn append(&mut self, mut other: Self) {
-        let Some((first, _)) = other.iter().next() else { return };
-        if self.chunks.values().next_back().and_then(|last| last.keys().next_back()).is_some_and(|last| first <= last) {
-            return other.chunks.into_values().for_each(|chunk| self.extend(Arc::unwrap_or_clone(chunk)));
+        let Some((first_key, _)) = other.iter().next() else { return };
+
+        // Unless all the new keys are higher than the existing ones, insert the entries one at a time.
+        let last_key = self.chunks.values().next_back().and_then(|chunk| chunk.keys().next_back());
+        if last_key.is_some_and(|last_key| first_key <= last_key) {
+            for chunk in other.chunks.into_values() {
+                self.extend(Arc::unwrap_or_clone(chunk));
+            }
+            return;
         }
-        // Two pieces of one chunk are joined. So are short chunks of unknown origin, because many chunks make a clone
-        // slow.
-        let origin = other.first_cut_from.upgrade();
-        if let Some((last, first)) = self.chunks.values_mut().next_back().zip(other.chunks.first_entry())
-            && (origin.is_none() || self.last_cut_from.ptr_eq(&other.first_cut_from))
-            && last.len() + first.get().len() <= LARGEST
+
+        // Merge the two chunks at the boundary if they were cut from the same chunk. Also merge small chunks of unknown
+        // origin, because a map with many chunks is slow to clone.
+        let origin = other.first_chunk_origin.upgrade();
+        if let Some((last_chunk, first_chunk)) = self.chunks.values_mut().next_back().zip(other.chunks.first_entry())
+            && (origin.is_none() || self.last_chunk_origin.ptr_eq(&other.first_chunk_origin))
+            && last_chunk.len() + first_chunk.get().len() <= MAX_CHUNK_ENTRIES
         {
-            let first = first.remove();
-            self.len += first.len();
-            match origin.filter(|origin| origin.len() == last.len() + first.len()) {
-                Some(origin) => *last = origin,
-                None => Arc::make_mut(last).extend(Arc::unwrap_or_clone(first)),
+            let first_chunk = first_chunk.remove();
+            self.len += first_chunk.len();
+            match origin.filter(|origin| origin.len() == last_chunk.len() + first_chunk.len()) {
+                Some(origin) => *last_chunk = origin,
+                None => Arc::make_mut(last_chunk).extend(Arc::unwrap_or_clone(first_chunk)),
             }
         }
-        let is_mixed = other.chunks.is_empty() && !self.last_cut_from.ptr_eq(&other.last_cut_from);
-        other.chunks.into_values().for_each(|chunk| self.push(chunk));
-        self.first_cut_from = Weak::new();
-        self.last_cut_from = if is_mixed { Weak::new() } else { other.last_cut_from };
+
+        let has_mixed_origins = other.chunks.is_empty() && !self.last_chunk_origin.ptr_eq(&other.last_chunk_origin);
+        for chunk in other.chunks.into_values() {
+            self.push_chunk(chunk);
+        }
+        self.first_chunk_origin = Weak::new();
+        self.last_chunk_origin = if has_mixed_origins { Weak::new() } else { other.last_chunk_origin };
     }
 }
 
@@ -72,58 +89,77 @@ mod tests {
     use super::*;
 
     #[test]
-    fn unchanged_parts_join_to_the_chunks_of_their_map() {
+    fn joining_unmodified_parts_reuses_the_original_chunks() {
         let map: Map<u32, u32> = (0..2_000).map(|key| (key * 7 % 2_000, key)).collect();
-        for entries in [1, 100, 128, 200, 1_000, usize::MAX] {
-            let parts = || core::iter::successors(map.part(None, entries), |last| map.part(Some(last), entries));
-            assert!(parts().map(|part| part.len()).eq([(); 2_000].chunks(entries).map(<[()]>::len)));
-            let mut whole = Map::new();
-            parts().for_each(|part| whole.append(part));
-            assert!(whole.chunks.values().map(Arc::as_ptr).eq(map.chunks.values().map(Arc::as_ptr)), "{entries}");
+        for part_len in [1, 100, 128, 200, 1_000, usize::MAX] {
+            let parts =
+                || core::iter::successors(map.part(None, part_len), |previous| map.part(Some(previous), part_len));
+            assert!(parts().map(|part| part.len()).eq([(); 2_000].chunks(part_len).map(<[()]>::len)));
 
+            let mut joined = Map::new();
+            for part in parts() {
+                joined.append(part);
+            }
+            assert!(joined.chunks.values().map(Arc::as_ptr).eq(map.chunks.values().map(Arc::as_ptr)), "{part_len}");
+
+            // A modified part must not be replaced by the chunk that it was cut from.
             for key in [0, 199, 200, 1_999] {
-                let mut changed = Map::new();
+                let mut modified = Map::new();
                 for mut part in parts() {
                     if part.get(&key).is_some() {
                         part.insert(key, u32::MAX);
                     }
-                    changed.append(part);
+                    modified.append(part);
                 }
-                assert!(changed != map && changed.get(&key) == Some(&u32::MAX) && changed.iter().count() == 2_000);
+                assert!(modified != map && modified.get(&key) == Some(&u32::MAX) && modified.iter().count() == 2_000);
             }
         }
     }
 
-    /// After random changes, the map must have the same entries as a `BTreeMap`, and its clones must not have changed.
+    /// After random operations, the map must have the same entries as a `BTreeMap`, and its earlier clones must be
+    /// unchanged.
     #[test]
-    fn it_is_a_sorted_map_and_clones_do_not_change() {
-        let (mut map, mut plain, mut clones) = (Map::new(), BTreeMap::new(), Vec::new());
-        let mut random = 1_u64;
-        for turn in 0..20_000_u64 {
-            random = random.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
-            let name = random >> 33;
-            let key = if name.is_multiple_of(997) { String::new() } else { format!("{}", name % 3_000) };
-            let [former, expected] = if turn / 5_000 % 2 == 0 || name.is_multiple_of(3) {
-                [map.insert(key.clone(), turn), plain.insert(key.clone(), turn)]
-            } else if name.is_multiple_of(7) {
-                [map.get_mut(&*key), plain.get_mut(&key)].map(|value| value.map(core::mem::take))
+    fn behaves_like_a_btree_map_and_leaves_clones_unchanged() {
+        let mut map = Map::new();
+        let mut model = BTreeMap::new();
+        let mut clones = Vec::new();
+        let mut rng_state = 1_u64;
+
+        for step in 0..20_000_u64 {
+            // Pick a key with a linear congruential generator.
+            rng_state = rng_state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
+            let sample = rng_state >> 33;
+            let key = if sample.is_multiple_of(997) { String::new() } else { format!("{}", sample % 3_000) };
+
+            // Alternate between phases that only insert and phases that mostly remove.
+            let [actual, expected] = if step / 5_000 % 2 == 0 || sample.is_multiple_of(3) {
+                [map.insert(key.clone(), step), model.insert(key.clone(), step)]
+            } else if sample.is_multiple_of(7) {
+                [map.get_mut(&*key), model.get_mut(&key)].map(|value| value.map(core::mem::take))
             } else {
-                [map.remove(&*key), plain.remove(&key)]
+                [map.remove(&*key), model.remove(&key)]
             };
-            assert_eq!(former, expected);
-            assert_eq!((map.len(), map.get(&*key)), (plain.len(), plain.get(&key)));
-            if turn.is_multiple_of(1_000) {
-                assert!(map.iter().eq(plain.iter()) && map.from(&*key).eq(plain.range(key.clone()..)));
-                let (mut whole, mut part) = (Map::new(), map.part(None, 100));
-                while let Some(next) = part {
-                    part = map.part(Some(&next), 100);
-                    whole.append(next);
+            assert_eq!(actual, expected);
+            assert_eq!((map.len(), map.get(&*key)), (model.len(), model.get(&key)));
+
+            if step.is_multiple_of(1_000) {
+                assert!(map.iter().eq(model.iter()) && map.from(&*key).eq(model.range(key.clone()..)));
+
+                let mut joined = Map::new();
+                let mut next_part = map.part(None, 100);
+                while let Some(part) = next_part {
+                    next_part = map.part(Some(&part), 100);
+                    joined.append(part);
                 }
-                assert_eq!(whole, map);
-                clones.push((map.clone(), plain.clone()));
+                assert_eq!(joined, map);
+                clones.push((map.clone(), model.clone()));
             }
         }
-        assert!(clones.iter().all(|(map, plain)| map.iter().eq(plain.iter())));
-        assert!(1_000 < map.chunks.len() * LARGEST && map.chunks.values().all(|chunk| chunk.len() <= LARGEST));
+
+        assert!(clones.iter().all(|(map, model)| map.iter().eq(model.iter())));
+        assert!(
+            map.chunks.len() * MAX_CHUNK_ENTRIES > 1_000
+                && map.chunks.values().all(|chunk| chunk.len() <= MAX_CHUNK_ENTRIES)
+        );
     }
 }

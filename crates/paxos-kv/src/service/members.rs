@@ -1,4 +1,5 @@
-//! Requests about the members of the log. The replica carries out a change: see `paxos-members`.
+//! Handles client requests to query or change the log's membership. The replica performs the change itself: see
+//! `paxos-members`.
 
 use alloc::boxed::Box;
 
@@ -8,34 +9,37 @@ use super::{Log, Service};
 use crate::{Batch, Reply, State};
 
 impl<R: Log + Changeable, S: State> Service<R, S> {
-    /// Lets clients change the members. The replica must be changeable too, with [`Batch::CHANGES`].
+    /// Allows clients to change the membership. The replica must also be made changeable, using [`Batch::CHANGES`].
     #[must_use]
     pub fn changeable(self) -> Self {
-        Self { report: Some(Function(R::report)), ..self }
+        Self { membership_reporter: Some(Function(R::report)), ..self }
     }
 }
 
 impl<R: Log, S: State> Service<R, S> {
-    /// The answer to [`Ask::Members`](crate::Ask::Members).
-    pub(super) fn members(&self) -> Reply {
-        let report = self.report.and_then(|report| report.0(&self.replica));
+    /// Returns the response to [`Ask::Members`](crate::Ask::Members).
+    pub(super) fn membership_reply(&self) -> Reply {
+        let report = self.membership_reporter.and_then(|reporter| reporter.0(&self.replica));
         report.map_or(Reply::Objection(Objection::Fixed), |report| Reply::Members(Box::new(report)))
     }
 
-    /// Proposes these members, or returns the reason against it.
-    pub(super) fn change(&mut self, token: u64, mut members: Members) -> Option<Reply> {
-        let report = match self.members() {
+    /// Queues a change to the given members. Returns the rejection to send, or `None` if the change was queued.
+    pub(super) fn enqueue_change(&mut self, token: u64, mut members: Members) -> Option<Reply> {
+        let report = match self.membership_reply() {
             Reply::Members(report) => report,
-            fixed => return Some(fixed),
+            rejection => return Some(rejection),
         };
-        if self.leads.is_none() {
+        if self.leading_ballot.is_none() {
             return Some(Reply::NotLeader { leader: self.leader });
         }
-        let ready = if self.tuning.0.measured { report.alive } else { report.ready() };
-        if let Err(objection) = report.check_with(&members, ready) {
+
+        let ready_nodes = if self.tuning.0.measured { report.alive } else { report.ready() };
+        if let Err(objection) = report.check_with(&members, ready_nodes) {
             return Some(Reply::Objection(objection));
         }
+
         Roles::carry(&report.configuration.members, &mut members);
-        (!self.queue.push_alone(token, Batch::of_change(&Change::To(members)))).then_some(Reply::Busy)
+        let batch = Batch::of_change(&Change::To(members));
+        if self.queue.push_change(token, batch) { None } else { Some(Reply::Busy) }
     }
 }

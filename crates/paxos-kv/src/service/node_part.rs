@@ -1,4 +1,4 @@
-//! The part of the state that belongs to this node: see `State::Part`.
+//! Calls into the state's node-local part (see `State::Part`) and performs the actions that it requests.
 
 use paxos_process::{EffectsOf, TimerOp};
 
@@ -6,23 +6,21 @@ use super::{Log, Service};
 use crate::{Actions, Output, Query, Reply, State};
 
 impl<R: Log, S: State> Service<R, S> {
-    /// Answers a query, unless the part of this node does so later.
-    pub(super) fn read(&mut self, token: u64, query: &Query, is_confirmed: bool, out: &mut EffectsOf<Self>) {
+    /// Responds to a query, unless the node-local part takes over the response.
+    pub(super) fn serve_read(&mut self, token: u64, query: &Query, is_confirmed: bool, out: &mut EffectsOf<Self>) {
         let query = query.borrowed();
-        let answer = query.check().map_or_else(
-            |failure| Some(Err(failure)),
-            |()| {
-                self.with_part(out, |state, part, actions| {
-                    state.read_on_node(&query, token, is_confirmed, part, actions)
-                })
-            },
-        );
-        if let Some(answer) = answer {
-            out.emit(Output::Answer { token, reply: answer.map_or_else(Reply::Failed, Reply::Found) });
+        let result = match query.check() {
+            Ok(()) => self
+                .with_part(out, |state, part, actions| state.read_on_node(&query, token, is_confirmed, part, actions)),
+            Err(failure) => Some(Err(failure)),
+        };
+
+        if let Some(result) = result {
+            out.emit(Output::Answer { token, reply: result.map_or_else(Reply::Failed, Reply::Found) });
         }
     }
 
-    /// Calls the part of this node, and carries out its actions.
+    /// Runs `call` with the state and the node-local part, then performs the resulting actions.
     pub(super) fn with_part<T>(
         &mut self,
         out: &mut EffectsOf<Self>,
@@ -30,19 +28,21 @@ impl<R: Log, S: State> Service<R, S> {
     ) -> T {
         let mut actions = Actions::default();
         let result = call(&self.machine.state, &mut self.part, &mut actions);
-        self.act(actions, out);
+        self.perform_actions(actions, out);
         result
     }
 
-    pub(super) fn act(&mut self, actions: Actions<S::Timer>, out: &mut EffectsOf<Self>) {
+    /// Sends the part's responses and sets its timers. Its operations are proposed only if this node is the leader.
+    pub(super) fn perform_actions(&mut self, actions: Actions<S::Timer>, out: &mut EffectsOf<Self>) {
         let Actions { operations, answers, timers } = actions;
         out.outputs.extend(answers.into_iter().map(|(token, reply)| Output::Answer { token, reply }));
         out.timers.extend(timers.into_iter().map(TimerOp::Set));
-        if self.leads.is_some() {
+
+        if self.leading_ballot.is_some() {
             for operation in &operations {
                 let operation = operation.borrowed();
                 if self.machine.state.intercept(&operation, self.survey()).is_none() {
-                    self.propose_own(operation);
+                    self.propose_internal(operation);
                 }
             }
         }

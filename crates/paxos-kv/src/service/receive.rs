@@ -1,4 +1,4 @@
-//! Messages for which the replica has a handler outside `step`.
+//! Delivers messages that the replica handles through a dedicated method instead of `step`.
 
 use paxos_process::{EffectsOf, Event, NodeId};
 
@@ -6,7 +6,7 @@ use super::{Log, Service};
 use crate::State;
 
 impl<R: Log, S: State> Service<R, S> {
-    /// Handles a message like `step`, but passes it to `handler`: a method of the replica, such as
+    /// Handles a message as `step` would, but delivers it to the replica through `handler`, which is a method such as
     /// `on_early_heartbeat`.
     pub fn receive_with(
         &mut self,
@@ -15,11 +15,15 @@ impl<R: Log, S: State> Service<R, S> {
         message: R::Message,
         out: &mut EffectsOf<Self>,
     ) {
-        self.note_time(&Event::Receive { from, message: message.clone() }, out);
+        self.track_time(&Event::Receive { from, message: message.clone() }, out);
+
         let outputs = out.inside_with_timers(|out| handler(&mut self.replica, from, message, out));
-        outputs.into_iter().for_each(|output| self.on_output(output, out));
-        if let Some(request) = self.next_request() {
-            self.drive(Event::Request(request), out);
+        for output in outputs {
+            self.on_replica_output(output, out);
+        }
+
+        if let Some(request) = self.next_replica_request() {
+            self.drive_replica(Event::Request(request), out);
         }
     }
 }

@@ -1,47 +1,50 @@
-//! Notices that the state has shrunk.
+//! Detects when the state has shrunk enough to justify an early snapshot.
 //!
-//! Snapshots usually follow the bytes that were applied, and a deletion has hardly any. So the last snapshot would keep
-//! the deleted data in memory, on disk and in each backup, until many new bytes have been written.
+//! Snapshots are normally triggered by the number of bytes applied, but a deletion adds very few. Without this check,
+//! the latest snapshot would keep the deleted data in memory, on disk and in every backup until many more bytes were
+//! written.
 
 use core::hash::{Hash, Hasher};
 
 use crate::Options;
 
-/// The size of the state over time.
+/// Tracks the size of the state over time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Shrinking {
-    /// The largest size since the state has last shrunk, or 0 if it was too small to matter.
-    largest: u64,
-    /// Whether the snapshot of a state that has shrunk is not finished. It then also advances without writes.
-    pub(super) is_urgent: bool,
-    /// How often such a snapshot has replaced a larger one.
-    pub(super) times: u64,
+pub(super) struct ShrinkTracker {
+    /// The largest size since the state last shrank, or 0 if it has been too small to matter.
+    peak_bytes: u64,
+    /// Whether a snapshot triggered by shrinking is still unfinished. Such a snapshot makes progress even when no
+    /// writes arrive.
+    pub(super) is_snapshot_urgent: bool,
+    /// The number of times that such a snapshot has replaced a larger one.
+    pub(super) times_shrunk: u64,
 }
 
-impl Shrinking {
-    pub(super) const NEW: Self = Self { largest: 0, is_urgent: false, times: 0 };
+impl ShrinkTracker {
+    pub(super) const INITIAL: Self = Self { peak_bytes: 0, is_snapshot_urgent: false, times_shrunk: 0 };
 
-    /// Notes the size of the state. Returns whether it has shrunk by a quarter, and by enough bytes to be worth a
-    /// snapshot.
-    pub(super) fn note(&mut self, bytes: usize, options: &Options) -> bool {
+    /// Records the state's current size. Returns whether it has shrunk by a quarter from its peak, and by enough bytes
+    /// to be worth a snapshot.
+    pub(super) fn record_size(&mut self, bytes: usize, options: &Options) -> bool {
         let bytes = bytes as u64;
-        let least = (options.compact_after / 8).max(1);
-        let has_shrunk = bytes + (bytes / 3).max(least) <= self.largest;
+        let min_drop_bytes = (options.compact_after / 8).max(1);
+        let has_shrunk = self.peak_bytes >= bytes + (bytes / 3).max(min_drop_bytes);
+
         if has_shrunk {
-            self.largest = 0;
+            self.peak_bytes = 0;
         }
-        if least <= bytes {
-            self.largest = self.largest.max(bytes);
+        if bytes >= min_drop_bytes {
+            self.peak_bytes = self.peak_bytes.max(bytes);
         }
         has_shrunk
     }
 }
 
-/// A small state adds nothing, because saved searches contain such hashes.
-impl Hash for Shrinking {
+/// While the state is small, the tracker adds nothing to the hash, so that the hashes in saved searches stay valid.
+impl Hash for ShrinkTracker {
     fn hash<H: Hasher>(&self, state: &mut H) {
-        if *self != Self::NEW {
-            (self.largest, self.is_urgent, self.times).hash(state);
+        if *self != Self::INITIAL {
+            (self.peak_bytes, self.is_snapshot_urgent, self.times_shrunk).hash(state);
         }
     }
 }

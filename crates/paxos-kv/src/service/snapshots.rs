@@ -1,83 +1,100 @@
-//! When a node makes a snapshot of its state, and how it installs the snapshot of another node.
+//! Decides when to take a snapshot, writes it incrementally, and installs snapshots that the replica delivers.
 
 use paxos_messages::{Bytes, Slot};
 use paxos_process::EffectsOf;
 
 use super::{Log, Service};
-use crate::{Machine, Output, State, snapshot::Writing};
+use crate::{Machine, Output, State, snapshot::SnapshotWriter};
 
 impl<R: Log, S: State> Service<R, S> {
+    /// Replaces the state with a snapshot that covers all slots below `upto`.
+    ///
     /// # Panics
     ///
-    /// If the snapshot is damaged or does not end at `upto`. With a wrong state, this node would give wrong answers.
-    pub(super) fn restore(&mut self, upto: Slot, state: &Bytes, out: &mut EffectsOf<Self>) {
-        let machine = Machine::restore_or_explain(state)
+    /// If the snapshot is corrupt or doesn't end at `upto`. Continuing with the wrong state would give clients
+    /// incorrect responses.
+    pub(super) fn install_snapshot(&mut self, upto: Slot, snapshot: &Bytes, out: &mut EffectsOf<Self>) {
+        let machine = Machine::restore_or_explain(snapshot)
             .unwrap_or_else(|error| panic!("cannot restore the snapshot up to {upto}: {error}"));
         assert!(machine.applied() == upto, "the snapshot up to {upto} contains the state up to {}", machine.applied());
+
         self.machine = machine;
-        (self.since_snapshot, self.writing, self.sharing) = (0, None, None);
-        self.compact_after = self.next_after(state);
-        let has_shrunk = self.note_size();
-        let was_urgent = core::mem::take(&mut self.shrinking.is_urgent);
-        self.shrinking.times += u64::from(has_shrunk || was_urgent);
-        self.after_slot.iter().flat_map(|after| &after.witnesses).for_each(|witness| witness.restored());
+        self.bytes_since_snapshot = 0;
+        self.snapshot_writer = None;
+        self.snapshot_sharing = None;
+        self.snapshot_threshold = self.threshold_after(snapshot);
+
+        let has_shrunk = self.detect_shrinking();
+        let was_urgent = core::mem::take(&mut self.shrink_tracker.is_snapshot_urgent);
+        self.shrink_tracker.times_shrunk += u64::from(has_shrunk || was_urgent);
+
+        for witness in self.after_slot.iter().flat_map(|hook| &hook.witnesses) {
+            witness.restored();
+        }
         out.emit(Output::Restored { upto });
         self.with_part(out, S::restored);
     }
 
-    /// If the state has shrunk, the next snapshot begins at once. It replaces an unfinished one, which has the deleted
-    /// data.
-    pub(super) fn follow_size(&mut self) {
-        if self.note_size() {
-            self.shrinking.is_urgent = true;
-            self.compact_after = 0;
-            self.writing = None;
-            self.sharing = None;
+    /// Schedules an immediate snapshot if the state has shrunk. Any unfinished snapshot is abandoned, because it still
+    /// contains the deleted data.
+    pub(super) fn schedule_snapshot_if_shrunk(&mut self) {
+        if self.detect_shrinking() {
+            self.shrink_tracker.is_snapshot_urgent = true;
+            self.snapshot_threshold = 0;
+            self.snapshot_writer = None;
+            self.snapshot_sharing = None;
         }
     }
 
-    /// Returns whether the state has shrunk, if [`Tuning::shrinking`](crate::Tuning::shrinking) is on.
-    fn note_size(&mut self) -> bool {
-        self.tuning.0.shrinking && self.shrinking.note(self.machine.bytes(), &self.options)
+    /// Records the state's size and returns whether it has shrunk. Always returns false unless
+    /// [`Tuning::shrinking`](crate::Tuning::shrinking) is enabled.
+    fn detect_shrinking(&mut self) -> bool {
+        self.tuning.0.shrinking && self.shrink_tracker.record_size(self.machine.bytes(), &self.options)
     }
 
-    /// How many bytes must be applied before the next snapshot. The log keeps them in memory until then. So for a large
-    /// store, the number is only a third of the size of the last snapshot.
-    pub(super) fn next_after(&self, snapshot: &Bytes) -> u64 {
-        let bytes = snapshot.len() as u64;
-        self.options.compact_after.max((4 * bytes).min(SMALL)).max(bytes / 3)
+    /// Returns the number of bytes to apply between `snapshot` and the next one. The log keeps these bytes in memory
+    /// until then, so for a large store the threshold is only a third of the snapshot's size.
+    pub(super) fn threshold_after(&self, snapshot: &Bytes) -> u64 {
+        let size = snapshot.len() as u64;
+        self.options.compact_after.max((4 * size).min(MAX_SMALL_SNAPSHOT_GAP_BYTES)).max(size / 3)
     }
 
-    /// Begins a snapshot when enough was applied, and returns it when it is complete. A large one takes many steps, so
-    /// that no step takes long.
-    pub(super) fn next_snapshot(&mut self) -> Option<(Slot, Bytes)> {
-        let piece = core::mem::take(&mut self.may_write);
-        if piece == 0 {
+    /// Spends the snapshot budget. Starts a snapshot once enough bytes have been applied, and returns it when it is
+    /// complete. A large snapshot is spread over many steps, so that no single step takes long.
+    pub(super) fn advance_snapshot(&mut self) -> Option<(Slot, Bytes)> {
+        let budget = core::mem::take(&mut self.snapshot_budget);
+        if budget == 0 {
             return None;
         }
-        self.sharing.take_if(|sharing| !sharing.advance(&mut self.machine, piece));
-        if self.sharing.is_some() || (self.writing.is_none() && self.since_snapshot < self.compact_after) {
-            self.shrinking.is_urgent &= self.sharing.is_some();
+
+        // Finish sharing the previous snapshot's memory before starting another.
+        self.snapshot_sharing.take_if(|sharing| !sharing.advance(&mut self.machine, budget));
+        let is_due = self.snapshot_writer.is_some() || self.bytes_since_snapshot >= self.snapshot_threshold;
+        if self.snapshot_sharing.is_some() || !is_due {
+            self.shrink_tracker.is_snapshot_urgent &= self.snapshot_sharing.is_some();
             return None;
         }
-        let mut writing = self.writing.take().unwrap_or_else(|| {
-            self.since_snapshot = 0;
-            Writing::new(&self.machine)
+
+        let mut writer = self.snapshot_writer.take().unwrap_or_else(|| {
+            self.bytes_since_snapshot = 0;
+            SnapshotWriter::new(&self.machine)
         });
-        let Some(state) = writing.advance(piece) else {
-            self.writing = Some(writing);
+        let Some(snapshot) = writer.advance(budget) else {
+            self.snapshot_writer = Some(writer);
             return None;
         };
-        self.compact_after = self.next_after(&state);
-        self.shrinking.times += u64::from(self.shrinking.is_urgent);
-        // If the snapshot is small, all values share its memory after this step. Values that do not share it yet can
-        // keep the memory of an earlier, larger snapshot.
-        let mut sharing = writing.sharing(state.clone());
-        self.sharing = sharing.advance(&mut self.machine, piece).then_some(sharing);
-        Some((writing.upto(), state))
+
+        self.snapshot_threshold = self.threshold_after(&snapshot);
+        self.shrink_tracker.times_shrunk += u64::from(self.shrink_tracker.is_snapshot_urgent);
+
+        // Start sharing immediately, because values that don't share the new snapshot's memory yet may keep an earlier,
+        // larger snapshot alive. For a small snapshot, this first step covers all the values.
+        let mut sharing = writer.start_sharing(snapshot.clone());
+        self.snapshot_sharing = sharing.advance(&mut self.machine, budget).then_some(sharing);
+        Some((writer.upto(), snapshot))
     }
 }
 
-/// After a snapshot of S bytes, the next one waits until 4 S bytes have been applied, or this many bytes if 4 S is
-/// more. `compact_after` and the rule for large snapshots can make the wait longer.
-const SMALL: u64 = 8 << 20;
+/// After a snapshot of S bytes, the next one waits until 4 × S bytes have been applied, up to this cap.
+/// `Options::compact_after` and the rule for large snapshots can lengthen the wait.
+const MAX_SMALL_SNAPSHOT_GAP_BYTES: u64 = 8 << 20;

@@ -1,38 +1,41 @@
-//! How the service notices that time passes, and how long commands wait for their outcome.
+//! Measures time without a clock, which limits how long clients wait for an outcome after this node loses leadership.
 
 use paxos_messages::multi::Heartbeat;
 use paxos_process::{EffectsOf, Event, EventOf};
 
-use super::{Log, PIECE, Service, answer_all};
+use super::{Log, MIN_SNAPSHOT_CHUNK_BYTES, Service, respond_to_all};
 use crate::{Reply, State};
 
 impl<R: Log, S: State> Service<R, S> {
-    /// Notes the leader's ballot, and measures how long proposed commands have waited. The service has no clock. So it
-    /// counts the regular heartbeats of a leader and the timeouts of its own replica.
-    pub(super) fn note_time(&mut self, event: &EventOf<R>, out: &mut EffectsOf<Self>) {
+    /// Counts a tick if `event` shows that time has passed, and records the leader's ballot from heartbeats. The
+    /// service has no clock, so its ticks are a leader's periodic heartbeats and its own replica's timeouts.
+    pub(super) fn track_time(&mut self, event: &EventOf<R>, out: &mut EffectsOf<Self>) {
         match event {
             Event::Receive { from, message } => match message.sign_of_life(*from) {
-                Some(heard) => self.heartbeat = self.heartbeat.max(Some(heard)),
+                Some(heartbeat) => self.latest_heartbeat = self.latest_heartbeat.max(Some(heartbeat)),
                 None => return,
             },
             Event::Timeout(_) => {}
             Event::Start | Event::Request(_) => return,
         }
-        answer_all(self.queue.expire(), &Reply::Unknown, out);
-        if self.shrinking.is_urgent {
-            self.may_write += 4 * PIECE;
+
+        respond_to_all(self.queue.expire_orphans(), &Reply::Unknown, out);
+        // A snapshot triggered by shrinking must make progress even if no writes arrive.
+        if self.shrink_tracker.is_snapshot_urgent {
+            self.snapshot_budget += 4 * MIN_SNAPSHOT_CHUNK_BYTES;
         }
     }
 
-    /// This node no longer leads. It refuses the waiting reads, and the commands that it has not proposed. Proposed
-    /// commands may still be chosen.
+    /// Rejects the pending reads and all commands that haven't been proposed, because this node is no longer the
+    /// leader. Commands that were already proposed may still be chosen.
     pub(super) fn stop_leading(&mut self, out: &mut EffectsOf<Self>) {
         let reply = Reply::NotLeader { leader: self.leader };
-        answer_all(self.queue.stop_leading(OLD_BATCH_TICKS), &reply, out);
-        answer_all(self.reads.take_all().into_iter().map(|(token, _)| token), &reply, out);
+        respond_to_all(self.queue.stop_leading(ORPHAN_TIMEOUT_TICKS), &reply, out);
+        respond_to_all(self.reads.take_all().into_iter().map(|(token, _)| token), &reply, out);
     }
 }
 
-/// The number of heartbeats and timeouts after which a former leader no longer waits for its batches. A new leader
-/// first gets those values chosen that have votes in earlier ballots. So a batch is probably chosen soon or never.
-const OLD_BATCH_TICKS: u8 = 4;
+/// The number of ticks (heartbeats and timeouts) after which a former leader stops waiting for its batches. A new
+/// leader starts by completing the values that have votes from earlier ballots, so a batch is likely to be chosen
+/// either soon or never.
+const ORPHAN_TIMEOUT_TICKS: u8 = 4;

@@ -1,4 +1,5 @@
-//! The switches of a service. It keeps them as one value, so no copy of its settings can omit one.
+//! The service's optional optimisations. They are stored as a single value, so that copying a service's settings cannot
+//! miss one.
 
 use core::hash::{Hash, Hasher};
 
@@ -7,45 +8,48 @@ use paxos_messages::{Tunable, Tuning};
 use super::{Log, Service};
 use crate::State;
 
+/// A [`Tuning`] that is left out of the service's hash.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Switches(pub(super) Tuning);
+pub(super) struct UnhashedTuning(pub(super) Tuning);
 
-/// They add nothing, because saved searches contain hashes of services.
-impl Hash for Switches {
+/// Hashes nothing, so that the service hashes in saved searches stay valid.
+impl Hash for UnhashedTuning {
     fn hash<H: Hasher>(&self, _: &mut H) {}
 }
 
-/// Tunes the replica too.
+/// Applies the tuning to both the service and its replica.
 impl<R: Log + Tunable, S: State> Tunable for Service<R, S> {
     fn tuned(self, tuning: Tuning) -> Self {
-        Self { replica: self.replica.tuned(tuning), tuning: Switches(tuning), ..self }
+        Self { replica: self.replica.tuned(tuning), tuning: UnhashedTuning(tuning), ..self }
     }
 }
 
 impl<R: Log, S: State> Service<R, S> {
-    /// For a driver that measures which nodes can vote now, and itself refuses a change that needs others. Without this
-    /// call, the service [guesses](paxos_members::Report::ready) by the slots that a node lacks.
+    /// Declares that the driver measures which nodes are ready to vote, and itself rejects any membership change that
+    /// depends on other nodes. Without this call, the service [estimates](paxos_members::Report::ready) readiness from
+    /// the number of slots that each node is missing.
     #[must_use]
     pub fn measured(mut self) -> Self {
         self.tuning.0.measured = true;
         self
     }
 
-    /// With `true`, as many confirmations of reads can be in progress as [batches](crate::Options::pipeline), instead
-    /// of one. This saves a read up to one round trip, if the replica of a leader has the option of the same name.
+    /// Sets whether read confirmations may overlap. If enabled, as many confirmations can be in flight as
+    /// [batches](crate::Options::pipeline), instead of only one. This saves each read up to one round trip, provided
+    /// that the leader's replica has the option of the same name enabled.
     #[must_use]
-    pub const fn with_overlapping_reads(mut self, is_on: bool) -> Self {
-        self.tuning.0.short_waits = is_on;
+    pub const fn with_overlapping_reads(mut self, enabled: bool) -> Self {
+        self.tuning.0.short_waits = enabled;
         self
     }
 
-    /// How many confirmations of reads can be in progress.
-    pub(super) const fn most_confirmations(&self) -> usize {
+    /// Returns the maximum number of read confirmations in flight.
+    pub(super) const fn max_confirmations(&self) -> usize {
         if self.tuning.0.short_waits { self.options.pipeline } else { 1 }
     }
 
-    /// A node without data that has the settings of this one.
-    pub(crate) fn blank(&self, replica: R) -> Self {
-        Self { report: self.report, tuning: self.tuning, ..Self::of(replica, self.options) }
+    /// Creates an empty node that runs on `replica` and has the same settings as this one.
+    pub(crate) fn empty_with_same_settings(&self, replica: R) -> Self {
+        Self { membership_reporter: self.membership_reporter, tuning: self.tuning, ..Self::of(replica, self.options) }
     }
 }

@@ -1,42 +1,50 @@
-//! Versions of the state. The driver reports which programs the members run, and the state decides what follows from
-//! it.
+//! Upgrades the state to a new version. The driver sends a *survey* of the program versions that the members run, and
+//! the state uses it to decide when to upgrade and which requests to reject.
 
 use paxos_messages::Bytes;
 
-use super::{Log, OWN, Service};
+use super::{INTERNAL_TOKEN, Log, Service};
 use crate::{Ask, Command, Operation, Reply, SessionId, State};
 
 impl<R: Log, S: State> Service<R, S> {
     pub(super) fn on_survey(&mut self, survey: Bytes) {
         self.survey = Some(survey);
-        self.propose_switch();
+        self.propose_upgrade_if_due();
     }
 
-    /// The reply to a request that this leader must not pass on, because of the programs of the members.
+    /// Returns an immediate response if this node is the leader and the members' program versions prevent it from
+    /// serving the request.
     pub(super) fn intercept(&mut self, ask: &Ask) -> Option<Reply> {
-        self.leads?;
+        self.leading_ballot?;
+
         let operation = match ask {
             Ask::Execute(Command::Do { operation: operation @ Operation::Custom { .. }, .. }) => operation.borrowed(),
             Ask::Read(query) => Operation::Read(query.borrowed()),
             _ => return None,
         };
+
         let reply = self.machine.state.intercept(&operation, self.survey())?;
-        self.propose_switch();
+        self.propose_upgrade_if_due();
         Some(reply)
     }
 
-    fn propose_switch(&mut self) {
-        if let Some(switch) = self.leads.and_then(|_| self.machine.state.next_version(self.survey())) {
-            self.propose_own(switch.borrowed());
+    /// Proposes the operation that upgrades the state, if this node is the leader and an upgrade is due.
+    fn propose_upgrade_if_due(&mut self) {
+        if self.leading_ballot.is_some()
+            && let Some(upgrade) = self.machine.state.next_version(self.survey())
+        {
+            self.propose_internal(upgrade.borrowed());
         }
     }
 
-    /// Proposes an operation without a client. If there is no room, the caller proposes it again later.
-    pub(super) fn propose_own(&mut self, operation: Operation<&[u8]>) {
+    /// Proposes an operation that doesn't come from a client. If the queue is full, the operation is dropped and the
+    /// caller has to propose it again later.
+    pub(super) fn propose_internal(&mut self, operation: Operation<&[u8]>) {
         let command = Command::Do { session: SessionId::NONE, sequence: 0, acknowledged: 0, operation };
-        self.queue.push(&self.options, OWN, &command);
+        self.queue.push(&self.options, INTERNAL_TOKEN, &command);
     }
 
+    /// Returns the latest encoded survey, or an empty slice if none has arrived.
     pub(super) fn survey(&self) -> &[u8] {
         self.survey.as_ref().map_or(&[], Bytes::as_slice)
     }

@@ -6,7 +6,7 @@
 
 use std::collections::VecDeque;
 
-use crate::{WINDOW, session::MAX_ANSWERS};
+use crate::{WINDOW, session::MAX_SESSION_RESPONSE_BYTES};
 
 /// The operations of a session, from the first unfinished one on.
 #[derive(Default)]
@@ -55,7 +55,7 @@ impl Window {
     pub(super) fn begin(&mut self, command: usize) -> Option<u64> {
         let position = self.operations.len() as u64;
         let is_full = WINDOW <= position
-            || MAX_ANSWERS < self.answers + self.unfinished * self.expected
+            || MAX_SESSION_RESPONSE_BYTES < self.answers + self.unfinished * self.expected
             || MAX_COMMANDS <= self.commands;
         if is_full {
             return None;
@@ -77,7 +77,7 @@ impl Window {
                 bytes
             }
             // The store stays full until the earlier answers are acknowledged. So no operation begins before that.
-            End::Refused => MAX_ANSWERS + 1,
+            End::Refused => MAX_SESSION_RESPONSE_BYTES + 1,
             End::GivenUp => self.expected,
         };
         *stage = Stage::Finished { answer };
