@@ -1,8 +1,8 @@
-//! The client of the store. It finds the leader, repeats requests if necessary, and makes sure that each write is
-//! executed at most once.
+//! The client for the key-value store. It finds the leader, retries requests when necessary, and ensures that each
+//! write is executed at most once.
 //!
-//! A [`Client`] has one session, and one connection to each node that it needs. You can clone it for any number of
-//! concurrent callers. All clones share the session and the connections.
+//! A [`Client`] has one session and one connection to each node that it uses. You can clone it for any number of
+//! concurrent callers, and all clones share the session and the connections.
 //!
 //! ```no_run
 //! use paxos_kv::client::Client;
@@ -15,64 +15,65 @@
 //! }
 //! ```
 //!
-//! # Other members
+//! # Membership changes
 //!
-//! The client asks for the members every second, and when a node names a leader that it does not know. So it finds new
-//! nodes, as long as one of the nodes that it knows is running. [`Client::change_members`] adds and removes nodes.
+//! The client refreshes its list of members every second, and also when a node redirects it to a leader that it doesn't
+//! know. It therefore discovers new nodes as long as at least one known node is running. To add and remove nodes, call
+//! [`Client::change_members`].
 //!
 //! # Other clusters
 //!
-//! Two clusters can have the same name and key. So a new client asks all its addresses, and believes the cluster that
-//! has more than half of the answers. It then refuses the nodes of other clusters, unless one of them answers at more
-//! than half of its addresses, as after a restore. The client then changes to this cluster, and opens a new session. A
-//! write that the old cluster may have got ends with [`Error::Unknown`]. [`Client::stay`] prevents the change.
+//! Two clusters can have the same name and key. A new client therefore contacts all its addresses and trusts the
+//! cluster that sent more than half of the responses. From then on it rejects nodes from other clusters. If another
+//! cluster responds at more than half of the addresses, as happens after a restore, the client switches to that cluster
+//! and opens a new session. A write that the old cluster may have received fails with [`Error::Unknown`]. Call
+//! [`Client::stay`] to prevent the switch.
 //!
-//! # Repeated requests
+//! # Retries
 //!
-//! - A write keeps its number when it is repeated, also at another node. So it is executed at most once.
-//! - At the deadline, the error shows whether the write may have been executed ([`Error::Unknown`]), or was not
-//!   executed and never will be ([`Error::NotDone`]). As soon as a node may have proposed the write, only an answer can
-//!   show its outcome.
-//! - If the session has expired, the client opens a new one. If no earlier attempt can have executed the write, the
-//!   client sends it again in the new session. Otherwise the outcome of the write is unknown, because the store no
-//!   longer has its answer.
+//! - A write keeps its sequence number when it is retried, even on another node, so it is executed at most once.
+//! - When the deadline passes, the error tells you whether the write may have been executed ([`Error::Unknown`]) or was
+//!   not executed and never will be ([`Error::NotDone`]). Once a node may have proposed the write, only a response can
+//!   reveal its outcome.
+//! - If the session has expired, the client opens a new one. It resends the write in the new session only if no earlier
+//!   attempt can have executed it. Otherwise the outcome is unknown, because the store no longer has the response.
 //!
 //! # Overload
 //!
-//! A session has room for 1,024 writes in progress, with 8 MiB of commands and 1 MiB of answers. Further callers wait,
-//! in the order of their arrival. One that has no room after three quarters of its time ends with [`Error::NotDone`],
-//! never with [`Error::Failed`].
+//! A session can have up to 1,024 writes in progress, with 8 MiB of commands and 1 MiB of responses. Further callers
+//! wait in order of arrival. A caller that is still waiting after three quarters of its timeout gets
+//! [`Error::NotDone`], never [`Error::Failed`].
 //!
 //! # Unknown outcomes
 //!
-//! Four parts can report that the outcome of a write is unknown. The first three report it to the client, and the
+//! Four components can report that the outcome of a write is unknown. The first three report it to the client, and the
 //! client reports it to its caller:
 //!
 //! 1. **The connection** ([`ClientError::is_unknown`](paxos_node::ClientError::is_unknown)). The request may have been
-//!    sent, but there is no valid answer: it is late, or the connection is broken. The client repeats the request with
-//!    the same number. If this method returns false, the request was never sent or was rejected, and it will never be
-//!    executed.
-//! 2. **A node** ([`Reply::Unknown`]). The node has proposed the command, and is no longer the leader. It has not seen
-//!    the command chosen, but this can still happen. The client repeats the request with the same number.
-//! 3. **The store** ([`Failure::is_unknown`]). The command was chosen, and was not executed *now*. It may have been
-//!    executed before, but the store no longer has the answer. To repeat it would not help. The client returns
+//!    sent, but no valid response has arrived, because it is late or the connection broke. The client retries with the
+//!    same sequence number. If `is_unknown` returns false, the request was never sent or was rejected, and it will
+//!    never be executed.
+//! 2. **A node** ([`Reply::Unknown`]). The node proposed the command and then lost its leadership. As far as it knows,
+//!    the command hasn't been chosen, but it still can be. The client retries with the same sequence number.
+//! 3. **The store** ([`Failure::is_unknown`]). The command was chosen, but wasn't executed *this time*. It may have
+//!    been executed earlier, but the store no longer has the response, so retrying wouldn't help. The client returns
 //!    [`Error::Unknown`], unless the session has expired and no earlier attempt can have executed the write.
-//! 4. **The client** ([`Error::Unknown`]). One of the cases above has happened, and no answer with the outcome has
-//!    arrived before the deadline. The write was executed once, or will be executed once, or never.
+//! 4. **The client** ([`Error::Unknown`]). One of the cases above occurred, and no response revealed the outcome before
+//!    the deadline. The write has been executed once, will be executed once, or will never be executed.
 
 pub mod blocking;
 mod connections;
 mod custom;
+mod failures;
 pub mod file;
 mod leader;
 mod link;
 mod members;
-mod patience;
-mod refusals;
 mod runtime;
 mod session;
 mod slots;
 mod survey;
+mod timeouts;
 
 use std::{
     boxed::Box,
@@ -90,32 +91,32 @@ pub use paxos_process::NodeId;
 use tokio::time::Instant;
 
 use self::{
-    leader::{FinalReply, Leader},
-    link::{Link, Own},
+    leader::{FinalReply, Router},
+    link::{Link, LocalNode},
     session::Session,
 };
 pub use self::{link::AskOwn, members::ChangeError, runtime::Runtime};
 use crate::{Ask, Failure, Found, Operation, Outcome, Page, Query, Reply, Status, Written};
 
-/// The nodes, the name and the key of a cluster, and the time limits for requests.
+/// A client's configuration: the cluster's nodes, name and key, and the request timeouts.
 #[derive(Clone)]
 pub struct Config {
-    /// The addresses of all nodes of the cluster, or of some of them.
+    /// The addresses of some or all of the cluster's nodes.
     pub nodes: BTreeMap<NodeId, SocketAddr>,
     /// The name of the cluster.
     pub cluster: String,
-    /// The key of the cluster, if it has one. It also carries the certificates of [`Tls`].
+    /// The cluster's key, if it has one. The key also carries the [`Tls`] certificates.
     pub key: Option<Key>,
-    /// The time limit for an operation, including all repeated requests.
+    /// The timeout for a whole operation, including all retries.
     pub deadline: Duration,
-    /// The time limit for one node, before the client asks another one. After it was too short, it grows up to five
-    /// times.
+    /// The timeout for an attempt on one node, after which the client tries another node. If it proves too short, the
+    /// client increases it to at most five times this value.
     pub attempt: Duration,
 }
 
 impl Config {
-    /// Settings for a cluster without a key. The time limits are ten seconds for an operation, and one second for a
-    /// node.
+    /// Creates a configuration for a cluster without a key. The timeouts are ten seconds per operation and one second
+    /// per attempt.
     #[must_use]
     pub const fn new(nodes: BTreeMap<NodeId, SocketAddr>, cluster: String) -> Self {
         let deadline = Duration::from_secs(10);
@@ -124,19 +125,21 @@ impl Config {
     }
 }
 
-/// A client of the store. Clones use the same session and connections.
+/// A client for the store. Clones share the same session and connections.
 #[derive(Clone)]
-pub struct Client(Arc<Shared>);
+pub struct Client(Arc<SharedState>);
 
-struct Shared {
-    deadline: Duration,
-    leader: Arc<Leader>,
+/// The state that all clones of a client share.
+struct SharedState {
+    /// The timeout for a whole operation.
+    timeout: Duration,
+    router: Arc<Router>,
     session: Session,
 }
 
 impl Client {
-    /// Creates a client of this cluster. It connects when you send the first request, and uses the tokio runtime of the
-    /// caller.
+    /// Creates a client for the cluster in `config`. The client connects when you send the first request, and uses the
+    /// caller's tokio runtime.
     ///
     /// # Panics
     ///
@@ -147,87 +150,95 @@ impl Client {
         Self::at(nodes, config)
     }
 
-    /// Creates a client like [`new`](Self::new) for nodes with host names. A name is resolved for each connection, so
-    /// the client also finds a node that has kept its name and got a new address. `nodes` replaces [`Config::nodes`].
+    /// Like [`new`](Self::new), but accepts host names. A name is resolved for every new connection, so the client
+    /// still finds a node that has kept its name but changed its IP address. `nodes` is used instead of
+    /// [`Config::nodes`].
     ///
     /// # Panics
     ///
     /// If `nodes` is empty.
     #[must_use]
     pub fn at(nodes: BTreeMap<NodeId, Address>, config: Config) -> Self {
-        Self::with(nodes, &config, None)
+        Self::build(nodes, &config, None)
     }
 
-    /// For `paxos-server`: a client that reaches the node `own` without a connection. `find` returns `None` while this
-    /// node does not run. The connections are on `runtime`, so they work while the runtimes of the callers are idle.
+    /// Creates a client that runs in the same process as `local_node` and calls it without a connection. This is meant
+    /// for `paxos-server`.
+    ///
+    /// `find_sender` returns `None` while the local node isn't running. Connections to the other nodes run on
+    /// `runtime`, so they keep working while the callers' runtimes are idle.
     #[doc(hidden)]
     pub fn beside(
         nodes: BTreeMap<NodeId, Address>,
         config: &Config,
-        own: NodeId,
+        local_node: NodeId,
         runtime: Runtime,
-        find: impl Fn() -> Option<AskOwn> + Send + Sync + 'static,
+        find_sender: impl Fn() -> Option<AskOwn> + Send + Sync + 'static,
     ) -> Self {
-        Self::with(nodes, config, Some(Own { node: own, find: Box::new(find), runtime })).stay()
+        Self::build(nodes, config, Some(LocalNode { node: local_node, find_sender: Box::new(find_sender), runtime }))
+            .stay()
     }
 
-    fn with(nodes: BTreeMap<NodeId, Address>, config: &Config, own: Option<Own>) -> Self {
-        let deadline = config.deadline;
+    fn build(nodes: BTreeMap<NodeId, Address>, config: &Config, local_node: Option<LocalNode>) -> Self {
+        let timeout = config.deadline;
         let session = Session::new();
-        Self(Arc::new(Shared { deadline, leader: Arc::new(Leader::new(config, nodes, own)), session }))
+        let router = Arc::new(Router::new(config, nodes, local_node));
+        Self(Arc::new(SharedState { timeout, router, session }))
     }
 
-    /// From now on, this client and its clones never change to [another cluster](self#other-clusters). Use this if
-    /// several requests must reach the same store, such as those for the pages of a range.
+    /// Pins this client and its clones to their cluster, so that they never switch to
+    /// [another one](self#other-clusters). Use this when several requests must reach the same store, such as the
+    /// requests for the pages of a range.
     #[must_use]
     pub fn stay(self) -> Self {
-        self.0.leader.stay();
+        self.0.router.pin_cluster();
         self
     }
 
-    /// Returns the value of a key. The result includes every write that was answered before this call.
+    /// Returns the value of a key. The result reflects every write that completed before this call.
     ///
     /// # Errors
     ///
-    /// If there is no answer in time, or if the key is too long.
+    /// If no response arrives in time, or if the key is too long.
     pub async fn get(&self, key: impl Into<Bytes>) -> Result<Option<Bytes>, Error> {
         match self.read(Ask::Read(Query::Get { key: key.into() })).await? {
             Found::Value(value) => Ok(value),
-            Found::Page(_) => Err(Error::mismatch()),
+            Found::Page(_) => Err(Error::unexpected_response()),
         }
     }
 
-    /// Returns the first entries from `start` on and before `end`. The result includes every write that was answered
-    /// before this call.
+    /// Returns the first entries whose keys are at least `start` and less than `end`. The result reflects every write
+    /// that completed before this call.
     ///
     /// # Errors
     ///
-    /// If there is no answer in time, if a key is too long, or if the store cannot read ranges because it has no log.
+    /// If no response arrives in time, if a key is too long, or if the store has no log and therefore can't read
+    /// ranges.
     pub async fn range(&self, start: impl Into<Bytes>, end: Option<Bytes>, limit: u32) -> Result<Page, Error> {
         match self.read(Ask::Read(Query::Range { start: start.into(), end, limit })).await? {
             Found::Page(page) => Ok(page),
-            Found::Value(_) => Err(Error::mismatch()),
+            Found::Value(_) => Err(Error::unexpected_response()),
         }
     }
 
-    /// Reads from the state of a single node, which can be old.
+    /// Reads from a single node's state, which may be stale.
     ///
     /// # Errors
     ///
-    /// If there is no answer in time, or if the query is not valid for this store.
+    /// If no response arrives in time, or if the query is not valid for this store.
     pub async fn read_stale(&self, query: Query) -> Result<Found, Error> {
         self.read(Ask::ReadStale(query)).await
     }
 
-    async fn read(&self, ask: Ask) -> Result<Found, Error> {
-        match self.0.leader.ask(&ask, Instant::now() + self.0.deadline).await?.reply {
+    async fn read(&self, request: Ask) -> Result<Found, Error> {
+        match self.0.router.send(&request, Instant::now() + self.0.timeout).await?.reply {
             Reply::Found(found) => Ok(found),
             Reply::Failed(failure) => Err(Error::Failed(failure)),
-            _ => Err(Error::mismatch()),
+            _ => Err(Error::unexpected_response()),
         }
     }
 
-    /// Sets the value of a key. Returns whether the key had a value before.
+    /// Sets the value of a key. Returns whether the key already had a value.
     ///
     /// # Errors
     ///
@@ -235,7 +246,7 @@ impl Client {
     pub async fn put(&self, key: impl Into<Bytes>, value: impl Into<Bytes>) -> Result<bool, Error> {
         match self.write(Operation::Put { key: key.into(), value: value.into() }).await? {
             Written::Put { existed } => Ok(existed),
-            _ => Err(Error::mismatch()),
+            _ => Err(Error::unexpected_response()),
         }
     }
 
@@ -247,12 +258,12 @@ impl Client {
     pub async fn delete(&self, key: impl Into<Bytes>) -> Result<bool, Error> {
         match self.write(Operation::Delete { key: key.into() }).await? {
             Written::Deleted { existed } => Ok(existed),
-            _ => Err(Error::mismatch()),
+            _ => Err(Error::unexpected_response()),
         }
     }
 
-    /// Sets the value of a key if the current value is `expected` (`None`: if the key has no value). Returns whether
-    /// this was the case.
+    /// Sets the value of a key if its current value is `expected`, where `None` means that the key must not exist.
+    /// Returns whether the value was set.
     ///
     /// # Errors
     ///
@@ -265,7 +276,7 @@ impl Client {
     ) -> Result<bool, Error> {
         match self.write(Operation::CompareAndSwap { key: key.into(), expected, value: value.into() }).await? {
             Written::Compared { swapped, .. } => Ok(swapped),
-            _ => Err(Error::mismatch()),
+            _ => Err(Error::unexpected_response()),
         }
     }
 
@@ -277,18 +288,18 @@ impl Client {
     pub async fn append(&self, key: impl Into<Bytes>, suffix: impl Into<Bytes>) -> Result<u64, Error> {
         match self.write(Operation::Append { key: key.into(), suffix: suffix.into() }).await? {
             Written::Appended { length } => Ok(length),
-            _ => Err(Error::mismatch()),
+            _ => Err(Error::unexpected_response()),
         }
     }
 
     async fn write(&self, operation: Operation) -> Result<Written, Error> {
         match self.execute(operation).await? {
             Outcome::Wrote(written) => Ok(written),
-            _ => Err(Error::mismatch()),
+            _ => Err(Error::unexpected_response()),
         }
     }
 
-    /// Executes an operation once, and returns its outcome.
+    /// Executes an operation once and returns its outcome.
     ///
     /// # Errors
     ///
@@ -299,40 +310,43 @@ impl Client {
         self.execute_at_leader(operation).await.map(|(outcome, ..)| outcome)
     }
 
-    /// Also returns the node that has answered, and the link to it.
+    /// Like [`execute`](Self::execute), but also returns the node that responded and the link to that node.
     async fn execute_at_leader(&self, operation: Operation) -> Result<(Outcome, NodeId, Link), Error> {
-        let Shared { deadline: time, leader, session } = &*self.0;
-        let deadline = Instant::now() + *time;
-        let caller = session.join(&operation);
+        let SharedState { timeout, router, session } = &*self.0;
+        let deadline = Instant::now() + *timeout;
+        let caller = session.join_queue(&operation);
+
         loop {
-            let place = caller.place(leader, *time, deadline).await?;
-            let ask = Ask::Execute(place.command(operation.clone()));
-            let Some(FinalReply { reply, may_be_done, node, link }) =
-                leader.ask_in(Some(place.era()), &ask, deadline).await?
+            let permit = caller.acquire_permit(router, *timeout, deadline).await?;
+            let request = Ask::Execute(permit.command(operation.clone()));
+            let Some(FinalReply { reply, may_have_executed, node, link }) =
+                router.send_in_era(Some(permit.era()), &request, deadline).await?
             else {
-                caller.has_expired();
+                // The cluster was replaced before the operation had any effect, so retry in a new session.
+                caller.on_session_expired();
                 continue;
             };
+
             match reply {
-                // This client has not acknowledged the operation. So the session has expired, or belongs to another
+                // This client hasn't acknowledged the operation, so the session must have expired or belong to another
                 // client.
                 Reply::Done(Outcome::Failed(failure)) if failure.is_unknown() => {
-                    caller.has_expired();
-                    if may_be_done {
+                    caller.on_session_expired();
+                    if may_have_executed {
                         return Err(Error::Unknown(failure.to_string()));
                     }
                 }
-                // The store keeps this refusal as the answer to all copies. So none is executed, and a new number is
-                // safe.
-                Reply::Done(Outcome::Failed(Failure::TooManyUnderWay)) => caller.was_refused(),
-                // An earlier attempt may have reached a node that knows this command.
-                Reply::Failed(failure) if may_be_done => return Err(Error::Unknown(failure.to_string())),
+                // The store returns this rejection for every duplicate too, so none is executed and it is safe to retry
+                // with a new sequence number.
+                Reply::Done(Outcome::Failed(Failure::TooManyUnderWay)) => caller.on_rejected(),
+                // An earlier attempt may have reached a node that does support this command.
+                Reply::Failed(failure) if may_have_executed => return Err(Error::Unknown(failure.to_string())),
                 Reply::Done(Outcome::Failed(failure)) | Reply::Failed(failure) => return Err(Error::Failed(failure)),
                 Reply::Done(outcome) => {
-                    caller.has_outcome(&outcome);
+                    caller.on_outcome(&outcome);
                     return Ok((outcome, node, link));
                 }
-                _ => return Err(Error::mismatch()),
+                _ => return Err(Error::unexpected_response()),
             }
         }
     }
@@ -341,37 +355,39 @@ impl Client {
     ///
     /// # Errors
     ///
-    /// If the client does not know `node`, or if it does not answer in time.
+    /// If the client doesn't know `node`, or if the node doesn't respond in time.
     pub async fn status(&self, node: NodeId) -> Result<Status, Error> {
-        match self.0.leader.ask_node(node, &Ask::Status, Instant::now() + self.0.deadline).await? {
+        match self.0.router.send_to_node(node, &Ask::Status, Instant::now() + self.0.timeout).await? {
             Reply::Status(status) => Ok(status),
-            _ => Err(Error::mismatch()),
+            _ => Err(Error::unexpected_response()),
         }
     }
 
-    /// Why a node has refused this client, if one has. An [`Error`] says this only in words.
+    /// Returns the mismatch for which a node last rejected this client, if any. An [`Error`] contains this only as
+    /// text.
     #[doc(hidden)]
     #[must_use]
     pub fn mismatch(&self) -> Option<paxos_node::Mismatch> {
-        *self.0.leader.mismatch()
+        *self.0.router.last_mismatch()
     }
 }
 
-/// Why a request has no result.
+/// The reason why a request didn't return a result.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Error {
-    /// The operation was not executed, and never will be. The text gives the reason, such as what happened at each
+    /// The operation was not executed and never will be. The message gives the reason, such as what happened at each
     /// node before the deadline.
     NotDone(String),
-    /// It is unknown whether the operation was executed, or will be. The text gives the reason.
+    /// The operation may or may not have been executed, and it may still be executed later. The message gives the
+    /// reason.
     Unknown(String),
-    /// The store has refused the operation, for example because a key is too long or the store is full. It was not
-    /// executed.
+    /// The store rejected the operation without executing it, for example because a key is too long or the store is
+    /// full.
     Failed(Failure),
 }
 
 impl Error {
-    fn mismatch() -> Self {
+    fn unexpected_response() -> Self {
         Self::Unknown("the response does not match the request".into())
     }
 }
@@ -379,8 +395,8 @@ impl Error {
 impl fmt::Display for Error {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::NotDone(why) => write!(f, "the request was not executed: {why}"),
-            Self::Unknown(why) => write!(f, "outcome unknown: {why}"),
+            Self::NotDone(reason) => write!(f, "the request was not executed: {reason}"),
+            Self::Unknown(reason) => write!(f, "outcome unknown: {reason}"),
             Self::Failed(failure) => failure.fmt(f),
         }
     }

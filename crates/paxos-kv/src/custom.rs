@@ -1,7 +1,7 @@
-//! A replicated state machine of your own.
+//! Replicates your own state machine instead of the key-value store.
 //!
-//! You write two methods: one changes the state, and one reads it. The service below them is that of the key-value
-//! store: it makes batches, executes repeated commands once, confirms reads, and makes snapshots.
+//! You implement two methods of [`StateMachine`]: one changes the state and the other reads it. They run on the same
+//! service as the key-value store, which batches commands, deduplicates retries, confirms reads and takes snapshots.
 
 mod state_machine;
 
@@ -26,10 +26,10 @@ use paxos_codec::decode;
 use paxos_messages::{Ballot, Bytes};
 
 #[cfg(feature = "client")]
-pub(crate) use encoding::NO_NAMES;
+pub(crate) use encoding::NO_FIELD_NAMES_HINT;
 pub(crate) use encoding::Refused;
 pub use encoding::encoding_mistake;
-use encoding::{Switch, asked, chosen, decoded, encoded, name};
+use encoding::{Switch, decode_chosen_command, decode_query, decode_request, encode_value, name_hash};
 use erased::AnySaving;
 pub use erased::Upgrade;
 pub use node_part::{NodePart, PartEffects};
@@ -41,97 +41,103 @@ use versioned::Versioned;
 
 use crate::{Actions, Failure, Found, Operation, Outcome, Query, Reply, State, Timer, hash::Fold, wire::Reader};
 
-/// The state of a service with a [`StateMachine`], whose nodes have the [`NodePart`] `P`.
+/// Adapts the [`StateMachine`] `M` to the [`State`] that a service replicates. `P` is the [`NodePart`] that runs on
+/// each node.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Custom<M, P = ()> {
     state: Versioned<M>,
-    /// A hash of all commands and answers. Nodes compare it, so it shows when a command had another answer on another
-    /// node.
-    history: u64,
+    /// A hash of all commands and their responses. Nodes compare it to detect a command that produced different
+    /// responses on different nodes.
+    history_hash: u64,
     part: PhantomData<fn() -> P>,
 }
 
 impl<M: Default, P> Default for Custom<M, P> {
     fn default() -> Self {
-        Self { state: Versioned::default(), history: 0, part: PhantomData }
+        Self { state: Versioned::default(), history_hash: 0, part: PhantomData }
     }
 }
 
 impl<M: StateMachine> Custom<M> {
-    /// The operation with which a client sends this command.
+    /// Encodes a command as the operation that a client sends.
     ///
     /// # Errors
     ///
-    /// If the command is too long, or cannot be encoded.
+    /// If the command is too long or can't be encoded.
     pub fn operation(command: &M::Command) -> Result<Operation, Failure> {
-        encoded(&(name::<M>(), command)).map(|command| Operation::Custom { command })
+        encode_value(&(name_hash::<M>(), command)).map(|command| Operation::Custom { command })
     }
 
-    /// The query with which a client asks this.
+    /// Encodes a query in the form that a client sends.
     ///
     /// # Errors
     ///
-    /// If the query is too long, or cannot be encoded.
+    /// If the query is too long or can't be encoded.
     pub fn query(query: &M::Query) -> Result<Query, Failure> {
-        encoded(&(name::<M>(), query)).map(|query| Query::Custom { query })
+        encode_value(&(name_hash::<M>(), query)).map(|query| Query::Custom { query })
     }
 }
 
 impl<M: StateMachine, P> Custom<M, P> {
-    /// The state machine. While an earlier [`version`](Self::version) is in effect, this is only the default of its
-    /// type: use [`view`](Self::view).
+    /// Returns the state machine. While an earlier [`version`](Self::version) is in effect, this is only `M`'s default
+    /// value, so use [`view`](Self::view) instead.
     pub const fn machine(&self) -> &M {
         &self.state.newest
     }
 
-    /// The state machine. While an earlier version is in effect, this is an upgraded clone of its state.
+    /// Returns the current state as an `M`. While an earlier version is in effect, this is an upgraded clone of that
+    /// version's state.
     pub fn view(&self) -> Cow<'_, M> {
         self.state.view()
     }
 
-    /// The version that is in effect. It is the same on all nodes that have applied the same slots.
+    /// Returns the version that is in effect. It is the same on all nodes that have applied the same slots.
     pub const fn version(&self) -> u32 {
         self.state.version
     }
 
-    /// Executes an operation. Also returns the answer of the state machine, if it has executed a command.
+    /// Executes an operation. If the state machine executed a command, its response is returned along with the outcome.
     ///
     /// # Panics
     ///
-    /// If this node cannot read the command. The node that has proposed it could, so it has a newer program.
+    /// If this node can't decode the command. The node that proposed it could, and so must be running a newer program.
     fn execute(&mut self, operation: &Operation<&[u8]>) -> (Outcome, Option<M::Answer>) {
         let command = match operation {
             Operation::Custom { command } => command,
             Operation::Read(query) => return (self.read(query).map_or_else(Outcome::Failed, Outcome::Found), None),
             _ => return (Outcome::Failed(Failure::Unreadable), None),
         };
-        if let Some(switch) = Switch::read(command) {
-            self.switch(switch);
+
+        if let Some(switch) = Switch::decode(command) {
+            self.apply_switch(switch);
             return (Outcome::Found(Found::Value(None)), None);
         }
-        let (bytes, answer) = if self.version() == M::VERSION {
-            let answer = self.state.newest.apply(chosen::<M>(command));
-            (encoded(&answer).ok(), Some(answer))
+
+        let (encoded_answer, answer) = if self.version() == M::VERSION {
+            let answer = self.state.newest.apply(decode_chosen_command::<M>(command));
+            (encode_value(&answer).ok(), Some(answer))
         } else {
-            let bytes = self.execute_earlier(command);
-            let answer = bytes.as_ref().and_then(|bytes| decode(bytes.as_slice()).ok());
-            (bytes, answer)
+            let encoded_answer = self.execute_on_earlier_version(command);
+            let answer = encoded_answer.as_ref().and_then(|bytes| decode(bytes.as_slice()).ok());
+            (encoded_answer, answer)
         };
-        let fold = Fold::new().word(self.history).bytes(command);
-        self.history = fold.bytes(bytes.as_ref().map_or(&[], Bytes::as_slice)).finish();
-        (Outcome::Found(Found::Value(bytes)), answer)
+
+        let hasher = Fold::new().word(self.history_hash).bytes(command);
+        self.history_hash = hasher.bytes(encoded_answer.as_ref().map_or(&[], Bytes::as_slice)).finish();
+        (Outcome::Found(Found::Value(encoded_answer)), answer)
     }
 
     fn read(&self, query: &Query<&[u8]>) -> Result<Found, Failure> {
-        catch_panic(|| self.state.current().answer(query)).unwrap_or(Err(Failure::Unreadable))
+        catch_panic(|| self.state.current().answer_query(query)).unwrap_or(Err(Failure::Unreadable))
     }
 }
 
 impl<M: StateMachine, P: NodePart<M>> Custom<M, P> {
-    /// Calls the part with the [`view`](Self::view). A node without a part saves this clone.
-    fn tell_part(&self, out: &mut Actions<Timer>, call: impl FnOnce(&M, &mut PartEffects<'_, M>)) {
+    /// Calls `callback` with the [`view`](Self::view) if this node has a part. Otherwise it does nothing, which avoids
+    /// cloning the state.
+    fn notify_part(&self, out: &mut Actions<Timer>, callback: impl FnOnce(&M, &mut PartEffects<'_, M>)) {
         if Self::has_part() {
-            call(&self.view(), &mut PartEffects::new(out));
+            callback(&self.view(), &mut PartEffects::new(out));
         }
     }
 
@@ -140,22 +146,23 @@ impl<M: StateMachine, P: NodePart<M>> Custom<M, P> {
     }
 }
 
-/// A snapshot contains the history in a `u64`, and then the parts of the state machine, or all of it as one part.
-/// Before each part is its length in a `u64`. From version 2 on, `u64::MAX` and the version in a `u32` follow the
-/// history.
+/// A snapshot starts with the history hash as a `u64`. From version 2 on, this is followed by `u64::MAX` and the
+/// version as a `u32`. Then come the state machine's parts, each prefixed with its length as a `u64`. A state machine
+/// that isn't split up is written as a single part.
 impl<M: StateMachine, P: NodePart<M>> State for Custom<M, P> {
     type Saving = Box<dyn AnySaving>;
     type Part = P;
     type Timer = Timer;
 
-    /// Also checks that this node can read the command. Otherwise a wrong command in the log would stop all nodes.
+    /// Also checks that this node can decode the command, because an invalid command in the log would stop all nodes.
     fn check(operation: &Operation<&[u8]>) -> Result<(), Failure> {
         operation.check()?;
+
         let is_valid = match operation {
-            Operation::Custom { command } => decoded::<M, M::Command>(command).is_ok(),
-            // A node that joins needs any command that is chosen: see `start/join.rs` in `paxos-host`.
+            Operation::Custom { command } => decode_request::<M, M::Command>(command).is_ok(),
+            // A joining node needs some command to be chosen, and any will do. See `start/join.rs` in `paxos-host`.
             Operation::Read(Query::Get { key: [] }) => true,
-            Operation::Read(query) => catch_panic(|| asked::<M>(query).is_ok()) == Ok(true),
+            Operation::Read(query) => catch_panic(|| decode_query::<M>(query).is_ok()) == Ok(true),
             _ => false,
         };
         if is_valid { Ok(()) } else { Err(Failure::Unreadable) }
@@ -163,8 +170,10 @@ impl<M: StateMachine, P: NodePart<M>> State for Custom<M, P> {
 
     fn intercept(&self, operation: &Operation<&[u8]>, survey: &[u8]) -> Option<Reply> {
         match operation {
-            Operation::Custom { command } => self.refusal(command, survey),
-            Operation::Read(Query::Custom { query }) => Some(self.explain(&Refused::read::<M>(query)?, survey)),
+            Operation::Custom { command } => self.rejection_for(command, survey),
+            Operation::Read(Query::Custom { query }) => {
+                Some(self.explain_rejection(&Refused::decode::<M>(query)?, survey))
+            }
             _ => None,
         }
     }
@@ -174,7 +183,7 @@ impl<M: StateMachine, P: NodePart<M>> State for Custom<M, P> {
     }
 
     fn next_version(&self, survey: &[u8]) -> Option<Operation> {
-        self.due_switch(survey)?.operation()
+        self.due_switch(survey)?.into_operation()
     }
 
     fn run(&mut self, operation: &Operation<&[u8]>) -> Outcome {
@@ -186,12 +195,12 @@ impl<M: StateMachine, P: NodePart<M>> State for Custom<M, P> {
     }
 
     fn summary(&self) -> [u64; 2] {
-        [0, self.history]
+        [0, self.history_hash]
     }
 
     fn content(&self) -> Option<Box<dyn FnOnce() -> Option<u64> + Send>> {
-        let state = self.decided().into_owned();
-        Some(Box::new(move || state.in_effect()?.content()))
+        let state = self.agreed_state().into_owned();
+        Some(Box::new(move || state.in_effect()?.content_hash()))
     }
 
     fn bytes(&self) -> usize {
@@ -200,13 +209,13 @@ impl<M: StateMachine, P: NodePart<M>> State for Custom<M, P> {
 
     /// # Panics
     ///
-    /// Here or in `write`, if the snapshot would not restore the state.
+    /// If the snapshot wouldn't restore the state. The panic can also happen later, in `write`.
     fn save(&self) -> (Self::Saving, usize) {
-        let mut head = self.history.to_le_bytes().to_vec();
-        if 1 < self.version() {
-            head.extend(HAS_VERSION.to_le_bytes().into_iter().chain(self.version().to_le_bytes()));
+        let mut header = self.history_hash.to_le_bytes().to_vec();
+        if self.version() > 1 {
+            header.extend(VERSION_MARKER.to_le_bytes().into_iter().chain(self.version().to_le_bytes()));
         }
-        self.decided().current().save(head)
+        self.agreed_state().current().save(header)
     }
 
     fn write(saving: &mut Self::Saving, out: &mut Vec<u8>, end: usize) -> bool {
@@ -219,25 +228,27 @@ impl<M: StateMachine, P: NodePart<M>> State for Custom<M, P> {
 
     fn restore_or_explain(_: u64, snapshot: &Bytes, unread: &mut Range<usize>) -> Result<Self, Option<String>> {
         let mut reader = Reader::new(&snapshot.as_slice()[unread.clone()]);
-        let history = reader.u64().ok_or(None)?;
-        let has_version = reader.clone().u64() == Some(HAS_VERSION);
+        let history_hash = reader.u64().ok_or(None)?;
+        let has_version = reader.clone().u64() == Some(VERSION_MARKER);
         let version = if has_version { reader.u64().and_then(|_| reader.u32()).ok_or(None)? } else { 1 };
-        let mut restored = Self { state: Versioned::begin(version), history, part: PhantomData };
-        if restored.is_undecided() {
+
+        let mut restored = Self { state: Versioned::initial(version), history_hash, part: PhantomData };
+        if restored.is_version_undecided() {
             restored = Self::default();
         } else {
             restored.state.in_effect_mut()?.restore(&mut reader)?;
         }
+
         unread.start = unread.end;
         Ok(restored)
     }
 
     fn run_on_node(&mut self, operation: &Operation<&[u8]>, part: &mut P, out: &mut Actions<Timer>) -> Outcome {
-        let before = self.version();
+        let version_before = self.version();
         let (outcome, answer) = self.execute(operation);
         if let Some(answer) = answer {
-            self.tell_part(out, |machine, out| part.applied(&answer, machine, out));
-        } else if before < self.version() {
+            self.notify_part(out, |machine, out| part.applied(&answer, machine, out));
+        } else if self.version() > version_before {
             self.restored(part, out);
         }
         outcome
@@ -251,30 +262,37 @@ impl<M: StateMachine, P: NodePart<M>> State for Custom<M, P> {
         part: &mut P,
         out: &mut Actions<Timer>,
     ) -> Option<Result<Found, Failure>> {
-        if self.version() < M::VERSION && !(Self::has_part() && self.knows_query(query)) {
+        // While an earlier version is in effect, answer directly unless there is a part and that version supports the
+        // query.
+        if self.version() < M::VERSION && !(Self::has_part() && self.can_decode_query(query)) {
             return Some(self.read(query));
         }
-        let ask = |query| part.asked(token, query, is_confirmed, &self.view(), &mut PartEffects::new(out));
-        let failure = catch_panic(|| asked::<M>(query).map(ask)).unwrap_or(Err(Failure::Unreadable)).err()?;
-        // The other actions stay, because the part may have noted them as done before its panic.
-        out.answers.retain(|(answered, _)| *answered != token);
+
+        let pass_to_part = |query| part.asked(token, query, is_confirmed, &self.view(), &mut PartEffects::new(out));
+        let failure =
+            catch_panic(|| decode_query::<M>(query).map(pass_to_part)).unwrap_or(Err(Failure::Unreadable)).err()?;
+
+        // Drop any response that the part gave to this query. Its other actions are kept, because it may have recorded
+        // them as done before it panicked.
+        out.answers.retain(|(answered_token, _)| *answered_token != token);
         Some(Err(failure))
     }
 
     fn leads(&self, ballot: Option<Ballot>, part: &mut P, out: &mut Actions<Timer>) {
-        self.tell_part(out, |machine, out| part.leads(ballot, machine, out));
+        self.notify_part(out, |machine, out| part.leads(ballot, machine, out));
     }
 
     fn timeout(&self, timer: Timer, part: &mut P, out: &mut Actions<Timer>) {
-        if let Timer::Own(length) = timer {
-            self.tell_part(out, |machine, out| part.timeout(length, machine, out));
+        if let Timer::Own(duration) = timer {
+            self.notify_part(out, |machine, out| part.timeout(duration, machine, out));
         }
     }
 
     fn restored(&self, part: &mut P, out: &mut Actions<Timer>) {
-        self.tell_part(out, |machine, out| part.restored(machine, out));
+        self.notify_part(out, |machine, out| part.restored(machine, out));
     }
 }
 
-/// No part has this length, so a program without versions refuses the snapshot.
-const HAS_VERSION: u64 = u64::MAX;
+/// Signals that a version number follows in a snapshot. No part can have this length, so a program without support for
+/// versions rejects the snapshot.
+const VERSION_MARKER: u64 = u64::MAX;

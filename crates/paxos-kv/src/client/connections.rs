@@ -1,12 +1,14 @@
-//! One connection to each node. The first caller that needs it connects for all callers.
+//! The client's connection pool, with one connection per node. The first caller that needs a connection opens it on
+//! behalf of all callers.
 //!
-//! The client notices when a connection is closed. But a device on the network can drop a connection without closing
-//! it. Then all requests on it are lost, and the operating system detects this only after many minutes. So if a request
-//! gets no answer, and no data has arrived on the connection in the meantime, the caller [leaves](Connections::leave)
-//! it. The next request to this node uses a new connection.
+//! The client notices when a connection is closed, but a network device can also drop a connection silently. All
+//! requests on it are then lost, and the operating system takes many minutes to detect this. If a request times out and
+//! no data has arrived on the connection in the meantime, the caller therefore [discards](Connections::discard) the
+//! connection, and the next request to that node opens a new one.
 //!
-//! All connections lead to one cluster, which [`View`] selects. If another cluster replaces it, a new [`Era`]
-//! begins, and the client forgets all that it knows about the nodes.
+//! All connections lead to the same cluster, which [`View`] selects with a *survey*: a handshake with every configured
+//! address. If another cluster replaces the selected one, a new [`Era`] starts and the client forgets everything that
+//! it knows about the nodes.
 
 use std::{
     boxed::Box,
@@ -27,68 +29,68 @@ use tokio::{
 
 use super::{
     Config,
-    refusals::Cause,
-    survey::{Caller, Handshakes, Late, Limits, Shared},
+    failures::FailureKind,
+    survey::{ConnectTimeouts, Connector, Handshakes, NodeConnection, PendingHandshake},
 };
 use crate::Ask;
 
 /// The connections to the nodes of a cluster.
 pub(super) struct Connections {
-    caller: Caller,
+    connector: Connector,
     cluster: Mutex<Cluster>,
-    /// Held by the caller that connects before the client has a cluster, so that only one caller does it.
-    choosing: AsyncMutex<()>,
+    /// Held while connecting if the client hasn't chosen a cluster yet, so that only one caller runs the first survey.
+    first_survey_lock: AsyncMutex<()>,
 }
 
-/// Why there is no connection. A caller that has waited for the attempt of another one gets another error, but the same
-/// cause.
+/// A failure to connect. A caller that waited for another caller's attempt gets a different `error` but the same
+/// `kind`.
 pub(super) struct ConnectError {
     pub(super) error: ClientError,
-    pub(super) cause: Cause,
+    pub(super) kind: FailureKind,
 }
 
-/// What the client knows about its cluster, and an entry for each member.
+/// The client's view of its cluster, and an entry for each member.
 struct Cluster {
     view: View<Address>,
-    nodes: BTreeMap<NodeId, Arc<Node>>,
+    nodes: BTreeMap<NodeId, Arc<NodeEntry>>,
 }
 
-/// The connection to one node in one era.
+/// The connection to one node during one era.
 #[derive(Default)]
-struct Node {
+struct NodeEntry {
     era: Era,
-    state: Mutex<State>,
-    /// Held by the caller that connects, so that only one caller does it. A node accepts only a few connections whose
-    /// handshake is not finished, and a thousand callers of one client would use all of them.
-    connecting: AsyncMutex<()>,
+    state: Mutex<ConnectionState>,
+    /// Held while connecting, so that only one caller connects at a time. A node allows only a few unfinished
+    /// handshakes, and a thousand callers of the same client would use them all up.
+    connect_lock: AsyncMutex<()>,
 }
 
 #[derive(Default)]
-struct State {
-    connection: Option<Shared>,
-    /// A handshake at the given address that a survey has begun.
-    late: Option<Late>,
-    /// Whether the last attempt to connect has failed, or has taken too long.
-    has_missed: bool,
-    /// The number of attempts to connect that have failed.
-    failures: u64,
-    /// The reason for the last failed attempt.
-    why: String,
-    cause: Cause,
-    /// Whether the node knows requests about members, if this was tested since it was connected.
-    knows_members: Option<bool>,
+struct ConnectionState {
+    connection: Option<NodeConnection>,
+    /// An unfinished handshake that a survey started with the node's configured address.
+    pending_handshake: Option<PendingHandshake>,
+    /// Whether the last connection attempt failed or timed out.
+    last_attempt_failed: bool,
+    /// The number of failed connection attempts, not counting timeouts.
+    failure_count: u64,
+    last_failure_reason: String,
+    last_failure_kind: FailureKind,
+    /// Whether the node supports membership requests. `None` if this hasn't been tested since the client connected.
+    supports_membership: Option<bool>,
 }
 
 impl Connections {
-    pub(super) fn new(config: &Config, given: BTreeMap<NodeId, Address>) -> Self {
-        let is_bound = config.key.as_ref().is_some_and(Key::is_bound);
-        let view = if is_bound { View::with_bound_key(given) } else { View::new(given) };
+    pub(super) fn new(config: &Config, addresses: BTreeMap<NodeId, Address>) -> Self {
+        let is_key_bound = config.key.as_ref().is_some_and(Key::is_bound);
+        let view = if is_key_bound { View::with_bound_key(addresses) } else { View::new(addresses) };
         let mut cluster = Cluster { view, nodes: BTreeMap::new() };
         cluster.update_entries();
+
         Self {
-            caller: Caller { cluster: config.cluster.clone(), key: config.key.clone() },
+            connector: Connector { cluster: config.cluster.clone(), key: config.key.clone() },
             cluster: Mutex::new(cluster),
-            choosing: AsyncMutex::new(()),
+            first_survey_lock: AsyncMutex::new(()),
         }
     }
 
@@ -100,123 +102,167 @@ impl Connections {
         self.lock().view.era()
     }
 
-    /// From now on, the client never changes to another cluster.
-    pub(super) fn stay(&self) {
+    /// Prevents the client from ever switching to another cluster.
+    pub(super) fn pin_cluster(&self) {
         self.lock().view.stay();
     }
 
-    fn entry(&self, node: NodeId) -> Result<Arc<Node>, ClientError> {
-        self.lock().nodes.get(&node).cloned().ok_or_else(no_member)
+    fn entry(&self, node: NodeId) -> Result<Arc<NodeEntry>, ClientError> {
+        self.lock().nodes.get(&node).cloned().ok_or_else(not_a_member_error)
     }
 
-    /// The members, as far as this client knows them.
+    /// Returns the members that this client knows about.
     pub(super) fn nodes(&self) -> NodeSet {
         self.lock().view.nodes()
     }
 
-    /// Adds the new members of a report from this `era`, notes the addresses, and forgets the removed members.
-    pub(super) fn follow(&self, report: &Report, era: Era) {
+    /// Adds new members, records their addresses and forgets removed members, according to a report received in `era`.
+    pub(super) fn update_members(&self, report: &Report, era: Era) {
         let mut cluster = self.lock();
         cluster.view.follow(report, era);
         cluster.update_entries();
     }
 
-    /// Whether a node knows requests about members. An older version closes the connection at such a request. So the
-    /// test has a connection of its own, and does not disturb other callers.
-    pub(super) async fn knows_members(&self, node: NodeId, deadline: Instant) -> Result<bool, ClientError> {
+    /// Tests whether a node supports membership requests. Older versions close the connection when they receive one, so
+    /// the test uses a separate connection to avoid disturbing other callers.
+    pub(super) async fn supports_membership(&self, node: NodeId, deadline: Instant) -> Result<bool, ClientError> {
         let entry = self.entry(node)?;
-        if let Some(knows) = entry.lock().knows_members {
-            return Ok(knows);
+        if let Some(is_supported) = entry.lock().supports_membership {
+            return Ok(is_supported);
         }
-        let limits = Limits { node: deadline.saturating_duration_since(Instant::now()), operation: deadline };
-        let connection = self.connect(node, &entry, limits).await?;
-        let knows = match timeout_at(deadline, connection.ask(&Ask::Members)).await {
-            Ok(Err(ClientError::Dismissed(_))) => false,
-            answer => answer.map_err(|_| ClientError::TimedOut)?.map(|_| true)?,
+
+        let timeouts = ConnectTimeouts {
+            per_node: deadline.saturating_duration_since(Instant::now()),
+            operation_deadline: deadline,
         };
-        entry.lock().knows_members = Some(knows);
-        Ok(knows)
+        let connection = self.connect(node, &entry, timeouts).await?;
+        let is_supported = match timeout_at(deadline, connection.ask(&Ask::Members)).await {
+            Ok(Err(ClientError::Dismissed(_))) => false,
+            response => response.map_err(|_| ClientError::TimedOut)?.map(|_| true)?,
+        };
+
+        entry.lock().supports_membership = Some(is_supported);
+        Ok(is_supported)
     }
 
-    /// Returns the connection to a node, and its era. Connects if there is none, or if it is closed.
-    pub(super) async fn get(&self, node: NodeId, limits: Limits) -> Result<(Shared, Era), ConnectError> {
+    /// Returns the connection to a node and its era, connecting first if there is no open connection.
+    pub(super) async fn get_or_connect(
+        &self,
+        node: NodeId,
+        timeouts: ConnectTimeouts,
+    ) -> Result<(NodeConnection, Era), ConnectError> {
         let entry = self.entry(node)?;
-        let failures = match &*entry.lock() {
-            State { connection: Some(connection), .. } if !connection.is_over() => {
+        let failure_count = match &*entry.lock() {
+            ConnectionState { connection: Some(connection), .. } if !connection.is_over() => {
                 return Ok((connection.clone(), entry.era));
             }
-            State { failures, .. } => *failures,
+            ConnectionState { failure_count, .. } => *failure_count,
         };
-        // Without the box, the future of every request would have room for a survey.
-        match Box::pin(self.renew(node, &entry, failures, limits)).await {
-            // The survey that has begun the new era has also connected to its nodes.
-            Err(error) if entry.era != self.era() => self.entry(node)?.kept().ok_or(error),
-            connected => Ok((connected?, entry.era)),
+
+        // The box keeps the survey's state out of every request's future.
+        match Box::pin(self.reconnect(node, &entry, failure_count, timeouts)).await {
+            // A new era has started, and the survey that started it has already connected to the new cluster's nodes.
+            Err(error) if entry.era != self.era() => self.entry(node)?.current_connection().ok_or(error),
+            result => Ok((result?, entry.era)),
         }
     }
 
-    /// Connects to a node that has had this number of `failures`, unless another caller does so first.
-    async fn renew(&self, node: NodeId, entry: &Node, failures: u64, limits: Limits) -> Result<Shared, ConnectError> {
-        let turn = if self.lock().view.needs_survey() { &self.choosing } else { &entry.connecting };
-        let _turn = timeout_at(limits.deadline(), turn.lock()).await.map_err(|_| ClientError::TimedOut)?;
-        // Another caller may have tried to connect in the meantime. Its result is also valid for this caller.
+    /// Connects to a node, unless another caller gets there first. `failures_before` is the node's failure count from
+    /// before this caller started to wait.
+    async fn reconnect(
+        &self,
+        node: NodeId,
+        entry: &NodeEntry,
+        failures_before: u64,
+        timeouts: ConnectTimeouts,
+    ) -> Result<NodeConnection, ConnectError> {
+        let mutex = if self.lock().view.needs_survey() { &self.first_survey_lock } else { &entry.connect_lock };
+        let _guard = timeout_at(timeouts.deadline(), mutex.lock()).await.map_err(|_| ClientError::TimedOut)?;
+
+        // If another caller tried to connect while this one was waiting, share its result.
         match &*entry.lock() {
-            State { connection: Some(connection), .. } if !connection.is_over() => return Ok(connection.clone()),
-            state if failures < state.failures => {
-                return Err(ConnectError { error: ClientError::Unsent(state.why.clone()), cause: state.cause });
+            ConnectionState { connection: Some(connection), .. } if !connection.is_over() => {
+                return Ok(connection.clone());
+            }
+            state if state.failure_count > failures_before => {
+                return Err(ConnectError {
+                    error: ClientError::Unsent(state.last_failure_reason.clone()),
+                    kind: state.last_failure_kind,
+                });
             }
             _ => {}
         }
-        let is_first = self.lock().view.needs_survey();
-        let connected =
-            if is_first { self.choose(node, limits).await } else { self.connect(node, entry, limits).await };
+
+        let needs_survey = self.lock().view.needs_survey();
+        let result = if needs_survey {
+            self.choose_cluster(node, timeouts).await
+        } else {
+            self.connect(node, entry, timeouts).await
+        };
+
         let mut state = entry.lock();
-        state.has_missed = connected.is_err();
-        match &connected {
-            Ok(connection) => (state.connection, state.knows_members) = (Some(connection.clone()), None),
-            Err(ClientError::TimedOut) => {} // no failure for other callers, which may have more time
+        state.last_attempt_failed = result.is_err();
+        match &result {
+            Ok(connection) => {
+                state.connection = Some(connection.clone());
+                state.supports_membership = None;
+            }
+            Err(ClientError::TimedOut) => {} // not recorded, because other callers may have more time
             Err(error) => {
-                state.failures += 1;
-                state.why = error.to_string();
-                state.cause = Cause::of(error);
+                state.failure_count += 1;
+                state.last_failure_reason = error.to_string();
+                state.last_failure_kind = FailureKind::from_error(error);
             }
         }
-        Ok(connected?)
+        Ok(result?)
     }
 
-    /// Whether the client has no address at which it can expect to reach `node`.
-    pub(super) fn misses(&self, node: NodeId) -> bool {
-        self.entry(node).map_or(true, |entry| entry.lock().has_missed)
+    /// Whether the client is missing a working address for `node`, because the node is unknown or the last connection
+    /// attempt failed.
+    pub(super) fn needs_address(&self, node: NodeId) -> bool {
+        self.entry(node).map_or(true, |entry| entry.lock().last_attempt_failed)
     }
 
-    /// Chooses the first cluster, and returns the connection to `node`.
-    async fn choose(&self, node: NodeId, limits: Limits) -> Result<Shared, ClientError> {
-        let mut handshakes = self.survey(node, limits).await;
+    /// Runs the first survey to choose a cluster, and returns the connection to `node`.
+    async fn choose_cluster(&self, node: NodeId, timeouts: ConnectTimeouts) -> Result<NodeConnection, ClientError> {
+        let mut handshakes = self.run_survey(node, timeouts).await;
         let mut cluster = self.lock();
         let choice = cluster.view.choose(&handshakes.survey);
         if choice.is_ok() {
-            cluster.keep(&mut handshakes);
+            cluster.adopt_connections(&mut handshakes);
         }
+
         let connection = handshakes.results.remove(&node).unwrap_or(Err(ClientError::TimedOut))?;
         choice.and_then(|()| cluster.view.check(&connection.fingerprint().claim())).map_err(ClientError::Refused)?;
         Ok(connection)
     }
 
-    async fn survey(&self, wanted: NodeId, limits: Limits) -> Handshakes {
-        let given = self.lock().view.given().clone();
-        self.caller.survey(&given, wanted, limits).await
+    async fn run_survey(&self, wanted_node: NodeId, timeouts: ConnectTimeouts) -> Handshakes {
+        let addresses = self.lock().view.given().clone();
+        self.connector.survey(&addresses, wanted_node, timeouts).await
     }
 
-    async fn connect(&self, node: NodeId, entry: &Node, limits: Limits) -> Result<Shared, ClientError> {
-        let deadline = limits.deadline();
+    /// Tries each of the node's addresses in turn, until one works, the time runs out or the era changes.
+    async fn connect(
+        &self,
+        node: NodeId,
+        entry: &NodeEntry,
+        timeouts: ConnectTimeouts,
+    ) -> Result<NodeConnection, ClientError> {
+        let deadline = timeouts.deadline();
         let addresses = self.lock().view.addresses(node);
-        let mut result = Err(no_member());
+
+        let mut result = Err(not_a_member_error());
         for address in addresses {
-            let is_given = self.lock().view.is_given(node, &address);
-            let late = if is_given { entry.late(deadline).await } else { None };
-            result = if let Some(late) = late { Ok(late) } else { self.caller.connect(node, &address, deadline).await };
+            let is_configured = self.lock().view.is_given(node, &address);
+            let survey_connection = if is_configured { entry.finish_pending_handshake(deadline).await } else { None };
+            result = match survey_connection {
+                Some(connection) => Ok(connection),
+                None => self.connector.connect(node, &address, deadline).await,
+            };
+
             match result {
-                Ok(connection) => result = self.admit(connection, &address, entry.era, limits).await,
+                Ok(connection) => result = self.admit(connection, &address, entry.era, timeouts).await,
                 Err(_) => self.lock().view.miss(node, &address, entry.era),
             }
             if matches!(result, Ok(_) | Err(ClientError::TimedOut)) || entry.era != self.era() {
@@ -226,35 +272,42 @@ impl Connections {
         result
     }
 
-    /// Returns a connection that was made in this `era`, if it leads to the cluster of the client. This can begin a new
-    /// era.
-    async fn admit(&self, connection: Shared, at: &Address, era: Era, limits: Limits) -> Result<Shared, ClientError> {
+    /// Checks that a connection opened in `era` leads to the client's cluster, and returns the connection if so. The
+    /// check can start a new era.
+    async fn admit(
+        &self,
+        connection: NodeConnection,
+        address: &Address,
+        era: Era,
+        timeouts: ConnectTimeouts,
+    ) -> Result<NodeConnection, ClientError> {
         let node = connection.node();
         let verdict = {
             let mut cluster = self.lock();
-            let verdict = cluster.view.admit(node, at, &connection.fingerprint().claim(), era);
+            let verdict = cluster.view.admit(node, address, &connection.fingerprint().claim(), era);
             cluster.update_entries();
             verdict
         };
-        let Err(refusal) = verdict else { return Ok(connection) };
+        let Err(rejection) = verdict else { return Ok(connection) };
+
         drop(connection);
-        if refusal.needs_survey {
-            let mut handshakes = self.survey(node, limits).await;
+        if rejection.needs_survey {
+            let mut handshakes = self.run_survey(node, timeouts).await;
             let mut cluster = self.lock();
             if cluster.view.reconsider(&handshakes.survey, era) {
                 cluster.update_entries();
-                cluster.keep(&mut handshakes);
+                cluster.adopt_connections(&mut handshakes);
             }
         }
-        Err(ClientError::Refused(refusal.why))
+        Err(ClientError::Refused(rejection.why))
     }
 
-    /// Removes this connection, so that the next caller that needs the node makes a new one. Does nothing if another
-    /// caller has already replaced the connection. Callers that wait for an answer on it continue to wait.
-    pub(super) fn leave(&self, node: NodeId, connection: &Shared) {
+    /// Removes `connection` from the pool, so that the next caller opens a new one. Does nothing if another caller has
+    /// already replaced it. Callers that are waiting for a response on it keep waiting.
+    pub(super) fn discard(&self, node: NodeId, connection: &NodeConnection) {
         if let Ok(entry) = self.entry(node) {
             let mut state = entry.lock();
-            if state.connection.as_ref().is_some_and(|kept| kept.is_same(connection)) {
+            if state.connection.as_ref().is_some_and(|current| current.is_same(connection)) {
                 state.connection = None;
             }
         }
@@ -262,18 +315,18 @@ impl Connections {
 }
 
 impl Cluster {
-    /// Drops the connections of earlier eras and to removed nodes, and gives each member an entry.
+    /// Drops the entries of earlier eras and removed nodes, and creates one for each new member.
     fn update_entries(&mut self) {
         let era = self.view.era();
         let members = self.view.nodes();
         self.nodes.retain(|node, entry| entry.era == era && members.contains(*node));
         for node in members {
-            self.nodes.entry(node).or_insert_with(|| Arc::new(Node { era, ..Node::default() }));
+            self.nodes.entry(node).or_insert_with(|| Arc::new(NodeEntry { era, ..NodeEntry::default() }));
         }
     }
 
-    /// Keeps those connections of a survey that lead to this cluster.
-    fn keep(&self, handshakes: &mut Handshakes) {
+    /// Stores a survey's connections to this cluster, along with its unfinished handshakes, for later use.
+    fn adopt_connections(&self, handshakes: &mut Handshakes) {
         for connection in handshakes.results.values().flatten() {
             if let Some(entry) = self.nodes.get(&connection.node())
                 && self.view.check(&connection.fingerprint().claim()).is_ok()
@@ -281,37 +334,45 @@ impl Cluster {
                 entry.lock().connection = Some(connection.clone());
             }
         }
-        for (node, late) in mem::take(&mut handshakes.late) {
+
+        for (node, handshake) in mem::take(&mut handshakes.pending) {
             if let Some(entry) = self.nodes.get(&node) {
-                entry.lock().late = Some(late);
+                entry.lock().pending_handshake = Some(handshake);
             }
         }
     }
 }
 
-impl Node {
-    /// The connection that a survey has begun, if it is open by `deadline`.
-    async fn late(&self, deadline: Instant) -> Option<Shared> {
-        let late = self.lock().late.take()?;
-        timeout_at(deadline, late).await.ok()?.ok()?.ok().filter(|connection| !connection.is_over())
+impl NodeEntry {
+    /// Waits until `deadline` for the handshake that a survey started, if any. Returns the connection if it is open.
+    async fn finish_pending_handshake(&self, deadline: Instant) -> Option<NodeConnection> {
+        let handshake = self.lock().pending_handshake.take()?;
+        match timeout_at(deadline, handshake).await {
+            Ok(Ok(Ok(connection))) if !connection.is_over() => Some(connection),
+            _ => None,
+        }
     }
 
-    /// The open connection and its era.
-    fn kept(&self) -> Option<(Shared, Era)> {
-        self.lock().connection.clone().filter(|connection| !connection.is_over()).map(|it| (it, self.era))
+    /// Returns the connection and its era, unless the connection is missing or closed.
+    fn current_connection(&self) -> Option<(NodeConnection, Era)> {
+        self.lock()
+            .connection
+            .clone()
+            .filter(|connection| !connection.is_over())
+            .map(|connection| (connection, self.era))
     }
 
-    fn lock(&self) -> MutexGuard<'_, State> {
+    fn lock(&self) -> MutexGuard<'_, ConnectionState> {
         self.state.lock().expect("the lock is never poisoned")
     }
 }
 
 impl From<ClientError> for ConnectError {
     fn from(error: ClientError) -> Self {
-        Self { cause: Cause::of(&error), error }
+        Self { kind: FailureKind::from_error(&error), error }
     }
 }
 
-fn no_member() -> ClientError {
+fn not_a_member_error() -> ClientError {
     ClientError::Unsent("the node is not a member of the cluster".into())
 }

@@ -1,4 +1,4 @@
-//! Requests to a state machine of your own.
+//! The client's methods for sending commands and queries to a custom [`StateMachine`].
 
 use std::{boxed::Box, format, string::ToString};
 
@@ -9,46 +9,48 @@ use serde::{Serialize, de::DeserializeOwned};
 use super::{Client, Error, Slot, link::Link};
 use crate::{
     Ask, Custom, Failure, Found, Operation, Outcome, Outdated, Reply, StateMachine,
-    custom::{NO_NAMES, Refused},
+    custom::{NO_FIELD_NAMES_HINT, Refused},
     encoding_mistake,
 };
 
 impl Client {
-    /// Lets the state machine `M` execute a command once, and returns its answer.
+    /// Executes a command once on the state machine `M` and returns its response.
     ///
     /// # Errors
     ///
-    /// The same as for [`execute`](Self::execute). If the command was executed and its answer is longer than 256 KiB,
-    /// the error is [`Error::Unknown`]. If nodes need an update first, [`Error::NotDone`] names them. It also explains
-    /// a command that its own type cannot decode.
+    /// The same as for [`execute`](Self::execute). If the command was executed but its response is longer than 256 KiB,
+    /// the error is [`Error::Unknown`]. If some nodes must be upgraded first, [`Error::NotDone`] lists them. That error
+    /// also explains the problem if the command's type can't decode its own encoding.
     pub async fn apply<M: StateMachine>(&self, command: &M::Command) -> Result<M::Answer, Error> {
-        self.try_apply::<M>(command).await?.map_err(not_done)
+        self.try_apply::<M>(command).await?.map_err(outdated_error)
     }
 
-    /// The same as [`apply`](Self::apply), with a type for the refusal of a command that not all members know yet.
+    /// Like [`apply`](Self::apply), but returns [`Outdated`] if the command is rejected because some members don't
+    /// support it yet.
     ///
     /// # Errors
     ///
     /// All other errors of [`apply`](Self::apply).
     pub async fn try_apply<M: StateMachine>(&self, command: &M::Command) -> Result<Result<M::Answer, Outdated>, Error> {
         match self.apply_at_leader::<M>(command).await? {
-            Ok((found, ..)) => decoded(found).map(Ok),
+            Ok((found, ..)) => decode_response(found).map(Ok),
             Err(outdated) => Ok(Err(outdated)),
         }
     }
 
-    /// The same as [`apply`](Self::apply), but also returns a slot that comes after the command. With it,
-    /// [`ask_node_after`](Self::ask_node_after) reads your own write at any node. This costs a second request to the
-    /// leader.
+    /// Like [`apply`](Self::apply), but also returns a slot that comes after the command. Pass this slot to
+    /// [`ask_node_after`](Self::ask_node_after) to read your own write from any node. Finding the slot costs a second
+    /// request to the leader.
     ///
     /// # Errors
     ///
     /// The same as for [`apply`](Self::apply).
     pub async fn apply_with_slot<M: StateMachine>(&self, command: &M::Command) -> Result<(M::Answer, Slot), Error> {
-        self.try_apply_with_slot::<M>(command).await?.map_err(not_done)
+        self.try_apply_with_slot::<M>(command).await?.map_err(outdated_error)
     }
 
-    /// The same as [`apply_with_slot`](Self::apply_with_slot), with the refusal of [`try_apply`](Self::try_apply).
+    /// Like [`apply_with_slot`](Self::apply_with_slot), but returns [`Outdated`] as [`try_apply`](Self::try_apply)
+    /// does.
     ///
     /// # Errors
     ///
@@ -60,12 +62,13 @@ impl Client {
         match self.apply_at_leader::<M>(command).await? {
             Ok((found, node, link)) => {
                 let slot = self.slot_after(node, &link).await?;
-                Ok(Ok((decoded(found)?, slot)))
+                Ok(Ok((decode_response(found)?, slot)))
             }
             Err(outdated) => Ok(Err(outdated)),
         }
     }
 
+    /// Executes a command and returns the encoded response, the node that responded and the link to that node.
     async fn apply_at_leader<M: StateMachine>(
         &self,
         command: &M::Command,
@@ -74,114 +77,128 @@ impl Client {
             Ok(operation) => self.execute_custom::<M>(operation).await,
             Err(failure) => Err(Error::Failed(failure)),
         };
-        match unless_unreadable(result, command)? {
+
+        match check_for_encoding_bug(result, command)? {
             Ok((Outcome::Found(found), node, link)) => Ok(Ok((found, node, link))),
-            Ok(_) => Err(Error::mismatch()),
+            Ok(_) => Err(Error::unexpected_response()),
             Err(outdated) => Ok(Err(outdated)),
         }
     }
 
-    /// An operation holds a place in the session. So it runs on the runtime of this client, if there is one.
+    /// Executes an operation on the client's own runtime, if it has one. The operation holds a permit in the session,
+    /// so it would block other callers if its caller's runtime became idle.
     async fn execute_custom<M: StateMachine>(
         &self,
         operation: Operation,
     ) -> Result<Result<(Outcome, NodeId, Link), Outdated>, Error> {
         let client = self.clone();
         let request = Box::pin(async move {
-            client.explained::<M, _, _>(&operation, || client.execute_at_leader(operation.clone())).await
+            client.send_and_diagnose::<M, _, _>(&operation, || client.execute_at_leader(operation.clone())).await
         });
-        match self.0.leader.runtime() {
+
+        match self.0.router.runtime() {
             Some(runtime) => runtime.run(request).await,
             None => request.await,
         }
     }
 
-    /// Sends a request. If it is refused, asks the leader whether nodes need an update.
-    async fn explained<M: StateMachine, T, F: Future<Output = Result<T, Error>>>(
+    /// Calls `send`. If the request is rejected as unreadable, asks the leader whether any nodes need an upgrade.
+    async fn send_and_diagnose<M: StateMachine, T, F: Future<Output = Result<T, Error>>>(
         &self,
         operation: &Operation,
         send: impl Fn() -> F,
     ) -> Result<Result<T, Outdated>, Error> {
-        const REFUSED: Error = Error::Failed(Failure::Unreadable);
+        const UNREADABLE: Error = Error::Failed(Failure::Unreadable);
+
         match send().await {
-            Err(error) if error == REFUSED => {}
+            Err(error) if error == UNREADABLE => {}
             result => return result.map(Ok),
         }
-        let why = Ask::Read(Refused::query::<M>(operation.clone()).ok_or(REFUSED)?);
-        match self.read(why).await.and_then(decoded) {
+
+        let diagnosis_request = Ask::Read(Refused::query_about::<M>(operation.clone()).ok_or(UNREADABLE)?);
+        match self.read(diagnosis_request).await.and_then(decode_response) {
             Ok(Some(outdated)) => Ok(Err(outdated)),
-            // The new version may have taken effect since the refusal.
-            Ok(None) if 1 < M::VERSION => send().await.map(Ok),
-            // `Failed` would say that a repetition is useless, but the nodes may only need an update.
-            Err(Error::NotDone(why)) => {
-                Err(Error::NotDone(format!("it was rejected, and the attempt to find out why failed: {why}")))
+            // The new version may have taken effect since the rejection.
+            Ok(None) if M::VERSION > 1 => send().await.map(Ok),
+            // `Failed` would imply that retrying is pointless, but the nodes may just need an upgrade.
+            Err(Error::NotDone(reason)) => {
+                Err(Error::NotDone(format!("it was rejected, and the attempt to find out why failed: {reason}")))
             }
-            Ok(None) | Err(_) => Err(REFUSED),
+            Ok(None) | Err(_) => Err(UNREADABLE),
         }
     }
 
-    /// Asks the state machine `M`. The answer includes every command that was answered before this call.
+    /// Queries the state machine `M`. The response reflects every command that completed before this call.
     ///
     /// # Errors
     ///
-    /// If there is no answer in time, or if the query or its answer is longer than 256 KiB.
+    /// If no response arrives in time, or if the query or its response is longer than 256 KiB.
     pub async fn ask<M: StateMachine>(&self, query: &M::Query) -> Result<M::Answer, Error> {
-        let encoded = Custom::<M>::query(query).map_err(Error::Failed)?;
-        let operation = Operation::Read(encoded.clone());
-        let send = || self.read(Ask::Read(encoded.clone()));
-        decoded(unless_unreadable(self.explained::<M, _, _>(&operation, send).await, query)?.map_err(not_done)?)
+        let encoded_query = Custom::<M>::query(query).map_err(Error::Failed)?;
+        let operation = Operation::Read(encoded_query.clone());
+        let send = || self.read(Ask::Read(encoded_query.clone()));
+
+        let result = self.send_and_diagnose::<M, _, _>(&operation, send).await;
+        let found = check_for_encoding_bug(result, query)?.map_err(outdated_error)?;
+        decode_response(found)
     }
 
-    /// Asks the state machine `M` on this node. Its state can be old.
+    /// Queries the state machine `M` on `node`, whose state may be stale.
     ///
     /// # Errors
     ///
-    /// As for [`ask`](Self::ask). No other node is asked.
+    /// The same as for [`ask`](Self::ask). The client doesn't fall back to another node.
     pub async fn ask_node<M: StateMachine>(&self, node: NodeId, query: &M::Query) -> Result<M::Answer, Error> {
         self.ask_node_after::<M>(node, Slot(0), query).await
     }
 
-    /// Asks the state machine `M` on this node, as soon as the node has applied all slots below `slot`.
+    /// Queries the state machine `M` on `node` once that node has applied all slots below `slot`.
     ///
     /// # Errors
     ///
-    /// As for [`ask_node`](Self::ask_node), and if the node does not reach the slot in time.
+    /// The same as for [`ask_node`](Self::ask_node). It also fails if the node doesn't reach the slot in time.
     pub async fn ask_node_after<M: StateMachine>(
         &self,
         node: NodeId,
         slot: Slot,
         query: &M::Query,
     ) -> Result<M::Answer, Error> {
-        let ask = Ask::ReadStale(Custom::<M>::query(query).map_err(Error::Failed)?);
-        match self.ask_after(node, slot, &ask).await? {
-            Reply::Found(found) => decoded(found),
+        let request = Ask::ReadStale(Custom::<M>::query(query).map_err(Error::Failed)?);
+        match self.send_after_slot(node, slot, &request).await? {
+            Reply::Found(found) => decode_response(found),
             Reply::Failed(failure) => Err(Error::Failed(failure)),
-            _ => Err(Error::mismatch()),
+            _ => Err(Error::unexpected_response()),
         }
     }
 }
 
-/// The nodes only see that they cannot read a request, and suspect their programs. The client can find the true cause.
-fn unless_unreadable<T>(
+/// Replaces [`Outdated`] with a more accurate error if the request's type can't decode its own encoding. The nodes only
+/// see an unreadable request and blame their programs, whereas the client can find the real cause.
+fn check_for_encoding_bug<T>(
     result: Result<Result<T, Outdated>, Error>,
     request: &(impl Serialize + DeserializeOwned),
 ) -> Result<Result<T, Outdated>, Error> {
     match result {
-        Ok(Err(outdated)) => encoding_mistake(request).map_or(Ok(Err(outdated)), |why| Err(Error::NotDone(why))),
+        Ok(Err(outdated)) => match encoding_mistake(request) {
+            Some(explanation) => Err(Error::NotDone(explanation)),
+            None => Ok(Err(outdated)),
+        },
         result => result,
     }
 }
 
-fn not_done(outdated: Outdated) -> Error {
+fn outdated_error(outdated: Outdated) -> Error {
     Error::NotDone(outdated.to_string())
 }
 
-fn decoded<A: DeserializeOwned>(found: Found) -> Result<A, Error> {
+fn decode_response<A: DeserializeOwned>(found: Found) -> Result<A, Error> {
     match found {
-        Found::Value(Some(answer)) => decode(answer.as_slice()).map_err(|error| {
-            Error::Unknown(format!("the request was executed, but its response cannot be decoded: {error}. {NO_NAMES}"))
+        Found::Value(Some(bytes)) => decode(bytes.as_slice()).map_err(|error| {
+            Error::Unknown(format!(
+                "the request was executed, but its response cannot be decoded: {error}. {NO_FIELD_NAMES_HINT}"
+            ))
         }),
         Found::Value(None) => Err(Error::Unknown("the response is longer than 256 KiB or cannot be encoded".into())),
-        Found::Page(_) => Err(Error::mismatch()),
+        Found::Page(_) => Err(Error::unexpected_response()),
     }
 }

@@ -15,7 +15,7 @@ use serde::{Deserialize, de::IgnoredAny};
 
 use super::{Client, Config};
 
-/// The fields for clients. The file also has fields for nodes.
+/// The fields that clients need. The file also has fields for nodes, which are ignored here.
 #[derive(Deserialize)]
 struct Description {
     #[serde(default = "paxos")]
@@ -24,57 +24,65 @@ struct Description {
     peers: BTreeMap<String, String>,
 }
 
+/// Only the keys of the `[peers]` section.
 #[derive(Deserialize)]
 struct Names {
     peers: BTreeMap<String, IgnoredAny>,
 }
 
+/// Only the field that says which state machine the cluster runs.
 #[derive(Deserialize)]
 struct Machine {
     machine: Option<String>,
 }
 
-/// The default name of a cluster.
+/// Returns the default cluster name.
 fn paxos() -> String {
     "paxos".into()
 }
 
-/// Reads the file of a cluster. Returns the addresses of all nodes, and a configuration with the name and the key of
-/// the cluster. This configuration contains only the nodes that have an IP address. Host names are not resolved.
+/// Reads a cluster file. Returns the addresses of all nodes, and a configuration with the cluster's name and key. Host
+/// names aren't resolved, so the configuration lists only the nodes that have an IP address.
 ///
 /// # Errors
 ///
-/// If a file cannot be read, or is not valid. The error names the file.
+/// If a file can't be read or is invalid. The error includes the file's name.
 pub fn read(file: &Path) -> io::Result<(BTreeMap<NodeId, Address>, Config)> {
-    let wrong = |why: String| io::Error::new(ErrorKind::InvalidData, format!("{}: {why}", file.display()));
+    let invalid_data = |reason: String| io::Error::new(ErrorKind::InvalidData, format!("{}: {reason}", file.display()));
     let text = read_file(file, MAX_TEXT)
         .map_err(|error| io::Error::new(error.kind(), format!("cannot read {}: {error}", file.display())))?;
-    check_peers(&text).map_err(wrong)?;
-    let Description { cluster, key, peers } = toml::from_str(&text).map_err(|error| wrong(format!("{error}")))?;
+    check_peers(&text).map_err(invalid_data)?;
+    let Description { cluster, key, peers } =
+        toml::from_str(&text).map_err(|error| invalid_data(format!("{error}")))?;
+
     let mut nodes = BTreeMap::new();
-    let mut resolved = BTreeMap::new();
+    let mut socket_addresses = BTreeMap::new();
     for (name, address) in &peers {
         let number = name.strip_prefix(['n', 'N']).unwrap_or(name).parse::<u8>().ok();
         let id = number.and_then(|number| NodeId::try_from(number).ok());
-        let id = id.ok_or_else(|| wrong(format!("invalid node ID {name:?}: expected a number such as 1")))?;
-        nodes.insert(id, address.parse::<Address>().map_err(|why| wrong(format!("{id}: {why}")))?);
-        resolved.extend(address.trim().parse().map(|address| (id, address)));
+        let id = id.ok_or_else(|| invalid_data(format!("invalid node ID {name:?}: expected a number such as 1")))?;
+        nodes.insert(id, address.parse::<Address>().map_err(|error| invalid_data(format!("{id}: {error}")))?);
+        socket_addresses.extend(address.trim().parse().map(|address| (id, address)));
     }
     if nodes.is_empty() {
-        return Err(wrong("[peers] doesn't list any nodes".into()));
+        return Err(invalid_data("[peers] doesn't list any nodes".into()));
     }
+
     let key = key.map(|key| Key::read(file.with_file_name(key))).transpose().map_err(io::Error::other)?;
-    // A client can replace these certificates by its own, and may have no permission to read them.
-    let key = Key::combine(key, Some(tls_options(file, &text)?).filter(|tls| !tls.is_empty()).map(Tls::unread));
-    Ok((nodes, Config { key, ..Config::new(resolved, cluster) }))
+    // Don't read the certificates yet: a client can replace them with its own, and may not have permission to read
+    // them.
+    let tls = tls_options(file, &text)?;
+    let tls = if tls.is_empty() { None } else { Some(Tls::unread(tls)) };
+    let key = Key::combine(key, tls);
+    Ok((nodes, Config { key, ..Config::new(socket_addresses, cluster) }))
 }
 
-/// Refuses an option at the end of a file, where TOML takes it for a node. The name of each node has a number, and that
-/// of no option has one. Other mistakes are left to the reader of the file.
+/// Rejects an option that was added at the end of the file, where TOML treats it as a node in `[peers]`. Every node's
+/// name contains a digit, and no option's name does. Other errors are left for the code that parses the file.
 #[doc(hidden)]
 pub fn check_peers(text: &str) -> Result<(), String> {
     let Ok(Names { peers }) = toml::from_str(text) else { return Ok(()) };
-    match peers.keys().find(|name| !name.contains(|letter: char| letter.is_ascii_digit())) {
+    match peers.keys().find(|name| !name.contains(|character: char| character.is_ascii_digit())) {
         Some(name) => Err(format!(
             "`{name}` is in the [peers] section, where each key must be a node ID such as 1. If it is an option, move \
              it above [peers]"
@@ -83,32 +91,40 @@ pub fn check_peers(text: &str) -> Result<(), String> {
     }
 }
 
-/// The options of TLS in `text`, which is the content of `file`. They apply to the addresses in `[peers]`.
+/// Parses the TLS options in `text`, which is the content of `file`. The options apply to the addresses in `[peers]`.
 ///
 /// # Errors
 ///
-/// If they are not valid.
+/// If the options are invalid.
 pub fn tls_options(file: &Path, text: &str) -> io::Result<TlsOptions> {
-    let wrong = |why| io::Error::new(ErrorKind::InvalidData, format!("{}: {why}", file.display()));
-    let mut options: TlsOptions = toml::from_str(text).map_err(wrong)?;
-    // The coordination service uses these files for another port.
-    if toml::from_str::<Machine>(text).map_err(wrong)?.machine.as_deref() == Some("etcd/1") {
-        (options.cert_file, options.key_file, options.trusted_ca_file) = (None, None, None);
+    let invalid_data = |error| io::Error::new(ErrorKind::InvalidData, format!("{}: {error}", file.display()));
+    let mut options: TlsOptions = toml::from_str(text).map_err(invalid_data)?;
+
+    // The coordination service uses these files for a different port.
+    if toml::from_str::<Machine>(text).map_err(invalid_data)?.machine.as_deref() == Some("etcd/1") {
+        options.cert_file = None;
+        options.key_file = None;
+        options.trusted_ca_file = None;
     }
+
     Ok(TlsOptions::default().or(options, file.parent().unwrap_or(Path::new(""))))
 }
 
 impl Client {
-    /// Creates a client of the cluster that `path` describes. This is the file `cluster.toml`, or the directory that
-    /// contains it, such as that of `paxos cluster --cluster`.
+    /// Creates a client for the cluster that `path` describes. The path is either a `cluster.toml` file or a directory
+    /// that contains one, such as the directory passed to `paxos cluster --cluster`.
     ///
     /// # Errors
     ///
-    /// If the file, or a file that it names, cannot be read or is not valid.
+    /// If the file, or a file that it refers to, can't be read or is invalid.
     pub fn open(path: impl AsRef<Path>) -> io::Result<Self> {
         let path = path.as_ref();
-        let (nodes, config) = read(&if path.is_dir() { path.join("cluster.toml") } else { PathBuf::from(path) })?;
-        config.key.as_ref().and_then(Key::tls).map_or(Ok(()), Tls::check)?;
+        let file = if path.is_dir() { path.join("cluster.toml") } else { PathBuf::from(path) };
+        let (nodes, config) = read(&file)?;
+
+        if let Some(tls) = config.key.as_ref().and_then(Key::tls) {
+            tls.check()?;
+        }
         Ok(Self::at(nodes, config))
     }
 }

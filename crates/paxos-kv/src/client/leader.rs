@@ -1,4 +1,5 @@
-//! Finds the leader, and repeats each request until a node gives a final reply, or until the deadline.
+//! Routes a client's requests to the leader. Each request is retried until a node gives a final response or the
+//! deadline passes.
 
 use std::{
     collections::{BTreeMap, hash_map::RandomState},
@@ -24,77 +25,80 @@ use tokio::{
 use super::{
     Config, Error,
     connections::{ConnectError, Connections},
-    link::{Link, Own},
-    patience::Patience,
-    refusals::{Cause, Refusals},
+    failures::{FailureKind, FailureLog},
+    link::{Link, LocalNode},
     runtime::Runtime,
-    survey::Limits,
+    survey::ConnectTimeouts,
+    timeouts::AdaptiveTimeouts,
 };
 use crate::{Ask, Command, Reply};
 
-/// The nodes, the connections to them, and the node to ask first.
-pub(super) struct Leader {
+/// Sends requests to the nodes, and keeps track of which node to try first.
+pub(super) struct Router {
     connections: Connections,
-    /// The node that needs no connection.
-    own: Option<Own>,
-    patience: Mutex<Patience>,
+    /// The node that runs in this process, if any. It is reached without a connection.
+    local_node: Option<LocalNode>,
+    timeouts: Mutex<AdaptiveTimeouts>,
     search: Mutex<Search>,
-    /// The task that asks for the members. It ends with this value, or with the runtime on which it was started.
-    following: Mutex<Option<JoinHandle<()>>>,
-    /// The cause of the last refused connection that had one.
-    mismatch: Mutex<Option<Mismatch>>,
+    /// The task that periodically refreshes the membership. It stops when the router is dropped, or when the runtime
+    /// that it was spawned on shuts down.
+    refresh_task: Mutex<Option<JoinHandle<()>>>,
+    /// The most recent mismatch for which a connection was rejected.
+    last_mismatch: Mutex<Option<Mismatch>>,
 }
 
-/// A final reply, after which the request is not repeated.
+/// A response that ends the retries.
 pub(super) struct FinalReply {
     pub(super) reply: Reply,
-    /// The node that has replied.
+    /// The node that responded.
     pub(super) node: NodeId,
     pub(super) link: Link,
     /// Whether an earlier attempt may have executed the command.
-    pub(super) may_be_done: bool,
+    pub(super) may_have_executed: bool,
 }
 
-/// An attempt that has not given a final reply.
+/// An attempt that didn't produce a final response.
 struct FailedAttempt {
-    why: String,
-    cause: Cause,
-    may_be_done: bool,
-    /// The leader, if the node has named it.
-    leader: Option<NodeId>,
-    /// Whether to ask the same node again.
+    reason: String,
+    kind: FailureKind,
+    /// Whether the request may have taken effect anyway.
+    may_have_executed: bool,
+    /// The leader that the node redirected the client to, if any.
+    leader_hint: Option<NodeId>,
+    /// Whether the request failed because of overload. If so, it is retried on the same node.
     is_busy: bool,
 }
 
-impl Leader {
-    pub(super) fn new(config: &Config, addresses: BTreeMap<NodeId, Address>, own: Option<Own>) -> Self {
-        let first = own.as_ref().map(|own| &own.node).or(addresses.keys().next());
-        let search = Mutex::new(Search::at(*first.expect("a cluster has a node")));
-        let following = Mutex::default();
+impl Router {
+    pub(super) fn new(config: &Config, addresses: BTreeMap<NodeId, Address>, local_node: Option<LocalNode>) -> Self {
+        let first_node = local_node.as_ref().map(|local| &local.node).or(addresses.keys().next());
+        let search = Mutex::new(Search::at(*first_node.expect("a cluster has a node")));
+
         Self {
             connections: Connections::new(config, addresses),
-            own,
-            patience: Mutex::new(Patience::new(config.attempt)),
+            local_node,
+            timeouts: Mutex::new(AdaptiveTimeouts::new(config.attempt)),
             search,
-            following,
-            mismatch: Mutex::default(),
+            refresh_task: Mutex::default(),
+            last_mismatch: Mutex::default(),
         }
     }
 
-    pub(super) fn mismatch(&self) -> MutexGuard<'_, Option<Mismatch>> {
-        self.mismatch.lock().expect("the lock is never poisoned")
+    pub(super) fn last_mismatch(&self) -> MutexGuard<'_, Option<Mismatch>> {
+        self.last_mismatch.lock().expect("the lock is never poisoned")
     }
 
-    /// Asks for the members from time to time, also while no caller has a request. Otherwise all nodes that the client
-    /// knows could be gone at its next request.
-    async fn follow(leader: Weak<Self>) {
+    /// Requests the membership periodically, even while the client is idle. Otherwise, all the nodes that the client
+    /// knows could be gone by the time of its next request.
+    async fn refresh_members(router: Weak<Self>) {
         loop {
-            sleep(BETWEEN_LOOKS).await;
-            let Some(leader) = leader.upgrade() else { return };
-            let first = leader.search().node();
-            for node in [first].into_iter().chain(leader.connections.nodes().without(first)) {
-                let deadline = Instant::now() + leader.patience().longest();
-                if leader.attempt(node, &Ask::Members, deadline).await.is_ok() {
+            sleep(MEMBERSHIP_REFRESH_INTERVAL).await;
+            let Some(router) = router.upgrade() else { return };
+
+            let first_node = router.search().node();
+            for node in [first_node].into_iter().chain(router.connections.nodes().without(first_node)) {
+                let deadline = Instant::now() + router.timeouts().max_timeout();
+                if router.attempt(node, &Ask::Members, deadline).await.is_ok() {
                     break;
                 }
             }
@@ -105,199 +109,241 @@ impl Leader {
         self.connections.era()
     }
 
-    /// The runtime of this client, if it does not use those of its callers.
+    /// Returns the client's own runtime, or `None` if it uses its callers' runtimes.
     pub(super) fn runtime(&self) -> Option<&Runtime> {
-        self.own.as_ref().map(|own| &own.runtime)
+        self.local_node.as_ref().map(|local| &local.runtime)
     }
 
-    pub(super) fn stay(&self) {
-        self.connections.stay();
+    pub(super) fn pin_cluster(&self) {
+        self.connections.pin_cluster();
     }
 
     fn search(&self) -> MutexGuard<'_, Search> {
         self.search.lock().expect("the lock is never poisoned")
     }
 
-    /// Asks one node after the other, until there is a final reply or the deadline is reached.
-    pub(super) async fn ask(self: &Arc<Self>, ask: &Ask, deadline: Instant) -> Result<FinalReply, Error> {
-        Ok(self.ask_in(None, ask, deadline).await?.expect("only an era can end"))
+    /// Sends a request to one node after another, until one gives a final response or the deadline passes.
+    pub(super) async fn send(self: &Arc<Self>, request: &Ask, deadline: Instant) -> Result<FinalReply, Error> {
+        Ok(self.send_in_era(None, request, deadline).await?.expect("only an era can end"))
     }
 
-    /// The same for a request that no cluster of another `era` may get. `None` if this era has ended, and the request
-    /// has had no effect.
-    pub(super) async fn ask_in(
+    /// Like [`send`](Self::send), but if `era` is given, the request must never reach the cluster of another era.
+    /// Returns `None` if the era has ended and the request had no effect.
+    pub(super) async fn send_in_era(
         self: &Arc<Self>,
         era: Option<Era>,
-        ask: &Ask,
+        request: &Ask,
         deadline: Instant,
     ) -> Result<Option<FinalReply>, Error> {
-        if let Ok(mut task) = self.following.lock()
+        // Start the refresh task, or restart it if it has stopped.
+        if let Ok(mut task) = self.refresh_task.lock()
             && task.as_ref().is_none_or(JoinHandle::is_finished)
         {
             let _entered = self.runtime().map(|runtime| runtime.handle.enter());
-            *task = Some(tokio::spawn(Self::follow(Arc::downgrade(self))));
+            *task = Some(tokio::spawn(Self::refresh_members(Arc::downgrade(self))));
         }
-        let mut may_be_done = false;
-        let mut pause = SHORTEST;
-        let mut redirects = 0;
-        let mut refusals = Refusals::default();
+
+        let mut may_have_executed = false;
+        let mut backoff = INITIAL_BACKOFF;
+        let mut redirect_count = 0;
+        let mut failures = FailureLog::default();
+
         loop {
             let node = self.search().node();
-            let begin = Instant::now();
-            let link = self.link(node, deadline).await;
+            let start = Instant::now();
+            let link = self.establish_link(node, deadline).await;
             let link_era = link.as_ref().map_or_else(|_| self.era(), Link::era);
-            match era.map_or(Fate::Send, |era| Fate::of_write(era, link_era, may_be_done)) {
+            match era.map_or(Fate::Send, |era| Fate::of_write(era, link_era, may_have_executed)) {
                 Fate::Send => {}
                 Fate::NewSession => return Ok(None),
                 Fate::Unknown => return Err(Error::Unknown(REPLACED.into())),
             }
-            let failed = match link {
-                Ok(link) => match self.attempt_on(node, &link, ask, deadline).await {
+
+            let failure = match link {
+                Ok(link) => match self.attempt_on_link(node, &link, request, deadline).await {
                     Ok(reply) => {
-                        self.patience().answered(begin.elapsed());
+                        self.timeouts().on_response(start.elapsed());
                         self.search().on_success();
-                        return Ok(Some(FinalReply { reply, node, link, may_be_done }));
+                        return Ok(Some(FinalReply { reply, node, link, may_have_executed }));
                     }
-                    Err(failed) => failed,
+                    Err(failure) => failure,
                 },
-                Err(failed) => failed,
+                Err(failure) => failure,
             };
-            may_be_done |= failed.may_be_done && matches!(ask, Ask::Execute(_));
-            if failed.leader.is_some_and(|leader| self.connections.misses(leader)) {
-                let _ = self.attempt(node, &Ask::Members, deadline).await; // without an answer, the next node is asked
+            may_have_executed |= failure.may_have_executed && matches!(request, Ask::Execute(_));
+
+            // Decide which node to try next. If the client can't reach the hinted leader, ask for its address first.
+            if failure.leader_hint.is_some_and(|leader| self.connections.needs_address(leader)) {
+                let _ = self.attempt(node, &Ask::Members, deadline).await; // if this fails, the next node is tried
             }
-            if !failed.is_busy {
-                self.search().on_failure(node, failed.leader, self.connections.nodes());
+            if !failure.is_busy {
+                self.search().on_failure(node, failure.leader_hint, self.connections.nodes());
             }
-            if failed.may_be_done && matches!(ask, Ask::Execute(Command::Do { .. })) {
-                refusals.may_have_reached(node);
+
+            // Record the failure for the error message.
+            if failure.may_have_executed && matches!(request, Ask::Execute(Command::Do { .. })) {
+                failures.record_possible_proposal(node);
             }
-            let is_cut_short = deadline <= Instant::now() && begin.elapsed() < LONGEST;
-            refusals.note(node, failed.cause, failed.why, is_cut_short);
-            // Ask a named leader without a pause. But two nodes can name each other, so the number of redirects is
-            // limited.
-            if failed.leader.is_some_and(|leader| leader != node) && redirects < self.connections.nodes().len() {
-                redirects += 1;
+            let is_cut_short = Instant::now() >= deadline && start.elapsed() < MAX_BACKOFF;
+            failures.record(node, failure.kind, failure.reason, is_cut_short);
+
+            // Follow a redirect immediately. Two nodes can redirect to each other, so limit the number of consecutive
+            // redirects.
+            if failure.leader_hint.is_some_and(|leader| leader != node)
+                && redirect_count < self.connections.nodes().len()
+            {
+                redirect_count += 1;
                 if Instant::now() < deadline {
                     continue;
                 }
             }
-            redirects = 0;
-            if deadline <= Instant::now() + pause || refusals.are_final(self.connections.nodes()) {
-                let why = refusals.explain(self.connections.nodes());
-                return Err(if may_be_done { Error::Unknown(why) } else { Error::NotDone(why) });
+            redirect_count = 0;
+
+            if Instant::now() + backoff >= deadline || failures.is_retry_pointless(self.connections.nodes()) {
+                let reason = failures.explain(self.connections.nodes());
+                return Err(if may_have_executed { Error::Unknown(reason) } else { Error::NotDone(reason) });
             }
-            sleep(jitter(pause)).await;
-            // A busy node needs relief. But an election ends soon, and the last pause adds to the delay of the request.
-            pause = (pause + if failed.is_busy { pause } else { pause / 4 }).min(LONGEST);
+
+            sleep(jitter(backoff)).await;
+            // Double the backoff for a busy node, to relieve it. Otherwise increase it slowly, because an election ends
+            // soon and the last backoff adds to the request's latency.
+            let increase = if failure.is_busy { backoff } else { backoff / 4 };
+            backoff = (backoff + increase).min(MAX_BACKOFF);
         }
     }
 
-    /// Asks this node, once.
-    pub(super) async fn ask_node(&self, node: NodeId, ask: &Ask, deadline: Instant) -> Result<Reply, Error> {
-        self.attempt(node, ask, deadline).await.map_err(|failed| failed.at(node))
+    /// Sends a request to `node` once, without retrying.
+    pub(super) async fn send_to_node(&self, node: NodeId, request: &Ask, deadline: Instant) -> Result<Reply, Error> {
+        self.attempt(node, request, deadline).await.map_err(|failure| failure.into_error(node))
     }
 
-    /// Returns a link for several requests that must reach the node without a restart between them.
+    /// Returns a link to `node`, for a series of requests between which the node must not restart.
     pub(super) async fn link_to(&self, node: NodeId, deadline: Instant) -> Result<Link, Error> {
-        self.link(node, deadline).await.map_err(|failed| failed.at(node))
+        self.establish_link(node, deadline).await.map_err(|failure| failure.into_error(node))
     }
 
-    /// Asks this node once, on this link. The outcome is unknown only for a change of members that the node may have
-    /// proposed.
-    pub(super) async fn ask_on(&self, node: NodeId, link: &Link, ask: &Ask, deadline: Instant) -> Result<Reply, Error> {
-        self.attempt_on(node, link, ask, deadline).await.map_err(|failed| match ask {
-            Ask::Change(_) if failed.may_be_done => Error::Unknown(failed.why),
-            _ => failed.at(node),
-        })
-    }
-
-    fn patience(&self) -> MutexGuard<'_, Patience> {
-        self.patience.lock().expect("the lock is never poisoned")
-    }
-
-    async fn link(&self, node: NodeId, deadline: Instant) -> Result<Link, FailedAttempt> {
-        let limit = self.patience().to_connect(node);
-        let limits = Limits { node: limit, operation: deadline };
-        let deadline = limits.deadline();
-        let remote = |(connection, era)| Link::Remote(connection, era);
-        let link = match &self.own {
-            Some(own) if own.node == node => {
-                let link = (own.find)().map(|send| Link::Own(send, self.era()));
-                link.ok_or_else(|| ClientError::Unsent("the node is not running".into()).into())
-            }
-            Some(own) => own.runtime.enter(self.connections.get(node, limits)).await.map(remote),
-            None => self.connections.get(node, limits).await.map(remote),
-        };
-        if link.is_err() && deadline <= Instant::now() {
-            self.patience().missed_connection(node, limit);
-        }
-        if let Some(mismatch) = link.as_ref().err().and_then(|failed| failed.error.mismatch()) {
-            *self.mismatch() = Some(mismatch);
-        }
-        link.map_err(|ConnectError { error, cause }| FailedAttempt { cause, ..FailedAttempt::of(&error, false) })
-    }
-
-    async fn attempt(&self, node: NodeId, ask: &Ask, deadline: Instant) -> Result<Reply, FailedAttempt> {
-        self.attempt_on(node, &self.link(node, deadline).await?, ask, deadline).await
-    }
-
-    async fn attempt_on(
+    /// Sends a request once on an existing link. The error is [`Error::Unknown`] only for a membership change that the
+    /// node may have proposed.
+    pub(super) async fn send_on_link(
         &self,
         node: NodeId,
         link: &Link,
-        ask: &Ask,
+        request: &Ask,
+        deadline: Instant,
+    ) -> Result<Reply, Error> {
+        self.attempt_on_link(node, link, request, deadline).await.map_err(|failure| match request {
+            Ask::Change(_) if failure.may_have_executed => Error::Unknown(failure.reason),
+            _ => failure.into_error(node),
+        })
+    }
+
+    fn timeouts(&self) -> MutexGuard<'_, AdaptiveTimeouts> {
+        self.timeouts.lock().expect("the lock is never poisoned")
+    }
+
+    /// Returns a link to `node`, connecting if necessary. If connecting times out, the node gets more time in future.
+    async fn establish_link(&self, node: NodeId, deadline: Instant) -> Result<Link, FailedAttempt> {
+        let connect_timeout = self.timeouts().connect_timeout(node);
+        let timeouts = ConnectTimeouts { per_node: connect_timeout, operation_deadline: deadline };
+        let deadline = timeouts.deadline();
+
+        let remote_link = |(connection, era)| Link::Remote(connection, era);
+        let link = match &self.local_node {
+            Some(local) if local.node == node => {
+                let link = (local.find_sender)().map(|send| Link::Local(send, self.era()));
+                link.ok_or_else(|| ClientError::Unsent("the node is not running".into()).into())
+            }
+            Some(local) => local.runtime.enter(self.connections.get_or_connect(node, timeouts)).await.map(remote_link),
+            None => self.connections.get_or_connect(node, timeouts).await.map(remote_link),
+        };
+
+        if link.is_err() && Instant::now() >= deadline {
+            self.timeouts().on_connect_timeout(node, connect_timeout);
+        }
+        if let Some(mismatch) = link.as_ref().err().and_then(|failure| failure.error.mismatch()) {
+            *self.last_mismatch() = Some(mismatch);
+        }
+
+        link.map_err(|ConnectError { error, kind }| FailedAttempt { kind, ..FailedAttempt::from_error(&error, false) })
+    }
+
+    async fn attempt(&self, node: NodeId, request: &Ask, deadline: Instant) -> Result<Reply, FailedAttempt> {
+        self.attempt_on_link(node, &self.establish_link(node, deadline).await?, request, deadline).await
+    }
+
+    /// Makes one attempt within the node's response timeout, and extends that timeout if it expires.
+    async fn attempt_on_link(
+        &self,
+        node: NodeId,
+        link: &Link,
+        request: &Ask,
         deadline: Instant,
     ) -> Result<Reply, FailedAttempt> {
-        let deadline = deadline.min(Instant::now() + self.patience().to_answer(node));
-        let is_new = link.connection().is_some_and(|connection| connection.heard() == 0);
-        let result = self.exchange(node, link, ask, deadline).await;
-        if result.is_err() && deadline <= Instant::now() {
-            // A node that has just connected is running. So it waits for its quorum, and the other nodes would do the
-            // same.
-            let nodes = if is_new { self.connections.nodes() } else { NodeSet::only(node) };
-            self.patience().missed_answer(nodes);
+        let deadline = deadline.min(Instant::now() + self.timeouts().response_timeout(node));
+        let is_new_connection = link.connection().is_some_and(|connection| connection.heard() == 0);
+        let result = self.exchange(node, link, request, deadline).await;
+
+        if result.is_err() && Instant::now() >= deadline {
+            // A node that has just accepted a connection is running, so it must be waiting for its quorum. The other
+            // nodes would have to wait just as long.
+            let slow_nodes = if is_new_connection { self.connections.nodes() } else { NodeSet::only(node) };
+            self.timeouts().on_response_timeout(slow_nodes);
         }
         result
     }
 
-    async fn exchange(&self, node: NodeId, link: &Link, ask: &Ask, deadline: Instant) -> Result<Reply, FailedAttempt> {
-        let failure = |error| FailedAttempt::of(&error, false);
+    /// Sends a request and waits for the response. A response that calls for a retry counts as a failed attempt.
+    async fn exchange(
+        &self,
+        node: NodeId,
+        link: &Link,
+        request: &Ask,
+        deadline: Instant,
+    ) -> Result<Reply, FailedAttempt> {
+        let not_sent = |error| FailedAttempt::from_error(&error, false);
         let connection = link.connection();
-        // A node that reports its run knows these requests. The test would cost another handshake.
-        if matches!(ask, Ask::Members | Ask::Change(_) | Ask::Founding)
+
+        // A node that reports a run ID in its handshake supports membership requests. Skip the test for such a node,
+        // because it would cost another handshake.
+        if matches!(request, Ask::Members | Ask::Change(_) | Ask::Founding)
             && connection.is_some_and(|connection| connection.fingerprint().run().is_none())
-            && !self.connections.knows_members(node, deadline).await.map_err(failure)?
+            && !self.connections.supports_membership(node, deadline).await.map_err(not_sent)?
         {
             return Ok(Reply::Objection(Objection::Version(NodeSet::only(node))));
         }
-        let reads = connection.map(Connection::heard);
-        let answer = match timeout_at(deadline, link.ask(ask)).await {
-            Ok(answer) => answer.map_err(|error| FailedAttempt::of(&error, error.is_unknown()))?,
+
+        let reads_before = connection.map(Connection::heard);
+        let reply = match timeout_at(deadline, link.send(request)).await {
+            Ok(result) => result.map_err(|error| FailedAttempt::from_error(&error, error.is_unknown()))?,
             Err(_) => {
-                if let Some(connection) = connection.filter(|connection| Some(connection.heard()) == reads) {
-                    self.connections.leave(node, connection);
+                // If no data at all has arrived, the connection may have been dropped silently.
+                if let Some(connection) = connection.filter(|connection| Some(connection.heard()) == reads_before) {
+                    self.connections.discard(node, connection);
                 }
-                return Err(FailedAttempt::of(&ClientError::TimedOut, true));
+                return Err(FailedAttempt::from_error(&ClientError::TimedOut, true));
             }
         };
-        if let Reply::Members(report) = &answer {
-            self.connections.follow(report, link.era());
+
+        if let Reply::Members(report) = &reply {
+            self.connections.update_members(report, link.era());
         }
-        let failed = |why: &str, may_be_done| FailedAttempt {
-            why: why.into(),
-            cause: Cause::Other,
-            may_be_done,
-            leader: None,
+
+        let failure = |reason: &str, may_have_executed| FailedAttempt {
+            reason: reason.into(),
+            kind: FailureKind::Other,
+            may_have_executed,
+            leader_hint: None,
             is_busy: false,
         };
-        match answer {
-            Reply::NotLeader { leader } => {
-                Err(FailedAttempt { leader, cause: Cause::NotLeader(leader), ..failed("not the leader", false) })
-            }
-            Reply::Busy => Err(FailedAttempt { is_busy: true, ..failed("the node is busy", false) }),
-            // Usually it has lost its leadership, but stores without a leader send this reply too.
-            Reply::Unknown => Err(failed("the node could not confirm the outcome", true)),
+        match reply {
+            Reply::NotLeader { leader } => Err(FailedAttempt {
+                leader_hint: leader,
+                kind: FailureKind::NotLeader(leader),
+                ..failure("not the leader", false)
+            }),
+            Reply::Busy => Err(FailedAttempt { is_busy: true, ..failure("the node is busy", false) }),
+            // This usually means that the node has lost its leadership, but leaderless stores send it too.
+            Reply::Unknown => Err(failure("the node could not confirm the outcome", true)),
             Reply::Done(_)
             | Reply::Found(_)
             | Reply::Status(_)
@@ -307,36 +353,36 @@ impl Leader {
             | Reply::Progress { .. }
             | Reply::Members(_)
             | Reply::Founding { .. }
-            | Reply::Objection(_) => Ok(answer),
+            | Reply::Objection(_) => Ok(reply),
         }
     }
 }
 
 impl FailedAttempt {
-    fn at(self, node: NodeId) -> Error {
-        Error::NotDone(format!("{node}: {}", self.why))
+    fn into_error(self, node: NodeId) -> Error {
+        Error::NotDone(format!("{node}: {}", self.reason))
     }
 
-    fn of(error: &ClientError, may_be_done: bool) -> Self {
+    fn from_error(error: &ClientError, may_have_executed: bool) -> Self {
         Self {
-            why: error.to_string(),
-            cause: Cause::of(error),
-            may_be_done,
-            leader: None,
+            reason: error.to_string(),
+            kind: FailureKind::from_error(error),
+            may_have_executed,
+            leader_hint: None,
             is_busy: matches!(error, ClientError::Busy | ClientError::Withheld),
         }
     }
 }
 
-/// A random time between half of `pause` and all of it, so that clients do not repeat their requests all at once.
-fn jitter(pause: Duration) -> Duration {
-    let share = RandomState::new().hash_one(0) as u32;
-    pause / 2 + (pause / 2).mul_f64(f64::from(share) / f64::from(u32::MAX))
+/// Returns a random duration between half of `backoff` and all of it, so that clients don't all retry at once.
+fn jitter(backoff: Duration) -> Duration {
+    let random = RandomState::new().hash_one(0) as u32;
+    backoff / 2 + (backoff / 2).mul_f64(f64::from(random) / f64::from(u32::MAX))
 }
 
-/// The pause between two requests for the members.
-const BETWEEN_LOOKS: Duration = Duration::from_secs(1);
-/// The first pause between two attempts. Each further pause is longer.
-const SHORTEST: Duration = Duration::from_millis(4);
-/// The longest pause between two attempts.
-const LONGEST: Duration = Duration::from_millis(250);
+/// How often the client requests the current membership.
+const MEMBERSHIP_REFRESH_INTERVAL: Duration = Duration::from_secs(1);
+/// The first delay between two attempts. Each later delay is longer.
+const INITIAL_BACKOFF: Duration = Duration::from_millis(4);
+/// The longest delay between two attempts.
+const MAX_BACKOFF: Duration = Duration::from_millis(250);

@@ -1,4 +1,4 @@
-//! The way from a client to one node: a connection, or a call if the node runs in the same process.
+//! A client's link to one node: a network connection, or a function call if the node runs in the same process.
 
 use std::{boxed::Box, string::ToString, sync::Arc};
 
@@ -10,31 +10,31 @@ use tokio::sync::oneshot;
 use super::runtime::Runtime;
 use crate::{Ask, Reply};
 
-/// Sends a request to a node of this process.
+/// A function that sends a request to a node in the same process.
 #[doc(hidden)]
 pub type AskOwn = Arc<dyn Fn(Ask) -> Result<oneshot::Receiver<Reply>, AskError> + Send + Sync>;
 
-/// A node of this process.
-pub(super) struct Own {
+/// A node that runs in the same process as the client.
+pub(super) struct LocalNode {
     pub(super) node: NodeId,
-    /// Returns the way to the node while it runs.
-    pub(super) find: Box<dyn Fn() -> Option<AskOwn> + Send + Sync>,
-    /// Has the connections to the other nodes.
+    /// Returns the function that sends requests to the node, or `None` if the node isn't running.
+    pub(super) find_sender: Box<dyn Fn() -> Option<AskOwn> + Send + Sync>,
+    /// Runs the connections to the other nodes.
     pub(super) runtime: Runtime,
 }
 
-/// A link ends when its node stops. So the state behind it only becomes newer, while a node that has restarted can have
-/// an older state than before.
+/// A channel to one incarnation of a node. A link breaks when its node stops, so the state seen through one link never
+/// goes backwards, even though a restarted node can have an older state than before.
 pub(super) enum Link {
     Remote(Connection<Ask, Reply>, Era),
-    Own(AskOwn, Era),
+    Local(AskOwn, Era),
 }
 
 impl Link {
-    pub(super) async fn ask(&self, ask: &Ask) -> Result<Reply, ClientError> {
+    pub(super) async fn send(&self, request: &Ask) -> Result<Reply, ClientError> {
         match self {
-            Self::Remote(connection, _) => connection.ask(ask).await,
-            Self::Own(send, _) => match send(ask.clone()) {
+            Self::Remote(connection, _) => connection.ask(request).await,
+            Self::Local(send, _) => match send(request.clone()) {
                 Ok(reply) => reply.await.map_err(|_| ClientError::Dismissed("it has stopped or is overloaded".into())),
                 Err(AskError::Busy) => Err(ClientError::Busy),
                 Err(error) => Err(ClientError::Unsent(error.to_string())),
@@ -46,9 +46,9 @@ impl Link {
         if let Self::Remote(connection, _) = self { Some(connection) } else { None }
     }
 
-    /// The era of the cluster to which this link leads.
+    /// Returns the era of the cluster that this link leads to.
     pub(super) const fn era(&self) -> Era {
-        let (Self::Remote(_, era) | Self::Own(_, era)) = self;
+        let (Self::Remote(_, era) | Self::Local(_, era)) = self;
         *era
     }
 }

@@ -1,5 +1,7 @@
-//! Adds, replaces and removes nodes. `Goal` of `paxos-members` plans each change, and the leader checks it. `Course` of
-//! `paxos-host` says which request comes next.
+//! The client's methods for membership changes, which add, replace and remove nodes.
+//!
+//! `Goal` in `paxos-members` plans each change, and the leader validates it. `Course` in `paxos-host` decides which
+//! request to send next, and this file sends it.
 
 use std::{
     boxed::Box,
@@ -21,93 +23,97 @@ use tokio::time::{Instant, sleep};
 use super::{Client, Error};
 use crate::{Ask, Query, Reply};
 
-/// Why a request about the members has no result.
+/// The reason why a membership request failed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ChangeError {
-    /// The members cannot change in this way. A new node may already be a learner.
+    /// The membership can't be changed in this way. A new node may already have been added as a learner.
     Refused(Objection),
-    /// There was no answer in time. With [`Error::Unknown`], the members may have changed, or may still change.
+    /// No response arrived in time. If the error is [`Error::Unknown`], the membership may have changed or may still
+    /// change.
     Unanswered(Error),
 }
 
 impl Client {
-    /// Returns what the leader knows about the members.
+    /// Returns the leader's report on the current membership.
     ///
     /// # Errors
     ///
-    /// If no leader answers in time, or if its members cannot change.
+    /// If no leader responds in time, or if the cluster doesn't support membership changes.
     pub async fn members(&self) -> Result<Report, ChangeError> {
         Ok(self.members_and_era().await?.0)
     }
 
     async fn members_and_era(&self) -> Result<(Report, Era), ChangeError> {
-        match self.ask_leader(&Ask::Members).await? {
+        match self.send_to_leader(&Ask::Members).await? {
             (Reply::Members(report), era) => Ok((*report, era)),
-            (other, _) => Err(ChangeError::of(other)),
+            (other, _) => Err(ChangeError::from_reply(other)),
         }
     }
 
-    /// Returns the first members of the log, and the protocol in the identity of its nodes.
+    /// Returns the cluster's initial members, and the protocol that is recorded in its nodes' identity.
     ///
     /// # Errors
     ///
     /// The same as for [`members`](Self::members).
     pub async fn founding(&self) -> Result<(Members, String), ChangeError> {
-        match self.ask_leader(&Ask::Founding).await?.0 {
+        match self.send_to_leader(&Ask::Founding).await?.0 {
             Reply::Founding { members, protocol } => Ok((*members, protocol)),
-            other => Err(ChangeError::of(other)),
+            other => Err(ChangeError::from_reply(other)),
         }
     }
 
-    /// Changes the members until `goal` is reached and the removed voters may stop. After `limit`, the call only waits
-    /// for the result of its last change. A new node becomes a learner first. Start it then: it becomes a voter when it
-    /// has caught up.
+    /// Changes the membership until `goal` is reached and the removed voters can be stopped. Once `timeout` has passed,
+    /// the call only waits for the result of its last change. A new node is first added as a learner. Start it at that
+    /// point, and it becomes a voter when it has caught up.
     ///
-    /// `watch` gets each report of the leader, and the reason why the next change must wait. It is harmless to drop the
-    /// future, and to repeat the call: it continues where the last one has ended.
+    /// `on_progress` is called with each report from the leader and, if the next change has to wait, the reason. It is
+    /// safe to drop the future and call this method again, because a new call continues where the previous one stopped.
     ///
     /// # Errors
     ///
-    /// If the goal is impossible or would cost the quorum, if no leader answers, or if the time is over.
+    /// If the goal is impossible or would leave the cluster without a quorum, if no leader responds, or if the timeout
+    /// expires.
     pub async fn change_members(
         &self,
         goal: &Goal,
-        limit: Duration,
-        watch: impl FnMut(&Report, Option<&Objection>),
+        timeout: Duration,
+        on_progress: impl FnMut(&Report, Option<&Objection>),
     ) -> Result<Report, ChangeError> {
-        self.change_members_by(|now| towards(goal, now), limit, watch).await
+        self.change_members_by(|current| towards(goal, current), timeout, on_progress).await
     }
 
-    /// Stores other `addresses` for some members in one change, but does not try for longer than `limit`. Start the
-    /// nodes at their new addresses first, or stop them. It is harmless to repeat the call.
+    /// Changes the addresses of some members in a single membership change, trying for at most `timeout`. First start
+    /// the nodes at their new addresses, or stop them. It is safe to retry the call.
     ///
     /// # Errors
     ///
-    /// If a node runs, but a voter does not reach it at its new address, if no leader answers, or if the time is over.
+    /// If a node is running but a voter can't reach it at its new address, if no leader responds, or if the timeout
+    /// expires.
     pub async fn move_members(
         &self,
         addresses: &BTreeMap<NodeId, String>,
-        limit: Duration,
+        timeout: Duration,
     ) -> Result<Report, ChangeError> {
         let mut change = Move::to(addresses.clone());
-        self.change_members_by(|now| change.plan(now), limit, |_, _| {}).await
+        self.change_members_by(|current| change.plan(current), timeout, |_, _| {}).await
     }
 
-    /// Like [`change_members`](Self::change_members), with a `plan` of your own. It gets the members, and returns the
-    /// next change, or `None` when its goal is reached.
+    /// Like [`change_members`](Self::change_members), but with your own `plan`. The plan receives the current
+    /// configuration and returns the next membership, or `None` once its goal is reached.
     ///
     /// # Errors
     ///
-    /// If the plan or the leader objects, if no leader answers, or if the time is over.
+    /// If the plan or the leader rejects the change, if no leader responds, or if the timeout expires.
     pub async fn change_members_by(
         &self,
         mut plan: impl FnMut(&Configuration) -> Result<Option<Members>, Objection>,
-        limit: Duration,
-        mut watch: impl FnMut(&Report, Option<&Objection>),
+        timeout: Duration,
+        mut on_progress: impl FnMut(&Report, Option<&Objection>),
     ) -> Result<Report, ChangeError> {
-        let begin = Instant::now();
-        let mut course = Course::new(limit, self.0.deadline);
+        let start = Instant::now();
+        let mut course = Course::new(timeout, self.0.timeout);
         let mut step = Step::Ask;
+
         loop {
             step = match step {
                 Step::Ask => match self.members_and_era().await {
@@ -115,73 +121,80 @@ impl Client {
                     Err(error) => course.on_failure(error.into_failure()),
                 },
                 Step::Plan(report) => {
-                    watch(&report, None);
-                    course.on_plan(plan(&report.configuration), begin.elapsed())
+                    on_progress(&report, None);
+                    course.on_plan(plan(&report.configuration), start.elapsed())
                 }
                 Step::Propose { leader, next, era } => {
-                    course.on_answer(self.propose(leader, next, era).await, begin.elapsed())
+                    course.on_answer(self.propose_change(leader, next, era).await, start.elapsed())
                 }
                 Step::Pause { time, report, obstacle } => {
-                    watch(&report, obstacle.as_ref());
+                    on_progress(&report, obstacle.as_ref());
                     if !time.is_zero() {
                         sleep(time).await;
                     }
                     course.resume()
                 }
-                Step::End(result) => return result.map_err(ChangeError::of_failure),
+                Step::End(result) => return result.map_err(ChangeError::from_failure),
             };
         }
     }
 
-    /// Asks the leader `node` of this `era` for a change.
-    async fn propose(&self, node: NodeId, next: Members, era: Era) -> Answer {
-        let deadline = Instant::now() + self.0.deadline;
-        let link = match self.0.leader.link_to(node, deadline).await {
+    /// Asks `node`, the leader in `era`, to change the membership to `next_members`.
+    async fn propose_change(&self, node: NodeId, next_members: Members, era: Era) -> Answer {
+        let deadline = Instant::now() + self.0.timeout;
+        let link = match self.0.router.link_to(node, deadline).await {
             Ok(link) if link.era() == era => link,
             _ => return Answer::NotDone,
         };
-        match self.0.leader.ask_on(node, &link, &Ask::Change(Box::new(next)), deadline).await {
-            Ok(Reply::Members(after)) => Answer::Members(*after),
+
+        match self.0.router.send_on_link(node, &link, &Ask::Change(Box::new(next_members)), deadline).await {
+            Ok(Reply::Members(report)) => Answer::Members(*report),
             Ok(Reply::Objection(objection)) => Answer::Objection(objection),
             Err(Error::NotDone(_)) => Answer::NotDone,
             _ => Answer::Unknown,
         }
     }
 
-    /// Every node answers requests about the members. So a read finds the leader first. Both use the same connection,
-    /// because a leader that restarts between them can forget which changes are chosen.
-    async fn ask_leader(&self, ask: &Ask) -> Result<(Reply, Era), Error> {
-        let leader = &self.0.leader;
-        let deadline = Instant::now() + self.0.deadline;
+    /// Sends a membership request to the leader. Every node responds to such requests, so a read is used to find the
+    /// leader first. The read and the request share a connection, because a leader that restarted between them could
+    /// have forgotten which changes are chosen.
+    async fn send_to_leader(&self, request: &Ask) -> Result<(Reply, Era), Error> {
+        let router = &self.0.router;
+        let deadline = Instant::now() + self.0.timeout;
+
         loop {
-            let read = leader.ask(&Ask::Read(Query::Get { key: Bytes::default() }), deadline).await?;
-            match leader.ask_on(read.node, &read.link, ask, deadline).await {
+            let read = router.send(&Ask::Read(Query::Get { key: Bytes::default() }), deadline).await?;
+            match router.send_on_link(read.node, &read.link, request, deadline).await {
                 Err(_) if Instant::now() + PAUSE < deadline => sleep(PAUSE).await,
-                answer => return Ok((answer?, read.link.era())),
+                result => return Ok((result?, read.link.era())),
             }
         }
     }
 }
 
 impl ChangeError {
-    fn of(reply: Reply) -> Self {
-        if let Reply::Objection(objection) = reply { Self::Refused(objection) } else { Error::mismatch().into() }
+    fn from_reply(reply: Reply) -> Self {
+        if let Reply::Objection(objection) = reply {
+            Self::Refused(objection)
+        } else {
+            Error::unexpected_response().into()
+        }
     }
 
-    fn of_failure(failure: Failure) -> Self {
+    fn from_failure(failure: Failure) -> Self {
         match failure {
             Failure::Refusal(objection) => Self::Refused(objection),
-            Failure::NotDone(why) => Error::NotDone(why).into(),
-            Failure::Unknown(why) => Error::Unknown(why).into(),
+            Failure::NotDone(reason) => Error::NotDone(reason).into(),
+            Failure::Unknown(reason) => Error::Unknown(reason).into(),
         }
     }
 
     fn into_failure(self) -> Failure {
         match self {
             Self::Refused(objection) => Failure::Refusal(objection),
-            Self::Unanswered(Error::NotDone(why)) => Failure::NotDone(why),
+            Self::Unanswered(Error::NotDone(reason)) => Failure::NotDone(reason),
             Self::Unanswered(Error::Failed(failure)) => Failure::NotDone(failure.to_string()),
-            Self::Unanswered(Error::Unknown(why)) => Failure::Unknown(why),
+            Self::Unanswered(Error::Unknown(reason)) => Failure::Unknown(reason),
         }
     }
 }

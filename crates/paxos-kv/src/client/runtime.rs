@@ -1,7 +1,7 @@
-//! A tokio runtime with a thread of its own.
+//! A tokio runtime that runs on a dedicated thread.
 //!
-//! A connection works only while its runtime runs. So a client that is used from several runtimes, or from none, needs
-//! one that always runs.
+//! A connection only makes progress while its runtime is running. A client that is used from several runtimes, or from
+//! none, therefore needs a runtime that is always running.
 
 use std::{
     future::poll_fn,
@@ -19,38 +19,42 @@ use tokio::{
     task::JoinHandle,
 };
 
-/// For `paxos-server`: a runtime that runs until its last clone is dropped.
+/// A runtime that keeps running until its last clone is dropped. It is public for use by `paxos-server`.
 #[doc(hidden)]
 #[derive(Clone)]
 pub struct Runtime {
     pub(super) handle: Handle,
-    _running: Arc<oneshot::Sender<()>>,
+    /// Dropping the last clone of this sender stops the runtime's thread.
+    _shutdown_sender: Arc<oneshot::Sender<()>>,
 }
 
 impl Runtime {
-    /// Starts a thread with this name.
+    /// Starts the runtime on a new thread with the given name.
     ///
     /// # Errors
     ///
-    /// If the system refuses the thread, or what it needs to wait for connections.
+    /// If the operating system can't provide the thread, or the resources that the runtime needs for I/O.
     pub fn start(name: String) -> io::Result<Self> {
-        let (running, stopped) = oneshot::channel();
-        let (built, handle) = mpsc::channel();
-        // The thread builds the runtime. The caller may be asynchronous, so it could not drop one after an error.
+        let (shutdown_sender, shutdown_receiver) = oneshot::channel();
+        let (handle_sender, handle_receiver) = mpsc::channel();
+
+        // Build the runtime on the new thread. The caller may be async code, which couldn't drop a runtime after an
+        // error.
         thread::Builder::new().name(name).spawn(move || {
             match Builder::new_current_thread().enable_all().build() {
                 Ok(runtime) => {
-                    let _ = built.send(Ok(runtime.handle().clone())); // the caller waits for it
-                    let _ = runtime.block_on(stopped);
+                    let _ = handle_sender.send(Ok(runtime.handle().clone())); // the caller is waiting for this
+                    let _ = runtime.block_on(shutdown_receiver);
                 }
-                Err(error) => drop(built.send(Err(error))),
+                Err(error) => drop(handle_sender.send(Err(error))),
             }
         })?;
-        let handle = handle.recv().map_err(io::Error::other)??;
-        Ok(Self { handle, _running: Arc::new(running) })
+
+        let handle = handle_receiver.recv().map_err(io::Error::other)??;
+        Ok(Self { handle, _shutdown_sender: Arc::new(shutdown_sender) })
     }
 
-    /// Polls `future` on the thread of the caller, but gives its connections, timers and tasks to this runtime.
+    /// Polls `future` on the caller's thread, but registers its connections, timers and tasks with this runtime.
     pub async fn enter<F: Future>(&self, future: F) -> F::Output {
         let mut future = pin!(future);
         poll_fn(|context| {
@@ -60,19 +64,20 @@ impl Runtime {
         .await
     }
 
-    /// Runs `future` on this runtime, until it ends or the caller drops this call. A future that holds a lock or a
-    /// place in a queue needs this: if the runtime of its caller became idle, it would block all other callers.
+    /// Runs `future` on this runtime until it completes or the caller drops the returned future. Use this for a future
+    /// that holds a lock or a position in a queue, because it would block all other callers if its own caller's runtime
+    /// became idle.
     pub async fn run<T: Send + 'static>(&self, future: impl Future<Output = T> + Send + 'static) -> T {
-        let mut task = Task(self.handle.spawn(future));
-        // The task is not cancelled, because this call keeps both the task and its runtime.
+        let mut task = AbortOnDrop(self.handle.spawn(future));
+        // The task can't have been cancelled, because this call keeps both the task and its runtime alive.
         (&mut task.0).await.unwrap_or_else(|error| resume_unwind(error.into_panic()))
     }
 }
 
-/// A task that ends when this value is dropped.
-struct Task<T>(JoinHandle<T>);
+/// Aborts a task when dropped.
+struct AbortOnDrop<T>(JoinHandle<T>);
 
-impl<T> Drop for Task<T> {
+impl<T> Drop for AbortOnDrop<T> {
     fn drop(&mut self) {
         self.0.abort();
     }

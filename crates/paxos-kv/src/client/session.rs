@@ -1,7 +1,8 @@
-//! The session on the client's side. It numbers the operations, and lets their callers wait for room, in order.
+//! The client's side of a session. It gives each operation a sequence number, and queues callers in order of arrival
+//! while the session's window is full.
 //!
-//! A caller that ends gives its room to the next ones, and wakes only these. So the cost of an operation does not
-//! depend on the number of callers that wait.
+//! When a caller finishes, it passes the freed capacity on to the next callers and wakes only those. The cost of an
+//! operation therefore doesn't depend on how many callers are waiting.
 
 mod window;
 
@@ -21,111 +22,123 @@ use tokio::{
     time::{Instant, timeout_at},
 };
 
-use self::window::{End, Window};
-use super::{Error, leader::Leader};
+use self::window::{Completion, Window};
+use super::{Error, leader::Router};
 use crate::{Ask, Command, Found, Operation, Outcome, Reply, SessionId, batch::max_encoded_len};
 
-/// A session. It is opened for the first operation, and again when it has expired, or its cluster was replaced.
+/// A client's session. It is opened for the first operation, and reopened if it expires or its cluster is replaced.
 pub(super) struct Session {
     state: Mutex<State>,
-    /// Held while a session is opened, so that only one is opened.
-    opening: AsyncMutex<()>,
+    /// Held while a session is being opened, so that concurrent callers open only one.
+    open_lock: AsyncMutex<()>,
 }
 
 #[derive(Default)]
 struct State {
-    open: Option<(Name, Window)>,
-    /// The number of callers so far. Each has its number as a ticket.
-    tickets: u64,
-    /// The callers without a place, by their tickets.
-    waiting: BTreeMap<u64, Waiting>,
-    /// The places of the other callers.
-    places: BTreeMap<u64, Place>,
+    /// The open session, if any.
+    open_session: Option<(SessionKey, Window)>,
+    /// The most recently issued ticket. Tickets number the callers in order of arrival.
+    last_ticket: u64,
+    /// The callers that are waiting for a permit, by ticket.
+    waiters: BTreeMap<u64, Waiter>,
+    /// The permits of the callers that have been admitted, by ticket.
+    permits: BTreeMap<u64, Permit>,
 }
 
-/// Each cluster counts its sessions from 1. So in another era, the same number belongs to another client.
-type Name = (Era, SessionId);
+/// Identifies a session across clusters. Every cluster numbers its sessions from 1, so in a different era the same ID
+/// belongs to a different client.
+type SessionKey = (Era, SessionId);
 
-struct Waiting {
-    /// The size of the command.
-    bytes: usize,
+struct Waiter {
+    command_bytes: usize,
     waker: Option<Waker>,
 }
 
-/// A caller with one operation. It keeps its position in the queue if it must send the operation again. When it is
-/// dropped, the operation is given up.
+/// A caller that is executing one operation. It keeps its position in the queue if it has to resend the operation.
+/// Dropping it abandons the operation.
 pub(super) struct Caller<'a> {
-    of: &'a Session,
+    session: &'a Session,
     ticket: u64,
-    bytes: usize,
+    command_bytes: usize,
 }
 
-/// The place of one operation in a session.
+/// Permission to send one operation, with the session and sequence number to use.
 #[derive(Clone, Copy)]
-pub(super) struct Place {
-    session: Name,
+pub(super) struct Permit {
+    session: SessionKey,
     sequence: u64,
-    /// All operations below this number are finished.
+    /// All operations with a lower sequence number than this have finished.
     acknowledged: u64,
 }
 
 impl Session {
     pub(super) fn new() -> Self {
-        Self { state: Mutex::default(), opening: AsyncMutex::new(()) }
+        Self { state: Mutex::default(), open_lock: AsyncMutex::new(()) }
     }
 
     /// Adds a caller at the end of the queue.
-    pub(super) fn join(&self, operation: &Operation) -> Caller<'_> {
+    pub(super) fn join_queue(&self, operation: &Operation) -> Caller<'_> {
         let operation = operation.borrowed();
-        let bytes = max_encoded_len(&Command::Do { session: SessionId::NONE, sequence: 0, acknowledged: 0, operation });
-        let ticket = self.change(|state| {
-            state.tickets += 1;
-            state.enqueue(state.tickets, bytes);
-            state.tickets
+        let command_bytes =
+            max_encoded_len(&Command::Do { session: SessionId::NONE, sequence: 0, acknowledged: 0, operation });
+
+        let ticket = self.update(|state| {
+            state.last_ticket += 1;
+            state.enqueue(state.last_ticket, command_bytes);
+            state.last_ticket
         });
-        Caller { of: self, ticket, bytes }
+        Caller { session: self, ticket, command_bytes }
     }
 
     fn lock(&self) -> MutexGuard<'_, State> {
         self.state.lock().expect("the lock is never poisoned")
     }
 
-    /// Changes the state, and wakes the callers that can then go on.
-    fn change<T>(&self, change: impl FnOnce(&mut State) -> T) -> T {
+    /// Applies `mutation` to the state, then wakes the callers that can now continue.
+    fn update<T>(&self, mutation: impl FnOnce(&mut State) -> T) -> T {
         let mut state = self.lock();
-        let was_open = state.open.is_some();
-        let result = change(&mut state);
-        let wakers = if was_open && state.open.is_none() {
-            // Any of them may be the only one that is left to open the next session.
-            state.waiting.values_mut().filter_map(|waiting| waiting.waker.take()).collect()
+        let was_open = state.open_session.is_some();
+        let result = mutation(&mut state);
+
+        let wakers = if was_open && state.open_session.is_none() {
+            // The session has just closed. Wake all waiters, because any of them may be the only one left to open the
+            // next session.
+            state.waiters.values_mut().filter_map(|waiter| waiter.waker.take()).collect()
         } else {
-            state.admit()
+            state.admit_waiters()
         };
+
         drop(state);
-        wakers.into_iter().for_each(Waker::wake);
+        for waker in wakers {
+            waker.wake();
+        }
         result
     }
 
-    async fn open(&self, leader: &Arc<Leader>, deadline: Instant) -> Result<(), Error> {
-        let opening = timeout_at(deadline, self.opening.lock()).await;
-        let _opening =
-            opening.map_err(|_| Error::NotDone("timed out while waiting for a session to be opened".into()))?;
-        if self.lock().open.is_some() {
-            return Ok(()); // another caller has opened it
+    /// Opens a session, unless another caller does so first.
+    async fn open(&self, router: &Arc<Router>, deadline: Instant) -> Result<(), Error> {
+        let lock_result = timeout_at(deadline, self.open_lock.lock()).await;
+        let _guard =
+            lock_result.map_err(|_| Error::NotDone("timed out while waiting for a session to be opened".into()))?;
+        if self.lock().open_session.is_some() {
+            return Ok(()); // another caller has just opened it
         }
-        // If the answer is lost, a session stays open that no client uses. This does no harm. The caller's own
-        // operation was not sent yet, so it was certainly not executed.
-        let open = Ask::Execute(Command::Open { nonce: RandomState::new().hash_one(0) });
-        let answered = leader.ask(&open, deadline).await.map_err(|error| match error {
-            Error::Unknown(why) => Error::NotDone(why),
+
+        // If the response is lost, an unused session stays open, which is harmless. The caller's own operation hasn't
+        // been sent yet, so report an unknown outcome as `NotDone`.
+        let request = Ask::Execute(Command::Open { nonce: RandomState::new().hash_one(0) });
+        let response = router.send(&request, deadline).await.map_err(|error| match error {
+            Error::Unknown(reason) => Error::NotDone(reason),
             error => error,
         })?;
-        match answered.reply {
+
+        match response.reply {
             Reply::Done(Outcome::Opened(session)) => {
-                // A cluster that goes back to a copy of its data keeps its ID, and gives this session to another client
-                // too. If each begins at a random number, neither gets a stored answer of the other.
-                let window = Window::at(RandomState::new().hash_one(0) >> 1);
-                self.change(|state| state.open = Some(((answered.link.era(), session), window)));
+                // A cluster that is rolled back to a copy of its data keeps its ID, and can give this session to
+                // another client too. Starting at a random sequence number keeps the two clients from getting each
+                // other's stored responses.
+                let window = Window::starting_at(RandomState::new().hash_one(0) >> 1);
+                self.update(|state| state.open_session = Some(((response.link.era(), session), window)));
                 Ok(())
             }
             _ => Err(Error::NotDone("the response does not match the request".into())),
@@ -134,113 +147,123 @@ impl Session {
 }
 
 impl State {
-    fn enqueue(&mut self, ticket: u64, bytes: usize) {
-        self.waiting.insert(ticket, Waiting { bytes, waker: None });
+    fn enqueue(&mut self, ticket: u64, command_bytes: usize) {
+        self.waiters.insert(ticket, Waiter { command_bytes, waker: None });
     }
 
-    /// Gives places to the first callers, as long as there is room. Returns their wakers.
-    fn admit(&mut self) -> Vec<Waker> {
+    /// Gives permits to the callers at the front of the queue while the window has capacity. Returns their wakers.
+    fn admit_waiters(&mut self) -> Vec<Waker> {
         let mut wakers = Vec::new();
-        while let Some((session, window)) = &mut self.open
-            && let Some(first) = self.waiting.first_entry()
-            && let Some(sequence) = window.begin(first.get().bytes)
+        while let Some((session, window)) = &mut self.open_session
+            && let Some(first) = self.waiters.first_entry()
+            && let Some(sequence) = window.try_start(first.get().command_bytes)
         {
-            let (ticket, waiting) = first.remove_entry();
-            self.places.insert(ticket, Place { session: *session, sequence, acknowledged: window.first() });
-            wakers.extend(waiting.waker);
+            let (ticket, waiter) = first.remove_entry();
+            self.permits.insert(ticket, Permit { session: *session, sequence, acknowledged: window.first_sequence() });
+            wakers.extend(waiter.waker);
         }
         wakers
     }
 
-    /// Frees the place of a caller, if it has one. Returns whether the place was in the open session.
-    fn free(&mut self, ticket: u64, end: End) -> bool {
-        let (Some(place), Some((session, window))) = (self.places.remove(&ticket), &mut self.open) else {
+    /// Releases a caller's permit, if it has one. Returns whether the permit belonged to the open session.
+    fn release_permit(&mut self, ticket: u64, completion: Completion) -> bool {
+        let (Some(permit), Some((session, window))) = (self.permits.remove(&ticket), &mut self.open_session) else {
             return false;
         };
-        place.session == *session && window.end(place.sequence, end)
+        permit.session == *session && window.finish(permit.sequence, completion)
     }
 }
 
 impl Caller<'_> {
-    /// Waits until all earlier callers have had a place, and there is room for this one. Opens a session if there is
-    /// none.
+    /// Waits until all earlier callers have been admitted and the window has capacity for this one. Opens a session if
+    /// none is open.
     ///
-    /// The caller has `time` in all, up to `deadline`, but stops waiting when a quarter is left. Under lasting
-    /// overload, each caller would otherwise get its place just before its deadline, and end with an unknown outcome.
-    pub(super) async fn place(&self, leader: &Arc<Leader>, time: Duration, deadline: Instant) -> Result<Place, Error> {
-        let end_of_wait = deadline - time / 4;
+    /// The whole operation may take `timeout` and must finish by `deadline`, but the caller stops waiting when a
+    /// quarter of that time is left. Otherwise, under sustained overload, every caller would get its permit just before
+    /// its deadline and fail with an unknown outcome.
+    pub(super) async fn acquire_permit(
+        &self,
+        router: &Arc<Router>,
+        timeout: Duration,
+        deadline: Instant,
+    ) -> Result<Permit, Error> {
+        let wait_deadline = deadline - timeout / 4;
+
         loop {
-            let mut latest = deadline;
-            let place = poll_fn(|context| {
-                let place = self.poll_place(context);
-                if place.is_pending() {
-                    latest = end_of_wait;
+            // The earlier deadline applies only if the caller actually has to wait.
+            let mut permit_deadline = deadline;
+            let wait_for_permit = poll_fn(|context| {
+                let poll = self.poll_permit(context);
+                if poll.is_pending() {
+                    permit_deadline = wait_deadline;
                 }
-                place
+                poll
             });
-            match timeout_at(end_of_wait, place).await {
-                Ok(None) => self.of.open(leader, deadline).await?,
-                Ok(Some(place)) if Instant::now() < latest => return Ok(place),
+
+            match timeout_at(wait_deadline, wait_for_permit).await {
+                Ok(None) => self.session.open(router, deadline).await?,
+                Ok(Some(permit)) if Instant::now() < permit_deadline => return Ok(permit),
                 Ok(Some(_)) | Err(_) => return Err(Error::NotDone("too many operations are in progress".into())),
             }
         }
     }
 
-    /// The result is `None` if a session must be opened first.
-    fn poll_place(&self, context: &Context<'_>) -> Poll<Option<Place>> {
-        let state = &mut *self.of.lock();
-        match state.waiting.get_mut(&self.ticket) {
-            Some(waiting) if state.open.is_some() => {
-                waiting.waker = Some(context.waker().clone());
+    /// Polls for this caller's permit. Yields `None` if a session must be opened first.
+    fn poll_permit(&self, context: &Context<'_>) -> Poll<Option<Permit>> {
+        let state = &mut *self.session.lock();
+        match state.waiters.get_mut(&self.ticket) {
+            Some(waiter) if state.open_session.is_some() => {
+                waiter.waker = Some(context.waker().clone());
                 Poll::Pending
             }
-            _ => Poll::Ready(state.places.get(&self.ticket).copied()),
+            _ => Poll::Ready(state.permits.get(&self.ticket).copied()),
         }
     }
 
-    /// The operation was executed, with this outcome.
-    pub(super) fn has_outcome(self, outcome: &Outcome) {
-        let bytes = if let Outcome::Found(Found::Value(Some(answer))) = outcome { answer.len() } else { 0 };
-        self.of.change(|state| state.free(self.ticket, End::Answered(bytes)));
+    /// Releases the permit of an operation that was executed with `outcome`.
+    pub(super) fn on_outcome(self, outcome: &Outcome) {
+        let response_bytes =
+            if let Outcome::Found(Found::Value(Some(response))) = outcome { response.len() } else { 0 };
+        self.session.update(|state| state.release_permit(self.ticket, Completion::Responded(response_bytes)));
     }
 
-    /// The store had no room for another answer. The caller waits for a new place.
-    pub(super) fn was_refused(&self) {
-        self.of.change(|state| {
-            state.free(self.ticket, End::Refused);
-            state.enqueue(self.ticket, self.bytes);
+    /// Requeues the caller after the store rejected its operation because it couldn't keep another response.
+    pub(super) fn on_rejected(&self) {
+        self.session.update(|state| {
+            state.release_permit(self.ticket, Completion::Rejected);
+            state.enqueue(self.ticket, self.command_bytes);
         });
     }
 
-    /// The store no longer has the session of this caller, or another store has replaced it. The caller waits for a
-    /// place in a new session.
-    pub(super) fn has_expired(&self) {
-        self.of.change(|state| {
-            if state.free(self.ticket, End::GivenUp) {
-                state.open = None;
+    /// Requeues the caller for a new session, because the store no longer has the old one or has been replaced by
+    /// another store.
+    pub(super) fn on_session_expired(&self) {
+        self.session.update(|state| {
+            if state.release_permit(self.ticket, Completion::Abandoned) {
+                state.open_session = None;
             }
-            state.enqueue(self.ticket, self.bytes);
+            state.enqueue(self.ticket, self.command_bytes);
         });
     }
 }
 
 impl Drop for Caller<'_> {
     fn drop(&mut self) {
-        self.of.change(|state| {
-            state.waiting.remove(&self.ticket);
-            state.free(self.ticket, End::GivenUp);
+        self.session.update(|state| {
+            state.waiters.remove(&self.ticket);
+            state.release_permit(self.ticket, Completion::Abandoned);
         });
     }
 }
 
-impl Place {
-    /// The command that executes this operation once.
+impl Permit {
+    /// Wraps `operation` in a command that the store executes at most once.
     pub(super) const fn command(&self, operation: Operation) -> Command {
         let Self { session: (_, session), sequence, acknowledged } = *self;
         Command::Do { session, sequence, acknowledged, operation }
     }
 
-    /// The era of the only cluster that may get this command.
+    /// Returns the era of the only cluster that this permit's command may be sent to.
     pub(super) const fn era(&self) -> Era {
         self.session.0
     }

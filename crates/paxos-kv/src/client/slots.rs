@@ -1,6 +1,7 @@
-//! Positions in the log, with which a client reads at any node without missing a write.
+//! Finds and waits for log positions, which let a client read from any node without missing a write.
 //!
-//! A reply has no field for its slot. So the client asks the same node for its status afterwards, on the same [`Link`].
+//! A response doesn't include its slot, so the client follows it with a status request to the same node on the same
+//! [`Link`].
 
 use std::{format, time::Duration};
 
@@ -13,57 +14,62 @@ use super::{Client, Error, leader::FinalReply, link::Link};
 use crate::{Ask, Query, Reply};
 
 impl Client {
-    /// Returns a slot that comes after every write that was answered before this call, to any client. A node that has
-    /// applied the slots below it can answer a linearizable read. Raft calls this the *read index*.
+    /// Returns a slot that comes after every write that any client completed before this call. A node that has applied
+    /// all slots below it can serve a linearizable read. Raft calls this slot the *read index*.
     ///
     /// # Errors
     ///
-    /// If no leader answers in time.
+    /// If no leader responds in time.
     pub async fn current_slot(&self) -> Result<Slot, Error> {
-        // Each state machine lets the leader confirm this read. Its result does not matter.
+        // The leader confirms this read whatever the state machine is. Its result doesn't matter.
         let read = Ask::Read(Query::Get { key: Bytes::default() });
-        let deadline = Instant::now() + self.0.deadline;
+        let deadline = Instant::now() + self.0.timeout;
+
         loop {
-            let FinalReply { node, link, .. } = self.0.leader.ask(&read, deadline).await?;
-            match self.applied(node, &link, deadline).await {
-                Err(_) if Instant::now() + PAUSE < deadline => sleep(PAUSE).await,
-                applied => return applied,
+            let FinalReply { node, link, .. } = self.0.router.send(&read, deadline).await?;
+            match self.first_unapplied_slot(node, &link, deadline).await {
+                Err(_) if Instant::now() + POLL_INTERVAL < deadline => sleep(POLL_INTERVAL).await,
+                result => return result,
             }
         }
     }
 
-    /// Returns a slot that comes after the write that `node` has answered on `link`.
+    /// Returns a slot that comes after the write that `node` responded to on `link`.
     pub(super) async fn slot_after(&self, node: NodeId, link: &Link) -> Result<Slot, Error> {
-        if let Ok(slot) = self.applied(node, link, Instant::now() + self.0.deadline).await {
+        if let Ok(slot) = self.first_unapplied_slot(node, link, Instant::now() + self.0.timeout).await {
             return Ok(slot);
         }
-        let unknown = |_| Error::Unknown("the command was executed, but no leader reported its slot".into());
-        let slot = self.current_slot().await.map_err(unknown)?;
-        if link.era() == self.0.leader.era() { Ok(slot) } else { Err(Error::Unknown(REPLACED.into())) }
+
+        // The node may have stopped since it responded, so fall back to the current leader.
+        let unknown_slot_error = |_| Error::Unknown("the command was executed, but no leader reported its slot".into());
+        let slot = self.current_slot().await.map_err(unknown_slot_error)?;
+        if link.era() == self.0.router.era() { Ok(slot) } else { Err(Error::Unknown(REPLACED.into())) }
     }
 
-    /// Asks `node` as soon as it has applied all slots below `slot`.
-    pub(super) async fn ask_after(&self, node: NodeId, slot: Slot, ask: &Ask) -> Result<Reply, Error> {
-        let leader = &self.0.leader;
-        let deadline = Instant::now() + self.0.deadline;
-        let link = leader.link_to(node, deadline).await?;
-        while Slot(0) < slot && self.applied(node, &link, deadline).await? < slot {
-            if deadline <= Instant::now() + PAUSE {
+    /// Sends a request to `node` once it has applied all slots below `slot`.
+    pub(super) async fn send_after_slot(&self, node: NodeId, slot: Slot, request: &Ask) -> Result<Reply, Error> {
+        let router = &self.0.router;
+        let deadline = Instant::now() + self.0.timeout;
+        let link = router.link_to(node, deadline).await?;
+
+        while slot > Slot(0) && self.first_unapplied_slot(node, &link, deadline).await? < slot {
+            if Instant::now() + POLL_INTERVAL >= deadline {
                 return Err(Error::NotDone(format!("{node} did not reach {slot} in time")));
             }
-            sleep(PAUSE).await;
+            sleep(POLL_INTERVAL).await;
         }
-        leader.ask_on(node, &link, ask, deadline).await
+
+        router.send_on_link(node, &link, request, deadline).await
     }
 
-    /// The first slot that `node` has not applied.
-    async fn applied(&self, node: NodeId, link: &Link, deadline: Instant) -> Result<Slot, Error> {
-        match self.0.leader.ask_on(node, link, &Ask::Status, deadline).await? {
+    /// Asks `node` for the first slot that it hasn't applied.
+    async fn first_unapplied_slot(&self, node: NodeId, link: &Link, deadline: Instant) -> Result<Slot, Error> {
+        match self.0.router.send_on_link(node, link, &Ask::Status, deadline).await? {
             Reply::Status(status) => Ok(status.applied),
-            _ => Err(Error::mismatch()),
+            _ => Err(Error::unexpected_response()),
         }
     }
 }
 
-/// The pause before a node is asked for its status again.
-const PAUSE: Duration = Duration::from_millis(5);
+/// The delay between two status requests.
+const POLL_INTERVAL: Duration = Duration::from_millis(5);

@@ -1,5 +1,5 @@
-//! Connects to all addresses that the caller has given, to find out which cluster answers there. `Survey` in
-//! `paxos-host` says how long to wait.
+//! Surveys the configured addresses: connects to all of them to find out which cluster each one belongs to. `Survey` in
+//! `paxos-host` decides how long to wait for the results.
 
 use std::{boxed::Box, collections::BTreeMap, string::String, time::Duration};
 
@@ -13,87 +13,106 @@ use tokio::{
 
 use crate::{Ask, Reply};
 
-pub(super) type Shared = Connection<Ask, Reply>;
+/// A connection to a node. Clones share the same underlying connection.
+pub(super) type NodeConnection = Connection<Ask, Reply>;
 
-/// What a client says in each handshake.
+/// Opens connections, using the cluster's name and key for the handshake.
 #[derive(Clone)]
-pub(super) struct Caller {
+pub(super) struct Connector {
     pub(super) cluster: String,
     pub(super) key: Option<Key>,
 }
 
-/// The time for a connection.
+/// The limits on how long connecting may take.
 #[derive(Clone, Copy)]
-pub(super) struct Limits {
-    /// For one node.
-    pub(super) node: Duration,
-    /// The deadline of the whole operation.
-    pub(super) operation: Instant,
+pub(super) struct ConnectTimeouts {
+    /// The timeout for connecting to one node.
+    pub(super) per_node: Duration,
+    /// The deadline of the operation that needs the connection.
+    pub(super) operation_deadline: Instant,
 }
 
-/// The connections to the given addresses.
+/// The results of a survey's handshakes.
 pub(super) struct Handshakes {
     pub(super) survey: Survey<NodeId>,
-    /// The result at each address that has given one in time.
-    pub(super) results: BTreeMap<NodeId, Result<Shared, ClientError>>,
-    /// The handshakes with the other addresses go on, so that the client need not connect twice.
-    pub(super) late: BTreeMap<NodeId, Late>,
+    /// The result of each handshake that finished in time.
+    pub(super) results: BTreeMap<NodeId, Result<NodeConnection, ClientError>>,
+    /// The remaining handshakes. They keep running so that the client doesn't have to connect twice.
+    pub(super) pending: BTreeMap<NodeId, PendingHandshake>,
 }
 
-/// A handshake that may not have ended yet.
-pub(super) type Late = oneshot::Receiver<Result<Shared, ClientError>>;
+/// Receives the result of a handshake that may still be in progress.
+pub(super) type PendingHandshake = oneshot::Receiver<Result<NodeConnection, ClientError>>;
 
-impl Limits {
-    /// The deadline for a connection that begins now.
+impl ConnectTimeouts {
+    /// Returns the deadline for a connection attempt that starts now.
     pub(super) fn deadline(self) -> Instant {
-        self.operation.min(Instant::now() + self.node)
+        self.operation_deadline.min(Instant::now() + self.per_node)
     }
 }
 
-impl Caller {
-    pub(super) async fn connect(&self, node: NodeId, at: &Address, deadline: Instant) -> Result<Shared, ClientError> {
-        // Without the box, the future of every request would have room for a handshake.
-        Box::pin(Shared::reach_node(Some(node), at, &self.cluster, self.key.as_ref(), deadline.into_std())).await
+impl Connector {
+    pub(super) async fn connect(
+        &self,
+        node: NodeId,
+        address: &Address,
+        deadline: Instant,
+    ) -> Result<NodeConnection, ClientError> {
+        // The box keeps the handshake's state out of every request's future.
+        Box::pin(NodeConnection::reach_node(Some(node), address, &self.cluster, self.key.as_ref(), deadline.into_std()))
+            .await
     }
 
-    /// Connects to all nodes at the same time. Waits until their cluster is decided, and the `wanted` node has a
-    /// result.
-    pub(super) async fn survey(&self, given: &BTreeMap<NodeId, Address>, wanted: NodeId, limits: Limits) -> Handshakes {
-        let begin = Instant::now();
-        let time = limits.operation.saturating_duration_since(begin);
-        let survey = Survey::of_client(given.keys().copied(), wanted, limits.node, Duration::ZERO, time);
-        let end = begin + survey.end_of_handshakes();
-        let mut handshakes = Handshakes { survey, results: BTreeMap::new(), late: BTreeMap::new() };
-        let (results, mut received) = mpsc::unbounded_channel();
-        for (node, address) in given.clone() {
-            let caller = self.clone();
-            let results = results.clone();
-            let (late, receiver) = oneshot::channel();
-            handshakes.late.insert(node, receiver);
+    /// Connects to all nodes concurrently. Waits until it is clear which cluster they belong to and the handshake with
+    /// `wanted_node` has finished.
+    pub(super) async fn survey(
+        &self,
+        addresses: &BTreeMap<NodeId, Address>,
+        wanted_node: NodeId,
+        timeouts: ConnectTimeouts,
+    ) -> Handshakes {
+        let start = Instant::now();
+        let time_left = timeouts.operation_deadline.saturating_duration_since(start);
+        let survey =
+            Survey::of_client(addresses.keys().copied(), wanted_node, timeouts.per_node, Duration::ZERO, time_left);
+        let handshake_deadline = start + survey.end_of_handshakes();
+        let mut handshakes = Handshakes { survey, results: BTreeMap::new(), pending: BTreeMap::new() };
+
+        // Each handshake sends its result to the shared channel, or to its own channel if the survey is already over.
+        let (result_sender, mut result_receiver) = mpsc::unbounded_channel();
+        for (node, address) in addresses.clone() {
+            let connector = self.clone();
+            let result_sender = result_sender.clone();
+            let (late_sender, late_receiver) = oneshot::channel();
+            handshakes.pending.insert(node, late_receiver);
             tokio::spawn(async move {
-                if let Err(unsent) = results.send((node, caller.connect(node, &address, end).await)) {
-                    let _ = late.send(unsent.0.1); // the client may not need it
+                let result = connector.connect(node, &address, handshake_deadline).await;
+                if let Err(mpsc::error::SendError((_, result))) = result_sender.send((node, result)) {
+                    let _ = late_sender.send(result); // the client may no longer need it
                 }
             });
         }
-        drop(results);
+        drop(result_sender);
+
         while let Some(until) = handshakes.survey.wait_until()
-            && let Ok(Some((node, result))) = timeout_at(begin + until, received.recv()).await
+            && let Ok(Some((node, result))) = timeout_at(start + until, result_receiver.recv()).await
         {
-            handshakes.note(node, result, begin.elapsed());
+            handshakes.record(node, result, start.elapsed());
         }
-        received.close();
-        while let Ok((node, result)) = received.try_recv() {
-            handshakes.note(node, result, begin.elapsed());
+
+        // Stop listening, but keep the results that have already arrived.
+        result_receiver.close();
+        while let Ok((node, result)) = result_receiver.try_recv() {
+            handshakes.record(node, result, start.elapsed());
         }
         handshakes
     }
 }
 
 impl Handshakes {
-    fn note(&mut self, node: NodeId, result: Result<Shared, ClientError>, now: Duration) {
-        self.survey.note(node, result.as_ref().ok().map(|connection| connection.fingerprint().claim()), now);
+    fn record(&mut self, node: NodeId, result: Result<NodeConnection, ClientError>, elapsed: Duration) {
+        self.survey.note(node, result.as_ref().ok().map(|connection| connection.fingerprint().claim()), elapsed);
         self.results.insert(node, result);
-        self.late.remove(&node);
+        self.pending.remove(&node);
     }
 }

@@ -1,4 +1,4 @@
-//! Commands, queries and answers as bytes.
+//! Encodes and decodes a custom state machine's commands, queries and responses.
 
 use alloc::{
     format,
@@ -14,59 +14,63 @@ use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use super::{StateMachine, catch_panic};
 use crate::{Execution, Failure, Found, MAX_VALUE, Operation, Outcome, Query, hash::Fold};
 
-/// If no node can read this command or query, because its own type cannot: the reason, and what to do.
+/// Checks whether a command or query can be encoded and then decoded by its own type. If not, no node can read it, and
+/// this function returns a message that gives the reason and the fix.
 pub fn encoding_mistake<T: Serialize + DeserializeOwned>(value: &T) -> Option<String> {
     let mut bytes = Vec::new();
-    let why = match encode(value, &mut bytes) {
+    let reason = match encode(value, &mut bytes) {
         Ok(()) => catch_panic(|| decode::<T>(&bytes).err()).ok()??.to_string(),
         Err(EncodeError::TooLong) => return None,
         Err(error) => error.to_string(),
     };
-    Some(format!("this `{}` value cannot be encoded and decoded again: {why}. {NO_NAMES}", type_name::<T>()))
+    Some(format!(
+        "this `{}` value cannot be encoded and decoded again: {reason}. {NO_FIELD_NAMES_HINT}",
+        type_name::<T>()
+    ))
 }
 
-/// The usual reason why a value cannot be decoded.
-pub(crate) const NO_NAMES: &str = "The encoding doesn't include field names, so it doesn't support \
-                                   `skip_serializing_if`, `flatten`, `tag`, `untagged` or `serde_json::Value`. You can \
-                                   send JSON in a `String`";
+/// Explains the usual reason why a value can't be decoded.
+pub(crate) const NO_FIELD_NAMES_HINT: &str = "The encoding doesn't include field names, so it doesn't support \
+                                              `skip_serializing_if`, `flatten`, `tag`, `untagged` or \
+                                              `serde_json::Value`. You can send JSON in a `String`";
 
 impl<'a> Execution<'a> {
-    /// If a [`StateMachine`] has executed a command: this command and its answer, in the format of `paxos-codec`. An
-    /// answer that is too long or cannot be encoded is `None`.
+    /// Returns the command that a [`StateMachine`] executed and its response, both in the `paxos-codec` format, or
+    /// `None` for any other operation. The response is `None` if it was too long or couldn't be encoded.
     #[must_use]
     pub fn command_and_answer(&self) -> Option<(&'a [u8], Option<&'a [u8]>)> {
         match (self.operation, self.outcome) {
             (Operation::Custom { command }, Outcome::Found(Found::Value(answer)))
-                if Switch::read(command).is_none() =>
+                if Switch::decode(command).is_none() =>
             {
-                Some((without_name(command), answer.as_ref().map(Bytes::as_slice)))
+                Some((strip_name_hash(command), answer.as_ref().map(Bytes::as_slice)))
             }
             _ => None,
         }
     }
 }
 
-pub(super) fn asked<M: StateMachine>(query: &Query<&[u8]>) -> Result<M::Query, Failure> {
+pub(super) fn decode_query<M: StateMachine>(query: &Query<&[u8]>) -> Result<M::Query, Failure> {
     let Query::Custom { query } = query else { return Err(Failure::Unreadable) };
-    decoded::<M, _>(query).map_err(|_| Failure::Unreadable)
+    decode_request::<M, _>(query).map_err(|_| Failure::Unreadable)
 }
 
-/// A hash of the name of a state machine. It comes before each command and each query, so that a node refuses those of
-/// another state machine.
-pub(super) fn name<M: StateMachine>() -> u64 {
+/// Returns a hash of the state machine's name. Every command and query starts with this hash, so that a node rejects
+/// those that are meant for a different state machine.
+pub(super) fn name_hash<M: StateMachine>() -> u64 {
     Fold::new().bytes(M::NAME.as_bytes()).finish()
 }
 
-/// Decodes a command or a query for this state machine.
-pub(super) fn decoded<M: StateMachine, T: DeserializeOwned>(bytes: &[u8]) -> Result<T, DecodeError> {
+/// Decodes a command or query, and checks that it is meant for the state machine `M`.
+pub(super) fn decode_request<M: StateMachine, T: DeserializeOwned>(bytes: &[u8]) -> Result<T, DecodeError> {
     match decode::<(u64, T)>(bytes)? {
-        (sent, value) if sent == name::<M>() => Ok(value),
+        (hash, value) if hash == name_hash::<M>() => Ok(value),
         _ => Err(DecodeError::Malformed("it is meant for a different state machine".into())),
     }
 }
 
-/// Encodes a command, a query or an answer.
-pub(super) fn encoded(value: &impl Serialize) -> Result<Bytes, Failure> {
+/// Encodes a command, query or response in at most [`MAX_VALUE`] bytes.
+pub(super) fn encode_value(value: &impl Serialize) -> Result<Bytes, Failure> {
     let mut bytes = Vec::new();
     match encode(value, &mut bytes) {
         Ok(()) if bytes.len() <= MAX_VALUE => Ok(bytes.into()),
@@ -75,62 +79,62 @@ pub(super) fn encoded(value: &impl Serialize) -> Result<Bytes, Failure> {
     }
 }
 
-/// Decodes a command of the log.
+/// Decodes a command from the log.
 ///
 /// # Panics
 ///
-/// If this node cannot read the command. The node that has proposed it could, so it has a newer program.
-pub(super) fn chosen<M: StateMachine>(command: &[u8]) -> M::Command {
-    decoded::<M, _>(command).unwrap_or_else(|error| {
+/// If this node can't decode the command. The node that proposed it could, and so must be running a newer program.
+pub(super) fn decode_chosen_command<M: StateMachine>(command: &[u8]) -> M::Command {
+    decode_request::<M, _>(command).unwrap_or_else(|error| {
         panic!("cannot decode a command for {}: {error}. Start this node with the newest program", type_name::<M>())
     })
 }
 
-/// The bytes of a command after the [`name`].
-pub(super) fn without_name(command: &[u8]) -> &[u8] {
+/// Returns a command's bytes without the leading [`name_hash`].
+pub(super) fn strip_name_hash(command: &[u8]) -> &[u8] {
     command.get(size_of::<u64>()..).unwrap_or_default()
 }
 
-/// The command that raises the version in effect. It has a mark in the place of the [`name`]. So no client can send it,
-/// and a program without versions stops at it.
+/// The command that switches the state machine to a higher version. It starts with a special prefix instead of the
+/// [`name_hash`], so clients can't send it, and a program without support for versions stops when it reaches one.
 #[derive(Clone, Copy, Serialize, Deserialize)]
 pub(super) struct Switch {
     pub(super) version: u32,
-    /// The switch has no effect if the log has had a command or a switch before it.
+    /// If set, the switch has no effect when the log already contains a command or another switch.
     pub(super) only_if_empty: bool,
 }
 
 impl Switch {
-    const MARK: &[u8; 8] = b"version:";
+    const PREFIX: &[u8; 8] = b"version:";
 
-    pub(super) fn operation(self) -> Option<Operation> {
-        Some(Operation::Custom { command: encoded(&(Self::MARK, self)).ok()? })
+    pub(super) fn into_operation(self) -> Option<Operation> {
+        Some(Operation::Custom { command: encode_value(&(Self::PREFIX, self)).ok()? })
     }
 
-    pub(super) fn read(command: &[u8]) -> Option<Self> {
-        decode(command.strip_prefix(Self::MARK)?).ok()
+    pub(super) fn decode(command: &[u8]) -> Option<Self> {
+        decode(command.strip_prefix(Self::PREFIX)?).ok()
     }
 }
 
-/// The query why a leader has refused an operation. The refusal itself cannot say it, because all clients must be able
-/// to read it.
+/// A query that asks the leader why it rejected an operation. The rejection itself can't carry the reason, because all
+/// clients must be able to decode it.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct Refused {
-    /// The version of the client.
+    /// The client's version of the state machine.
     pub(super) version: u32,
     pub(super) operation: Operation,
 }
 
 impl Refused {
-    const MARK: &[u8; 8] = b"refused:";
+    const PREFIX: &[u8; 8] = b"refused:";
 
     #[cfg(feature = "client")]
-    pub(crate) fn query<M: StateMachine>(operation: Operation) -> Option<Query> {
-        let query = encoded(&(Self::MARK, name::<M>(), Self { version: M::VERSION, operation })).ok()?;
+    pub(crate) fn query_about<M: StateMachine>(operation: Operation) -> Option<Query> {
+        let query = encode_value(&(Self::PREFIX, name_hash::<M>(), Self { version: M::VERSION, operation })).ok()?;
         Some(Query::Custom { query })
     }
 
-    pub(super) fn read<M: StateMachine>(query: &[u8]) -> Option<Self> {
-        decoded::<M, _>(query.strip_prefix(Self::MARK)?).ok()
+    pub(super) fn decode<M: StateMachine>(query: &[u8]) -> Option<Self> {
+        decode_request::<M, _>(query.strip_prefix(Self::PREFIX)?).ok()
     }
 }

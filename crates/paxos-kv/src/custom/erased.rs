@@ -1,5 +1,7 @@
-//! The interfaces to a state machine of any version. A trait cannot give an associated type a default, so the type of
-//! the previous version is hidden behind them.
+//! Type-erased interfaces to a state machine of any version.
+//!
+//! A trait can't give an associated type a default, so `StateMachine` has no associated type for its previous version.
+//! That type is hidden behind these trait objects instead.
 
 use alloc::{boxed::Box, string::String, vec::Vec};
 use core::{
@@ -15,48 +17,53 @@ use paxos_process::Value;
 use super::program::Types;
 use crate::{Failure, Found, Query, wire::Reader};
 
-/// The previous version of the state machine `M`, and the function that converts its state: see
+/// The previous version of the state machine `M`, and the function that converts its state. See
 /// [`StateMachine::upgrade`](crate::StateMachine::upgrade).
 #[derive(Debug)]
-pub struct Upgrade<M>(pub(super) Option<Box<dyn Earlier<M>>>);
+pub struct Upgrade<M>(pub(super) Option<Box<dyn EarlierVersion<M>>>);
 
-/// A state machine that takes and returns bytes.
+/// A type-erased state machine, which takes and returns encoded values.
 pub(super) trait AnyMachine {
-    fn knows(&self, command: &[u8]) -> bool;
-    fn knows_query(&self, query: &Query<&[u8]>) -> bool;
+    fn can_decode_command(&self, command: &[u8]) -> bool;
+    fn can_decode_query(&self, query: &Query<&[u8]>) -> bool;
+    /// Applies a command. Returns `None` if the response is too long or can't be encoded.
     fn execute(&mut self, command: &[u8]) -> Option<Bytes>;
-    fn answer(&self, query: &Query<&[u8]>) -> Result<Found, Failure>;
-    fn save(&self, head: Vec<u8>) -> (Box<dyn AnySaving>, usize);
+    fn answer_query(&self, query: &Query<&[u8]>) -> Result<Found, Failure>;
+    /// Starts a snapshot that begins with `header`. Also returns the number of bytes that have been encoded so far.
+    fn save(&self, header: Vec<u8>) -> (Box<dyn AnySaving>, usize);
     fn restore(&mut self, parts: &mut Reader<'_>) -> Result<(), String>;
-    fn content(&self) -> Option<u64>;
+    fn content_hash(&self) -> Option<u64>;
+    /// Returns the layouts of the state, command, query and response types.
     fn types(&self) -> Types;
 }
 
-/// The state of `M` while an earlier version is in effect. `Versioned` explains the methods.
-pub(super) trait Earlier<M>: AnyValue {
+/// The state of `M` while an earlier version is in effect. Most methods forward to `Versioned`, which documents them.
+pub(super) trait EarlierVersion<M>: AnyValue {
     fn in_effect(&self) -> Option<&dyn AnyMachine>;
     fn in_effect_mut(&mut self) -> Option<&mut dyn AnyMachine>;
-    fn begin(&mut self, version: u32);
-    fn raise(&mut self, version: u32);
-    fn upgraded(self: Box<Self>) -> M;
-    fn cloned(&self) -> Box<dyn Earlier<M>>;
+    /// Replaces the state with the initial state of `version`.
+    fn reset_to(&mut self, version: u32);
+    fn upgrade_to(&mut self, version: u32);
+    /// Applies all remaining upgrades.
+    fn into_upgraded(self: Box<Self>) -> M;
+    fn cloned(&self) -> Box<dyn EarlierVersion<M>>;
 }
 
-/// A state that is being saved.
+/// A type-erased snapshot that is being written.
 pub trait AnySaving: AnyValue {
-    /// See `State::write`.
+    /// Appends the next parts of the snapshot to `out`. See `State::write`.
     fn write(&mut self, out: &mut Vec<u8>, end: usize) -> bool;
-    /// A clone.
+    /// Returns a boxed clone.
     fn cloned(&self) -> Box<dyn AnySaving>;
 }
 
-/// A [`Value`] of any type.
+/// A type-erased [`Value`].
 pub trait AnyValue: Debug + Send + Sync {
-    /// This value, for `compare`.
+    /// Returns this value in the form that `compare` takes.
     fn as_any(&self) -> &dyn Any;
-    /// See `Ord`.
+    /// A type-erased `Ord::cmp`.
     fn compare(&self, other: &dyn Any) -> Ordering;
-    /// See `Hash`.
+    /// A type-erased `Hash::hash`.
     fn hash_into(&self, hasher: &mut dyn Hasher);
 }
 
@@ -66,7 +73,10 @@ impl<T: Value + Send + Sync + 'static> AnyValue for T {
     }
 
     fn compare(&self, other: &dyn Any) -> Ordering {
-        other.downcast_ref().map_or_else(|| self.type_id().cmp(&other.type_id()), |other| self.cmp(other))
+        match other.downcast_ref() {
+            Some(other) => self.cmp(other),
+            None => self.type_id().cmp(&other.type_id()),
+        }
     }
 
     fn hash_into(&self, mut hasher: &mut dyn Hasher) {
@@ -74,8 +84,8 @@ impl<T: Value + Send + Sync + 'static> AnyValue for T {
     }
 }
 
-/// Makes a box with this trait a [`Value`].
-macro_rules! value {
+/// Implements the traits that make a boxed trait object a [`Value`].
+macro_rules! impl_value {
     ($name:ident $(<$m:ident>)?) => {
         impl$(<$m>)? Clone for Box<dyn $name$(<$m>)?> {
             fn clone(&self) -> Self {
@@ -111,5 +121,5 @@ macro_rules! value {
     };
 }
 
-value!(Earlier<M>);
-value!(AnySaving);
+impl_value!(EarlierVersion<M>);
+impl_value!(AnySaving);

@@ -1,5 +1,7 @@
-//! How a type is laid out in bytes. Logs and snapshots contain no names, so a changed type can read old bytes as
-//! something else. Nodes compare layouts to notice such a change when the version was not raised.
+//! Describes the binary layout of a serialised type.
+//!
+//! Logs and snapshots don't contain field names, so a type that has changed can misinterpret old bytes. Nodes compare
+//! layouts to detect a type that was changed without raising the version.
 
 mod probe;
 
@@ -9,19 +11,19 @@ use serde::{Deserialize, Serialize};
 
 use crate::wire::Reader;
 
-/// The fields of a type in order, with those of its structs and tuples in their place.
+/// A type's fields in order, with nested structs and tuples flattened.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Layout {
     fields: Vec<Field>,
-    /// If not, unknown fields follow, which fit everything.
+    /// Whether `fields` is complete. If not, the remaining fields are unknown and match anything.
     is_whole: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 enum Field {
-    /// A number of this many bytes.
+    /// A number that is this many bytes wide.
     Number(u8),
-    /// A count of this many bytes, and then the elements: a collection, a text or an option.
+    /// A collection, string or option: a count that is this many bytes wide, followed by elements with this layout.
     Counted(u8, Layout),
     Enum(Vec<Variant>),
 }
@@ -29,86 +31,111 @@ enum Field {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 struct Variant {
     name: String,
+    /// Whether the probe has visited this variant. See `probe.rs`.
     is_probed: bool,
     layout: Layout,
 }
 
-/// Why a value was not read to its end.
+/// The reason why a value couldn't be read to its end.
 #[derive(PartialEq)]
-enum Stop {
-    Differs,
-    Unknown,
+enum ReadError {
+    Mismatch,
+    UnknownLayout,
 }
 
 impl Layout {
-    /// Describes the first difference, apart from names and from variants at the end of an enum. With `must_grow`, only
-    /// `newer` may have such variants.
-    pub(super) fn conflict(&self, newer: &Self, must_grow: bool) -> Option<String> {
+    /// Describes the first incompatible difference between two layouts. Renaming is allowed, and so are extra variants
+    /// at the end of an enum. If `forbid_removal` is set, only `newer` may have such extra variants.
+    pub(super) fn first_conflict(&self, newer: &Self, forbid_removal: bool) -> Option<String> {
         if self.differs_in_length(newer) {
             return Some("a field was added or removed".into());
         }
-        self.fields.iter().zip(&newer.fields).find_map(|fields| match fields {
-            (Field::Number(old), Field::Number(new)) if old == new => None,
-            (Field::Counted(width, old), Field::Counted(same, new)) if width == same => old.conflict(new, must_grow),
-            (Field::Enum(old), Field::Enum(new)) => old.iter().enumerate().find_map(|(index, variant)| {
-                let name = &variant.name;
+
+        self.fields.iter().zip(&newer.fields).find_map(|pair| match pair {
+            (Field::Number(old_width), Field::Number(new_width)) if old_width == new_width => None,
+            (Field::Counted(old_width, old), Field::Counted(new_width, new)) if old_width == new_width => {
+                old.first_conflict(new, forbid_removal)
+            }
+            (Field::Enum(old), Field::Enum(new)) => old.iter().enumerate().find_map(|(index, old_variant)| {
+                let name = &old_variant.name;
                 match new.get(index) {
-                    None => must_grow.then(|| format!("`{name}` was removed")),
-                    Some(other) if has_moved(old, new, index) => {
-                        Some(format!("`{}` has taken the place of `{name}`", other.name))
+                    None if forbid_removal => Some(format!("`{name}` was removed")),
+                    None => None,
+                    Some(new_variant) if has_moved(old, new, index) => {
+                        Some(format!("`{}` has taken the place of `{name}`", new_variant.name))
                     }
-                    Some(new) => variant.layout.conflict(&new.layout, must_grow).map(|it| format!("in `{name}`, {it}")),
+                    Some(new_variant) => {
+                        let difference = old_variant.layout.first_conflict(&new_variant.layout, forbid_removal)?;
+                        Some(format!("in `{name}`, {difference}"))
+                    }
                 }
             }),
             _ => Some("a field's type has changed".into()),
         })
     }
 
-    /// Whether both types read these bytes as the same value, as far as their layouts are known.
-    pub(super) fn reads_like(&self, other: &Self, bytes: &[u8]) -> bool {
-        let mut unread = Reader::new(bytes);
-        self.read(other, &mut unread).map_or_else(|stop| stop == Stop::Unknown, |()| unread.is_empty())
+    /// Whether both types would decode `bytes` to the same value, as far as their layouts are known.
+    pub(super) fn decodes_same_as(&self, other: &Self, bytes: &[u8]) -> bool {
+        let mut reader = Reader::new(bytes);
+        match self.read_with_both(other, &mut reader) {
+            Ok(()) => reader.is_empty(),
+            Err(error) => error == ReadError::UnknownLayout,
+        }
     }
 
-    fn read(&self, other: &Self, unread: &mut Reader<'_>) -> Result<(), Stop> {
+    /// Reads past one value, checking that both layouts agree on every field that it contains.
+    fn read_with_both(&self, other: &Self, reader: &mut Reader<'_>) -> Result<(), ReadError> {
         if self.differs_in_length(other) {
-            return Err(Stop::Differs);
+            return Err(ReadError::Mismatch);
         }
-        for fields in self.fields.iter().zip(&other.fields) {
-            match fields {
-                (Field::Number(width), Field::Number(same)) if width == same => _ = number(unread, *width)?,
-                (Field::Counted(width, own), Field::Counted(same, other)) if width == same => {
-                    // Elements without bytes would otherwise let a client choose the length of this loop.
-                    let count = number(unread, *width)?.min(unread.remaining() + 1);
-                    (0..count).try_for_each(|_| own.read(other, unread))?;
+
+        for pair in self.fields.iter().zip(&other.fields) {
+            match pair {
+                (Field::Number(width), Field::Number(other_width)) if width == other_width => {
+                    _ = read_number(reader, *width)?
                 }
-                (Field::Enum(own), Field::Enum(other)) => {
-                    let index = number(unread, 4)?;
-                    if own.len().min(other.len()) <= index || has_moved(own, other, index) {
-                        return Err(Stop::Differs);
+                (Field::Counted(width, element), Field::Counted(other_width, other_element))
+                    if width == other_width =>
+                {
+                    // Cap the count. Otherwise, zero-sized elements would let a client make this loop arbitrarily long.
+                    let count = read_number(reader, *width)?.min(reader.remaining() + 1);
+                    for _ in 0..count {
+                        element.read_with_both(other_element, reader)?;
                     }
-                    own[index].layout.read(&other[index].layout, unread)?;
                 }
-                _ => return Err(Stop::Differs),
+                (Field::Enum(variants), Field::Enum(other_variants)) => {
+                    let index = read_number(reader, 4)?;
+                    if index >= variants.len().min(other_variants.len()) || has_moved(variants, other_variants, index) {
+                        return Err(ReadError::Mismatch);
+                    }
+                    variants[index].layout.read_with_both(&other_variants[index].layout, reader)?;
+                }
+                _ => return Err(ReadError::Mismatch),
             }
         }
-        if self.is_whole && other.is_whole { Ok(()) } else { Err(Stop::Unknown) }
+
+        if self.is_whole && other.is_whole { Ok(()) } else { Err(ReadError::UnknownLayout) }
     }
 
+    /// Whether one layout is complete and yet has fewer fields than the other.
     const fn differs_in_length(&self, other: &Self) -> bool {
-        let (own, others) = (self.fields.len(), other.fields.len());
-        (self.is_whole && own < others) || (other.is_whole && others < own)
+        let len = self.fields.len();
+        let other_len = other.fields.len();
+        (self.is_whole && len < other_len) || (other.is_whole && other_len < len)
     }
 }
 
-/// Whether two enums have different variants at this index. A name that only one of them has is a renamed variant.
-fn has_moved(one: &[Variant], other: &[Variant], index: usize) -> bool {
-    let has = |all: &[Variant], variant: &Variant| all.iter().any(|it| it.name == variant.name);
-    one[index].name != other[index].name && (has(one, &other[index]) || has(other, &one[index]))
+/// Whether two enums have different variants at `index`. If neither name appears in the other enum, the variant was
+/// only renamed.
+fn has_moved(left: &[Variant], right: &[Variant], index: usize) -> bool {
+    let contains =
+        |variants: &[Variant], variant: &Variant| variants.iter().any(|candidate| candidate.name == variant.name);
+    left[index].name != right[index].name && (contains(left, &right[index]) || contains(right, &left[index]))
 }
 
-fn number(unread: &mut Reader<'_>, width: u8) -> Result<usize, Stop> {
-    let bytes = unread.take(width.into()).ok_or(Stop::Differs)?;
+/// Reads a little-endian number that is `width` bytes wide.
+fn read_number(reader: &mut Reader<'_>, width: u8) -> Result<usize, ReadError> {
+    let bytes = reader.take(width.into()).ok_or(ReadError::Mismatch)?;
     Ok(bytes.iter().rfold(0, |number, byte| number << 8 | usize::from(*byte)))
 }
 
@@ -147,24 +174,34 @@ mod tests {
     type Nested<T> = (BTreeMap<String, Old>, Option<Vec<T>>, char);
 
     #[test]
-    fn only_new_names_and_variants_at_the_end_are_no_conflict() {
-        let (old, appended) = (Layout::of::<Nested<Old>>(), Layout::of::<Nested<Appended>>());
-        let check = |new: Layout, text: &str| assert_eq!(old.conflict(&new, false).unwrap(), text);
-        check(Layout::of::<Nested<Inserted>>(), "`Refund` has taken the place of `Pay`");
-        check(Layout::of::<Nested<Tree>>(), "in `Pay`, a field was added or removed");
-        check(Layout::of::<Nested<u32>>(), "a field's type has changed");
-        assert_eq!((old.conflict(&appended, true), appended.conflict(&old, false)), (None, None));
-        assert_eq!(appended.conflict(&old, true).unwrap(), "`Refund` was removed");
+    fn only_renamed_and_appended_variants_are_compatible() {
+        let old = Layout::of::<Nested<Old>>();
+        let appended = Layout::of::<Nested<Appended>>();
+        let assert_conflict =
+            |new: Layout, expected: &str| assert_eq!(old.first_conflict(&new, false).unwrap(), expected);
+
+        assert_conflict(Layout::of::<Nested<Inserted>>(), "`Refund` has taken the place of `Pay`");
+        assert_conflict(Layout::of::<Nested<Tree>>(), "in `Pay`, a field was added or removed");
+        assert_conflict(Layout::of::<Nested<u32>>(), "a field's type has changed");
+
+        assert_eq!((old.first_conflict(&appended, true), appended.first_conflict(&old, false)), (None, None));
+        assert_eq!(appended.first_conflict(&old, true).unwrap(), "`Refund` was removed");
     }
 
     #[test]
-    fn a_value_is_read_alike_unless_it_contains_what_has_changed() {
-        fn check<T: Serialize + serde::de::DeserializeOwned>(inner: T) -> bool {
+    fn value_decodes_the_same_unless_it_uses_a_changed_variant() {
+        fn matches_old_layout<T: Serialize + serde::de::DeserializeOwned>(inner: T) -> bool {
             let value: Nested<T> = ([("ann".into(), Old::Pay(1))].into(), Some(vec![inner]), 'é');
             let bytes = paxos_codec::encode_long(&value).unwrap();
-            Layout::of::<Nested<T>>().reads_like(&Layout::of::<Nested<Old>>(), &bytes)
+            Layout::of::<Nested<T>>().decodes_same_as(&Layout::of::<Nested<Old>>(), &bytes)
         }
-        assert!(check(Appended::Renamed) && check(Appended::Pay { amount: 1 }) && check(Inserted::Stop));
-        assert!(!check(Appended::Refund(1)) && !check(Inserted::Refund(1)) && !check(Inserted::Pay(1)));
+
+        assert!(matches_old_layout(Appended::Renamed));
+        assert!(matches_old_layout(Appended::Pay { amount: 1 }));
+        assert!(matches_old_layout(Inserted::Stop));
+
+        assert!(!matches_old_layout(Appended::Refund(1)));
+        assert!(!matches_old_layout(Inserted::Refund(1)));
+        assert!(!matches_old_layout(Inserted::Pay(1)));
     }
 }

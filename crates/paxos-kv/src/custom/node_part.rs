@@ -1,53 +1,54 @@
-//! What the nodes of a state machine do besides the log.
+//! The unreplicated component that runs next to a custom state machine on each node.
 
 use core::{marker::PhantomData, time::Duration};
 
 use paxos_messages::Ballot;
 use paxos_process::Value;
 
-use super::{Custom, catch_panic, encoded};
+use super::{Custom, catch_panic, encode_value};
 use crate::{Actions, Failure, Found, Reply, StateMachine, Timer};
 
-/// What a [`StateMachine`] `M` does on one node, besides the log: it keeps requests waiting, measures time, and
-/// proposes commands.
+/// A component that runs next to the [`StateMachine`] `M` on each node, but isn't replicated. It can defer responses,
+/// set timers and propose commands.
 ///
-/// The state machine itself cannot do this, because it must be the same on all nodes. The part is not in the log and
-/// not in snapshots. After a restart it is empty. All methods are as deterministic as those of the state machine, so a
-/// simulation can repeat each run. By default, a part only answers queries.
+/// The state machine can't do these things itself, because it must be identical on all nodes. The part isn't stored in
+/// the log or in snapshots, so it starts empty after a restart. Its methods must be deterministic, like the state
+/// machine's, so that a simulation can reproduce every run. By default, a part only responds to queries.
 ///
-/// The chapter *Your own state machine* of the book explains how to build client leases and watches with it, and the
-/// example `client_lease` does so.
+/// The book's chapter *Replicating your own state machine* explains how to build client leases and watches with a part,
+/// and the `client_lease` example implements them.
 pub trait NodePart<M: StateMachine>: Value + Default + Send + Sync + 'static {
-    /// This node begins to lead in this ballot, or stops leading.
+    /// Called when this node becomes the leader in a ballot, or with `None` when it stops leading.
     fn leads(&mut self, _ballot: Option<Ballot>, _machine: &M, _out: &mut PartEffects<'_, M>) {}
 
-    /// A timer that this part has set has fired.
-    fn timeout(&mut self, _length: Duration, _machine: &M, _out: &mut PartEffects<'_, M>) {}
+    /// Called when a timer that this part set fires. The duration identifies the timer.
+    fn timeout(&mut self, _duration: Duration, _machine: &M, _out: &mut PartEffects<'_, M>) {}
 
-    /// This node has applied a command, with this answer. Every node calls this for every command. So the answer shows
-    /// whether a request on this node has waited for the command.
+    /// Called with a command's response after this node has applied the command. Every node calls this for every
+    /// command, so use the response to find out whether a local request was waiting for it.
     fn applied(&mut self, _answer: &M::Answer, _machine: &M, _out: &mut PartEffects<'_, M>) {}
 
-    /// A snapshot or an upgrade has replaced the state machine. After a snapshot, this node has missed some commands.
+    /// Called when a snapshot or an upgrade has replaced the state machine. After a snapshot, this node has missed some
+    /// commands.
     fn restored(&mut self, _machine: &M, _out: &mut PartEffects<'_, M>) {}
 
-    /// A client asks. Answer the request now, or keep its token and answer later. Let no request wait for long, because
-    /// a client that has gone leaves its token here.
+    /// Called when a client sends a query. Respond now, or keep `token` and respond later. Don't keep a query waiting
+    /// for long, because its token stays here even if the client has gone.
     ///
-    /// If the query `is_confirmed`, this node leads, and the state machine contains all commands that were answered
-    /// before the query arrived. Otherwise the client has asked this node for its own, perhaps old state.
+    /// If the query `is_confirmed`, this node is the leader and the state machine reflects every command that completed
+    /// before the query arrived. Otherwise the client has asked for this node's own state, which may be stale.
     ///
-    /// If this method panics, only the query fails, and the part keeps the changes that it has made. A panic in another
-    /// method stops the node. So use [`PartEffects::answer_with`] for a query that has waited.
+    /// If this method panics, only the query fails, and the part keeps any changes that it made. A panic in any other
+    /// method stops the node, so use [`PartEffects::answer_with`] to respond to a deferred query.
     fn asked(&mut self, token: u64, query: M::Query, _is_confirmed: bool, machine: &M, out: &mut PartEffects<'_, M>) {
         out.answer(token, &machine.read(query));
     }
 }
 
-/// The part of a state machine that needs none.
+/// The default part, for state machines that don't need one.
 impl<M: StateMachine> NodePart<M> for () {}
 
-/// The effects of a [`NodePart`].
+/// Collects the proposals, responses and timers of a [`NodePart`].
 #[derive(Debug)]
 pub struct PartEffects<'a, M>(&'a mut Actions<Timer>, PhantomData<fn(M)>);
 
@@ -56,32 +57,35 @@ impl<'a, M: StateMachine> PartEffects<'a, M> {
         Self(actions, PhantomData)
     }
 
-    /// Proposes a command, if this node leads. It can get lost, also later, or be applied by a later leader. So repeat
-    /// it until the state machine shows it, and let `apply` ignore a late one.
+    /// Proposes a command if this node is the leader. The proposal can be lost at any point, or be applied under a
+    /// later leader. Keep proposing it until the state machine shows its effect, and make `apply` ignore late
+    /// duplicates.
     ///
     /// # Panics
     ///
-    /// If the command has more than 256 KiB, or cannot be encoded.
+    /// If the command is longer than 256 KiB or can't be encoded.
     pub fn propose(&mut self, command: &M::Command) {
         let operation = Custom::<M>::operation(command);
         self.0.operations.push(operation.unwrap_or_else(|error| panic!("cannot propose this command: {error}")));
     }
 
-    /// Answers the request with this token.
+    /// Responds to the query that `token` identifies.
     pub fn answer(&mut self, token: u64, answer: &M::Answer) {
-        self.0.answers.push((token, Reply::Found(Found::Value(encoded(answer).ok()))));
+        self.0.answers.push((token, Reply::Found(Found::Value(encode_value(answer).ok()))));
     }
 
-    /// Answers the request with this token with the result of `read`. If `read` panics, only this request fails.
+    /// Responds to the query that `token` identifies with the result of `read`. If `read` panics, only this query
+    /// fails.
     pub fn answer_with(&mut self, token: u64, read: impl FnOnce() -> M::Answer) {
         if catch_panic(|| self.answer(token, &read())).is_err() {
             self.0.answers.push((token, Reply::Failed(Failure::Unreadable)));
         }
     }
 
-    /// Calls [`NodePart::timeout`] after this time. If a timer of the same length is set, it starts again. So if each
-    /// waiting request sets the timer, a steady flow of requests keeps it from firing: set it only for the first one.
-    pub fn wake_after(&mut self, length: Duration) {
-        self.0.timers.push(Timer::Own(length));
+    /// Sets a timer that calls [`NodePart::timeout`] after `duration`. If a timer with the same duration is already
+    /// running, it restarts. Set the timer only for the first waiting request, because a steady stream of requests
+    /// would otherwise keep it from ever firing.
+    pub fn wake_after(&mut self, duration: Duration) {
+        self.0.timers.push(Timer::Own(duration));
     }
 }

@@ -1,30 +1,32 @@
-//! Panics that fail only one request. A query cannot change the state, so the node can continue after it.
+//! Catches panics that should fail only one request. A query can't change the state, so a node can safely continue
+//! after one panics.
 
 use alloc::string::String;
 use core::cell::Cell;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
-/// Calls code of the application that does not change the replicated state.
+/// Runs application code and catches any panic. The code must not change the replicated state.
 ///
 /// # Errors
 ///
-/// If the code panics. The error is the message of the panic.
-pub fn catch_panic<T>(call: impl FnOnce() -> T) -> Result<T, String> {
-    let before = IS_CAUGHT.replace(cfg!(panic = "unwind"));
-    let result = catch_unwind(AssertUnwindSafe(call));
-    IS_CAUGHT.set(before);
-    result.map_err(|panic| {
-        let text = panic.downcast_ref::<String>().map(String::as_str).or_else(|| panic.downcast_ref().copied());
-        text.unwrap_or("a panic without a message").into()
+/// If the code panics. The error is the panic message.
+pub fn catch_panic<T>(action: impl FnOnce() -> T) -> Result<T, String> {
+    let was_catching = IS_CATCHING.replace(cfg!(panic = "unwind"));
+    let result = catch_unwind(AssertUnwindSafe(action));
+    IS_CATCHING.set(was_catching);
+
+    result.map_err(|payload| {
+        let message = payload.downcast_ref::<String>().map(String::as_str).or_else(|| payload.downcast_ref().copied());
+        message.unwrap_or("a panic without a message").into()
     })
 }
 
-/// Whether this thread is inside [`catch_panic`]. A panic hook must then not end the process.
+/// Returns whether this thread is inside [`catch_panic`]. If it is, a panic hook must not terminate the process.
 #[must_use]
 pub fn is_panic_caught() -> bool {
-    IS_CAUGHT.get()
+    IS_CATCHING.get()
 }
 
 std::thread_local! {
-    static IS_CAUGHT: Cell<bool> = const { Cell::new(false) };
+    static IS_CATCHING: Cell<bool> = const { Cell::new(false) };
 }

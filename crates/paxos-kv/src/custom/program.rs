@@ -1,4 +1,4 @@
-//! What a node reports about its program, and the rules for changing a program.
+//! Describes the state machine versions that a node's program contains, and checks that changes to them are compatible.
 
 use alloc::{collections::BTreeMap, format, string::String};
 
@@ -6,14 +6,14 @@ use serde::{Deserialize, Serialize};
 
 use super::layout::Layout;
 
-/// The versions of a state machine that a program contains, with the layouts of their types. The default is a program
-/// that reports nothing, because its library is too old: it has version 1.
+/// The versions of a state machine that a program contains, and the layouts of their types. The default value stands
+/// for a program whose library is too old to report this information, and counts as version 1.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Program {
     pub(super) types: BTreeMap<u32, Types>,
 }
 
-/// The types of one version.
+/// The layouts of one version's types.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Types {
     pub(super) state: Layout,
@@ -23,58 +23,65 @@ pub(super) struct Types {
 }
 
 impl Program {
-    /// The newest version.
+    /// Returns the program's newest version.
     #[must_use]
     pub fn version(&self) -> u32 {
         self.types.last_key_value().map_or(1, |(version, _)| *version)
     }
 
-    /// This program without its newest version. `None` if it has no other one.
+    /// Returns this program without its newest version, or `None` if it has no earlier version.
     #[must_use]
     pub fn earlier(&self) -> Option<Self> {
         let mut types = self.types.clone();
         types.pop_last();
-        (!types.is_empty()).then_some(Self { types })
+        if types.is_empty() { None } else { Some(Self { types }) }
     }
 
-    /// If a version would misread the clients of the version before it: the reason, and what to do.
+    /// Checks that each version is compatible with clients of the previous version. If one isn't, returns a message
+    /// that gives the reason and the fix.
     #[must_use]
     pub fn mistake(&self) -> Option<String> {
         self.types.values().zip(self.types.iter().skip(1)).find_map(|(old, (version, new))| {
-            let (what, how) = old.conflict(new, true)?;
+            let (kind, difference) = old.first_conflict(new, true)?;
             Some(format!(
-                "the {what} of version {version} do not extend those of version {}: {how}. {APPEND}",
+                "the {kind} of version {version} do not extend those of version {}: {difference}. \
+                 {APPEND_VARIANTS_HINT}",
                 version - 1
             ))
         })
     }
 
-    /// If this program and `other` would read the bytes of one version differently: the reason, and what to do.
+    /// Checks that this program and `other` agree on the types of every version that both contain. If they would decode
+    /// the same bytes differently, returns a message that gives the reason and the fix.
     #[must_use]
     pub fn conflict(&self, other: &Self) -> Option<String> {
         self.types.iter().find_map(|(version, new)| {
             let old = other.types.get(version)?;
-            if let Some((what, how)) = old.conflict(new, false) {
-                return Some(format!("the {what} of version {version} have changed: {how}. {APPEND}"));
+            if let Some((kind, difference)) = old.first_conflict(new, false) {
+                return Some(format!(
+                    "the {kind} of version {version} have changed: {difference}. {APPEND_VARIANTS_HINT}"
+                ));
             }
-            let how = old.state.conflict(&new.state, false)?;
-            Some(format!("the state of version {version} has changed: {how}. {RAISE}"))
+
+            let difference = old.state.first_conflict(&new.state, false)?;
+            Some(format!("the state of version {version} has changed: {difference}. {RAISE_VERSION_HINT}"))
         })
     }
 }
 
 impl Types {
-    /// The first conflict in the types that clients use.
-    fn conflict(&self, new: &Self, must_grow: bool) -> Option<(&'static str, String)> {
-        let all = [
+    /// Finds the first conflict in the types that clients use. Returns the kind of type and a description of the
+    /// difference.
+    fn first_conflict(&self, new: &Self, forbid_removal: bool) -> Option<(&'static str, String)> {
+        let layouts = [
             ("commands", &self.commands, &new.commands),
             ("queries", &self.queries, &new.queries),
             ("answers", &self.answers, &new.answers),
         ];
-        all.into_iter().find_map(|(what, old, new)| Some((what, old.conflict(new, must_grow)?)))
+        layouts.into_iter().find_map(|(kind, old, new)| Some((kind, old.first_conflict(new, forbid_removal)?)))
     }
 }
 
-const APPEND: &str = "Leave the existing variants as they are, and add new ones at the end of the enum";
-pub(super) const RAISE: &str = "To change the state type, keep the old type, raise VERSION in the new one, and \
-                                implement `StateMachine::upgrade`";
+const APPEND_VARIANTS_HINT: &str = "Leave the existing variants as they are, and add new ones at the end of the enum";
+pub(super) const RAISE_VERSION_HINT: &str =
+    "To change the state type, keep the old type, raise VERSION in the new one, and implement `StateMachine::upgrade`";

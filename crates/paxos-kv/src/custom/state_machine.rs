@@ -1,4 +1,4 @@
-//! The trait that an application implements.
+//! The trait that an application implements to have its state replicated.
 
 use core::any::type_name;
 
@@ -7,12 +7,12 @@ use serde::{Serialize, de::DeserializeOwned};
 
 use super::erased::Upgrade;
 
-/// A state that all nodes of a cluster change in the same way, such as a bank or a queue.
+/// A replicated state machine, such as a bank or a queue.
 ///
-/// Every node applies the same commands in the same order, each of them once (Schneider, *Implementing Fault-Tolerant
-/// Services Using the State Machine Approach*, 1990). So both methods must be *deterministic*: their results depend
-/// only on the state and the argument. They use no clock, no random numbers and no files. If a command needs the time
-/// or a random number, the client puts it into the command.
+/// Every node applies the same commands in the same order, exactly once each (Schneider, *Implementing Fault-Tolerant
+/// Services Using the State Machine Approach*, 1990). Both [`apply`](Self::apply) and [`read`](Self::read) must
+/// therefore be *deterministic*: their results may depend only on the state and the argument, and never on a clock,
+/// random numbers or files. If a command needs the time or a random number, the client includes it in the command.
 ///
 /// ```
 /// use paxos_kv::StateMachine;
@@ -42,48 +42,51 @@ use super::erased::Upgrade;
 ///
 /// # Rules
 ///
-/// - A command is in the log. If `apply` panics, every node stops, and again after each restart. So answer with an
-///   error instead.
-/// - `apply` must be quick, because the node sends no heartbeat and no vote meanwhile. If it takes as long as the
-///   election timeout, the other nodes elect another leader.
-/// - No type may contain itself, as a tree does. A client could send one that is so deep that the stack of each node
-///   overflows. For the same reason, use no collection whose elements take no bytes, such as `Vec<()>`.
-/// - The state must be the same after it was saved and restored. So do not skip fields.
-/// - A command, a query and an answer have at most 256 KiB each. The nodes keep the answer to a command until the
-///   client has received it. If a client has more than 1 MiB of such answers, its next command waits.
-/// - The whole state is encoded at once for a snapshot, and the node does nothing else meanwhile. For a large state,
-///   implement [`part`](Self::part). Snapshots have at most 1 GiB. The log before a longer one stays on disk.
+/// - `apply` must not panic. The command is already in the log, so a panic would stop every node, and stop it again
+///   after every restart. Return an error as the response instead.
+/// - `apply` must be fast, because the node can't send heartbeats or votes while it runs. If it takes as long as the
+///   election timeout, the other nodes elect a new leader.
+/// - Types must not be recursive, as a tree is. A client could send a value that is nested deeply enough to overflow
+///   the stack on every node. Also avoid collections whose elements take no bytes, such as `Vec<()>`, because a short
+///   command could declare a huge length.
+/// - Saving and restoring the state must not change it, so don't skip any fields.
+/// - Commands, queries and responses are each limited to 256 KiB. The nodes keep a command's response until the client
+///   has received it. If a client has more than 1 MiB of such responses, its next command waits.
+/// - By default, a snapshot encodes the whole state at once, and the node does nothing else in the meantime. For a
+///   large state, implement [`part`](Self::part). Snapshots are limited to 1 GiB. If a snapshot is longer, the log
+///   before it stays on disk.
 ///
-/// # How to change the program later
+/// # Changing the state machine later
 ///
-/// The types are stored in the log and in snapshots, in the format of `paxos-codec`. It contains no names of fields.
+/// The log and the snapshots store your types in the `paxos-codec` format, which doesn't include field names.
 ///
 /// - To change the state or the effect of a command, keep the old type, raise [`VERSION`](Self::VERSION) in the new
-///   one, and implement [`upgrade`](Self::upgrade). Then update the nodes, one after the other.
-/// - Commands, queries and answers can only get new variants, at the end of their enums.
-/// - Within one version, a command must always have the same effect and the same answer, also the same text of an
+///   one, and implement [`upgrade`](Self::upgrade). Then upgrade the nodes one at a time.
+/// - Commands, queries and responses may only gain new variants, at the end of their enums.
+/// - Within a version, a command must always have the same effect and the same response, including the text of any
 ///   error.
 pub trait StateMachine: Value + Default + Serialize + DeserializeOwned + Send + Sync + 'static {
-    /// The name of this application, such as `bank`. A node refuses data, nodes and requests with another name, so the
-    /// name stays the same in all versions.
+    /// The application's name, such as `bank`. A node rejects data, peers and requests that have a different name, so
+    /// the name must be the same in all versions.
     const NAME: &'static str;
-    /// The version of these types and of `apply`. It takes effect at one slot of the log, when all members have it.
+    /// The version of these types and of `apply`. Once all members have a new version, they all switch to it at the
+    /// same log slot.
     const VERSION: u32 = 1;
-    /// Changes the state.
+    /// A request that changes the state.
     type Command: Serialize + DeserializeOwned;
-    /// Asks for a part of the state.
+    /// A request that reads the state.
     type Query: Serialize + DeserializeOwned;
-    /// The answer to both.
+    /// The response to a command or a query.
     type Answer: Serialize + DeserializeOwned;
 
     /// Executes a command.
     fn apply(&mut self, command: Self::Command) -> Self::Answer;
 
-    /// Answers a query.
+    /// Responds to a query.
     fn read(&self, query: Self::Query) -> Self::Answer;
 
-    /// Names the type of the previous [`VERSION`](Self::VERSION), and converts its state. A node runs that type until
-    /// all members are updated, and needs it for older logs, snapshots and backups.
+    /// Specifies the type of the previous [`VERSION`](Self::VERSION) and how to convert its state. A node runs that
+    /// type until all members have been upgraded, and also needs it to read older logs, snapshots and backups.
     ///
     /// ```
     /// # use paxos_kv::{StateMachine, Upgrade};
@@ -115,13 +118,15 @@ pub trait StateMachine: Value + Default + Serialize + DeserializeOwned + Send + 
         Upgrade(None)
     }
 
-    /// For a state of more than about 5 MB: returns the part that follows after the part `after`, or the first one. So
-    /// a snapshot is written in many steps, and clients do not wait for it. A part has at most a few hundred kilobytes.
-    /// It may depend only on the state, because all nodes must write the same parts. Returns `None` after the last
-    /// part. The first part also contains all fields that are not divided.
+    /// Splits the state into parts for a snapshot. Returns the part that follows `after`, the first part if `after` is
+    /// `None`, or `None` after the last part.
     ///
-    /// The node clones the state when it begins. So a large collection must be a [`Map`](crate::Map), whose method of
-    /// the same name does the rest:
+    /// Implement this for a state of more than about 5 MB, so that a snapshot is written in many steps and clients
+    /// don't have to wait for it. A part should be at most a few hundred kilobytes. It must depend only on the state,
+    /// because all nodes must write the same parts. The first part also contains all the fields that aren't split up.
+    ///
+    /// The node clones the state when it starts a snapshot, so a large collection must be a [`Map`](crate::Map). Its
+    /// own `part` method does the splitting:
     ///
     /// ```
     /// # use paxos_kv::{Map, StateMachine};
@@ -150,7 +155,7 @@ pub trait StateMachine: Value + Default + Serialize + DeserializeOwned + Send + 
         None
     }
 
-    /// Adds the next part to the parts before it, so that the result is the whole state.
+    /// Merges the next part into the earlier ones. Joining all parts must give the whole state.
     fn join(&mut self, _part: Self) {
         panic!("{} implements `part`, so it must also implement `join`", type_name::<Self>())
     }

@@ -1,4 +1,5 @@
-//! What a node knows about the programs of the members, and what a leader concludes from it.
+//! Tracks which program each member is running, so that the leader can decide when to switch versions and which
+//! commands are safe to propose.
 
 use alloc::collections::BTreeMap;
 use core::fmt;
@@ -10,84 +11,106 @@ use serde::{Deserialize, Serialize};
 use super::{encoding::Switch, layout::Layout, program::Program};
 use crate::Request;
 
-/// The programs of all voters and learners, as one node knows them. The nodes of `paxos-server` collect them. If you
-/// drive a [`Service`](crate::Service) yourself, pass it the [`request`](Self::request) from time to time. Without
-/// that, a new log begins with the version of its leader, and keeps it.
+/// One node's knowledge of the programs that all voters and learners are running.
+///
+/// The nodes of `paxos-server` collect this information themselves. If you drive a [`Service`](crate::Service)
+/// yourself, pass it a survey's [`request`](Self::request) periodically. Otherwise a new log starts with its leader's
+/// version and never leaves it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Survey {
-    /// Whether all programs are equal. This is the first byte, so that the rest is usually not decoded.
+    /// Whether all programs are equal. This is encoded as the first byte, so that the rest usually doesn't have to be
+    /// decoded.
     is_uniform: bool,
+    /// The node that took the survey.
     node: NodeId,
     programs: BTreeMap<NodeId, Program>,
+    /// The members that have just reported their programs.
     answered: NodeSet,
 }
 
 impl Survey {
-    /// The survey of `node`. `programs` has the last known program of each member. The nodes in `answered` have just
-    /// reported theirs.
+    /// Creates the survey that `node` has taken. `programs` contains each member's last known program, and `answered`
+    /// lists the members that have just reported theirs.
     #[must_use]
     pub fn new(node: NodeId, programs: BTreeMap<NodeId, Program>, answered: NodeSet) -> Self {
         let is_uniform = programs.values().all(|program| Some(program) == programs.get(&node));
         Self { is_uniform, node, programs, answered }
     }
 
-    /// The request that passes this survey to the service of its node. It has no answer.
+    /// Returns the request that passes this survey to its node's service. The request doesn't get a response.
     #[must_use]
     pub fn request(&self) -> Request {
         Request::survey(encode_long(self).unwrap_or_default().into())
     }
 
-    pub(super) fn read(bytes: &[u8]) -> Option<Self> {
+    pub(super) fn decode(bytes: &[u8]) -> Option<Self> {
         decode_long(bytes).ok()
     }
 
+    /// Whether all programs in an encoded survey are equal, without decoding it. An empty slice counts as uniform.
     pub(super) fn is_uniform(bytes: &[u8]) -> bool {
         bytes.first() != Some(&0)
     }
 
-    /// The version of the oldest program.
+    /// Returns the version of the oldest program.
     #[must_use]
     pub fn oldest(&self) -> u32 {
         self.programs.values().map(Program::version).min().unwrap_or(1)
     }
 
-    /// The switch that a leader may propose. All members must answer, because a silent one may have returned to an
-    /// older program. For a log without commands, a majority is enough, so that a new cluster works before all its
-    /// nodes run.
-    pub(super) fn switch(&self, is_empty: bool) -> Option<Switch> {
-        let silent = self.nodes(|node, _| !self.answered.contains(node)).len();
-        let may_begin = is_empty && 2 * silent < self.programs.len();
-        let are_ready = self.below(self.oldest()).is_empty();
-        (are_ready || may_begin).then(|| Switch { version: self.oldest(), only_if_empty: !are_ready })
+    /// Returns the version switch that a leader may propose, if any. All members must have responded, because a silent
+    /// one may have been rolled back to an older program. While the log has no commands, a majority is enough, so that
+    /// a new cluster works before all its nodes are running.
+    pub(super) fn allowed_switch(&self, is_log_empty: bool) -> Option<Switch> {
+        let silent_count = self.nodes_where(|node, _| !self.answered.contains(node)).len();
+        let may_start_log = is_log_empty && 2 * silent_count < self.programs.len();
+        let all_ready = self.nodes_blocking(self.oldest()).is_empty();
+
+        if all_ready || may_start_log {
+            Some(Switch { version: self.oldest(), only_if_empty: !all_ready })
+        } else {
+            None
+        }
     }
 
-    /// The nodes that keep this version from taking effect. A node with other types would upgrade to another state.
-    pub(super) fn below(&self, version: u32) -> NodeSet {
-        let differs = |program: &Program| self.programs.get(&self.node).and_then(|own| own.conflict(program)).is_some();
-        self.nodes(|node, program| program.version() < version || !self.answered.contains(node) || differs(program))
+    /// Returns the nodes that prevent `version` from taking effect: those that are older or silent, and those whose
+    /// types differ from this node's and would therefore upgrade to a different state.
+    pub(super) fn nodes_blocking(&self, version: u32) -> NodeSet {
+        let has_conflict = |program: &Program| {
+            self.programs.get(&self.node).and_then(|own_program| own_program.conflict(program)).is_some()
+        };
+        self.nodes_where(|node, program| {
+            program.version() < version || !self.answered.contains(node) || has_conflict(program)
+        })
     }
 
-    /// The nodes that have this version, but would not read a command like this node, or not at all.
-    pub(super) fn misreading(&self, version: u32, command: &[u8]) -> NodeSet {
-        let layout = |node| -> Option<&Layout> { Some(&self.programs.get(&node)?.types.get(&version)?.commands) };
-        let own = layout(self.node).filter(|own| own.reads_like(own, command));
-        self.nodes(|node, _| layout(node).is_some_and(|its| !own.unwrap_or(its).reads_like(its, command)))
+    /// Returns the nodes that have `version` but would decode `command` differently from this node, or fail to decode
+    /// it.
+    pub(super) fn nodes_misreading(&self, version: u32, command: &[u8]) -> NodeSet {
+        let command_layout =
+            |node| -> Option<&Layout> { Some(&self.programs.get(&node)?.types.get(&version)?.commands) };
+        let own_layout = command_layout(self.node).filter(|commands| commands.decodes_same_as(commands, command));
+
+        // If this node can't decode the command, check only whether each node can decode it by itself.
+        self.nodes_where(|node, _| {
+            command_layout(node).is_some_and(|theirs| !own_layout.unwrap_or(theirs).decodes_same_as(theirs, command))
+        })
     }
 
-    fn nodes(&self, is_wanted: impl Fn(NodeId, &Program) -> bool) -> NodeSet {
-        self.programs.iter().filter(|(node, program)| is_wanted(**node, program)).map(|(node, _)| *node).collect()
+    fn nodes_where(&self, predicate: impl Fn(NodeId, &Program) -> bool) -> NodeSet {
+        self.programs.iter().filter(|(node, program)| predicate(**node, program)).map(|(node, _)| *node).collect()
     }
 }
 
-/// A request was refused and not executed, because not all members can execute it yet.
+/// The error for a request that was rejected, and not executed, because some members can't execute it yet.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Outdated {
-    /// The nodes that run an older program or one with other types than the leader, or do not answer.
+    /// The nodes that aren't responding, or that run an older program or one whose types differ from the leader's.
     pub nodes: NodeSet,
     /// The version that is in effect.
     pub in_effect: u32,
-    /// The version of the program that has sent the request.
+    /// The version of the program that sent the request.
     pub wanted: u32,
 }
 
@@ -95,6 +118,7 @@ impl fmt::Display for Outdated {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { in_effect, wanted, .. } = self;
         let nodes = crate::phrases::list_nodes(self.nodes);
+
         if in_effect < wanted {
             write!(f, "version {in_effect} is in effect and doesn't support this request. ")?;
             write!(f, "Run version {wanted} on {nodes}, or remove these nodes from the cluster")

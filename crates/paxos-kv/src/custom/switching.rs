@@ -1,4 +1,4 @@
-//! When the version of a state machine changes, and which commands a leader refuses until then.
+//! Decides when a state machine switches to a new version, and which commands the leader rejects until then.
 
 use alloc::borrow::Cow;
 
@@ -6,7 +6,7 @@ use paxos_messages::Bytes;
 
 use super::{
     Custom, StateMachine,
-    encoding::{Refused, Switch, encoded, without_name},
+    encoding::{Refused, Switch, encode_value, strip_name_hash},
     panics::catch_panic,
     survey::{Outdated, Survey},
     versioned::Versioned,
@@ -14,88 +14,106 @@ use super::{
 use crate::{Failure, Found, Operation, Query, Reply};
 
 impl<M: StateMachine, P> Custom<M, P> {
-    /// Whether the log has had neither a command nor a switch, and this program could begin it with a version above 1.
-    pub(super) const fn is_undecided(&self) -> bool {
-        1 < M::VERSION && self.is_empty()
+    /// Whether the log's first version is still open: the log is empty, and this program could start it with a version
+    /// above 1.
+    pub(super) const fn is_version_undecided(&self) -> bool {
+        M::VERSION > 1 && self.is_log_empty()
     }
 
-    const fn is_empty(&self) -> bool {
-        self.history == 0 && self.state.version == 1
+    /// Whether the log has had neither a command nor a switch.
+    const fn is_log_empty(&self) -> bool {
+        self.history_hash == 0 && self.state.version == 1
     }
 
-    /// The state as all nodes see it: a log without a switch has version 1.
-    pub(super) fn decided(&self) -> Cow<'_, Versioned<M>> {
-        if self.is_undecided() { Cow::Owned(Versioned::begin(1)) } else { Cow::Borrowed(&self.state) }
+    /// Returns the state as all nodes see it. A log without a switch has version 1.
+    pub(super) fn agreed_state(&self) -> Cow<'_, Versioned<M>> {
+        if self.is_version_undecided() { Cow::Owned(Versioned::initial(1)) } else { Cow::Borrowed(&self.state) }
     }
 
-    /// The switch that a leader should propose now.
+    /// Returns the switch that the leader should propose now, if any.
     pub(super) fn due_switch(&self, survey: &[u8]) -> Option<Switch> {
-        let switch = match Survey::read(survey) {
-            Some(survey) => survey.switch(self.is_empty()),
-            None => self.is_empty().then_some(Switch { version: M::VERSION, only_if_empty: true }),
+        let switch = match Survey::decode(survey) {
+            Some(survey) => survey.allowed_switch(self.is_log_empty()),
+            None => self.is_log_empty().then_some(Switch { version: M::VERSION, only_if_empty: true }),
         };
-        switch.filter(|switch| self.state.version < switch.version)
+        switch.filter(|switch| switch.version > self.state.version)
     }
 
-    /// Executes a chosen switch, unless it is a repeated or a late one.
+    /// Executes a chosen switch, unless it is a duplicate or has come too late.
     ///
     /// # Panics
     ///
-    /// If this program does not have the version.
-    pub(super) fn switch(&mut self, Switch { version, only_if_empty }: Switch) {
-        if self.is_empty() {
-            self.state = Versioned::begin(version);
-        } else if self.state.version < version && !only_if_empty {
-            self.state.raise(version);
+    /// If this program doesn't contain the new version.
+    pub(super) fn apply_switch(&mut self, Switch { version, only_if_empty }: Switch) {
+        if self.is_log_empty() {
+            self.state = Versioned::initial(version);
+        } else if version > self.state.version && !only_if_empty {
+            self.state.upgrade_to(version);
         }
         self.state.in_effect_mut().unwrap_or_else(|problem| panic!("{problem}"));
     }
 
-    /// The reply to a command that a leader must not propose now. A switch can still come before the slot of the
-    /// command. That does no harm, because each version knows all earlier commands.
-    pub(super) fn refusal(&self, command: &[u8], survey: &[u8]) -> Option<Reply> {
+    /// Returns the reply to a command that the leader must not propose now, or `None` if it may be proposed. A switch
+    /// can still be chosen before the command's slot. This is harmless, because each version supports all earlier
+    /// commands.
+    pub(super) fn rejection_for(&self, command: &[u8], survey: &[u8]) -> Option<Reply> {
         let version = self.state.version;
-        if self.is_undecided() && Survey::read(survey).is_none_or(|survey| 1 < survey.oldest()) {
+
+        // If the log can start with a version above 1, the command has to wait for that first switch.
+        if self.is_version_undecided() && Survey::decode(survey).is_none_or(|survey| survey.oldest() > 1) {
             return Some(Reply::Busy);
         }
-        if version < M::VERSION && !self.decided().in_effect().is_some_and(|machine| machine.knows(command)) {
-            return Some(self.due_switch(survey).map_or(Reply::Failed(Failure::Unreadable), |_| Reply::Busy));
+
+        // Reject a command that the version in effect doesn't support. If a switch is due, the client only has to wait.
+        if version < M::VERSION
+            && !self.agreed_state().in_effect().is_some_and(|machine| machine.can_decode_command(command))
+        {
+            return Some(if self.due_switch(survey).is_some() {
+                Reply::Busy
+            } else {
+                Reply::Failed(Failure::Unreadable)
+            });
         }
+
+        // Every member must decode the command in the same way.
         if Survey::is_uniform(survey) {
             return None;
         }
-        let misreading = Survey::read(survey)?.misreading(version, without_name(command));
-        (!misreading.is_empty()).then_some(Reply::Failed(Failure::Unreadable))
+        let misreaders = Survey::decode(survey)?.nodes_misreading(version, strip_name_hash(command));
+        if misreaders.is_empty() { None } else { Some(Reply::Failed(Failure::Unreadable)) }
     }
 
-    /// Tells a client which nodes are the reason for a refusal. The answer is an `Option<Outdated>`.
-    pub(super) fn explain(&self, Refused { version: wanted, operation }: &Refused, survey: &[u8]) -> Reply {
-        let (in_effect, wanted) = (self.state.version, *wanted);
+    /// Tells a client which nodes caused its operation to be rejected. The reply contains an `Option<Outdated>`.
+    pub(super) fn explain_rejection(&self, Refused { version: wanted, operation }: &Refused, survey: &[u8]) -> Reply {
+        let in_effect = self.state.version;
+        let wanted = *wanted;
         if in_effect < wanted && self.due_switch(survey).is_some() {
             return Reply::Busy;
         }
-        let nodes = Survey::read(survey).and_then(|survey| match operation.borrowed() {
-            Operation::Read(query) if self.knows_query(&query) => None,
-            _ if in_effect < wanted => Some(survey.below(wanted)),
-            Operation::Custom { command } => Some(survey.misreading(in_effect, without_name(command))),
+
+        let nodes = Survey::decode(survey).and_then(|survey| match operation.borrowed() {
+            Operation::Read(query) if self.can_decode_query(&query) => None,
+            _ if in_effect < wanted => Some(survey.nodes_blocking(wanted)),
+            Operation::Custom { command } => Some(survey.nodes_misreading(in_effect, strip_name_hash(command))),
             _ => None,
         });
+
         let outdated = nodes.filter(|nodes| !nodes.is_empty()).map(|nodes| Outdated { nodes, in_effect, wanted });
-        Reply::Found(Found::Value(encoded(&outdated).ok()))
+        Reply::Found(Found::Value(encode_value(&outdated).ok()))
     }
 
-    pub(super) fn knows_query(&self, query: &Query<&[u8]>) -> bool {
-        catch_panic(|| self.state.current().knows_query(query)) == Ok(true)
+    pub(super) fn can_decode_query(&self, query: &Query<&[u8]>) -> bool {
+        catch_panic(|| self.state.current().can_decode_query(query)) == Ok(true)
     }
 
-    /// Executes a command with an earlier version, and returns its answer.
+    /// Executes a command on the earlier version that is in effect, and returns the encoded response.
     ///
     /// # Panics
     ///
-    /// If this program does not have the version.
-    pub(super) fn execute_earlier(&mut self, command: &[u8]) -> Option<Bytes> {
-        if self.is_undecided() {
-            self.state = Versioned::begin(1);
+    /// If this program doesn't contain that version.
+    pub(super) fn execute_on_earlier_version(&mut self, command: &[u8]) -> Option<Bytes> {
+        if self.is_version_undecided() {
+            self.state = Versioned::initial(1);
         }
         self.state.in_effect_mut().unwrap_or_else(|problem| panic!("{problem}")).execute(command)
     }

@@ -1,8 +1,8 @@
-//! A state machine together with its earlier versions, of which one is in effect.
+//! Holds a state machine together with its earlier versions, one of which is in effect.
 //!
-//! An updated node runs the earlier type itself until the log raises the version. So it has the same states, answers
-//! and snapshots as a node that is not updated, and an old log keeps its meaning. The idea is that of the machine
-//! versions in RabbitMQ's library `ra`.
+//! An upgraded node keeps running the earlier type until the log raises the version. It therefore has the same states,
+//! responses and snapshots as a node that hasn't been upgraded, and an old log keeps its meaning. The idea comes from
+//! the machine versions in RabbitMQ's `ra` library.
 
 use alloc::{borrow::Cow, boxed::Box, format, string::String, vec::Vec};
 use core::panic::{RefUnwindSafe, UnwindSafe};
@@ -12,112 +12,129 @@ use paxos_messages::Bytes;
 
 use super::{
     StateMachine,
-    encoding::{asked, chosen, decoded, encoded},
-    erased::{AnyMachine, AnySaving, Earlier, Upgrade},
+    encoding::{decode_chosen_command, decode_query, decode_request, encode_value},
+    erased::{AnyMachine, AnySaving, EarlierVersion, Upgrade},
     layout::Layout,
     program::{Program, Types},
-    saving::{self, Saving},
+    saving::{self, SnapshotWriter},
 };
 use crate::{Failure, Found, Query, wire::Reader};
 
 impl<M: StateMachine> Upgrade<M> {
-    /// `convert` makes the new state from that of the previous version. Like `apply`, it must be deterministic, and
-    /// must not panic.
+    /// Creates an upgrade in which `convert` builds the new state from the previous version's state. Like `apply`,
+    /// `convert` must be deterministic and must not panic.
     #[must_use]
     pub fn with<Old: StateMachine>(convert: fn(Old) -> M) -> Self {
         const { assert!(Old::VERSION + 1 == M::VERSION, "set VERSION to the VERSION of the old type plus 1") };
         assert!(Old::NAME == M::NAME, "all versions must have the same NAME: change {} to {}", M::NAME, Old::NAME);
-        Self(Some(Box::new(Previous { state: Versioned::default(), convert: Function(convert) })))
+        Self(Some(Box::new(PreviousVersion { state: Versioned::default(), convert: Function(convert) })))
     }
 }
 
 impl Program {
-    /// The program with the state machine `M`.
+    /// Describes a program that contains the state machine `M` and its earlier versions.
     #[must_use]
     pub fn of<M: StateMachine>() -> Self {
-        let types = |version| Some((version, Versioned::<M>::begin(version).in_effect()?.types()));
-        Self { types: (1..=M::VERSION).rev().map_while(types).collect() }
+        let types_of = |version| Some((version, Versioned::<M>::initial(version).in_effect()?.types()));
+        Self { types: (1..=M::VERSION).rev().map_while(types_of).collect() }
     }
 }
 
-/// The state, in the type of the version that is in effect.
+/// A state that is stored in the type of whichever version is in effect.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(super) struct Versioned<M> {
+    /// The version that is in effect.
     pub(super) version: u32,
-    /// This is the default until the version of `M` is in effect.
+    /// The state once `M`'s version is in effect. Until then, this is the default value.
     pub(super) newest: M,
-    earlier: Option<Box<dyn Earlier<M>>>,
+    /// The state while an earlier version is in effect.
+    earlier: Option<Box<dyn EarlierVersion<M>>>,
 }
 
-/// The state before the first command, when the log has not yet shown with which version it begins.
+/// The state before the first command, while the log hasn't yet determined its first version.
 impl<M: Default> Default for Versioned<M> {
     fn default() -> Self {
         Self { version: 1, newest: M::default(), earlier: None }
     }
 }
 
-// The box would take these traits from `Custom`.
+// Without these impls, the boxed trait object would stop `Custom` from being unwind safe.
 impl<M: UnwindSafe> UnwindSafe for Versioned<M> {}
 impl<M: RefUnwindSafe> RefUnwindSafe for Versioned<M> {}
 
 impl<M: StateMachine> Versioned<M> {
-    /// The default state of this version.
-    pub(super) fn begin(version: u32) -> Self {
-        const { assert!(0 < M::VERSION, "VERSION must be at least 1") };
+    /// Returns the initial state of `version`.
+    pub(super) fn initial(version: u32) -> Self {
+        const { assert!(M::VERSION > 0, "VERSION must be at least 1") };
         let mut earlier = M::upgrade().0.filter(|_| version < M::VERSION);
-        earlier.iter_mut().for_each(|earlier| earlier.begin(version));
+        if let Some(earlier) = &mut earlier {
+            earlier.reset_to(version);
+        }
         Self { version, newest: M::default(), earlier }
     }
 
-    /// Upgrades the state step by step, up to this version.
-    pub(super) fn raise(&mut self, version: u32) {
+    /// Upgrades the state to `version`, one version at a time.
+    pub(super) fn upgrade_to(&mut self, version: u32) {
         self.version = version;
-        if let Some(earlier) = self.earlier.take_if(|_| M::VERSION <= version) {
-            self.newest = earlier.upgraded();
+        if let Some(earlier) = self.earlier.take_if(|_| version >= M::VERSION) {
+            self.newest = earlier.into_upgraded();
         }
-        self.earlier.iter_mut().for_each(|earlier| earlier.raise(version));
+        if let Some(earlier) = &mut self.earlier {
+            earlier.upgrade_to(version);
+        }
     }
 
-    /// The state machine of the version in effect, if this program has it.
+    /// Returns the state machine of the version in effect, or `None` if this program doesn't contain that version.
     pub(super) fn in_effect(&self) -> Option<&dyn AnyMachine> {
         if self.version == M::VERSION { Some(&self.newest) } else { self.earlier.as_ref()?.in_effect() }
     }
 
-    /// The same to change it. The error says what to do.
+    /// Like [`in_effect`](Self::in_effect), but mutable. The error message tells the operator what to do.
     pub(super) fn in_effect_mut(&mut self) -> Result<&mut dyn AnyMachine, String> {
-        let (version, name, own) = (self.version, M::NAME, M::VERSION);
-        if version == own {
+        let version = self.version;
+        let name = M::NAME;
+        let program_version = M::VERSION;
+        if version == program_version {
             return Ok(&mut self.newest);
         }
+
         self.earlier.as_mut().and_then(|earlier| earlier.in_effect_mut()).ok_or_else(|| {
-            let remedy = if own < version {
+            let remedy = if version > program_version {
                 "Start this node with the newest program"
             } else {
                 "Keep the type of every version since then, and convert each one in the next version's \
                  `StateMachine::upgrade`"
             };
-            format!("the data was written by version {version} of {name}, but this program has version {own}. {remedy}")
+            format!(
+                "the data was written by version {version} of {name}, but this program has version \
+                 {program_version}. {remedy}"
+            )
         })
     }
 
-    /// The state machine that answers queries and is saved. Before the first command, it is the newest one.
+    /// Returns the state machine that serves queries and is saved in snapshots. Before the first command, this is the
+    /// newest version.
     pub(super) fn current(&self) -> &dyn AnyMachine {
         self.in_effect().unwrap_or(&self.newest)
     }
 
-    /// The state as it would be after all upgrades.
+    /// Returns the state as it would be after all upgrades.
     pub(super) fn view(&self) -> Cow<'_, M> {
-        self.earlier.clone().map_or(Cow::Borrowed(&self.newest), |earlier| Cow::Owned(earlier.upgraded()))
+        match self.earlier.clone() {
+            Some(earlier) => Cow::Owned(earlier.into_upgraded()),
+            None => Cow::Borrowed(&self.newest),
+        }
     }
 }
 
+/// The state of `M`'s previous version, `Old`, and the function that upgrades it.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-struct Previous<Old, M> {
+struct PreviousVersion<Old, M> {
     state: Versioned<Old>,
     convert: Function<fn(Old) -> M>,
 }
 
-impl<Old: StateMachine, M: StateMachine> Earlier<M> for Previous<Old, M> {
+impl<Old: StateMachine, M: StateMachine> EarlierVersion<M> for PreviousVersion<Old, M> {
     fn in_effect(&self) -> Option<&dyn AnyMachine> {
         self.state.in_effect()
     }
@@ -126,52 +143,53 @@ impl<Old: StateMachine, M: StateMachine> Earlier<M> for Previous<Old, M> {
         self.state.in_effect_mut().ok()
     }
 
-    fn begin(&mut self, version: u32) {
-        self.state = Versioned::begin(version);
+    fn reset_to(&mut self, version: u32) {
+        self.state = Versioned::initial(version);
     }
 
-    fn raise(&mut self, version: u32) {
-        self.state.raise(version);
+    fn upgrade_to(&mut self, version: u32) {
+        self.state.upgrade_to(version);
     }
 
-    fn upgraded(mut self: Box<Self>) -> M {
-        self.state.raise(Old::VERSION);
+    fn into_upgraded(mut self: Box<Self>) -> M {
+        self.state.upgrade_to(Old::VERSION);
         self.convert.0(self.state.newest)
     }
 
-    fn cloned(&self) -> Box<dyn Earlier<M>> {
+    fn cloned(&self) -> Box<dyn EarlierVersion<M>> {
         Box::new(self.clone())
     }
 }
 
 impl<M: StateMachine> AnyMachine for M {
-    fn knows(&self, command: &[u8]) -> bool {
-        decoded::<M, M::Command>(command).is_ok()
+    fn can_decode_command(&self, command: &[u8]) -> bool {
+        decode_request::<M, M::Command>(command).is_ok()
     }
 
-    fn knows_query(&self, query: &Query<&[u8]>) -> bool {
-        asked::<M>(query).is_ok()
+    fn can_decode_query(&self, query: &Query<&[u8]>) -> bool {
+        decode_query::<M>(query).is_ok()
     }
 
     fn execute(&mut self, command: &[u8]) -> Option<Bytes> {
-        encoded(&self.apply(chosen::<M>(command))).ok()
+        encode_value(&self.apply(decode_chosen_command::<M>(command))).ok()
     }
 
-    fn answer(&self, query: &Query<&[u8]>) -> Result<Found, Failure> {
-        Ok(Found::Value(encoded(&self.read(asked::<M>(query)?)).ok()))
+    fn answer_query(&self, query: &Query<&[u8]>) -> Result<Found, Failure> {
+        Ok(Found::Value(encode_value(&self.read(decode_query::<M>(query)?)).ok()))
     }
 
-    fn save(&self, head: Vec<u8>) -> (Box<dyn AnySaving>, usize) {
-        let (saving, length) = Saving::new(head, self);
-        (Box::new(saving), length)
+    fn save(&self, header: Vec<u8>) -> (Box<dyn AnySaving>, usize) {
+        let (writer, length) = SnapshotWriter::new(header, self);
+        (Box::new(writer), length)
     }
 
     fn restore(&mut self, parts: &mut Reader<'_>) -> Result<(), String> {
-        saving::join_parts(parts).map(|machine| *self = machine)
+        *self = saving::join_parts(parts)?;
+        Ok(())
     }
 
-    fn content(&self) -> Option<u64> {
-        saving::hash(self)
+    fn content_hash(&self) -> Option<u64> {
+        saving::content_hash(self)
     }
 
     fn types(&self) -> Types {
@@ -184,7 +202,7 @@ impl<M: StateMachine> AnyMachine for M {
     }
 }
 
-impl<M: StateMachine> AnySaving for Saving<M> {
+impl<M: StateMachine> AnySaving for SnapshotWriter<M> {
     fn write(&mut self, out: &mut Vec<u8>, end: usize) -> bool {
         self.write(out, end)
     }

@@ -1,98 +1,107 @@
-//! Whether a session has room for another operation.
+//! Flow control for a session: decides whether the client can start another operation.
 //!
-//! The store keeps the answers from the first unfinished operation on, and refuses a write if they are too many or too
-//! long. The client cannot know the length of an answer in advance, so it expects that of the latest long ones. If this
-//! guess is too low, the store refuses some operations, and the client sends them again.
+//! The store keeps all responses from the first unfinished operation onwards, and rejects a write if they are too many
+//! or too large. The client can't know a response's size in advance, so it estimates the size from recent large
+//! responses. If the estimate is too low, the store rejects some operations and the client resends them.
 
 use std::collections::VecDeque;
 
 use crate::{WINDOW, session::MAX_SESSION_RESPONSE_BYTES};
 
-/// The operations of a session, from the first unfinished one on.
+/// A sliding window over a session's operations, starting at the first unfinished one.
 #[derive(Default)]
 pub(super) struct Window {
-    /// The number of the first of `operations`.
-    first: u64,
-    operations: VecDeque<Stage>,
-    /// The number of unfinished operations, and the bytes of their commands.
-    unfinished: usize,
-    commands: usize,
-    /// The bytes of the answers to the finished operations.
-    answers: usize,
-    /// The expected bytes of an answer.
-    expected: usize,
+    /// The sequence number of the first entry in `operations`.
+    first_sequence: u64,
+    operations: VecDeque<OperationState>,
+    unfinished_count: usize,
+    /// The total size of the unfinished operations' commands.
+    command_bytes: usize,
+    /// The total size of the finished operations' responses.
+    response_bytes: usize,
+    /// The estimated size of a response. It rises to match a larger response, and decays by an eighth with each smaller
+    /// one.
+    estimated_response_bytes: usize,
 }
 
-enum Stage {
-    Unfinished { command: usize },
-    Finished { answer: usize },
+enum OperationState {
+    Unfinished { command_bytes: usize },
+    Finished { response_bytes: usize },
 }
 
-/// How an operation ends.
+/// How an operation finished.
 #[derive(Clone, Copy)]
-pub(super) enum End {
-    /// Its answer has this many bytes.
-    Answered(usize),
-    /// The store had no room for its answer.
-    Refused,
-    /// It may have an answer that the client has not seen.
-    GivenUp,
+pub(super) enum Completion {
+    /// The client received a response of this many bytes.
+    Responded(usize),
+    /// The store rejected the operation because it couldn't keep another response.
+    Rejected,
+    /// The caller gave up. The store may have a response that the client hasn't seen.
+    Abandoned,
 }
 
 impl Window {
-    /// An empty window. Its first operation gets this number.
-    pub(super) fn at(first: u64) -> Self {
-        Self { first, ..Self::default() }
+    /// Creates an empty window whose first operation gets `first_sequence`.
+    pub(super) fn starting_at(first_sequence: u64) -> Self {
+        Self { first_sequence, ..Self::default() }
     }
 
-    /// The number of the first unfinished operation.
-    pub(super) const fn first(&self) -> u64 {
-        self.first
+    /// Returns the sequence number of the first unfinished operation.
+    pub(super) const fn first_sequence(&self) -> u64 {
+        self.first_sequence
     }
 
-    /// Returns the number for an operation whose command has this many bytes, if there is room. An empty window always
-    /// has.
-    pub(super) fn begin(&mut self, command: usize) -> Option<u64> {
+    /// Starts an operation and returns its sequence number, or `None` if the window is full. An empty window accepts
+    /// any operation.
+    pub(super) fn try_start(&mut self, command_bytes: usize) -> Option<u64> {
         let position = self.operations.len() as u64;
-        let is_full = WINDOW <= position
-            || MAX_SESSION_RESPONSE_BYTES < self.answers + self.unfinished * self.expected
-            || MAX_COMMANDS <= self.commands;
+        let projected_bytes = self.response_bytes + self.unfinished_count * self.estimated_response_bytes;
+        let is_full = position >= WINDOW
+            || projected_bytes > MAX_SESSION_RESPONSE_BYTES
+            || self.command_bytes >= MAX_COMMAND_BYTES;
         if is_full {
             return None;
         }
-        self.operations.push_back(Stage::Unfinished { command });
-        self.unfinished += 1;
-        self.commands += command;
-        Some(self.first + position)
+
+        self.operations.push_back(OperationState::Unfinished { command_bytes });
+        self.unfinished_count += 1;
+        self.command_bytes += command_bytes;
+        Some(self.first_sequence + position)
     }
 
-    /// Finishes an operation. Returns false if it is not an unfinished one of this window.
-    pub(super) fn end(&mut self, sequence: u64, end: End) -> bool {
-        let position = sequence.checked_sub(self.first).and_then(|position| usize::try_from(position).ok());
-        let Some(stage) = position.and_then(|position| self.operations.get_mut(position)) else { return false };
-        let Stage::Unfinished { command } = *stage else { return false };
-        let answer = match end {
-            End::Answered(bytes) => {
-                self.expected = bytes.max(self.expected - self.expected.div_ceil(8));
+    /// Finishes an operation. Returns false if `sequence` isn't an unfinished operation in this window.
+    pub(super) fn finish(&mut self, sequence: u64, completion: Completion) -> bool {
+        let position = sequence.checked_sub(self.first_sequence).and_then(|position| usize::try_from(position).ok());
+        let Some(state) = position.and_then(|position| self.operations.get_mut(position)) else { return false };
+        let OperationState::Unfinished { command_bytes } = *state else { return false };
+
+        let response_bytes = match completion {
+            Completion::Responded(bytes) => {
+                self.estimated_response_bytes =
+                    bytes.max(self.estimated_response_bytes - self.estimated_response_bytes.div_ceil(8));
                 bytes
             }
-            // The store stays full until the earlier answers are acknowledged. So no operation begins before that.
-            End::Refused => MAX_SESSION_RESPONSE_BYTES + 1,
-            End::GivenUp => self.expected,
+            // The store stays full until the earlier responses are acknowledged. This size blocks all new operations
+            // until then.
+            Completion::Rejected => MAX_SESSION_RESPONSE_BYTES + 1,
+            Completion::Abandoned => self.estimated_response_bytes,
         };
-        *stage = Stage::Finished { answer };
-        self.unfinished -= 1;
-        self.commands -= command;
-        self.answers += answer;
-        while let Some(&Stage::Finished { answer }) = self.operations.front() {
+
+        *state = OperationState::Finished { response_bytes };
+        self.unfinished_count -= 1;
+        self.command_bytes -= command_bytes;
+        self.response_bytes += response_bytes;
+
+        // Slide the window past the finished operations at its front.
+        while let Some(&OperationState::Finished { response_bytes }) = self.operations.front() {
             self.operations.pop_front();
-            self.first += 1;
-            self.answers -= answer;
+            self.first_sequence += 1;
+            self.response_bytes -= response_bytes;
         }
         true
     }
 }
 
-/// No operation begins while the unfinished commands have this many bytes. It is the default size of a leader's queue,
-/// so more commands would be refused as busy, and repeated in no order.
-const MAX_COMMANDS: usize = 8 << 20;
+/// No new operation starts once the unfinished commands reach this size. It is the default size of a leader's queue, so
+/// further commands would be rejected as busy and then retried in arbitrary order.
+const MAX_COMMAND_BYTES: usize = 8 << 20;
