@@ -35,7 +35,7 @@
 //! # Files
 //!
 //! - `replica.rs` dispatches each message to the role that handles it.
-//! - `choosing.rs` implements the rule for selecting a safe value.
+//! - `safe_value.rs` implements the rule for selecting a safe value.
 //! - `proposer.rs` proposes values and runs the recovery.
 //!
 //! The acceptor and the learner are the same as in Basic Paxos. The fast ballot only requires an acceptor to keep its
@@ -68,7 +68,7 @@
 //! let mut asked = 0;
 //! while !(out.sends.is_empty() && out.sends_after_sync.is_empty()) {
 //!     asked += 1;
-//!     let mut now = std::mem::take(&mut out.sends); // these messages may leave at once
+//!     let mut now = std::mem::take(&mut out.sends); // these messages can be sent immediately
 //!     out.records.clear(); // a real driver writes and syncs the records here ...
 //!     now.append(&mut out.sends_after_sync); // ... and only then sends the votes
 //!     for sent in now {
@@ -97,17 +97,17 @@ extern crate alloc;
 
 mod replica;
 
-mod choosing;
 mod proposer;
+mod safe_value;
 
 mod observed;
 
-pub use choosing::Reports;
 pub use paxos_messages as messages;
 pub use paxos_process as process;
 pub use paxos_quorums as quorums;
 pub use proposer::Proposer;
 pub use replica::Replica;
+pub use safe_value::Reports;
 
 #[cfg(test)]
 mod tests;

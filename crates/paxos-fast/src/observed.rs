@@ -1,4 +1,5 @@
-//! Translates the messages and outputs of a replica into facts for the checkers.
+//! Implements [`Observed`], which translates a replica's messages and outputs into the facts that simulations and the
+//! model checker test against the invariants.
 
 use paxos_messages::{
     Fact, Memory, Observed, Phase,

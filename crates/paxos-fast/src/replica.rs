@@ -1,4 +1,5 @@
-//! A node with its proposer, its acceptor and its learner. This file passes each message to the roles that need it.
+//! A Fast Paxos node, which combines a proposer, an acceptor and a learner and routes each message to the roles that
+//! need it.
 
 use alloc::vec::Vec;
 
@@ -13,7 +14,7 @@ use paxos_quorums::Quorums;
 
 use crate::Proposer;
 
-/// A node of Fast Paxos: its own proposer, and the acceptor and the learner of Basic Paxos.
+/// A Fast Paxos node. It combines this crate's proposer with the acceptor and learner from Basic Paxos.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize))]
 pub struct Replica<V> {
@@ -24,65 +25,67 @@ pub struct Replica<V> {
 }
 
 impl<V: Value> Replica<V> {
-    /// Creates node `id` of the cluster that `quorums` describes. Use [`Quorums::fast`]. After a restart, replay its
-    /// records before you use it.
+    /// Creates node `id` in the cluster that `quorums` describes, which should come from [`Quorums::fast`]. After a
+    /// restart, replay the node's records before using it.
     #[must_use]
     pub const fn new(id: NodeId, quorums: Quorums) -> Self {
         Self { id, proposer: Proposer::new(id, quorums), acceptor: Acceptor::new(), learner: Learner::new(id, quorums) }
     }
 
-    /// Makes `node` the coordinator instead of the member with the lowest number. All nodes must use the same
-    /// coordinator. If you make many decisions, each node can be the coordinator in turn.
+    /// Makes `node` the coordinator instead of the lowest-numbered member. All nodes must use the same coordinator. If
+    /// you make many decisions, the nodes can take turns as the coordinator.
     #[must_use]
     pub fn coordinated_by(self, node: NodeId) -> Self {
         Self { proposer: self.proposer.coordinated_by(node), ..self }
     }
 
-    /// The ID of this node.
+    /// This node's ID.
     #[must_use]
     pub const fn id(&self) -> NodeId {
         self.id
     }
 
-    /// The proposer of this node.
+    /// This node's proposer.
     #[must_use]
     pub const fn proposer(&self) -> &Proposer<V> {
         &self.proposer
     }
 
-    /// The acceptor of this node.
+    /// This node's acceptor.
     #[must_use]
     pub const fn acceptor(&self) -> &Acceptor<V> {
         &self.acceptor
     }
 
-    /// The learner of this node.
+    /// This node's learner.
     #[must_use]
     pub const fn learner(&self) -> &Learner<V> {
         &self.learner
     }
 
-    /// In the fast ballot, this acceptor votes for the first value that arrives (§3.1). An acceptor of Basic Paxos does
-    /// the same in every ballot, and sends its vote to the node that has proposed the value, because that node waits
-    /// for the decision. Here the coordinator gets the vote too, because it must see the votes for all values (§3.2).
-    fn vote(&mut self, event: Event<V>, out: &mut Effects<V>) {
+    /// Handles an `Accept` in the fast ballot. The acceptor votes for the first value that arrives (§3.1), as a Basic
+    /// Paxos acceptor does in every ballot, and sends its vote to the proposer that is waiting for the decision. The
+    /// vote also goes to the coordinator, which must see the votes for all values (§3.2).
+    fn on_fast_accept(&mut self, event: Event<V>, out: &mut Effects<V>) {
         if self.learner.learned().is_none() {
-            self.proposer.stand_by(out);
+            self.proposer.reserve_recovery_ballot(out);
         }
-        let before = out.sends_after_sync.len();
+
+        let first_new_send = out.sends_after_sync.len();
         self.acceptor.step(event, out);
-        for vote in &mut out.sends_after_sync[before..] {
+        for vote in &mut out.sends_after_sync[first_new_send..] {
             vote.to.insert(self.proposer.coordinator());
         }
     }
 
-    /// Passes a vote to the learner. When a value has enough votes, the proposer stops. Until then, the proposer gets
-    /// each vote too, because the coordinator must see whether the votes are for different values.
-    fn accepted(&mut self, event: Event<V>, out: &mut Effects<V>) {
-        let knew = self.learner.learned().is_some();
+    /// Passes a vote to the learner, and stops the proposer once a value has enough votes. Until then, the proposer
+    /// also receives each vote, because the coordinator must detect collisions.
+    fn on_accepted(&mut self, event: Event<V>, out: &mut Effects<V>) {
+        let had_learned = self.learner.learned().is_some();
         self.learner.step(event.clone(), out);
+
         match self.learner.learned() {
-            Some(value) if !knew => {
+            Some(value) if !had_learned => {
                 let message = Message::Learn { value: value.clone() };
                 self.proposer.step(Event::Receive { from: self.id, message }, out);
             }
@@ -106,10 +109,10 @@ impl<V: Value> Process for Replica<V> {
             Event::Request(_) if self.learner.learned().is_some() => self.learner.step(event, out),
             Event::Request(_) => self.proposer.step(event, out),
             Event::Receive { message, .. } => match message {
-                Message::Accept { ballot: Ballot::FAST, .. } => self.vote(event, out),
+                Message::Accept { ballot: Ballot::FAST, .. } => self.on_fast_accept(event, out),
                 Message::Prepare { .. } | Message::Accept { .. } => self.acceptor.step(event, out),
                 Message::Promise { .. } | Message::Refused { .. } => self.proposer.step(event, out),
-                Message::Accepted { .. } => self.accepted(event, out),
+                Message::Accepted { .. } => self.on_accepted(event, out),
                 Message::Learn { .. } => {
                     self.proposer.step(event.clone(), out);
                     self.learner.step(event, out);

@@ -1,5 +1,5 @@
-//! Tests that scripts cannot express: the size of quorums, and nodes of two versions. The tests of `paxos-models`
-//! measure the cost of a decision.
+//! Tests that can't be written as scripts, such as those for quorum sizes and mixed-version clusters. The tests in
+//! `paxos-models` measure the cost of a decision.
 
 use alloc::vec;
 
@@ -14,88 +14,106 @@ use paxos_sim::{Choice, Disk, Invariant, Loopback, Packet, Setting, World};
 use crate::Replica;
 
 const COORDINATOR: NodeId = NodeId(1);
-/// The ballot after the fast one.
-const NEXT: Ballot = Ballot { round: 0, node: COORDINATOR };
-const HIGHER: Ballot = Ballot { round: 2, node: NodeId(2) };
+/// The ballot right after the fast one, in which the coordinator recovers from a collision.
+const RECOVERY_BALLOT: Ballot = Ballot { round: 0, node: COORDINATOR };
+const HIGHER_BALLOT: Ballot = Ballot { round: 2, node: NodeId(2) };
 
-fn quorums(nodes: u8) -> Quorums {
-    Quorums::fast(NodeSet::first(nodes)).unwrap()
+fn fast_quorums(node_count: u8) -> Quorums {
+    Quorums::fast(NodeSet::first(node_count)).unwrap()
 }
 
-fn replica(id: u8) -> Replica<char> {
-    Replica::new(NodeId(id), quorums(3))
+fn new_replica(id: u8) -> Replica<char> {
+    Replica::new(NodeId(id), fast_quorums(3))
 }
 
-fn world(quorums: Quorums, loopback: Loopback) -> World<Replica<char>> {
+fn new_world(quorums: Quorums, loopback: Loopback) -> World<Replica<char>> {
     World::new(Setting { quorums, disk: Disk::AtOnce, loopback }, |id| Replica::new(id, quorums))
 }
 
 #[test]
-fn only_a_fast_quorum_decides_without_a_timer() {
-    for nodes in 1..=5 {
-        let quorums = quorums(nodes);
-        for up in quorums.members().subsets() {
-            let mut world = world(quorums, Loopback::AtOnce);
-            for id in quorums.members().difference(up) {
+fn only_a_fast_quorum_decides_without_a_timeout() {
+    for node_count in 1..=5 {
+        let quorums = fast_quorums(node_count);
+        for running in quorums.members().subsets() {
+            let mut world = new_world(quorums, Loopback::AtOnce);
+            for id in quorums.members().difference(running) {
                 world.apply(&Choice::Crash(id), &mut ());
             }
-            let Some(last) = up.iter().last() else { continue };
-            world.apply(&Choice::Request(last, Request::Propose('a')), &mut ());
+
+            let Some(proposer) = running.iter().last() else { continue };
+            world.apply(&Choice::Request(proposer, Request::Propose('a')), &mut ());
             world.stabilize(&mut ());
-            // The proposer counts the votes, and informs the other nodes.
-            let know = |world: &World<Replica<char>>| {
-                up.iter().filter(|id| world.process(*id).learner().learned().is_some()).collect::<NodeSet>()
+
+            // The proposer counts the votes and notifies the other nodes.
+            let nodes_that_learned = |world: &World<Replica<char>>| {
+                running.iter().filter(|id| world.process(*id).learner().learned().is_some()).collect::<NodeSet>()
             };
-            assert_eq!(know(&world), if quorums.is_fast(up) { up } else { NodeSet::EMPTY }, "{quorums} of {up}");
-            // With fewer nodes, the timer of the proposer must fire, and a majority is enough.
-            if !quorums.is_fast(up) {
-                world.apply(&Choice::Fire(last, Timer::Retry), &mut ());
+            let expected = if quorums.is_fast(running) { running } else { NodeSet::EMPTY };
+            assert_eq!(nodes_that_learned(&world), expected, "{quorums} of {running}");
+
+            // Without a fast quorum, the proposer has to wait for its retry timer, after which a majority is enough.
+            if !quorums.is_fast(running) {
+                world.apply(&Choice::Fire(proposer, Timer::Retry), &mut ());
                 world.stabilize(&mut ());
-                assert_eq!(know(&world), if quorums.is_phase1(up) { up } else { NodeSet::EMPTY }, "{quorums} of {up}");
+                let expected = if quorums.is_phase1(running) { running } else { NodeSet::EMPTY };
+                assert_eq!(nodes_that_learned(&world), expected, "{quorums} of {running}");
             }
+
             assert_eq!(world.violated(&Invariant::ALL), None);
         }
     }
 }
 
-/// While nodes are updated one after the other, old and new versions must decide together without a timeout. A node of
-/// an earlier version sends its vote in the fast ballot only to the coordinator. So the test drops the other votes of
-/// such nodes.
+/// During a rolling upgrade, old and new versions must reach a decision together without a timeout. An old node sends
+/// its fast vote only to the coordinator, so the test simulates one by dropping the copies addressed to other nodes.
 #[test]
-fn nodes_of_two_versions_decide_without_a_timer() {
-    let quorums = quorums(3);
-    for earlier in 0..1 << 3 {
+fn a_mixed_version_cluster_decides_without_a_timeout() {
+    let quorums = fast_quorums(3);
+
+    // Each bit of the mask marks one node as running the old version.
+    for old_nodes_mask in 0..1 << 3 {
         let is_lost = |packet: &Packet<Message<char>>| {
-            let is_vote = matches!(packet.message, Message::Accepted { ballot: Ballot::FAST, .. });
-            is_vote && packet.to != COORDINATOR && earlier >> (packet.from.0 - 1) & 1 == 1
+            let is_fast_vote = matches!(packet.message, Message::Accepted { ballot: Ballot::FAST, .. });
+            let is_from_old_node = old_nodes_mask >> (packet.from.0 - 1) & 1 == 1;
+            is_fast_vote && packet.to != COORDINATOR && is_from_old_node
         };
+
         for proposer in quorums.members().iter() {
-            let mut world = world(quorums, Loopback::InFlight);
+            let mut world = new_world(quorums, Loopback::InFlight);
             world.apply(&Choice::Request(proposer, Request::Propose('a')), &mut ());
             while let Some(packet) = world.network().first() {
                 let choice = if is_lost(packet) { Choice::Drop(0) } else { Choice::Deliver(0) };
                 world.apply(&choice, &mut ());
             }
+
             for id in quorums.members().iter() {
-                assert_eq!(world.process(id).learner().learned(), Some(&'a'), "{id}, asked {proposer}, {earlier:b}");
+                assert_eq!(
+                    world.process(id).learner().learned(),
+                    Some(&'a'),
+                    "{id}, asked {proposer}, {old_nodes_mask:b}"
+                );
             }
         }
     }
 }
 
-/// A node learns the value from a fast quorum of votes, or from another node. Then its proposer stops, and later
-/// requests get this value.
+/// A node can learn the value from a fast quorum of votes or from another node. Either way, its proposer stops and
+/// later requests return the learned value.
 #[test]
 fn a_proposer_stops_when_its_node_learns_the_value() {
-    for messages in
-        [vec![Message::Accepted { ballot: Ballot::FAST, value: 'a' }; 3], vec![Message::Learn { value: 'a' }]]
-    {
-        let (mut node, mut out) = (replica(1), Effects::new());
+    let fast_quorum_of_votes = vec![Message::Accepted { ballot: Ballot::FAST, value: 'a' }; 3];
+    let notification = vec![Message::Learn { value: 'a' }];
+
+    for messages in [fast_quorum_of_votes, notification] {
+        let mut node = new_replica(1);
+        let mut out = Effects::new();
         node.step(Event::Request(Request::Propose('a')), &mut Effects::new());
+
         for (from, message) in (1..).map(NodeId).zip(messages) {
             node.step(Event::Receive { from, message }, &mut out);
         }
         assert_eq!(out.timers, [TimerOp::Cancel(Timer::Retry)]);
+
         out.clear();
         node.step(Event::Request(Request::Propose('b')), &mut out);
         assert_eq!((out.outputs, out.records), (vec![Output::Learned('a')], vec![]));
@@ -103,17 +121,23 @@ fn a_proposer_stops_when_its_node_learns_the_value() {
 }
 
 #[test]
-fn one_log_restores_all_roles() {
-    let (mut original, mut out) = (replica(1), Effects::new());
-    for message in [Message::Accept { ballot: Ballot::FAST, value: 'a' }, Message::Prepare { ballot: HIGHER }] {
+fn replaying_the_log_or_a_checkpoint_restores_all_roles() {
+    let mut original = new_replica(1);
+    let mut out = Effects::new();
+    for message in [Message::Accept { ballot: Ballot::FAST, value: 'a' }, Message::Prepare { ballot: HIGHER_BALLOT }] {
         original.step(Event::Receive { from: NodeId(2), message }, &mut out);
     }
+
     let vote = Record::Accepted(Vote { ballot: Ballot::FAST, value: 'a' });
-    assert_eq!(out.records, [Record::Round(NEXT), vote, Record::Promised(HIGHER)]);
+    assert_eq!(out.records, [Record::Round(RECOVERY_BALLOT), vote, Record::Promised(HIGHER_BALLOT)]);
+
     for records in [out.records, original.checkpoint()] {
-        let mut again = replica(1);
-        records.into_iter().for_each(|record| again.replay(record));
-        assert_eq!((again.acceptor(), again.proposer().opened()), (original.acceptor(), Some(NEXT)));
-        assert_eq!(again.checkpoint(), original.checkpoint());
+        let mut restored = new_replica(1);
+        for record in records {
+            restored.replay(record);
+        }
+
+        assert_eq!((restored.acceptor(), restored.proposer().opened()), (original.acceptor(), Some(RECOVERY_BALLOT)));
+        assert_eq!(restored.checkpoint(), original.checkpoint());
     }
 }

@@ -1,6 +1,6 @@
-//! Golden scripts: runs of Fast Paxos as text, with their expected results.
+//! Golden scripts: runs of Fast Paxos, each stored with its expected output.
 //!
-//! `UPDATE_GOLDEN=1 cargo test -p paxos-fast` writes the results again. Check the difference before you commit it.
+//! `UPDATE_GOLDEN=1 cargo test -p paxos-fast` rewrites the expected output. Review the diff before you commit it.
 
 use std::path::Path;
 
@@ -8,9 +8,10 @@ use paxos_fast::Replica;
 use paxos_sim::{Header, World, golden};
 
 #[test]
-fn scripts_give_their_stored_results() {
-    let tests = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests");
-    let fresh = |header: &Header| World::new(header.setting(), |id| Replica::<String>::new(id, header.quorums));
-    let count = ["scripts", "rare"].map(|folder| golden(tests.join(folder), fresh));
-    assert!(8 <= count[0] && 2 <= count[1], "scripts are missing: {count:?}");
+fn scripts_produce_their_expected_output() {
+    let tests_dir = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests");
+    let new_world = |header: &Header| World::new(header.setting(), |id| Replica::<String>::new(id, header.quorums));
+
+    let script_counts = ["scripts", "rare"].map(|directory| golden(tests_dir.join(directory), new_world));
+    assert!(script_counts[0] >= 8 && script_counts[1] >= 2, "scripts are missing: {script_counts:?}");
 }

@@ -1,7 +1,8 @@
-//! A follower gets a snapshot if it needs entries that the leader no longer stores (§7).
+//! Snapshot transfer (§7). The leader sends its snapshot, in parts, to a follower that needs entries that the leader
+//! has already discarded.
 //!
-//! A snapshot replaces the changes of members in its slots, so its parts carry their result. Without it,
-//! a node that installs the snapshot would count the votes of the first members.
+//! A snapshot also replaces any membership changes in the slots it covers, so its parts carry the resulting
+//! configuration. Otherwise a node that installed the snapshot would count votes from the initial members.
 
 use paxos_messages::{Bytes, Slot, multi::SnapshotPart};
 use paxos_process::{NodeId, NodeSet, Value};
@@ -9,129 +10,157 @@ use paxos_process::{NodeId, NodeSet, Value};
 use crate::{Effects, Message, Position, Record, Replica, Term};
 
 impl<V: Value> Replica<V> {
-    /// The application has made a snapshot of all slots below `upto`.
+    /// Compacts the log with the application's snapshot of all slots below `upto`, provided that they are committed.
     pub(crate) fn on_compact(&mut self, upto: Slot, state: Bytes) {
         if upto <= self.chosen {
             self.log.compact(upto, state);
         }
     }
 
-    /// Sends the next parts of a snapshot: see [`Log::send_parts`](crate::Log::send_parts).
-    pub(crate) fn send_parts(
+    /// Sends the next parts of a snapshot and records them for loss detection. `partial` identifies the snapshot and
+    /// byte offset at which to resume, if a transfer has already started. Returns the slot of the snapshot being sent
+    /// and the offset at which these parts start.
+    pub(crate) fn send_snapshot_parts(
         &mut self,
         to: NodeSet,
         partial: Option<(Slot, u64)>,
         out: &mut Effects<V>,
     ) -> Option<(Slot, u64)> {
-        let (upto, offset) =
-            self.log.send_parts_as(to, partial, |last, part| self.install_snapshot(last, part), out)?;
-        let (_, first) = self.log.part(upto, offset)?;
+        let (upto, offset) = self.log.send_parts_with(
+            to,
+            partial,
+            |last_term, part| self.install_snapshot_message(last_term, part),
+            out,
+        )?;
+
+        let (_, first_part) = self.log.snapshot_part(upto, offset)?;
         for node in to.iter() {
-            self.gaps().on_sent(node, &first);
+            self.current_gaps().on_sent(node, &first_part);
         }
+
         Some((upto, offset))
     }
 
-    /// The message that carries `part`. `last` is the term of the snapshot's last entry.
-    pub(crate) fn install_snapshot(&self, last: Term, part: SnapshotPart) -> Message<V> {
+    /// Builds the message that carries `part`. `last_term` is the term of the snapshot's last entry.
+    pub(crate) fn install_snapshot_message(&self, last_term: Term, part: SnapshotPart) -> Message<V> {
         let term = self.term;
-        match self.members.for_snapshot(part.upto) {
-            Some(members) => Message::InstallSnapshotAndMembers { term, last, part, members },
-            None => Message::InstallSnapshot { term, last, part },
+        match self.members.encode_for_snapshot(part.upto) {
+            Some(members) => Message::InstallSnapshotAndMembers { term, last: last_term, part, members },
+            None => Message::InstallSnapshot { term, last: last_term, part },
         }
     }
 
-    /// The records of the log for a checkpoint. A snapshot that is still arriving gets its members with its last part.
+    /// The log's records for a checkpoint, with the configuration added to those of the installed snapshot. A snapshot
+    /// that is still arriving doesn't need one, because its last part will carry the configuration.
     pub(crate) fn log_checkpoint(&self) -> impl Iterator<Item = Record<V>> {
-        let (covered, members) = (self.log.covered(), self.members.for_snapshot(self.log.covered()));
+        let covered = self.log.covered();
+        let members = self.members.encode_for_snapshot(self.log.covered());
         self.log.checkpoint().into_iter().map(move |record| match record {
-            Record::Snapshot(last, part) if part.upto == covered => record_of(last, part, members.clone()),
+            Record::Snapshot(last_term, part) if part.upto == covered => {
+                snapshot_record(last_term, part, members.clone())
+            }
             other => other,
         })
     }
 
-    /// Handles a part of the leader's snapshot.
+    /// Handles one part of the leader's snapshot. Replies with `Appended` if this node now has every slot that the
+    /// snapshot covers, and otherwise with `Received`.
     pub(crate) fn on_install_snapshot(
         &mut self,
         from: NodeId,
-        last: Term,
+        last_term: Term,
         part: SnapshotPart,
         members: Option<Bytes>,
         out: &mut Effects<V>,
     ) {
         self.follow(from, out);
-        let (to, term, upto) = (NodeSet::only(from), self.term, part.upto);
-        self.forget_foreign_parts();
-        if self.chosen < upto && self.can_read(members.as_ref()) {
+        let to = NodeSet::only(from);
+        let term = self.term;
+        let upto = part.upto;
+
+        self.discard_parts_from_other_terms();
+        if upto > self.chosen && self.can_parse_members(members.as_ref()) {
             self.keep_early_part(from, &part, out);
-            let mut next = Some(part);
-            while let Some(part) = next.filter(|part| self.take(last, part, members.as_ref())) {
-                out.persist(record_of(last, part, members.clone()));
-                next = self.take_early_part();
+
+            // This part may close a gap, in which case the parts that arrived early can follow it.
+            let mut next_part = Some(part);
+            while let Some(part) = next_part
+                && self.add_snapshot_part(last_term, &part, members.as_ref())
+            {
+                out.persist(snapshot_record(last_term, part, members.clone()));
+                next_part = self.take_early_part();
             }
+
             if self.chosen == upto {
                 self.log.tell(out);
             }
         }
-        self.note_origin();
+        self.record_snapshot_origin();
+
         if upto <= self.chosen {
-            let round = 0;
+            let round = 0; // a snapshot doesn't belong to a heartbeat round
             return out.send_after_sync(to, Message::Appended { term, matched: self.chosen, round });
         }
         out.send_after_sync(to, Message::Received { term, upto, bytes: self.received_bytes(upto) });
     }
 
-    /// The number of bytes before the first gap in the snapshot up to slot `upto`.
+    /// How many bytes of the snapshot up to slot `upto` this node has received without a gap.
     pub(crate) fn received_bytes(&self, upto: Slot) -> u64 {
-        self.log.partial().filter(|(of, _)| *of == upto).map_or(0, |(_, bytes)| bytes)
+        self.log.partial().filter(|(partial_upto, _)| *partial_upto == upto).map_or(0, |(_, bytes)| bytes)
     }
 
-    /// The same, for a part that carries members.
+    /// Like `on_install_snapshot`, for a part that also carries the snapshot's configuration.
     pub(crate) fn on_install_snapshot_and_members(&mut self, from: NodeId, message: Message<V>, out: &mut Effects<V>) {
         let Message::InstallSnapshotAndMembers { last, part, members, .. } = message else { return };
         self.on_install_snapshot(from, last, part, Some(members), out);
     }
 
-    /// A follower has received this many bytes of a snapshot.
+    /// Handles a follower's acknowledgement of the first `bytes` bytes of a snapshot, and sends more parts if it is
+    /// ready for them.
     pub(crate) fn on_received(&mut self, from: NodeId, upto: Slot, bytes: u64, out: &mut Effects<V>) {
         self.log.read_snapshot(upto);
-        self.gaps().on_received(from, upto, bytes);
-        if self.leading().is_some_and(|leading| leading.advance_snapshot(from, upto, bytes)) {
-            self.supply(from, out);
+        self.current_gaps().on_received(from, upto, bytes);
+
+        if self.leader_state_mut().is_some_and(|leader| leader.record_snapshot_ack(from, upto, bytes)) {
+            self.replicate_to(from, out);
         }
     }
 
-    /// Handles a part of a snapshot on the disk.
-    pub(crate) fn replay_part(&mut self, last: Term, part: &SnapshotPart, members: Option<&Bytes>) {
-        assert!(self.can_read(members), "the membership has changed, but this replica cannot read it");
+    /// Replays one part of a snapshot from the disk.
+    pub(crate) fn replay_snapshot_part(&mut self, last_term: Term, part: &SnapshotPart, members: Option<&Bytes>) {
+        assert!(self.can_parse_members(members), "the membership has changed, but this replica cannot read it");
+
         if part.offset == 0 {
-            self.log.forget_partial(); // the transfer has begun again
+            self.log.discard_partial_snapshot(); // the transfer was restarted
         }
-        self.take(last, part, members);
+        self.add_snapshot_part(last_term, part, members);
     }
 
-    fn can_read(&self, members: Option<&Bytes>) -> bool {
-        members.is_none_or(|text| self.members.of_snapshot(text).is_some())
+    /// Whether this node can parse the configuration that came with a snapshot. True if there is none.
+    fn can_parse_members(&self, members: Option<&Bytes>) -> bool {
+        members.is_none_or(|text| self.members.parse_from_snapshot(text).is_some())
     }
 
-    /// Adds a part, and installs the snapshot if it is the last one. Returns whether the part continues those before
-    /// it.
-    fn take(&mut self, last: Term, part: &SnapshotPart, text: Option<&Bytes>) -> bool {
-        let keeps_entries = self.log.position(part.upto) == Some(Position { term: last, end: part.upto });
-        let is_next = self.log.take(part);
-        if is_next && let Some(upto) = self.log.install(last) {
+    /// Adds a part to the incoming snapshot, and installs the snapshot once it is complete. Returns false if the part
+    /// doesn't directly follow those already received.
+    fn add_snapshot_part(&mut self, last_term: Term, part: &SnapshotPart, members: Option<&Bytes>) -> bool {
+        let keeps_entries = self.log.position(part.upto) == Some(Position { term: last_term, end: part.upto });
+        let was_added = self.log.take(part);
+
+        if was_added && let Some(upto) = self.log.install(last_term) {
             self.chosen = upto;
             if !keeps_entries {
-                self.install_members(upto, text);
+                self.install_members(upto, members);
             }
         }
-        is_next
+
+        was_added
     }
 }
 
-fn record_of<V>(last: Term, part: SnapshotPart, members: Option<Bytes>) -> Record<V> {
+fn snapshot_record<V>(last_term: Term, part: SnapshotPart, members: Option<Bytes>) -> Record<V> {
     match members {
-        Some(members) => Record::SnapshotAndMembers(last, part, members),
-        None => Record::Snapshot(last, part),
+        Some(members) => Record::SnapshotAndMembers(last_term, part, members),
+        None => Record::Snapshot(last_term, part),
     }
 }

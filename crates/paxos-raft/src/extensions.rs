@@ -1,41 +1,43 @@
-//! Where `replica.rs` and `phases.rs` meet the extensions.
+//! The hooks through which `replica.rs` and `phases.rs` call the extensions.
 //!
-//! | call | answered in |
+//! | hook | implemented in |
 //! |---|---|
-//! | `may_vote`, `vote_later`, `may_refuse_before_sync`, `notify_heartbeat` | `replica/leases.rs` |
-//! | `listens_to`, `voters`, `others`, `may_propose`, `notify_proposed`, `notify_written` | `replica/change.rs` |
-//! | `answers_early`, `receivers_of_answer` | `replica/early.rs` |
+//! | `may_vote`, `defer_request_vote`, `may_reject_before_sync`, `notify_heartbeat` | `replica/leases.rs` |
+//! | `listens_to`, `voters`, `others`, `may_propose`, `notify_proposed`, `notify_written` | `replica/membership.rs` |
+//! | `try_reply_early`, `reply_recipients` | `replica/early_replies.rs` |
 //!
-//! The calls in this file concern several extensions, and fix their order.
+//! The hooks in this file each involve several extensions and determine the order in which they run.
 
 use paxos_process::{NodeId, Value};
 
 use crate::{Effects, Replica};
 
 impl<V: Value> Replica<V> {
-    /// Whether this node may start a term now. The detector comes last, because it schedules a later election if it
-    /// says no.
+    /// Whether this node may start an election now. The failure detector is checked last because, if it returns false,
+    /// it also schedules an election for later.
     pub(crate) fn may_campaign(&mut self) -> bool {
         self.may_lead() && self.detector.may_campaign()
     }
 
-    /// Whether this leader may append commands of its application. It may not while it hands over. A removed leader
-    /// appends nothing after the final entry either. So all its commands are chosen before it hands over, and none of
-    /// its clients waits for a timeout.
+    /// Whether this leader may append the application's commands. It may not during a leadership transfer, or once it
+    /// has appended the final entry of a change that removes it. A removed leader thus commits all its commands before
+    /// it transfers leadership, and none of its clients has to wait for a timeout.
     #[inline]
     pub(crate) fn may_append(&self) -> bool {
-        !self.transfers() && (self.members.are_fixed() || self.is_voter(self.id))
+        !self.is_transferring() && (self.members.are_fixed() || self.is_voter(self.id))
     }
 
-    /// This leader has counted an answer. A change of members and a transfer can both wait for it.
+    /// Called after the leader has counted an `Appended`, which a membership change or a leadership transfer may be
+    /// waiting for.
     #[inline]
-    pub(crate) fn notify_counted(&mut self, out: &mut Effects<V>) {
+    pub(crate) fn notify_ack_counted(&mut self, out: &mut Effects<V>) {
         self.complete_change(out);
-        self.ask_transferee(out);
+        self.send_timeout_now_if_ready(out);
     }
 
-    /// A follower knew no higher term when it received the message with this `round`.
-    pub(crate) fn notify_answer(&mut self, from: NodeId, round: u64, out: &mut Effects<V>) {
+    /// Called when a follower replies in the current term. The reply shows that the follower knew of no higher term
+    /// when it received the message with this `round`.
+    pub(crate) fn notify_reply(&mut self, from: NodeId, round: u64, out: &mut Effects<V>) {
         if self.leads().is_some() && from != self.id {
             self.detector.alive(from);
             self.receipts.answer(from, round);

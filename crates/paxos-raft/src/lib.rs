@@ -17,6 +17,9 @@
 //! disk sync on each node. Commands that arrive together share that cost if the driver calls `step_all`. The protocols
 //! differ in what an election costs, which nodes can win it, and what must be stored on disk.
 //!
+//! Because the two crates share an interface, the API uses some Paxos terms: a *slot* is a log index, counted from 0,
+//! and a *chosen* entry is a committed one.
+//!
 //! # What each operation must do
 //!
 //! Some articles present Raft as a small program with the following operations, but leave out most of their rules:
@@ -28,8 +31,8 @@
 //!   node has ever seen, including before a restart.
 //! - **Vote** (`on_request_vote`): vote for at most one candidate per term, and only if its log is at least as
 //!   up-to-date as this node's. Write the vote to disk before sending it.
-//! - **Commit** (`count`): commit entries once a quorum has stored them and the last of them is from the current term.
-//!   A follower commits only entries that it knows match the leader's.
+//! - **Commit** (`advance_commit_index`): commit entries once a quorum has stored them and the last of them is from the
+//!   current term. A follower commits only entries that it knows match the leader's.
 //! - **Start an election** (`on_election_timeout`): start one when no heartbeats arrive. First ask the other nodes
 //!   whether they still receive heartbeats (a *pre-vote*), to avoid deposing a working leader.
 //!
@@ -51,20 +54,20 @@
 //! | `replica.rs` | the node, which dispatches each message in one line |
 //! | `phases.rs` | the protocol from the paper (elect, propose, decide, learn), including all the operations above |
 //! | `log.rs` | a node's entries and snapshot |
-//! | `leading.rs` | pre-votes, heartbeats and stepping down |
+//! | `leadership.rs` | pre-votes, heartbeats and stepping down |
 //! | `progress.rs`, `catch_up.rs` | what the leader sends to each follower next, and snapshots |
 //! | `restart.rs`, `past.rs` | replay, checkpoints, and the numbers that nodes use to detect an outdated copy of their data |
 //! | `extensions.rs` | the points where the extensions below hook into the paper's protocol |
 //! | `tuning.rs` | which extensions a real node enables: [`Tuning`] |
 //! | `reads.rs`, `replica/leases.rs` | reads that don't append an entry, [`Replica::with_overlapping_reads`], and reads that don't send messages: [`Replica::leased`] |
-//! | `replica/bookmark.rs` | knowing which entries are chosen after a restart, without a leader: [`Replica::with_bookmark`] |
-//! | `replica/repeats.rs` | not retransmitting entries that are still queued on a saturated link: [`Replica::with_receipts`] |
-//! | `replica/origin.rs` | keeping the parts of two snapshots from being mixed: [`Replica::with_equal_snapshots`] |
+//! | `replica/bookmark.rs` | knowing which entries are committed after a restart, without a leader: [`Replica::with_bookmark`] |
+//! | `replica/retransmission.rs` | not retransmitting entries that are still queued on a saturated link: [`Replica::with_receipts`] |
+//! | `replica/snapshot_origin.rs` | keeping the parts of two snapshots from being mixed: [`Replica::with_equal_snapshots`] |
 //! | `replica/snapshot_gaps.rs` | retransmitting only the lost parts of a snapshot: [`Tuning::detects_loss`] |
-//! | `replica/early.rs` | replying to heartbeats while the disk syncs: [`Replica::with_early_answers`] |
-//! | `joined.rs` | batching commands that arrive together into one message and one record |
+//! | `replica/early_replies.rs` | replying to heartbeats while the disk syncs: [`Replica::with_early_answers`] |
+//! | `batching.rs` | batching commands that arrive together into one message and one record |
 //! | `transfer.rs` | leadership transfer |
-//! | `replica/change.rs` | membership changes: [`Replica::changeable`] |
+//! | `replica/membership.rs` | membership changes: [`Replica::changeable`] |
 //!
 //! As in `paxos-multi`, the failure detector and reads come from `paxos-leader`, and snapshot transfer comes from
 //! `paxos-messages`.
@@ -133,7 +136,7 @@ mod replica;
 mod phases;
 
 mod catch_up;
-mod leading;
+mod leadership;
 mod log;
 mod past;
 mod progress;
@@ -141,7 +144,7 @@ mod restart;
 
 mod extensions;
 
-mod joined;
+mod batching;
 mod reads;
 mod transfer;
 mod tuning;
@@ -157,7 +160,7 @@ pub use paxos_process as process;
 pub use paxos_quorums as quorums;
 pub use replica::Replica;
 
-use progress::Leading;
+use progress::LeaderState;
 
 #[cfg(test)]
 mod tests;

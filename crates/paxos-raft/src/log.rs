@@ -1,4 +1,4 @@
-//! The log: its entries with their terms, and the snapshot that replaces the entries before them.
+//! A node's log: the entries with their terms, and the snapshot that replaces the oldest entries.
 
 use alloc::{sync::Arc, vec::Vec};
 use core::ops::Range;
@@ -11,25 +11,27 @@ use paxos_process::{NodeSet, Value};
 
 use crate::{Effects, Message, Position, Record, Term};
 
-/// The log of one node. In contrast to a log of Multi-Paxos, it has no holes, and a follower removes its last entries
-/// if the leader has others there.
+/// One node's Raft log. Unlike a Multi-Paxos log, it has no holes, and a follower deletes the entries at its end if
+/// they conflict with the leader's.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize))]
 pub struct Log<V> {
     /// The position before the first entry in `entries`.
     before: Position,
     entries: SharedSlots<(Term, Entry<V>)>,
-    /// If entries were removed, the newest snapshot covers at least all of them.
+    /// The snapshots. The newest one covers at least all the entries that have been discarded.
     snapshots: Snapshots<Position>,
-    /// All members have stored all slots below this one.
+    /// Every member has stored all slots below this one.
     everywhere: Slot,
+    /// How many slots to keep for lagging nodes even though a snapshot covers them.
     retain: u64,
     /// A snapshot that is being received.
     incoming: Incoming,
 }
 
 impl<V: Value> Log<V> {
-    /// Creates an empty log. For nodes that are behind, it keeps at most `retain` slots that a snapshot already covers.
+    /// Creates an empty log. For the benefit of lagging nodes, it keeps up to `retain` slots that a snapshot already
+    /// covers.
     #[must_use]
     pub const fn new(retain: u64) -> Self {
         Self {
@@ -54,7 +56,7 @@ impl<V: Value> Log<V> {
         self.before.end.max(self.entries.end())
     }
 
-    /// The position at the end of the log. Elections compare it.
+    /// The position at the end of the log. Elections use it to determine which of two logs is more up-to-date.
     #[must_use]
     pub fn last(&self) -> Position {
         self.position(self.end()).unwrap_or(self.before)
@@ -66,13 +68,13 @@ impl<V: Value> Log<V> {
         self.entries.get(slot)
     }
 
-    /// The entries of the slots in this range, as lists for neighbouring slots.
-    pub(crate) fn lists(&self, slots: Range<Slot>) -> impl Iterator<Item = (Slot, &[(Term, Entry<V>)])> {
+    /// The entries in `slots`, as chunks of consecutive entries, each paired with its first slot.
+    pub(crate) fn entry_chunks(&self, slots: Range<Slot>) -> impl Iterator<Item = (Slot, &[(Term, Entry<V>)])> {
         self.entries.lists(slots)
     }
 
-    /// The position before slot `end`. `None` if the slot is after the end of the log, or if the entry before it is no
-    /// longer stored.
+    /// The position just before slot `end`. Returns `None` if that slot is beyond the end of the log, or if the
+    /// preceding entry is no longer stored.
     #[must_use]
     pub fn position(&self, end: Slot) -> Option<Position> {
         if end == self.before.end {
@@ -82,24 +84,25 @@ impl<V: Value> Log<V> {
         Some(Position { term: *term, end })
     }
 
-    /// Up to which slot this log and a log with the position `there` can be equal. This is the longest prefix that ends
-    /// neither in a higher term nor after `there`. So one message is enough to skip all entries of a term that the
-    /// other log cannot have (§5.3). The result can be before the first stored slot. Then the other node needs a
-    /// snapshot.
+    /// Finds the last point at which this log can match another log that contains the position `other`.
+    ///
+    /// The result is the end of the longest prefix that doesn't extend beyond `other` and doesn't end in a higher term.
+    /// A single message can thus skip a whole term of entries that the other log can't have (§5.3). If the result is
+    /// before the first stored slot, the other node needs a snapshot.
     #[must_use]
-    pub fn meet(&self, there: Position) -> Slot {
-        let mut end = there.end.min(self.end());
-        while self.position(end).is_some_and(|here| there.term < here.term) {
-            end = Slot(end.0 - 1); // never below slot 0, because the term there is 0
+    pub fn meet(&self, other: Position) -> Slot {
+        let mut end = other.end.min(self.end());
+        while self.position(end).is_some_and(|position| position.term > other.term) {
+            end = Slot(end.0 - 1); // can't underflow, because the term at slot 0 is 0
         }
         end
     }
 
-    /// Writes an entry into `slot`, and removes the old entry there and all entries after it.
+    /// Writes an entry to `slot`, deleting any existing entry in that slot and all that follow it.
     ///
     /// # Panics
     ///
-    /// If this would leave a hole, or if the slot is no longer stored.
+    /// Panics if the write would leave a hole, or if the slot has already been discarded.
     pub fn write(&mut self, slot: Slot, term: Term, entry: Entry<V>) {
         assert!(
             self.first() <= slot && slot <= self.end(),
@@ -107,17 +110,18 @@ impl<V: Value> Log<V> {
             self.first(),
             self.end()
         );
+
         self.entries.forget_from(slot);
         self.entries.insert(slot, (term, entry));
     }
 
-    /// Adds entries at the end of the log.
+    /// Appends entries to the end of the log.
     pub(crate) fn extend(&mut self, entries: &Arc<Vec<(Term, Entry<V>)>>) {
         self.entries.insert_all(self.end(), entries);
     }
 
-    /// Delivers the snapshot to the application, if there is one. Returns the first slot that the application does not
-    /// know yet.
+    /// Delivers the snapshot, if there is one, to the application. Returns the first slot that the snapshot doesn't
+    /// cover.
     pub fn tell(&self, out: &mut Effects<V>) -> Slot {
         if let Some((Position { end, .. }, state)) = self.snapshots.newest() {
             out.emit(Output::Installed { upto: *end, state: state.clone() });
@@ -125,50 +129,54 @@ impl<V: Value> Log<V> {
         self.covered()
     }
 
-    /// The first slot that is not in the snapshot.
+    /// The first slot that the snapshot doesn't cover.
     #[must_use]
     pub fn covered(&self) -> Slot {
         self.snapshots.covered()
     }
 
-    /// Stores `state`, the application's state after all slots below `upto`. These slots must be chosen.
+    /// Stores `state` as the snapshot of the application after all slots below `upto`, and discards the entries that
+    /// are no longer needed. These slots must be committed.
     pub fn compact(&mut self, upto: Slot, state: Bytes) {
-        if let (true, Some(position)) = (self.covered() < upto && Incoming::may_travel(&state), self.position(upto)) {
+        if upto > self.covered()
+            && Incoming::may_travel(&state)
+            && let Some(position) = self.position(upto)
+        {
             self.snapshots.add(position, state);
             self.incoming.forget_to(upto);
-            self.truncate();
+            self.discard_compacted_entries();
         }
     }
 
-    /// Notes that all members have stored all slots below `slot`. Removes slots that are no longer needed.
+    /// Records that every member has stored all slots below `slot`, and discards the entries that are no longer needed.
     pub fn learned_by_all(&mut self, slot: Slot) {
-        if self.everywhere < slot {
+        if slot > self.everywhere {
             self.everywhere = slot;
             self.snapshots.learned_by_all(slot);
-            self.truncate();
+            self.discard_compacted_entries();
         }
     }
 
-    /// Removes slots that the newest snapshot covers, if all members have stored them or if they are no longer kept for
-    /// slow members.
-    fn truncate(&mut self) {
-        let recent = self.everywhere.max(Slot(self.end().0.saturating_sub(self.retain)));
-        if let Some(before) = self.position(self.covered().min(self.snapshots.floor(recent)))
-            && self.before.end < before.end
+    /// Discards the entries that the newest snapshot covers, except those that are retained for lagging members.
+    fn discard_compacted_entries(&mut self) {
+        let retained_from = self.everywhere.max(Slot(self.end().0.saturating_sub(self.retain)));
+        if let Some(before) = self.position(self.covered().min(self.snapshots.floor(retained_from)))
+            && before.end > self.before.end
         {
             self.entries.forget_below(before.end);
             self.before = before;
         }
     }
 
-    /// The earlier name of [`learned_by_all`](Self::learned_by_all).
+    /// A deprecated name for [`learned_by_all`](Self::learned_by_all).
     #[deprecated(note = "renamed to `learned_by_all`")]
     pub fn everywhere(&mut self, slot: Slot) {
         self.learned_by_all(slot);
     }
 
-    /// Sends the next parts of a snapshot to a node. `partial` is the snapshot of which the node has received a part,
-    /// and the number of its bytes. Returns the slot of the snapshot, and where the transfer continues.
+    /// Sends the next parts of a snapshot. `partial` identifies the snapshot that the recipient has partly received and
+    /// how many of its bytes it has. Returns the slot of the snapshot being sent and the byte offset at which these
+    /// parts start, or `None` if there is nothing to send.
     pub fn send_parts(
         &self,
         to: NodeSet,
@@ -176,28 +184,32 @@ impl<V: Value> Log<V> {
         partial: Option<(Slot, u64)>,
         out: &mut Effects<V>,
     ) -> Option<(Slot, u64)> {
-        self.send_parts_as(to, partial, |last, part| Message::InstallSnapshot { term, last, part }, out)
+        self.send_parts_with(to, partial, |last, part| Message::InstallSnapshot { term, last, part }, out)
     }
 
-    /// The same, with the messages that `message` makes from the last term of the snapshot and a part.
-    pub(crate) fn send_parts_as(
+    /// Like [`send_parts`](Self::send_parts), but calls `make_message` to wrap each part, passing it the term of the
+    /// snapshot's last entry.
+    pub(crate) fn send_parts_with(
         &self,
         to: NodeSet,
         partial: Option<(Slot, u64)>,
-        message: impl Fn(Term, SnapshotPart) -> Message<V>,
+        make_message: impl Fn(Term, SnapshotPart) -> Message<V>,
         out: &mut Effects<V>,
     ) -> Option<(Slot, u64)> {
-        let (Position { term: last, end }, state, offset) = self.snapshots.select(partial)?;
-        if 0 < offset && state.len() as u64 <= offset {
-            return None; // all parts are on their way
+        let (Position { term: last_term, end }, state, offset) = self.snapshots.select(partial)?;
+        if offset > 0 && offset >= state.len() as u64 {
+            return None; // all parts have already been sent
         }
-        next_parts(end, state, offset).for_each(|part| out.send(to, message(last, part)));
+
+        for part in next_parts(end, state, offset) {
+            out.send(to, make_message(last_term, part));
+        }
         Some((end, offset))
     }
 
     /// The part that starts at byte `offset` of the snapshot up to slot `upto`, and the snapshot's last term. Returns
     /// `None` if the log no longer has that snapshot.
-    pub(crate) fn part(&self, upto: Slot, offset: u64) -> Option<(Term, SnapshotPart)> {
+    pub(crate) fn snapshot_part(&self, upto: Slot, offset: u64) -> Option<(Term, SnapshotPart)> {
         // `select` returns an older snapshot only to a node that already has some of it.
         let (position, state, _) = self.snapshots.select(Some((upto, 1)))?;
         let part = SnapshotPart::cut(position.end, state, offset, PART).next()?;
@@ -210,12 +222,14 @@ impl<V: Value> Log<V> {
         self.send_parts(to, term, Some((self.covered(), offset)), out);
     }
 
-    /// A node is receiving the snapshot up to slot `upto`, so it is kept as long as the node goes on.
+    /// Records that a node is receiving the snapshot up to slot `upto`. The log keeps that snapshot for as long as the
+    /// transfer continues.
     pub fn read_snapshot(&mut self, upto: Slot) {
         self.snapshots.read(upto);
     }
 
-    /// A node is receiving the slots from `from` on, so they are kept as long as the node goes on.
+    /// Records that a node is receiving the entries from slot `from` on. The log keeps them for as long as the transfer
+    /// continues.
     pub fn read(&mut self, from: Slot) {
         self.snapshots.read_log(from);
     }
@@ -226,46 +240,55 @@ impl<V: Value> Log<V> {
         self.incoming.partial()
     }
 
-    /// Drops the received parts.
-    pub(crate) fn forget_partial(&mut self) {
+    /// Discards the parts of the incoming snapshot that have arrived so far.
+    pub(crate) fn discard_partial_snapshot(&mut self) {
         self.incoming = Incoming::new();
     }
 
-    /// Adds a part of a snapshot, if it continues the parts before it. Returns whether it was added.
+    /// Adds a part to the incoming snapshot if it directly follows those already received. Returns whether it was
+    /// added.
     pub fn take(&mut self, part: &SnapshotPart) -> bool {
         self.incoming.take(part)
     }
 
-    /// If all parts of a snapshot have arrived, replaces everything before its slot. The entries after it are kept only
-    /// if this log contains the last entry that the snapshot covers (Figure 13, step 6). Returns the first slot that is
-    /// not in the snapshot.
-    pub fn install(&mut self, last: Term) -> Option<Slot> {
+    /// Installs the incoming snapshot if all its parts have arrived, and returns the first slot that it doesn't cover.
+    /// `last_term` is the term of the last entry that it covers.
+    ///
+    /// The snapshot replaces all entries before its slot. Later entries are kept only if this log contains the
+    /// snapshot's last entry (Figure 13, step 6).
+    pub fn install(&mut self, last_term: Term) -> Option<Slot> {
         let (upto, state) = self.incoming.complete()?;
-        let position = Position { term: last, end: upto };
+        let position = Position { term: last_term, end: upto };
+
         if self.position(upto) == Some(position) {
             self.snapshots.add(position, state);
-            self.truncate();
+            self.discard_compacted_entries();
         } else {
-            (self.before, self.snapshots) = (position, Snapshots::new());
+            self.before = position;
+            self.snapshots = Snapshots::new();
             self.snapshots.add(position, state);
             self.entries = SharedSlots::new();
         }
+
         Some(upto)
     }
 
-    /// The records that restore this log, without the slots that the snapshot covers. They include the received parts
-    /// of a new snapshot.
+    /// Returns the records that restore this log: the snapshot, the entries after it, and any parts of a new snapshot
+    /// that have arrived.
     pub fn checkpoint(&self) -> Vec<Record<V>> {
         let snapshot = self.snapshots.newest().into_iter();
-        let parts = snapshot.flat_map(|(position, state)| {
+        let snapshot_records = snapshot.flat_map(|(position, state)| {
             SnapshotPart::cut(position.end, state, 0, PART).map(|part| Record::Snapshot(position.term, part))
         });
+
         let slots = (self.covered().0..self.end().0).map(Slot);
-        let entries =
+        let entry_records =
             slots.filter_map(|slot| self.entry(slot).map(|(term, entry)| Record::Appended(slot, *term, entry.clone())));
-        // Only the term in the record of the last part is used. This part has not arrived yet, so the terms here do not
-        // matter.
-        let partial = self.incoming.parts().map(|part| Record::Snapshot(Term(0), part));
-        parts.chain(entries).chain(partial).collect()
+
+        // Replay uses only the term in the record of a snapshot's last part. That part hasn't arrived yet, so any term
+        // will do here.
+        let partial_records = self.incoming.parts().map(|part| Record::Snapshot(Term(0), part));
+
+        snapshot_records.chain(entry_records).chain(partial_records).collect()
     }
 }

@@ -1,26 +1,26 @@
-//! The messages and records of Raft, as in Figure 2 of *In Search of an Understandable Consensus Algorithm* (Ongaro and
-//! Ousterhout, 2014), and the additions of Ongaro's dissertation (2014).
+//! Raft's messages and records, from Figure 2 of *In Search of an Understandable Consensus Algorithm* (Ongaro and
+//! Ousterhout, 2014), with the additions from Ongaro's dissertation (2014).
 //!
-//! The requests and outputs are those of every replicated log in `paxos_messages::multi`. So the same service works
-//! with both protocols. Compare the messages with `Message` there:
+//! Requests and outputs are the ones that `paxos_messages::multi` defines for every replicated log, so the same service
+//! can run on either protocol. The messages compare with that module's `Message` as follows:
 //!
-//! - `RequestVote` corresponds to `Prepare`, and `Vote` to `Promise`. But a vote reports no entries. The candidate must
-//!   already have every entry that a promise would report.
-//! - `AppendEntries` corresponds to `Accept`. But it also contains the position *before* its entry. A follower whose
-//!   log is different there refuses the message.
+//! - `RequestVote` corresponds to `Prepare` and `Vote` to `Promise`, but a vote doesn't report any entries. The
+//!   candidate must already have every entry that a promise would report.
+//! - `AppendEntries` corresponds to `Accept`, but also contains the position *before* its entry. A follower rejects the
+//!   message if its log doesn't match at that position.
 //!
-//! | the paper | here |
+//! | in the paper | in this crate |
 //! |---|---|
-//! | `prevLogIndex`, `prevLogTerm` | `before`: a [`Position`], which ends *before* the slot of the entry |
+//! | `prevLogIndex`, `prevLogTerm` | `before`: the [`Position`] just *before* the entry's slot |
 //! | `lastLogIndex`, `lastLogTerm` | `last` |
 //! | `leaderCommit`, `commitIndex` | `chosen` |
-//! | success of `AppendEntries`, and `matchIndex` | `Appended`, `matched` |
-//! | failure of `AppendEntries` | `Behind`; its `hint` is the information about the conflict from the end of §5.3 |
-//! | a vote granted | `Vote`; if a vote is not granted, there is no answer |
-//! | a pre-vote granted | `Willing` |
+//! | a successful `AppendEntries`, `matchIndex` | `Appended`, `matched` |
+//! | a rejected `AppendEntries` | `Behind`, whose `hint` is the conflict information from the end of §5.3 |
+//! | a granted vote | `Vote`. A node that doesn't grant its vote doesn't reply |
+//! | a granted pre-vote | `Willing` |
 //!
-//! A message does not grow with the log. It contains at most the entries that are proposed together, or one part of a
-//! snapshot.
+//! The size of a message doesn't depend on the length of the log. It contains at most one batch of entries or one part
+//! of a snapshot.
 
 mod display;
 mod parts;
@@ -33,20 +33,21 @@ use paxos_messages::{
 };
 use paxos_process::{BulkId, NodeId};
 
-/// A term: a ballot without the ID of a node. The number alone does not determine the leader. A term has at most one
-/// leader because each node votes only once in it (§5.2). Shown as `t3`.
+/// A Raft term, displayed as `t3`. It is like a ballot without a node ID, so the number alone doesn't identify the
+/// leader. A term still has at most one leader, because each node votes only once per term (§5.2).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Term(pub u64);
 
-/// A position in a log: the slot `end`, and the term of the entry before it.
+/// A position in a log, given by the slot `end` and the term of the entry before it. It is displayed as `t3 s7`.
 ///
-/// Two logs with the same position have the same entries before it (§5.3, Log Matching). Positions are ordered by term,
-/// and then by length, as in §5.4.1: the log with the greater last position is more *up-to-date*. Shown as `t3 s7`.
+/// If two logs contain the same position, they have the same entries before it (§5.3, Log Matching). Positions are
+/// ordered first by term and then by length, so the log with the greater last position is the more *up-to-date* one
+/// (§5.4.1).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Position {
-    /// The term of the entry in the last slot before `end`. It is 0 at the beginning of the log.
+    /// The term of the entry just before `end`, or 0 at the start of the log.
     pub term: Term,
     /// The first slot after that entry.
     pub end: Slot,
@@ -59,146 +60,147 @@ impl From<Position> for Slot {
 }
 
 impl Position {
-    /// The beginning of every log.
+    /// The start of every log.
     pub const ORIGIN: Self = Self { term: Term(0), end: Slot(0) };
 }
 
-/// A message between the nodes of Raft.
+/// A message between Raft nodes.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum Message<V> {
-    /// Pre-vote (dissertation, §9.6), to all: "I receive no messages from a leader, and my log ends at `last`. Would
-    /// you vote for me?"
+    /// A pre-vote request (dissertation, §9.6), sent to the other voters: "I have lost contact with the leader, and my
+    /// log ends at `last`. Would you vote for me?"
     PreVote {
-        /// The number of this pre-vote, so that a late answer to an earlier one is not counted.
+        /// The number of this pre-vote, so that a late reply to an earlier one isn't counted.
         round: u64,
         /// The end of the sender's log.
         last: Position,
     },
-    /// The answer to a `PreVote`, if this node receives no messages from a leader either, and if the other log is not
-    /// behind. Otherwise there is no answer.
+    /// Grants a `PreVote`. A node sends this only if it has lost contact with the leader too and the requester's log is
+    /// at least as up-to-date as its own. Otherwise it doesn't reply.
     Willing {
         /// The number of the pre-vote.
         round: u64,
-        /// The term of this node. The term of the new election should be higher.
+        /// The sender's current term. The new election should use a higher one.
         term: Term,
     },
-    /// "Vote for me in this term. My log ends at `last`."
+    /// A candidate's request for a vote: "Vote for me in this term. My log ends at `last`."
     RequestVote {
         /// The term in which the candidate wants to be the leader.
         term: Term,
         /// The end of the candidate's log.
         last: Position,
     },
-    /// "I vote for you in this term, and for no other node. I ignore leaders of lower terms."
+    /// Grants a `RequestVote`: "I vote for you, and for no other node, in this term. I will ignore leaders of lower
+    /// terms."
     Vote {
         /// The term of the vote.
         term: Term,
     },
-    /// "No, the current term is higher." Sent to a candidate or a leader with an old term.
+    /// Rejects a request from a candidate or leader whose term is stale.
     Refused {
-        /// The higher term.
+        /// The sender's current term, which is higher than the request's.
         term: Term,
-        /// The phase of this answer: `Elect` after a `RequestVote`, `Decide` after an entry, `Learn` after a heartbeat
-        /// or a part of a snapshot.
+        /// The phase of this reply: `Elect` for a `RequestVote`, `Decide` for an entry, and `Learn` for a heartbeat or
+        /// a part of a snapshot.
         phase: Phase,
     },
-    /// Leader → follower: "This entry comes after this position." Without an entry, the message is a heartbeat.
+    /// Replicates one entry from the leader to a follower. Without an entry, the message is a heartbeat.
     AppendEntries {
-        /// The term of the leader.
+        /// The leader's term.
         term: Term,
-        /// The position before the entry. A follower whose log is different there refuses the entry.
+        /// The position just before the entry. A follower rejects the message if its log doesn't match there.
         before: Position,
-        /// The next entry of the leader's log, and the term in which it was first appended. `None` in a heartbeat.
+        /// The next entry in the leader's log and the term in which it was first appended, or `None` in a heartbeat.
         entry: Option<(Term, Entry<V>)>,
-        /// All slots below this one are chosen (*committed* in the terms of Raft).
+        /// The leader's commit index: all slots below this one are committed.
         chosen: Slot,
-        /// All members have stored all slots below this one, so no node needs them any more.
+        /// Every member has stored all slots below this one, so no node needs to be sent them any more.
         everywhere: Slot,
-        /// The number of the leader's latest round of heartbeats. The answer contains the same number, so the leader
-        /// knows that the answer was sent after this round began.
+        /// The number of the leader's latest heartbeat round. The reply echoes it, which shows the leader that the
+        /// reply was sent after this round started.
         round: u64,
     },
-    /// "My log is equal to the leader's log in all slots below `matched`." This is a vote for all of them if the last
-    /// entry belongs to this term.
+    /// A successful reply to the leader: "My log matches yours in all slots below `matched`." In Paxos terms, this is a
+    /// vote in all of those slots, provided that the last of their entries is from this term.
     Appended {
-        /// The term of the leader.
+        /// The leader's term.
         term: Term,
-        /// The first slot that may be different.
+        /// The first slot in which the two logs may differ.
         matched: Slot,
-        /// The `round` of the message that this answers. It is 0 if this answers a snapshot.
+        /// The `round` of the message being acknowledged, or 0 for a snapshot.
         round: u64,
     },
-    /// "Before slot `refused`, I have a different entry, or none." The consistency check of §5.3 has failed.
+    /// Rejects an `AppendEntries` that failed the consistency check (§5.3): "My entry before slot `refused` is missing
+    /// or differs from yours."
     ///
-    /// During a snapshot transfer, a `Behind` that refuses slot 0 reports a part that has arrived beyond a gap. The
-    /// number of that part is in `hint.end`.
+    /// During a snapshot transfer, a `Behind` whose `refused` is slot 0 instead reports a part that has arrived beyond
+    /// a gap. `hint.end` then holds the number of that part.
     Behind {
-        /// The term of the leader.
+        /// The leader's term.
         term: Term,
-        /// The end of the position `before` in the refused message.
+        /// The `before.end` of the rejected message.
         refused: Slot,
-        /// The logs of leader and follower can be equal up to this position, but not further. So the leader can go back
-        /// in large steps (§5.3, at its end).
+        /// The last position at which the follower's log can match the leader's. It lets the leader back up many
+        /// entries at a time (end of §5.3).
         hint: Position,
-        /// The `round` of the refused message.
+        /// The `round` of the rejected message.
         round: u64,
     },
-    /// Leader → follower: a part of a snapshot, for a follower that needs entries that the leader no longer stores
+    /// Carries one part of the leader's snapshot to a follower that needs entries that the leader has already discarded
     /// (§7).
     InstallSnapshot {
-        /// The term of the leader.
+        /// The leader's term.
         term: Term,
         /// The term of the last entry that the snapshot covers.
         last: Term,
         /// The part of the snapshot.
         part: SnapshotPart,
     },
-    /// "I have received this many bytes of the snapshot."
+    /// Acknowledges the bytes of a snapshot that a follower has received so far.
     Received {
-        /// The term of the leader.
+        /// The leader's term.
         term: Term,
-        /// The first slot that is not in the snapshot.
+        /// The first slot that the snapshot doesn't cover.
         upto: Slot,
-        /// The number of bytes.
+        /// The number of bytes received without a gap.
         bytes: u64,
     },
-    /// Leader → one node: "Your log is equal to mine. Start an election now" (dissertation, §3.10).
+    /// Transfers leadership to a follower (dissertation, §3.10): "Your log matches mine. Start an election now."
     TimeoutNow {
-        /// The term of the leader.
+        /// The leader's term.
         term: Term,
     },
-    /// Several `AppendEntries` for neighbouring slots. A leader sends them as one message if they are proposed
-    /// together.
+    /// A batch of `AppendEntries` for consecutive slots. The leader sends this for commands that are proposed together.
     AppendAll {
-        /// The term of the leader.
+        /// The leader's term.
         term: Term,
-        /// The position before the first entry.
+        /// The position just before the first entry.
         before: Position,
-        /// The next entries of the leader's log, and their terms. Copies share their memory.
+        /// The next entries in the leader's log, with their terms. All copies of the message share this list.
         entries: Arc<Vec<(Term, Entry<V>)>>,
-        /// All slots below this one are chosen.
+        /// The leader's commit index: all slots below this one are committed.
         chosen: Slot,
-        /// All members have stored all slots below this one.
+        /// Every member has stored all slots below this one.
         everywhere: Slot,
-        /// The number of the leader's latest round of heartbeats.
+        /// The number of the leader's latest heartbeat round.
         round: u64,
     },
-    /// `InstallSnapshot` for a snapshot that replaces changes of members.
+    /// Like `InstallSnapshot`, for a snapshot that covers membership changes.
     InstallSnapshotAndMembers {
-        /// The term of the leader.
+        /// The leader's term.
         term: Term,
         /// The term of the last entry that the snapshot covers.
         last: Term,
         /// The part of the snapshot.
         part: SnapshotPart,
-        /// The result of the changes: see `paxos-members`.
+        /// The configuration that results from those changes: see `paxos-members`.
         members: Bytes,
     },
 }
 
 impl<V> Message<V> {
-    /// The phase of this message.
+    /// The protocol phase to which this message belongs.
     pub const fn phase(&self) -> Phase {
         match self {
             Self::PreVote { .. }
@@ -216,8 +218,8 @@ impl<V> Message<V> {
         }
     }
 
-    /// The ID of the data in this message, if it contains a part of the log. All entries count, also new ones, so that
-    /// no entry overtakes another one. See [`Process::bulk`](paxos_process::Process::bulk).
+    /// Identifies the log entries or snapshot part that this message carries, if any. Even newly proposed entries count
+    /// as bulk data, so that one entry can't overtake another. See [`Process::bulk`](paxos_process::Process::bulk).
     pub const fn bulk(&self) -> Option<BulkId> {
         match self {
             Self::AppendEntries { term, before, entry: Some(_), .. } | Self::AppendAll { term, before, .. } => {
@@ -228,8 +230,8 @@ impl<V> Message<V> {
         }
     }
 
-    /// The term to which this message belongs. A message from a lower term is out of date. `None` for a pre-vote and
-    /// its answer, because they belong to no term.
+    /// The term to which this message belongs. A message from a term below the receiver's is stale. Returns `None` for
+    /// a pre-vote and its reply, which don't belong to any term.
     pub const fn term(&self) -> Option<Term> {
         match self {
             Self::PreVote { .. } | Self::Willing { .. } => None,
@@ -258,29 +260,32 @@ impl<V> Heartbeat for Message<V> {
     }
 }
 
-/// Records that must survive a crash: the current term, the vote in it, and the log (Figure 2, *persistent state*).
-/// There is no record of how far the log is chosen. After a restart, the node gets this information from the leader, or
-/// finds it out as the leader.
+/// A record of the state that must survive a crash: the current term, the vote in that term, and the log (Figure 2,
+/// *persistent state*).
+///
+/// The commit index isn't recorded. After a restart, a node learns it from the leader, or works it out if it becomes
+/// the leader itself.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum Record<V> {
-    /// The node has entered this term, and has not voted in it.
+    /// The node has entered this term and hasn't voted in it yet.
     Term(Term),
-    /// This node has voted in this term for this candidate, which can be the node itself.
+    /// The node has voted in this term for this candidate, which may be the node itself.
     Voted(Term, NodeId),
-    /// This entry with this term is now in this slot. The old entry there and all entries after it are removed.
+    /// This slot now holds this entry from this term. Any previous entry in the slot is deleted, along with all that
+    /// followed it.
     Appended(Slot, Term, Entry<V>),
-    /// A part of a snapshot. The term is that of the last entry that it covers. After the last part, the snapshot
-    /// replaces all slots below its `upto`.
+    /// One part of a snapshot, with the term of the last entry that the snapshot covers. Once the last part is
+    /// recorded, the snapshot replaces all slots below its `upto`.
     Snapshot(Term, SnapshotPart),
-    /// Several `Appended` for neighbouring slots, from this one on.
+    /// A batch of `Appended` records for consecutive slots, starting at this one.
     AppendedAll(Slot, Arc<Vec<(Term, Entry<V>)>>),
-    /// `Snapshot` for a snapshot that replaces changes of members, with the result of these changes.
+    /// Like `Snapshot`, for a snapshot that covers membership changes. It includes the resulting configuration.
     SnapshotAndMembers(Term, SnapshotPart, Bytes),
 }
 
-/// An event for a replica of Raft.
+/// An input to a Raft replica.
 pub type Event<V> = paxos_process::Event<Message<V>, Timer, Request<V>>;
 
-/// The effects of a replica of Raft.
+/// The effects that a Raft replica asks its driver to perform.
 pub type Effects<V> = paxos_process::Effects<Message<V>, Record<V>, Timer, Output<V>>;

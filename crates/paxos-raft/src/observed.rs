@@ -1,20 +1,21 @@
-//! Translates the messages and outputs of a replica into facts for the checkers. The steps of Raft become steps of
-//! Paxos.
+//! Implements [`Observed`], which translates a replica's messages and outputs into the facts that simulations and the
+//! model checker test against the invariants. The invariants are stated for Paxos, so each Raft concept is mapped to
+//! its Paxos counterpart:
 //!
 //! | Raft | Paxos |
 //! |---|---|
 //! | a term | a ballot |
-//! | a log whose last entry belongs to a term | a vote in this ballot for all entries of the log |
+//! | a log whose last entry is from some term | a vote in that ballot for every entry in the log |
 //! | only an up-to-date log can win an election | the vote with the highest ballot determines the value |
-//! | only entries of the current term are counted | only votes of one ballot are counted |
+//! | only entries from the current term are counted | only votes in the same ballot are counted |
 //!
-//! So the answer of a follower is a vote only if the last entry that it confirms belongs to the leader's term. (Howard
-//! and Mortier, *Paxos vs Raft*, 2020, do the opposite: they describe Paxos in the terms of Raft.)
+//! A follower's reply is therefore a vote only if the last entry that it acknowledges is from the leader's term.
+//! (Howard and Mortier, *Paxos vs Raft*, 2020, translate in the opposite direction and describe Paxos in Raft's terms.)
 //!
-//! Raft has one step that Paxos does not have. If the leader of a higher term has other entries at the end of the log,
-//! the follower removes its own entries there, and its votes of lower terms with them. This is safe. The leader has
-//! everything that was chosen in those terms. And because of the votes that elected it, nothing else can be chosen in
-//! them.
+//! One step in Raft has no counterpart in Paxos. If the end of a follower's log conflicts with the log of a leader in a
+//! higher term, the follower deletes those entries, and with them its votes from lower terms. This is safe because the
+//! leader has everything that was chosen in those terms, and the votes that elected it prevent anything else from being
+//! chosen in them.
 
 use alloc::{string::String, vec, vec::Vec};
 
@@ -26,8 +27,8 @@ use paxos_process::{NodeId, Value};
 
 use crate::{Message, Replica, Term, replica::Role};
 
-/// A term as a ballot. A term does not contain the ID of its leader, so the ballot names no node.
-const fn ballot(term: Term) -> Ballot {
+/// Converts a term to a ballot. A term doesn't include its leader's ID, so the ballot uses node 0 as a placeholder.
+const fn to_ballot(term: Term) -> Ballot {
     Ballot { round: term.0, node: NodeId(0) }
 }
 
@@ -38,27 +39,28 @@ impl<V: Value> Observed for Replica<V> {
 
     fn said(&self, message: &Message<V>) -> Option<Fact<Entry<V>>> {
         match message {
-            Message::RequestVote { term, .. } => Some(Fact::Opened { ballot: ballot(*term) }),
+            Message::RequestVote { term, .. } => Some(Fact::Opened { ballot: to_ballot(*term) }),
             Message::Vote { term } => {
                 let Memory { from, votes, .. } = self.memory();
-                Some(Fact::Promised { ballot: ballot(*term), from, votes })
+                Some(Fact::Promised { ballot: to_ballot(*term), from, votes })
             }
             Message::AppendEntries { term, before, entry: Some((_, value)), .. } => Some(Fact::Proposed {
                 slot: before.end,
-                ballot: ballot(*term),
+                ballot: to_ballot(*term),
                 value: value.clone(),
-                quorum: if let Role::Leader(leading) = &self.role { leading.votes } else { return None },
+                quorum: if let Role::Leader(leader) = &self.role { leader.votes } else { return None },
             }),
             Message::Appended { term, matched, .. } => {
                 let last = self.log.position(*matched).filter(|last| last.term == *term)?;
-                // Votes for slots that this node knows to be chosen are left out. But the vote for the last slot is
-                // always included, so that it is checked.
+
+                // Omit the votes for slots that this node knows are committed, but always include the last slot so that
+                // its vote is checked.
                 let from = self.chosen.min(Slot(last.end.0.saturating_sub(1)));
                 let values =
                     (from.0..last.end.0).map(|slot| self.log.entry(Slot(slot)).map(|(_, value)| value.clone()));
-                Some(Fact::VotedAll { ballot: ballot(*term), from, values: values.collect::<Option<Vec<_>>>()? })
+                Some(Fact::VotedAll { ballot: to_ballot(*term), from, values: values.collect::<Option<Vec<_>>>()? })
             }
-            // Each proposal is a fact of its own.
+            // A batch yields one fact for each of its entries.
             _ => message.parts().map(|parts| Fact::All(parts.filter_map(|part| self.said(&part)).collect())),
         }
     }
@@ -80,7 +82,7 @@ impl<V: Value> Observed for Replica<V> {
     }
 
     fn first_members(&self) -> Option<String> {
-        self.members.describe_first()
+        self.members.describe_initial()
     }
 
     fn change_of_members(&self, value: &Entry<V>) -> Option<String> {
@@ -96,13 +98,14 @@ impl<V: Value> Observed for Replica<V> {
     }
 
     fn memory_of(&self, first: Slot, last: Slot) -> Memory<Entry<V>> {
-        let in_term = ballot(self.log.last().term);
+        let last_ballot = to_ballot(self.log.last().term);
         let slots = (first.max(self.log.first()).0..=last.0.min(self.log.end().0)).map(Slot);
         let votes = slots.filter_map(|slot| {
             let (_, value) = self.log.entry(slot)?;
-            Some((slot, Vote { ballot: in_term, value: value.clone() }))
+            Some((slot, Vote { ballot: last_ballot, value: value.clone() }))
         });
-        let promised = (Term(0) < self.term).then(|| ballot(self.term));
+
+        let promised = (self.term > Term(0)).then(|| to_ballot(self.term));
         Memory { promised, promises: Vec::new(), from: self.log.first(), votes: votes.collect() }
     }
 

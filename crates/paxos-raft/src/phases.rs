@@ -1,4 +1,4 @@
-//! The protocol of Figure 2 of the paper, in the same phases as `phases.rs` of `paxos-multi`.
+//! The protocol from Figure 2 of the Raft paper, organised into the same phases as `phases.rs` in `paxos-multi`.
 //!
 //! ```text
 //!           the candidate, then leader                          the other nodes
@@ -9,8 +9,10 @@
 //! learn     learn          ── `chosen` in next AppendEntries ─▶ learn
 //! ```
 //!
-//! A few calls go to extensions, and you need not follow them. Without extensions, the answer to each `may_…` is
-//! yes, each `notify_…` does nothing, the `voters` are all nodes, and only the leader receives an answer.
+//! A message's `chosen` field is the leader's commit index: all slots below it are committed.
+//!
+//! A few calls lead to extensions, and you can skip them. In the protocol from the paper, every `may_…` returns true,
+//! every `notify_…` does nothing, all nodes are `voters`, and followers reply only to the leader.
 
 use paxos_messages::{
     Phase, Slot,
@@ -19,29 +21,35 @@ use paxos_messages::{
 use paxos_process::{NodeId, NodeSet, Value};
 use paxos_quorums::{Joint, Quorums};
 
-use crate::{Effects, Leading, Message, Position, Record, Replica, Term, replica::Role};
+use crate::{Effects, LeaderState, Message, Position, Record, Replica, Term, replica::Role};
 
-/// Elect: at most one leader in each term (§5.2).
+/// Elect: each term has at most one leader (§5.2).
 impl<V: Value> Replica<V> {
-    /// The messages of a leader restart this timer on its followers. So if it fires there, the leader may have failed.
+    /// A leader's messages keep restarting this timer on its followers, so if it fires on a follower, the leader may
+    /// have failed.
     pub(crate) fn on_election_timeout(&mut self, out: &mut Effects<V>) {
         if self.leads().is_some() {
             self.step_down_if_stuck(out);
         } else {
-            self.role = Role::Follower; // an earlier election of this node has taken too long
-            self.ask_for_pre_votes(out); // leads to `campaign` if a quorum answers that it has no leader either
+            self.role = Role::Follower; // this node's previous election, if any, has taken too long
+            self.request_pre_votes(out); // leads to `campaign` if a quorum replies that it has no leader either
         }
     }
 
-    /// Starts a new term, and votes for this node in it. The vote is on disk before any other node receives the term.
-    /// So this node never asks for votes twice in the same term, with two different logs.
+    /// Starts an election: increments the term, votes for this node and requests the other nodes' votes. The vote
+    /// reaches the disk before any other node sees the new term, so this node never campaigns twice in one term with
+    /// different logs.
     pub(crate) fn campaign(&mut self, out: &mut Effects<V>) {
         let Some(term) = self.term.0.checked_add(1).map(Term) else { return };
         if self.leads().is_some() || !self.may_campaign() {
             return;
         }
-        (self.term, self.voted, self.role) = (term, Some(self.id), Role::Candidate(NodeSet::EMPTY));
+
+        self.term = term;
+        self.voted = Some(self.id);
+        self.role = Role::Candidate(NodeSet::EMPTY);
         out.persist(Record::Voted(term, self.id));
+
         if !self.other_voters().is_empty() {
             out.send_after_sync(self.other_voters(), Message::RequestVote { term, last: self.log.last() });
         }
@@ -49,57 +57,62 @@ impl<V: Value> Replica<V> {
         self.detector.election_goes_on(out);
     }
 
-    /// A candidate asks for a vote in this term. This node votes for the first candidate whose log is at least as
-    /// up-to-date as the log of this node (§5.4.1). Every chosen entry is in the logs of a quorum, and every leader
-    /// needs the vote of at least one of these nodes. So a leader has all chosen entries, and votes need not report
-    /// any.
+    /// Grants this term's vote to the first candidate whose log is at least as up-to-date as this node's (§5.4.1).
+    ///
+    /// Every committed entry is stored on a quorum, and a candidate needs a vote from at least one node in that quorum.
+    /// A leader therefore has all committed entries, and votes don't have to report any.
     pub(crate) fn on_request_vote(&mut self, from: NodeId, last: Position, out: &mut Effects<V>) {
         if self.voted.is_none() && self.log.last() <= last {
             self.voted = Some(from);
             out.persist(Record::Voted(self.term, from));
-            // A node that has voted for another candidate does not start an election until its timer fires again.
+            // Restart the election timer so that this node doesn't compete with the candidate it voted for.
             self.detector.election_goes_on(out);
         }
+
         if self.voted == Some(from) && from != self.id {
             out.send_after_sync(NodeSet::only(from), Message::Vote { term: self.term });
         }
     }
 
-    /// Counts a vote. If there are enough votes, this node becomes the leader.
+    /// Counts a vote, and makes this node the leader once it has enough of them.
     ///
-    /// A ballot of Paxos contains the ID of its proposer, but a term does not. So there must be no second leader in the
-    /// same term. The votes of a quorum are enough only if the nodes that have not voted for this one are not a quorum.
-    /// With majorities this is always true. With other quorums, two phase-1 quorums may have no common node. Then more
-    /// votes can be necessary. If there are two sets of voters, this must hold in both.
+    /// Unlike a Paxos ballot, a term doesn't contain a node ID, so the election itself must rule out a second leader in
+    /// the same term. Votes from a quorum are enough only if the remaining nodes don't form a quorum too. That always
+    /// holds for majorities, but in other quorum systems two phase 1 quorums can be disjoint, and more votes may be
+    /// needed. During a membership change, the condition must hold for both sets of voters.
     pub(crate) fn on_vote(&mut self, from: NodeId, out: &mut Effects<V>) {
         let Role::Candidate(votes) = &mut self.role else { return };
         votes.insert(from);
-        let (votes, Joint { first, next }) = (*votes, self.voters());
-        let elects = |set: Quorums| set.is_phase1(votes) && !set.is_phase1(set.members().difference(votes));
-        if elects(first) && next.is_none_or(elects) {
-            self.role = Role::Leader(Leading::new(votes, self.others(), self.log.end()));
+
+        let votes = *votes;
+        let Joint { first, next } = self.voters();
+        let wins_in =
+            |quorums: Quorums| quorums.is_phase1(votes) && !quorums.is_phase1(quorums.members().difference(votes));
+
+        if wins_in(first) && next.is_none_or(wins_in) {
+            self.role = Role::Leader(LeaderState::new(votes, self.others(), self.log.end()));
             self.detector.elected(out);
-            self.begin_to_lead(out);
+            self.become_leader(out);
         }
     }
 
-    /// Starts the term with an entry of its own (§8). When this entry is chosen, all entries before it are chosen too.
-    fn begin_to_lead(&mut self, out: &mut Effects<V>) {
+    /// Starts the new leader's term by appending a no-op entry (§8). Committing it also commits all earlier entries.
+    fn become_leader(&mut self, out: &mut Effects<V>) {
         let before = self.log.last();
-        self.add(Entry::Noop, out);
+        self.append_to_own_log(Entry::Noop, out);
         if !self.others().is_empty() {
-            out.send(self.others(), self.entries(before, true));
+            out.send(self.others(), self.append_entries_message(before, true));
         }
     }
 
-    /// Another node leads in this term, so this node follows it. If this node has asked for votes in this term, it has
-    /// lost.
+    /// Follows `leader`, which has won the current term. If this node was a candidate in that term, it has lost.
     ///
     /// # Panics
     ///
-    /// If this node also leads in this term. Then two quorums have voted in the same term.
+    /// Panics if this node also leads in this term, which means that two quorums have voted in the same term.
     pub(crate) fn follow(&mut self, leader: NodeId, out: &mut Effects<V>) {
         assert!(self.leads().is_none(), "Election Safety: this node and {leader} both lead in {}", self.term);
+
         self.role = Role::Follower;
         self.notify_heartbeat();
         if self.detector.heard(leader, out) {
@@ -108,17 +121,17 @@ impl<V: Value> Replica<V> {
         }
     }
 
-    /// There is a higher term (Figure 2, *Rules for Servers*), so this node gives up its role in the lower one.
+    /// Adopts a higher term and reverts to being a follower (Figure 2, *Rules for Servers*).
     pub(crate) fn enter_term(&mut self, term: Term, out: &mut Effects<V>) {
-        (self.term, self.voted) = (term, None);
+        self.term = term;
+        self.voted = None;
         out.persist(Record::Term(term));
         self.step_down(out);
     }
 
-    /// The message belongs to an earlier term. If it is a request, the sender gets an answer with the current term. An
-    /// answer from an earlier term is ignored.
-    pub(crate) fn refuse(&self, from: NodeId, message: &Message<V>, out: &mut Effects<V>) {
-        let asks = matches!(
+    /// Handles a message from an earlier term. A request is rejected with the current term, and a reply is ignored.
+    pub(crate) fn reject_stale_message(&self, from: NodeId, message: &Message<V>, out: &mut Effects<V>) {
+        let is_request = matches!(
             message,
             Message::RequestVote { .. }
                 | Message::AppendEntries { .. }
@@ -126,7 +139,8 @@ impl<V: Value> Replica<V> {
                 | Message::InstallSnapshot { .. }
                 | Message::InstallSnapshotAndMembers { .. }
         );
-        if asks {
+
+        if is_request {
             let phase = if message.phase() == Phase::Propose { Phase::Decide } else { message.phase() };
             out.send(NodeSet::only(from), Message::Refused { term: self.term, phase });
         }
@@ -135,154 +149,170 @@ impl<V: Value> Replica<V> {
 
 /// Propose: the leader appends each command to its log (§5.3).
 impl<V: Value> Replica<V> {
-    /// The command of a client has arrived.
+    /// Appends a client's command, or rejects it if this node isn't the leader or is busy.
     pub(crate) fn on_propose(&mut self, value: V, out: &mut Effects<V>) {
         if self.leads().is_none() {
             out.emit(Output::Refused { value, why: Refusal::NotLeader(self.detector.other_leader()) });
-        } else if 0 < self.room() && self.may_propose(&value) {
+        } else if self.free_window_slots() > 0 && self.may_propose(&value) {
             self.append_command(value, out);
         } else {
             out.emit(Output::Refused { value, why: Refusal::Busy });
         }
     }
 
-    /// The number of commands that this node can append now. The window limits the entries that are not chosen yet.
+    /// How many commands this node can append now. The window limits the number of uncommitted entries.
     #[inline]
-    pub(crate) fn room(&self) -> u64 {
-        let under_way = self.log.end().0 - self.chosen.0;
-        if self.leads().is_some() && self.may_append() { self.options.window.saturating_sub(under_way) } else { 0 }
+    pub(crate) fn free_window_slots(&self) -> u64 {
+        let uncommitted = self.log.end().0 - self.chosen.0;
+        if self.leads().is_some() && self.may_append() { self.options.window.saturating_sub(uncommitted) } else { 0 }
     }
 
-    /// Appends a command, and sends it to the followers that have got all entries before it.
+    /// Appends a command and sends it to the followers that have been sent all earlier entries.
     pub(crate) fn append_command(&mut self, command: V, out: &mut Effects<V>) {
         let before = self.log.last();
-        self.add(Entry::Command(command), out);
-        let ready = self.ready(before.end, self.most_in_flight());
-        if !ready.is_empty() {
-            out.send(ready, self.entries(before, true));
+        self.append_to_own_log(Entry::Command(command), out);
+
+        let recipients = self.advance_ready_followers(before.end, self.max_entries_in_flight());
+        if !recipients.is_empty() {
+            out.send(recipients, self.append_entries_message(before, true));
         }
+
         self.notify_proposed(before.end, out);
     }
 
-    /// Appends an entry to this log. The entry is sent at once, so the other nodes write it to disk at the same time as
-    /// this node (dissertation, §10.2.1). This node counts itself only when the entry is on its own disk.
-    fn add(&mut self, entry: Entry<V>, out: &mut Effects<V>) {
-        let (term, slot, round) = (self.term, self.log.end(), self.reads.round());
+    /// Appends an entry to the leader's log. The entry can be sent to the followers right away, so that they write it
+    /// to disk in parallel with the leader (dissertation, §10.2.1). The leader counts towards the quorum only once the
+    /// entry is on its own disk.
+    fn append_to_own_log(&mut self, entry: Entry<V>, out: &mut Effects<V>) {
+        let term = self.term;
+        let slot = self.log.end();
+        let round = self.reads.round();
+
         out.persist(Record::Appended(slot, term, entry.clone()));
         self.log.write(slot, term, entry);
         out.send_after_sync(NodeSet::only(self.id), Message::Appended { term, matched: slot.next(), round });
     }
 
-    /// Creates `AppendEntries` for the position `before`. It contains the next entry, if `with` is true and if there is
-    /// one. Otherwise the message is a heartbeat.
-    pub(crate) fn entries(&self, before: Position, with: bool) -> Message<V> {
+    /// Builds an `AppendEntries` that continues from the position `before`. It carries the next entry if `with_entry`
+    /// is true and there is one. Otherwise it is a heartbeat.
+    pub(crate) fn append_entries_message(&self, before: Position, with_entry: bool) -> Message<V> {
         Message::AppendEntries {
             term: self.term,
             before,
-            entry: self.log.entry(before.end).filter(|_| with).cloned(),
+            entry: if with_entry { self.log.entry(before.end).cloned() } else { None },
             chosen: self.chosen,
-            everywhere: self.known_everywhere(),
+            everywhere: self.stored_by_all(),
             round: self.reads.round(),
         }
     }
 }
 
-/// Decide: the followers store the entries, and the leader counts their answers (§5.3).
+/// Decide: the followers store the entries, and the leader counts their replies (§5.3).
 impl<V: Value> Replica<V> {
-    /// A follower stores the entry and answers, if its log is equal to the leader's log before the entry.
+    /// A follower stores and acknowledges the entry, provided that its log matches the leader's up to that entry.
     #[inline(always)]
     pub(crate) fn on_append_entries(&mut self, from: NodeId, message: Message<V>, out: &mut Effects<V>) {
         let Message::AppendEntries { before, entry, chosen, everywhere, round, .. } = message else { return };
-        let matched = self.append(from, before, round, out, |node, out| node.write(before.end, entry, out));
+        let matched =
+            self.append_if_consistent(from, before, round, out, |node, out| node.write_entry(before.end, entry, out));
         self.learn_from_leader(matched, chosen, everywhere, out);
     }
 
-    /// Adds the leader's next entries, if this log is equal to the leader's log before them (§5.3, the consistency
-    /// check). `add` adds them, and returns the slot after the last one. Returns the first slot in which the two logs
-    /// may differ.
-    pub(crate) fn append(
+    /// Runs the consistency check (§5.3) and replies to the leader. If this log matches the leader's up to `before`, it
+    /// calls `write`, which stores the new entries and returns the slot after the last one. Returns the first slot in
+    /// which the two logs may differ.
+    pub(crate) fn append_if_consistent(
         &mut self,
         from: NodeId,
         before: Position,
         round: u64,
         out: &mut Effects<V>,
-        add: impl FnOnce(&mut Self, &mut Effects<V>) -> Slot,
+        write: impl FnOnce(&mut Self, &mut Effects<V>) -> Slot,
     ) -> Slot {
         self.follow(from, out);
         let term = self.term;
-        if !self.agrees(before) {
+
+        if !self.log_matches(before) {
             let refused = before.end;
             let hint = self.log.position(self.log.meet(before).max(self.chosen)).unwrap_or(Position::ORIGIN);
-            let send = if self.may_refuse_before_sync() { Effects::send } else { Effects::send_after_sync };
+            let send = if self.may_reject_before_sync() { Effects::send } else { Effects::send_after_sync };
             send(out, NodeSet::only(from), Message::Behind { term, refused, hint, round });
             return self.chosen;
         }
-        let matched = add(self, out).max(self.chosen);
-        // In terms of Paxos, this answer is a vote for all slots below `matched`, if the last entry there belongs to
-        // this term. So it is sent only after these entries are on disk.
-        out.send_after_sync(self.receivers_of_answer(from), Message::Appended { term, matched, round });
+
+        let matched = write(self, out).max(self.chosen);
+        // In Paxos terms, this reply is a vote in all slots below `matched` if the last of their entries is from this
+        // term, so it must wait until the entries are on disk.
+        out.send_after_sync(self.reply_recipients(from), Message::Appended { term, matched, round });
         matched
     }
 
-    /// Whether this log is equal to the leader's log up to the position `before`. Chosen entries need no comparison,
-    /// because every leader's log contains them (§5.4.3, Leader Completeness).
-    fn agrees(&self, before: Position) -> bool {
+    /// Whether this log matches the leader's up to the position `before`. Committed entries don't need to be compared,
+    /// because every leader has them (§5.4.3, Leader Completeness).
+    fn log_matches(&self, before: Position) -> bool {
         before.end <= self.chosen || self.log.position(before.end) == Some(before)
     }
 
-    /// Writes an entry into `slot`, and removes everything after it. If the slot already contains this entry, nothing
-    /// changes. Otherwise a delayed message could remove entries that the leader has sent later. Returns the slot after
-    /// the entry.
+    /// Writes the leader's entry to `slot`, deleting a conflicting entry and all that follow it. Returns the slot after
+    /// the entry. If the slot already holds this entry, the log is left alone, because a delayed message must not
+    /// delete entries that the leader sent later.
     ///
     /// # Panics
     ///
-    /// If a chosen entry would change.
-    pub(crate) fn write(&mut self, slot: Slot, entry: Option<(Term, Entry<V>)>, out: &mut Effects<V>) -> Slot {
-        let Some((of, entry)) = entry.filter(|(of, _)| *of <= self.term) else { return slot };
-        let is_known = match self.log.entry(slot) {
-            Some((had, _)) if *had == of => true,
+    /// Panics if a committed entry would be overwritten.
+    pub(crate) fn write_entry(&mut self, slot: Slot, entry: Option<(Term, Entry<V>)>, out: &mut Effects<V>) -> Slot {
+        let Some((term, entry)) = entry.filter(|(term, _)| *term <= self.term) else { return slot };
+
+        let is_already_stored = match self.log.entry(slot) {
+            Some((stored_term, _)) if *stored_term == term => true,
             Some(_) => {
-                assert!(self.chosen <= slot, "Agreement: {slot} is chosen, but its entry would be overwritten");
+                assert!(slot >= self.chosen, "Agreement: {slot} is chosen, but its entry would be overwritten");
                 false
             }
-            None => slot < self.chosen, // the snapshot contains it
+            None => slot < self.chosen, // the snapshot covers it
         };
-        if !is_known {
-            out.persist(Record::Appended(slot, of, entry.clone()));
-            self.log.write(slot, of, entry);
+
+        if !is_already_stored {
+            out.persist(Record::Appended(slot, term, entry.clone()));
+            self.log.write(slot, term, entry);
             self.notify_written(slot);
         }
         slot.next()
     }
 
-    /// A node has stored all slots below `matched`. If it is a follower, the leader sends it the next entries. Then the
-    /// leader checks which entries are chosen now.
+    /// Handles a node's acknowledgement that it has stored all slots below `matched`. The leader sends a follower its
+    /// next entries, and then checks whether more entries are now committed.
     pub(crate) fn on_appended(&mut self, from: NodeId, matched: Slot, round: u64, out: &mut Effects<V>) {
-        let Role::Leader(leading) = &mut self.role else { return };
+        let Role::Leader(leader) = &mut self.role else { return };
+
         if from == self.id {
-            leading.advance_own(matched);
-        } else if leading.advance(from, matched, self.log.first()..self.log.end()) {
-            self.supply(from, out);
+            leader.record_own_match(matched);
+        } else if leader.record_match(from, matched, self.log.first()..self.log.end()) {
+            self.replicate_to(from, out);
         }
-        self.count(out);
-        self.notify_counted(out);
-        self.notify_answer(from, round, out);
+
+        self.advance_commit_index(out);
+        self.notify_ack_counted(out);
+        self.notify_reply(from, round, out);
     }
 
-    /// A follower has a different entry before slot `refused`, or none. The leader goes back to the last position where
-    /// both logs may be equal. One step skips all entries that the follower does not have, or a whole term.
+    /// Handles a failed consistency check: the follower's entry before slot `refused` is missing or different. The
+    /// leader backs up to the last position at which the logs may match and retries. Each step skips either all the
+    /// entries that the follower is missing or a whole term.
     pub(crate) fn on_behind(&mut self, from: NodeId, refused: Slot, hint: Position, round: u64, out: &mut Effects<V>) {
-        let Role::Leader(leading) = &mut self.role else { return };
-        if leading.go_back(from, refused, self.log.meet(hint)) {
-            self.supply(from, out);
+        let Role::Leader(leader) = &mut self.role else { return };
+
+        if leader.decrease_next_index(from, refused, self.log.meet(hint)) {
+            self.replicate_to(from, out);
         }
-        self.gaps().on_behind(from, refused, hint);
-        self.notify_answer(from, round, out);
+
+        self.current_gaps().on_behind(from, refused, hint);
+        self.notify_reply(from, round, out);
     }
 
-    /// The entries that a quorum has stored are chosen, if the last of them belongs to the current term (§5.4.2). An
-    /// entry of an earlier term can be on a majority of disks and still be overwritten (Figure 8). Here, n1 leads in
-    /// t4:
+    /// Commits the entries that a quorum has stored, provided that the last of them is from the current term (§5.4.2).
+    /// An entry from an earlier term can be stored on a majority and still be overwritten (Figure 8). In this example,
+    /// n1 leads in t4:
     ///
     /// ```text
     ///       s0  s1  s2
@@ -293,46 +323,55 @@ impl<V: Value> Replica<V> {
     /// n5    t1  t3
     /// ```
     ///
-    /// Three of five nodes have t2 in s1, but it is not chosen. If n1 stops now, n5 can win an election, because t3 is
-    /// higher than t2, and it then overwrites s1. When n2 and n3 also have t4 in s2, n5 can no longer win. So s1 and s2
-    /// are chosen together.
-    fn count(&mut self, out: &mut Effects<V>) {
-        let Role::Leader(leading) = &self.role else { return };
-        let of_term = |end: &Slot| self.log.position(*end).is_some_and(|position| position.term == self.term);
+    /// Three of the five nodes have t2 in s1, but that entry isn't committed. If n1 stops now, n5 can win an election
+    /// because t3 is higher than t2, and it will then overwrite s1. Once n2 and n3 also have t4 in s2, n5 can no longer
+    /// win, so s1 and s2 are committed together.
+    fn advance_commit_index(&mut self, out: &mut Effects<V>) {
+        let Role::Leader(leader) = &self.role else { return };
+
         let voters = self.voters();
-        let counts = |end: &Slot| voters.is_phase2(leading.having(self.id, *end));
-        let chosen = leading.ends_longest_first().into_iter().find(|end| counts(end)).filter(of_term);
-        if let Some(chosen) = chosen.filter(|chosen| self.chosen < *chosen) {
-            self.learn(chosen, out);
+        let is_on_quorum = |end: &Slot| voters.is_phase2(leader.nodes_storing(self.id, *end));
+        let is_from_current_term = |end| self.log.position(end).is_some_and(|position| position.term == self.term);
+
+        if let Some(end) = leader.match_indexes_descending().into_iter().find(is_on_quorum)
+            && is_from_current_term(end)
+            && end > self.chosen
+        {
+            self.learn(end, out);
         }
-        self.log.learned_by_all(self.known_everywhere());
+
+        self.log.learned_by_all(self.stored_by_all());
     }
 }
 
-/// Learn: every node delivers the chosen entries in slot order.
+/// Learn: every node delivers the committed entries in slot order.
 impl<V: Value> Replica<V> {
-    /// The leader reports that all slots below `chosen` are chosen.
-    /// This log has the leader's entries in all slots below `matched`. From there on, it may contain entries of another
-    /// leader (§5.3: the smaller of `leaderCommit` and the last new entry).
+    /// Adopts the leader's commit index, `chosen`, but only as far as `matched`. Beyond that slot, this log may contain
+    /// another leader's entries (§5.3: the minimum of `leaderCommit` and the index of the last new entry).
     #[inline]
     pub(crate) fn learn_from_leader(&mut self, matched: Slot, chosen: Slot, everywhere: Slot, out: &mut Effects<V>) {
         self.log.learned_by_all(everywhere);
         self.learn(chosen.min(matched), out);
     }
 
-    /// All slots below `upto` are chosen, and in this log. Delivers their entries to the application in order. A new
-    /// leader also reports that it accepts requests, as soon as an entry of its own term is chosen.
+    /// Raises the commit index to `upto` and delivers the newly committed entries to the application in order. As soon
+    /// as a new leader has committed an entry from its own term, it also announces that it accepts requests.
     fn learn(&mut self, upto: Slot, out: &mut Effects<V>) {
-        let served = self.serves();
+        let was_serving = self.serves();
+
         let upto = upto.min(self.log.end());
-        if self.chosen < upto {
-            for (first, entries) in self.log.lists(self.chosen..upto) {
-                let slots = first.and_later().zip(entries);
+        if upto > self.chosen {
+            for (first_slot, entries) in self.log.entry_chunks(self.chosen..upto) {
+                let slots = first_slot.and_later().zip(entries);
                 out.outputs.extend(slots.map(|(slot, (_, value))| Output::Chosen { slot, value: value.clone() }));
             }
             self.chosen = upto;
         }
-        if let (false, true, Some(ballot)) = (served, self.serves(), self.leads()) {
+
+        if !was_serving
+            && self.serves()
+            && let Some(ballot) = self.leads()
+        {
             out.emit(Output::Leads { ballot });
         }
     }

@@ -1,8 +1,9 @@
-//! What a leader knows about the logs of its followers, and what it sends next to make them equal to its own (§5.3).
+//! Log replication on the leader (§5.3): tracks how much of the log each follower has, and decides what to send it
+//! next.
 //!
-//! At first, the leader *probes* a follower: it sends one entry at a time, until both logs have the same entry before
-//! it. Then it sends all entries without waiting for answers. If a follower needs entries that the leader no longer
-//! stores, it gets the snapshot first.
+//! The leader first *probes* a follower by sending one entry at a time, until it finds the point at which their logs
+//! match. From then on, it pipelines entries without waiting for replies. A follower that needs entries that the leader
+//! has already discarded receives the snapshot first.
 
 use alloc::{collections::BTreeMap, vec::Vec};
 use core::ops::Range;
@@ -13,54 +14,56 @@ use paxos_messages::{
 };
 use paxos_process::{NodeId, NodeSet, Value};
 
-use crate::{Effects, Replica, replica::Role, transfer::Transfer};
+use crate::{Effects, Replica, replica::Role, transfer::PendingTransfer};
 
-/// The state of a leader.
+/// The volatile state that only a leader keeps (Figure 2).
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize))]
-pub(crate) struct Leading {
-    /// The nodes that have voted for this leader.
+pub(crate) struct LeaderState {
+    /// The nodes that elected this leader.
     pub(crate) votes: NodeSet,
-    /// The leader has all slots below this one on its own disk.
+    /// The leader's own match index: all slots below this one are on its disk.
     own: Slot,
-    followers: BTreeMap<NodeId, Follower>,
-    pub(crate) transferee: Transfer,
+    followers: BTreeMap<NodeId, FollowerProgress>,
+    /// The leadership transfer in progress, if any.
+    pub(crate) transferee: PendingTransfer,
 }
 
-/// What a leader knows about one follower: `matchIndex` and `nextIndex` of Raft, and how the leader sends entries to
-/// it.
+/// The leader's view of one follower's log, and how it is replicating to that follower.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize))]
-struct Follower {
-    /// In all slots below this one, the follower's log is equal to the leader's log.
+struct FollowerProgress {
+    /// Raft's `matchIndex`: the follower's log matches the leader's in all slots below this one.
     matched: Slot,
-    /// The slot of the next entry to send. While the leader probes, this entry may already have been sent.
+    /// Raft's `nextIndex`: the slot of the next entry to send. While the leader is probing, this entry may already be
+    /// in flight.
     next: Slot,
     state: ProgressState,
     /// Whether the follower has made progress since the last heartbeat.
     progressed: bool,
+    /// Decides how many heartbeat intervals to wait for progress before retransmitting.
     patience: Patience,
 }
 
-/// How the leader sends entries to a follower.
+/// How the leader is currently replicating to a follower.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize))]
 enum ProgressState {
-    /// It is unknown whether both logs are equal before `next`.
+    /// The leader doesn't know yet whether the logs match before `next`.
     Probe,
-    /// Both logs are equal below `matched`. The leader sends further entries without waiting for answers.
+    /// The logs match below `matched`, and the leader sends further entries without waiting for replies.
     Replicate,
-    /// The follower needs entries that the leader no longer stores. It has received `bytes` bytes of the snapshot up to
-    /// slot `upto`, and the leader has sent the bytes up to `sent`.
+    /// The follower needs entries that the leader has discarded, so it is receiving the snapshot up to slot `upto`. It
+    /// has acknowledged the first `bytes` bytes, and the leader has sent the first `sent` bytes.
     Snapshot { upto: Slot, bytes: u64, sent: u64 },
 }
 
-impl Follower {
-    /// A follower whose log is unknown. The leader's log ends at `end`.
-    fn new(end: Slot) -> Self {
+impl FollowerProgress {
+    /// Starts probing a follower at `log_end`, the end of the leader's log.
+    fn new(log_end: Slot) -> Self {
         Self {
             matched: Slot(0),
-            next: end,
+            next: log_end,
             state: ProgressState::Probe,
             progressed: true,
             patience: Patience::default(),
@@ -68,92 +71,105 @@ impl Follower {
     }
 }
 
-impl Leading {
-    /// The state at the start of a term. The leader does not know the other logs yet.
-    pub(crate) fn new(votes: NodeSet, others: NodeSet, end: Slot) -> Self {
-        let followers = others.iter().map(|node| (node, Follower::new(end))).collect();
-        Self { votes, own: Slot(0), followers, transferee: Transfer::NONE }
+impl LeaderState {
+    /// Creates the state of a newly elected leader, which knows nothing about the other nodes' logs yet.
+    pub(crate) fn new(votes: NodeSet, others: NodeSet, log_end: Slot) -> Self {
+        let followers = others.iter().map(|node| (node, FollowerProgress::new(log_end))).collect();
+        Self { votes, own: Slot(0), followers, transferee: PendingTransfer::NONE }
     }
 
-    /// Each follower, and the first slot that it may lack.
-    pub(crate) fn matched(&self) -> impl Iterator<Item = (NodeId, Slot)> {
-        self.followers.iter().map(|(node, it)| (*node, it.matched))
+    /// Each follower with its match index, which is the first slot that it may be missing.
+    pub(crate) fn match_indexes(&self) -> impl Iterator<Item = (NodeId, Slot)> {
+        self.followers.iter().map(|(node, follower)| (*node, follower.matched))
     }
 
-    /// Keeps the followers that `keep` selects from [`matched`](Self::matched).
-    pub(crate) fn retain(&mut self, keep: impl Fn(NodeId, Slot) -> bool) {
-        self.followers.retain(|node, it| keep(*node, it.matched));
+    /// Keeps only the followers for which `keep` returns true, given their ID and match index.
+    pub(crate) fn retain_followers(&mut self, keep: impl Fn(NodeId, Slot) -> bool) {
+        self.followers.retain(|node, follower| keep(*node, follower.matched));
     }
 
-    /// The nodes that have all slots below `slot` on their disks.
-    pub(crate) fn having(&self, id: NodeId, slot: Slot) -> NodeSet {
-        let others: NodeSet = self.matched().filter(|(_, matched)| slot <= *matched).map(|(node, _)| node).collect();
-        if slot <= self.own { others.with(id) } else { others }
+    /// The nodes that have all slots below `slot` on disk, possibly including the leader itself.
+    pub(crate) fn nodes_storing(&self, leader_id: NodeId, slot: Slot) -> NodeSet {
+        let followers: NodeSet =
+            self.match_indexes().filter(|(_, matched)| *matched >= slot).map(|(node, _)| node).collect();
+        if self.own >= slot { followers.with(leader_id) } else { followers }
     }
 
-    /// The first slot that the follower `node` may lack.
-    pub(crate) fn matched_by(&self, node: NodeId) -> Option<Slot> {
-        self.followers.get(&node).map(|it| it.matched)
+    /// The match index of `node`, or `None` if it isn't a follower.
+    pub(crate) fn match_index_of(&self, node: NodeId) -> Option<Slot> {
+        self.followers.get(&node).map(|follower| follower.matched)
     }
 
-    /// How far each node has stored the log, including the leader.
+    /// The match indexes of all nodes, including the leader, from highest to lowest.
     #[inline]
-    pub(crate) fn ends_longest_first(&self) -> Vec<Slot> {
-        let mut ends: Vec<Slot> = self.followers.values().map(|it| it.matched).chain([self.own]).collect();
-        ends.sort_unstable_by(|one, other| other.cmp(one));
-        ends
+    pub(crate) fn match_indexes_descending(&self) -> Vec<Slot> {
+        let mut indexes: Vec<Slot> =
+            self.followers.values().map(|follower| follower.matched).chain([self.own]).collect();
+        indexes.sort_unstable_by(|a, b| b.cmp(a));
+        indexes
     }
 
-    /// All members have stored all slots below the returned one.
-    fn everywhere(&self) -> Slot {
-        self.followers.values().map(|it| it.matched).fold(self.own, Slot::min)
+    /// The lowest match index. Every member has stored all slots below it.
+    fn min_match_index(&self) -> Slot {
+        self.followers.values().map(|follower| follower.matched).fold(self.own, Slot::min)
     }
 
-    /// The leader has all slots below `matched` on its own disk.
+    /// Records that the leader has all slots below `matched` on its own disk.
     #[inline]
-    pub(crate) fn advance_own(&mut self, matched: Slot) {
+    pub(crate) fn record_own_match(&mut self, matched: Slot) {
         self.own = self.own.max(matched);
     }
 
-    /// A follower has all slots below `matched`. Returns whether it can get the next entries. `stored` are the slots
-    /// whose entries the leader has.
+    /// Records that a follower has stored all slots below `matched`, and returns whether it is ready for more entries.
+    /// `stored_slots` is the range of slots whose entries the leader still has.
     #[inline]
-    pub(crate) fn advance(&mut self, node: NodeId, matched: Slot, stored: Range<Slot>) -> bool {
-        let Some(it) = self.followers.get_mut(&node).filter(|_| matched <= stored.end) else { return false };
-        it.progressed |= it.matched < matched;
-        it.matched = it.matched.max(matched);
-        let goes_on = match it.state {
-            ProgressState::Replicate => true,
-            ProgressState::Probe => it.next <= it.matched,
-            ProgressState::Snapshot { .. } => stored.start <= it.matched,
-        };
-        if goes_on {
-            (it.state, it.next) = (ProgressState::Replicate, it.next.max(it.matched));
+    pub(crate) fn record_match(&mut self, node: NodeId, matched: Slot, stored_slots: Range<Slot>) -> bool {
+        let Some(follower) = self.followers.get_mut(&node) else { return false };
+        if matched > stored_slots.end {
+            return false;
         }
-        goes_on
+
+        follower.progressed |= matched > follower.matched;
+        follower.matched = follower.matched.max(matched);
+
+        let can_replicate = match follower.state {
+            ProgressState::Replicate => true,
+            ProgressState::Probe => follower.matched >= follower.next,
+            ProgressState::Snapshot { .. } => follower.matched >= stored_slots.start,
+        };
+        if can_replicate {
+            follower.state = ProgressState::Replicate;
+            follower.next = follower.next.max(follower.matched);
+        }
+        can_replicate
     }
 
-    /// A follower has refused the entry in slot `refused`, and both logs may be equal below `meet`. Returns whether the
-    /// leader now probes an earlier slot. It does not if the refusal is out of date.
-    pub(crate) fn go_back(&mut self, node: NodeId, refused: Slot, meet: Slot) -> bool {
-        let Some(it) = self.followers.get_mut(&node) else { return false };
-        let news = match it.state {
-            ProgressState::Probe => refused == it.next,
-            ProgressState::Replicate => it.matched < refused && refused <= it.next,
+    /// Handles a follower's rejection of the entry in slot `refused`, given that the logs may still match below
+    /// `possible_match`. Returns whether the leader now probes an earlier slot, which it doesn't if the rejection is
+    /// stale.
+    pub(crate) fn decrease_next_index(&mut self, node: NodeId, refused: Slot, possible_match: Slot) -> bool {
+        let Some(follower) = self.followers.get_mut(&node) else { return false };
+
+        let is_current = match follower.state {
+            ProgressState::Probe => refused == follower.next,
+            ProgressState::Replicate => follower.matched < refused && refused <= follower.next,
             ProgressState::Snapshot { .. } => false,
         };
-        let next = meet.max(it.matched);
-        let goes_back = news && next < refused;
-        if goes_back {
-            (it.state, it.next) = (ProgressState::Probe, next);
+
+        let next = possible_match.max(follower.matched);
+        let should_back_up = is_current && next < refused;
+        if should_back_up {
+            follower.state = ProgressState::Probe;
+            follower.next = next;
         }
-        goes_back
+        should_back_up
     }
 
-    /// Treats all entries as lost that `node` has not confirmed.
+    /// Treats all entries that `node` hasn't acknowledged as lost.
     pub(crate) fn rewind(&mut self, node: NodeId) {
-        if let Some(it) = self.followers.get_mut(&node) {
-            (it.state, it.next) = (ProgressState::Probe, it.matched);
+        if let Some(follower) = self.followers.get_mut(&node) {
+            follower.state = ProgressState::Probe;
+            follower.next = follower.matched;
         }
     }
 
@@ -172,130 +188,155 @@ impl Leading {
 
     /// Treats all parts of a snapshot that `node` hasn't acknowledged as lost.
     pub(crate) fn rewind_snapshot(&mut self, node: NodeId) {
-        if let Some(Follower { state: ProgressState::Snapshot { bytes, sent, .. }, .. }) = self.followers.get_mut(&node)
+        if let Some(FollowerProgress { state: ProgressState::Snapshot { bytes, sent, .. }, .. }) =
+            self.followers.get_mut(&node)
         {
             *sent = *bytes;
         }
     }
 
-    /// The followers that have not confirmed everything that they were sent.
-    pub(crate) fn awaited(&self) -> NodeSet {
-        let waits = |it: &Follower| it.state != ProgressState::Replicate || it.matched < it.next;
-        self.followers.iter().filter(|(_, it)| waits(it)).map(|(node, _)| *node).collect()
+    /// The followers that haven't acknowledged everything that was sent to them.
+    pub(crate) fn awaited_followers(&self) -> NodeSet {
+        let is_awaited = |follower: &FollowerProgress| {
+            follower.state != ProgressState::Replicate || follower.matched < follower.next
+        };
+        self.followers.iter().filter(|(_, follower)| is_awaited(follower)).map(|(node, _)| *node).collect()
     }
 
-    /// Call this at each heartbeat. Returns the followers that have made no progress for too long (see [`Patience`]),
-    /// and treats their messages as lost. No time passes for the followers in `queued`.
-    pub(crate) fn rewind_overdue(&mut self, queued: NodeSet) -> NodeSet {
-        let (awaited, mut overdue) = (self.awaited(), NodeSet::EMPTY);
-        for (node, it) in &mut self.followers {
+    /// Returns the followers that have made no progress for too long (see [`Patience`]), and treats their in-flight
+    /// messages as lost. Call this at each heartbeat. The interval doesn't count for the followers in `paused`.
+    pub(crate) fn rewind_overdue(&mut self, paused: NodeSet) -> NodeSet {
+        let awaited = self.awaited_followers();
+        let mut overdue = NodeSet::EMPTY;
+
+        for (node, follower) in &mut self.followers {
             if !awaited.contains(*node) {
-                it.patience = Patience::default();
-            } else if !queued.contains(*node) && it.patience.is_over(core::mem::take(&mut it.progressed)) {
-                match &mut it.state {
-                    ProgressState::Replicate => (it.state, it.next) = (ProgressState::Probe, it.matched),
+                follower.patience = Patience::default();
+            } else if !paused.contains(*node) && follower.patience.is_over(core::mem::take(&mut follower.progressed)) {
+                match &mut follower.state {
+                    ProgressState::Replicate => {
+                        follower.state = ProgressState::Probe;
+                        follower.next = follower.matched;
+                    }
                     ProgressState::Snapshot { bytes, sent, .. } => *sent = *bytes,
                     ProgressState::Probe => {}
                 }
                 overdue.insert(*node);
             }
         }
+
         overdue
     }
 
-    /// A follower has received this many bytes of the snapshot up to `upto`. Returns whether it can get more. The
-    /// leader sends more before all parts have arrived, so that the link is never idle.
-    pub(crate) fn advance_snapshot(&mut self, node: NodeId, upto: Slot, bytes: u64) -> bool {
-        let Some(it) = self.followers.get_mut(&node) else { return false };
-        if let ProgressState::Snapshot { upto: of, bytes: had, sent } = &mut it.state
-            && *of == upto
+    /// Records that a follower has received the first `bytes` bytes of the snapshot up to `upto`, and returns whether
+    /// it is ready for more. The leader sends more before all parts in flight have arrived, so that the link is never
+    /// idle.
+    pub(crate) fn record_snapshot_ack(&mut self, node: NodeId, upto: Slot, bytes: u64) -> bool {
+        let Some(follower) = self.followers.get_mut(&node) else { return false };
+
+        if let ProgressState::Snapshot { upto: current_upto, bytes: acknowledged, sent } = &mut follower.state
+            && *current_upto == upto
         {
-            // A part that has arrived twice causes two answers. Only the first one asks for more.
-            let is_news = *had < bytes;
-            it.progressed |= is_news;
-            *had = bytes;
-            return is_news && *sent <= bytes.saturating_add(AHEAD);
+            // A duplicated part is acknowledged twice, but only the first acknowledgement triggers more parts.
+            let is_progress = bytes > *acknowledged;
+            follower.progressed |= is_progress;
+            *acknowledged = bytes;
+            return is_progress && *sent <= bytes.saturating_add(SEND_AHEAD_BYTES);
         }
         false
     }
 }
 
 impl<V: Value> Replica<V> {
-    /// If this node leads, it sends its log to `node` too.
+    /// If this node leads, starts replicating its log to `node`, unless it already does.
     pub(crate) fn add_follower(&mut self, node: NodeId, out: &mut Effects<V>) {
-        let (id, end) = (self.id, self.log.end());
-        if let Some(leading) = self.leading().filter(|leading| node != id && !leading.followers.contains_key(&node)) {
-            leading.followers.insert(node, Follower::new(end));
-            self.supply(node, out);
+        let log_end = self.log.end();
+
+        if node != self.id
+            && let Some(leader) = self.leader_state_mut()
+            && !leader.followers.contains_key(&node)
+        {
+            leader.followers.insert(node, FollowerProgress::new(log_end));
+            self.replicate_to(node, out);
         }
     }
 
-    /// This leader knows that all members have stored all slots below the returned one.
-    pub(crate) fn known_everywhere(&self) -> Slot {
-        if let Role::Leader(leading) = &self.role { leading.everywhere() } else { Slot(0) }
+    /// The slot below which every member is known to have stored the log. Only a leader tracks this, so other nodes
+    /// return slot 0.
+    pub(crate) fn stored_by_all(&self) -> Slot {
+        if let Role::Leader(leader) = &self.role { leader.min_match_index() } else { Slot(0) }
     }
 
-    /// The maximum number of entries in flight to one follower. With fewer than the window, a large window has no
-    /// effect.
-    pub(crate) fn most_in_flight(&self) -> u64 {
-        PAGE.max(self.options.window)
+    /// The maximum number of unacknowledged entries per follower. It is at least the window, because a lower limit
+    /// would make a large window pointless.
+    pub(crate) fn max_entries_in_flight(&self) -> u64 {
+        PAGE_ENTRIES.max(self.options.window)
     }
 
-    /// The followers to which all entries before `slot` were sent, and that have to answer fewer than `most` of them.
-    /// They now get the rest of the log with one message.
-    pub(crate) fn ready(&mut self, slot: Slot, most: u64) -> NodeSet {
-        let end = self.log.end();
-        let Some(leading) = self.leading() else { return NodeSet::EMPTY };
+    /// Returns the followers that have been sent every entry before `slot` and have fewer than `max_in_flight` of them
+    /// unacknowledged. It marks the rest of the log as sent to them, so the caller must send it in one message.
+    pub(crate) fn advance_ready_followers(&mut self, slot: Slot, max_in_flight: u64) -> NodeSet {
+        let log_end = self.log.end();
+        let Some(leader) = self.leader_state_mut() else { return NodeSet::EMPTY };
+
         let mut ready = NodeSet::EMPTY;
-        for (node, it) in &mut leading.followers {
-            if it.state == ProgressState::Replicate && it.next == slot && it.next.0 - it.matched.0 < most {
+        for (node, follower) in &mut leader.followers {
+            if follower.state == ProgressState::Replicate
+                && follower.next == slot
+                && follower.next.0 - follower.matched.0 < max_in_flight
+            {
                 ready.insert(*node);
-                it.next = end;
+                follower.next = log_end;
             }
         }
         ready
     }
 
-    /// Sends the next entries to a follower. If the leader no longer stores them, it sends parts of the snapshot.
-    pub(crate) fn supply(&mut self, node: NodeId, out: &mut Effects<V>) {
-        let (first, end) = (self.log.first(), self.log.end());
-        let Some(mut it) = self.leading().and_then(|leading| leading.followers.get(&node).copied()) else { return };
+    /// Sends a follower its next entries, or the next parts of the snapshot if the leader has already discarded them.
+    pub(crate) fn replicate_to(&mut self, node: NodeId, out: &mut Effects<V>) {
+        let first_stored = self.log.first();
+        let log_end = self.log.end();
+        let Some(leader) = self.leader_state_mut() else { return };
+        let Some(mut follower) = leader.followers.get(&node).copied() else { return };
+
         let to = NodeSet::only(node);
-        let partial = match it.state {
+        let partial = match follower.state {
             ProgressState::Snapshot { upto, sent, .. } => Some((upto, sent)),
             ProgressState::Probe | ProgressState::Replicate => None,
         };
-        if partial.is_some() || it.next < first {
-            if let Some((upto, from)) = self.send_parts(to, partial, out) {
-                let bytes = match it.state {
-                    ProgressState::Snapshot { upto: of, bytes, .. } if of == upto => bytes,
+
+        if partial.is_some() || follower.next < first_stored {
+            if let Some((upto, offset)) = self.send_snapshot_parts(to, partial, out) {
+                let bytes = match follower.state {
+                    ProgressState::Snapshot { upto: current_upto, bytes, .. } if current_upto == upto => bytes,
                     _ => 0,
                 };
-                it.state = ProgressState::Snapshot { upto, bytes, sent: from.saturating_add(PAGE_BYTES) };
+                follower.state = ProgressState::Snapshot { upto, bytes, sent: offset.saturating_add(PAGE_BYTES) };
             }
-        } else if it.state == ProgressState::Probe {
-            if let Some(before) = self.log.position(it.next) {
-                out.send(to, self.entries(before, true));
+        } else if follower.state == ProgressState::Probe {
+            if let Some(before) = self.log.position(follower.next) {
+                out.send(to, self.append_entries_message(before, true));
             }
         } else {
-            self.log.read(it.next);
-            while it.next < end
-                && it.next.0 - it.matched.0 < self.most_in_flight()
-                && let Some(before) = self.log.position(it.next)
+            self.log.read(follower.next);
+            while follower.next < log_end
+                && follower.next.0 - follower.matched.0 < self.max_entries_in_flight()
+                && let Some(before) = self.log.position(follower.next)
             {
-                out.send(to, self.entries(before, true));
-                it.next = it.next.next();
+                out.send(to, self.append_entries_message(before, true));
+                follower.next = follower.next.next();
             }
         }
-        if let Some(leading) = self.leading() {
-            leading.followers.insert(node, it);
+
+        if let Some(leader) = self.leader_state_mut() {
+            leader.followers.insert(node, follower);
         }
     }
 }
 
-/// A leader may send a follower this many entries without an answer, even if its window is smaller.
-pub(crate) const PAGE: u64 = 64;
-/// The number of bytes of a snapshot that are sent together.
+/// The number of unacknowledged entries that a leader may always send to a follower, even if its window is smaller.
+pub(crate) const PAGE_ENTRIES: u64 = 64;
+/// The number of snapshot bytes that the leader sends at a time.
 const PAGE_BYTES: u64 = (PART * PARTS) as u64;
-/// The leader sends the next bytes of a snapshot as soon as at most this many are in flight.
-const AHEAD: u64 = 3 * PAGE_BYTES;
+/// The leader sends the next page of a snapshot as soon as no more than this many bytes are in flight.
+const SEND_AHEAD_BYTES: u64 = 3 * PAGE_BYTES;

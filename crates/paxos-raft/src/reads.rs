@@ -1,4 +1,7 @@
-//! Reads that add no entry to the log (§8). They work as in `reads.rs` of `paxos-multi`.
+//! Reads that don't append an entry to the log (§8).
+//!
+//! A leader may have been replaced without knowing it, so a read waits until a quorum has replied to a heartbeat that
+//! was sent after the read arrived. `reads.rs` in `paxos-multi` works the same way.
 
 use paxos_messages::multi::{Output, Refusal};
 use paxos_process::{NodeId, Value};
@@ -6,14 +9,16 @@ use paxos_process::{NodeId, Value};
 use crate::{Effects, Replica};
 
 impl<V: Value> Replica<V> {
-    /// Sets whether a leader asks for each read at once: see `with_overlapping_reads` of `paxos_multi::Replica`.
+    /// Enables or disables overlapping reads. If they are enabled, the leader sends a heartbeat immediately for each
+    /// read instead of waiting for earlier reads to be confirmed. See `with_overlapping_reads` on
+    /// `paxos_multi::Replica` for details.
     #[must_use]
-    pub fn with_overlapping_reads(mut self, is_on: bool) -> Self {
-        self.reads.set_overlapping(is_on);
+    pub fn with_overlapping_reads(mut self, is_enabled: bool) -> Self {
+        self.reads.set_overlapping(is_enabled);
         self
     }
 
-    /// The application asks when it may read its own copy of the state.
+    /// Handles a read request. The application is notified once it may read its local copy of the state.
     pub(crate) fn on_read(&mut self, read: u64, out: &mut Effects<V>) {
         if !self.serves() {
             out.emit(Output::Unreadable { read, why: Refusal::NotLeader(self.detector.other_leader()) });
@@ -24,7 +29,8 @@ impl<V: Value> Replica<V> {
         }
     }
 
-    /// Asks all followers whether they know a higher term, to confirm the waiting reads. This node answers at once.
+    /// Confirms the pending reads by asking all followers whether they know of a higher term. This node's own reply is
+    /// counted immediately.
     pub(crate) fn confirm_leadership(&mut self, out: &mut Effects<V>) {
         while self.leads().is_some() {
             self.send_heartbeat(out);
@@ -34,7 +40,7 @@ impl<V: Value> Replica<V> {
         }
     }
 
-    /// `from` has answered a message of this round. Reads that have arrived since then need another round.
+    /// Handles a reply to a message of this round. Reads that arrived after that message need another round.
     pub(crate) fn confirm_reads(&mut self, from: NodeId, round: u64, out: &mut Effects<V>) {
         if self.reads.confirm(from, round, &self.voters(), out) {
             self.confirm_leadership(out);

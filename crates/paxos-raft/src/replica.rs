@@ -1,13 +1,14 @@
-//! A node of Raft, and the handler for each of its events. Read `phases.rs` next: it has the handlers of the paper.
+//! A Raft node, and the dispatch of each event to its handler. Read `phases.rs` next: it contains the handlers for the
+//! protocol from the paper.
 
-// The extensions that have fields in a node.
+// The extensions that keep state in a node.
 pub(crate) mod bookmark;
-pub(crate) mod change;
-pub(crate) mod early;
+pub(crate) mod early_replies;
 pub(crate) mod leases;
-pub(crate) mod origin;
-mod repeats;
+pub(crate) mod membership;
+mod retransmission;
 pub(crate) mod snapshot_gaps;
+pub(crate) mod snapshot_origin;
 
 use alloc::vec::Vec;
 
@@ -19,74 +20,77 @@ use paxos_messages::{
 use paxos_process::{Awaited, BulkId, NodeId, NodeSet, Past, Process, Value, Wait};
 use paxos_quorums::Quorums;
 
-use crate::{Effects, Event, Leading, Log, Message, Options, Record, Term};
+use crate::{Effects, Event, LeaderState, Log, Message, Options, Record, Term};
 
-/// A node of Raft. It is a follower, a candidate or the leader.
+/// A Raft node, which at any time is a follower, a candidate or the leader.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize))]
 pub struct Replica<V> {
-    // A field whose type begins with a module belongs to the extension in that file, and only that file can look
-    // inside. Keep the order of the fields, because saved searches contain hashes of replicas.
+    // A field whose type has a module prefix belongs to the extension in that module, and is opaque to all others.
+    // Don't reorder the fields, because saved searches contain replica hashes.
     pub(crate) id: NodeId,
-    /// The quorums with which the log begins.
+    /// The log's initial quorums.
     pub(crate) quorums: Quorums,
-    #[cfg_attr(feature = "serde", serde(skip_serializing_if = "change::Members::are_fixed"))]
-    pub(crate) members: change::Members<V>,
+    #[cfg_attr(feature = "serde", serde(skip_serializing_if = "membership::Members::are_fixed"))]
+    pub(crate) members: membership::Members<V>,
     pub(crate) options: Options,
-    /// The current term, which is the highest one that this node knows.
+    /// Raft's `currentTerm`: the highest term that this node has seen.
     pub(crate) term: Term,
-    /// The node that has this node's vote in the current term.
+    /// Raft's `votedFor`: the candidate that received this node's vote in the current term.
     pub(crate) voted: Option<NodeId>,
     pub(crate) log: Log<V>,
-    /// All slots below this one are chosen. Their entries were delivered to the application, or will be delivered at
-    /// the start of this node. This is both `commitIndex` and `lastApplied` of Raft, because a chosen entry is
-    /// delivered at once.
+    /// The commit index: all slots below this one are committed. Their entries have been delivered to the application,
+    /// or will be when the node starts. Entries are delivered as soon as they are committed, so this is both Raft's
+    /// `commitIndex` and its `lastApplied`.
     pub(crate) chosen: Slot,
     pub(crate) role: Role,
+    /// Tracks which node appears to lead, and sets the timers.
     pub(crate) detector: Detector,
     pub(crate) reads: Reads,
-    pub(crate) unanswered: leases::Unanswered,
+    /// A `RequestVote` that is waiting for a lease to expire.
+    pub(crate) unanswered: leases::DeferredRequestVote,
     #[cfg_attr(feature = "serde", serde(skip))]
     pub(crate) receipts: Receipts,
     #[cfg_attr(feature = "serde", serde(skip))]
     pub(crate) bookmark: bookmark::Bookmark,
     #[cfg_attr(feature = "serde", serde(skip))]
-    pub(crate) stable: early::Stable,
+    pub(crate) early_replies: early_replies::EarlyReplies,
     #[cfg_attr(feature = "serde", serde(skip))]
-    pub(crate) origin: origin::Origin,
+    pub(crate) snapshot_origin: snapshot_origin::SnapshotOrigin,
+    /// Tracks requested leadership transfers.
     #[cfg_attr(feature = "serde", serde(skip))]
     pub(crate) handover: Handover,
     #[cfg_attr(feature = "serde", serde(skip))]
     pub(crate) snapshot_gaps: snapshot_gaps::SnapshotGaps,
 }
 
-/// The role of a node in its term (Figure 4).
+/// A node's role in its current term (Figure 4).
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize))]
 pub(crate) enum Role {
     Follower,
-    /// The node has asked for votes, and these nodes have voted for it.
+    /// The node has requested votes, and these nodes have granted theirs.
     Candidate(NodeSet),
-    Leader(Leading),
+    Leader(LeaderState),
 }
 
 impl<V: Value> Replica<V> {
-    /// Creates a node of the cluster that `quorums` describes. After a restart, replay the records of the node before
-    /// you use it.
+    /// Creates a node in the cluster that `quorums` describes. After a restart, replay the node's records before using
+    /// it.
     ///
-    /// On a real network, use [`shipped`](Self::shipped). This replica repeats large commands, and its reads wait
-    /// longer. But it gets no improvement of its timing in later versions, so choose it for scripts, recorded runs and
-    /// small searches.
+    /// On a real network, use [`shipped`](Self::shipped) instead, because the replica created here retransmits large
+    /// commands and its reads take longer. In return, later versions won't tune its timing, which makes it the right
+    /// choice for scripts, recorded runs and small searches.
     ///
-    /// An entry is chosen when a phase-2 quorum has stored it. To be elected, a candidate needs the votes of a phase-1
-    /// quorum, and the remaining nodes must not be a phase-1 quorum. Otherwise one term could have two leaders, and two
-    /// logs.
+    /// An entry is committed once a phase 2 quorum has stored it. To be elected, a candidate needs votes from a phase 1
+    /// quorum, and the remaining nodes must not form a phase 1 quorum. Otherwise one term could have two leaders with
+    /// different logs.
     #[must_use]
     pub const fn new(id: NodeId, quorums: Quorums, options: Options) -> Self {
         Self {
             id,
             quorums,
-            members: change::Members::FIXED,
+            members: membership::Members::FIXED,
             options,
             term: Term(0),
             voted: None,
@@ -95,78 +99,81 @@ impl<V: Value> Replica<V> {
             role: Role::Follower,
             detector: Detector::new(id, quorums),
             reads: Reads::new(),
-            unanswered: leases::Unanswered::NONE,
+            unanswered: leases::DeferredRequestVote::NONE,
             receipts: Receipts::OFF,
             bookmark: bookmark::Bookmark::NONE,
-            stable: early::Stable::OFF,
-            origin: origin::Origin::NONE,
+            early_replies: early_replies::EarlyReplies::OFF,
+            snapshot_origin: snapshot_origin::SnapshotOrigin::NONE,
             handover: Handover::new(false),
             snapshot_gaps: snapshot_gaps::SnapshotGaps::new(false),
         }
     }
 
-    /// The ID of this node.
+    /// This node's ID.
     #[must_use]
     pub const fn id(&self) -> NodeId {
         self.id
     }
 
-    /// The current term of this node.
+    /// This node's current term.
     #[must_use]
     pub const fn term(&self) -> Term {
         self.term
     }
 
-    /// The log of this node.
+    /// This node's log.
     #[must_use]
     pub const fn log(&self) -> &Log<V> {
         &self.log
     }
 
-    /// The first slot that this node does not know to be chosen.
+    /// The commit index: the first slot that this node doesn't know to be committed.
     #[must_use]
     pub const fn chosen(&self) -> Slot {
         self.chosen
     }
 
-    /// The leader, as far as this node knows. This can be wrong.
+    /// The node that this one believes to be the leader. This may be out of date.
     #[must_use]
     pub const fn leader(&self) -> Option<NodeId> {
         self.detector.leader()
     }
 
-    /// The term in which this node believes that it is the leader, as a ballot.
+    /// If this node believes that it is the leader, returns its term as a ballot.
     #[must_use]
     pub fn leads(&self) -> Option<Ballot> {
         matches!(self.role, Role::Leader(_)).then_some(Ballot { round: self.term.0, node: self.id })
     }
 
-    /// Whether this node accepts commands and reads. It does so if it is the leader and an entry of its own term is
-    /// chosen. It then knows all entries that were chosen in earlier terms (§8).
+    /// Whether this node accepts commands and reads. It does once it is the leader and has committed an entry from its
+    /// own term, because it then knows all the entries that were committed in earlier terms (§8).
     #[must_use]
     pub fn serves(&self) -> bool {
         self.leads().is_some() && self.log.position(self.chosen).is_some_and(|chosen| chosen.term == self.term)
     }
 
-    /// The state of this node as the leader.
-    pub(crate) const fn leading(&mut self) -> Option<&mut Leading> {
-        if let Role::Leader(leading) = &mut self.role { Some(leading) } else { None }
+    /// The leader's state, or `None` if this node isn't the leader.
+    pub(crate) const fn leader_state_mut(&mut self) -> Option<&mut LeaderState> {
+        if let Role::Leader(leader) = &mut self.role { Some(leader) } else { None }
     }
 
-    /// A node also sends messages to itself, and handles them like those of other nodes.
-    pub(crate) fn receive(&mut self, from: NodeId, message: Message<V>, out: &mut Effects<V>) {
+    /// Dispatches a message to its handler. A node also sends messages to itself, and handles them like messages from
+    /// any other node.
+    pub(crate) fn handle_message(&mut self, from: NodeId, message: Message<V>, out: &mut Effects<V>) {
         if let Message::RequestVote { term, last } = message
             && !self.may_vote()
         {
-            return self.vote_later(from, term, last);
+            return self.defer_request_vote(from, term, last);
         }
-        // Figure 2, *Rules for Servers*: the terms are compared first. So a handler gets only messages of the current
-        // term.
+
+        // Compare the terms first (Figure 2, *Rules for Servers*), so that the handlers never see a message from
+        // another term.
         match message.term() {
-            Some(term) if self.term < term => self.enter_term(term, out),
-            Some(term) if term < self.term => return self.refuse(from, &message, out),
+            Some(term) if term > self.term => self.enter_term(term, out),
+            Some(term) if term < self.term => return self.reject_stale_message(from, &message, out),
             Some(_) | None => {}
         }
+
         match message {
             // The paper: `phases.rs`
             Message::RequestVote { last, .. } => self.on_request_vote(from, last, out),
@@ -174,9 +181,9 @@ impl<V: Value> Replica<V> {
             Message::AppendEntries { .. } => self.on_append_entries(from, message, out),
             Message::Appended { matched, round, .. } => self.on_appended(from, matched, round, out),
             Message::Behind { refused, hint, round, .. } => self.on_behind(from, refused, hint, round, out),
-            Message::Refused { .. } => {} // the message only reports its term
+            Message::Refused { .. } => {} // only its term matters, which was handled above
 
-            // `leading.rs` and `transfer.rs`
+            // `leadership.rs` and `transfer.rs`
             Message::PreVote { round, last } => self.on_pre_vote(from, round, last, out),
             Message::Willing { round, term } => self.on_willing(from, round, term, out),
             Message::TimeoutNow { .. } => self.on_timeout_now(out),
@@ -186,12 +193,12 @@ impl<V: Value> Replica<V> {
             Message::InstallSnapshotAndMembers { .. } => self.on_install_snapshot_and_members(from, message, out),
             Message::Received { upto, bytes, .. } => self.on_received(from, upto, bytes, out),
 
-            // `joined.rs`
+            // `batching.rs`
             Message::AppendAll { .. } => self.on_append_all(from, message, out),
         }
     }
 
-    fn request(&mut self, request: Request<V>, out: &mut Effects<V>) {
+    fn handle_request(&mut self, request: Request<V>, out: &mut Effects<V>) {
         match request {
             Request::Propose(command) => self.on_propose(command, out),
             Request::Campaign => self.campaign(out),
@@ -201,19 +208,22 @@ impl<V: Value> Replica<V> {
         }
     }
 
-    fn timeout(&mut self, timer: Timer, out: &mut Effects<V>) {
+    fn handle_timeout(&mut self, timer: Timer, out: &mut Effects<V>) {
         match timer {
             Timer::Election => self.on_election_timeout(out),
             Timer::Heartbeat => self.on_heartbeat_timeout(out),
             Timer::Suspicion => self.on_suspicion_timeout(out),
-            Timer::Lease(number) => self.on_lease_timeout(number),
+            Timer::Lease(lease) => self.on_lease_timeout(lease),
         }
     }
 
-    /// `step` and `replay` are the only functions that change a replica, and both end with this check.
+    /// Checks the node's internal invariants in debug builds. Both `step` and `replay` end by calling this.
     fn check_invariants(&self) {
-        let (covered, chosen, end) = (self.log.covered(), self.chosen, self.log.end());
+        let covered = self.log.covered();
+        let chosen = self.chosen;
+        let end = self.log.end();
         debug_assert!(covered <= chosen && chosen <= end, "the log ends at {end}, but {chosen} is chosen");
+
         let has_own_vote = matches!(self.role, Role::Follower) || self.voted == Some(self.id);
         debug_assert!(has_own_vote, "Election Safety: a candidate has voted for {:?}", self.voted);
     }
@@ -226,27 +236,29 @@ impl<V: Value> Process for Replica<V> {
     type Request = Request<V>;
     type Output = Output<V>;
 
+    /// Handles one event.
+    ///
     /// # Panics
     ///
-    /// If there are two leaders in one term, or if a leader wants to change a chosen entry. Then a node has broken a
-    /// promise, and this node must stop.
+    /// Panics if there are two leaders in one term, or if a leader tries to overwrite a committed entry. Either means
+    /// that some node has violated the protocol, so this node must stop.
     fn step(&mut self, event: Event<V>, out: &mut Effects<V>) {
         match event {
             Event::Start => self.on_start(out),
             Event::Receive { from, message } if self.listens_to(from) => {
-                self.check_leader(&message);
-                if !self.answers_early(from, &message, out) {
-                    self.receive(from, message, out);
+                self.check_leader_completeness(&message);
+                if !self.try_reply_early(from, &message, out) {
+                    self.handle_message(from, message, out);
                 }
             }
             Event::Receive { .. } => {}
-            Event::Timeout(timer) => self.timeout(timer, out),
-            Event::Request(request) => self.request(request, out),
+            Event::Timeout(timer) => self.handle_timeout(timer, out),
+            Event::Request(request) => self.handle_request(request, out),
         }
         self.check_invariants();
     }
 
-    /// The leader appends successive commands with one message: see [`Message::AppendAll`].
+    /// The leader replicates consecutive commands in a single message: see [`Message::AppendAll`].
     fn step_all(&mut self, events: impl IntoIterator<Item = Event<V>>, out: &mut Effects<V>) {
         step_together(self, events, out, Self::propose_all);
     }
@@ -257,7 +269,7 @@ impl<V: Value> Process for Replica<V> {
     }
 
     fn checkpoint(&self) -> Vec<Record<V>> {
-        self.records()
+        self.checkpoint_records()
     }
 
     fn parts(message: &Message<V>) -> Option<impl Iterator<Item = Message<V>>> {

@@ -1,4 +1,4 @@
-//! How a node gets its term, its vote and its log back after a crash (Figure 2, *persistent state*).
+//! Restoring a node's term, vote and log after a crash (Figure 2, *persistent state*).
 
 use alloc::vec::Vec;
 
@@ -7,24 +7,25 @@ use paxos_process::{OUT_OF_ORDER, Value};
 use crate::{Effects, Record, Replica, Term};
 
 impl<V: Value> Replica<V> {
-    /// With `true`, this node asks at its start whether the others have a leader. If a quorum has none, it campaigns,
-    /// and so saves an election timeout. Unlike `Request::Campaign`, this leaves a working leader alone. With leases,
-    /// it has no effect.
+    /// Enables or disables probing at startup. If it is enabled, this node requests pre-votes as soon as it starts. If
+    /// a quorum has no leader, it campaigns right away, which saves an election timeout. Unlike `Request::Campaign`,
+    /// this doesn't disturb a working leader. It has no effect with leases.
     ///
-    /// Nodes that start together and all probe can interrupt each other once. So set this on one node.
+    /// Enable this on only one node, because nodes that start together and all probe can interrupt each other once.
     #[must_use]
-    pub const fn probing_at_start(mut self, is_on: bool) -> Self {
-        self.detector.set_probing_at_start(is_on);
+    pub const fn probing_at_start(mut self, is_enabled: bool) -> Self {
+        self.detector.set_probing_at_start(is_enabled);
         self
     }
 
-    /// Starts the node, also after a restart. The application gets the stored snapshot.
+    /// Starts or restarts the node. The application receives the stored snapshot, if there is one.
     pub(crate) fn on_start(&mut self, out: &mut Effects<V>) {
         self.log.tell(out);
         self.learn_from_bookmark(out);
+
         self.detector.start(out);
         if self.detector.probes_at_start() {
-            self.ask_for_pre_votes(out);
+            self.request_pre_votes(out);
         }
     }
 
@@ -32,17 +33,24 @@ impl<V: Value> Replica<V> {
     pub(crate) fn restore(&mut self, record: Record<V>) {
         match record {
             Record::Term(term) => {
-                assert!(self.term < term, "{term} is recorded after {}. {OUT_OF_ORDER}", self.term);
-                (self.term, self.voted) = (term, None);
+                assert!(term > self.term, "{term} is recorded after {}. {OUT_OF_ORDER}", self.term);
+                self.term = term;
+                self.voted = None;
             }
             Record::Voted(term, node) => {
-                let first = self.term < term || self.term == term && self.voted.is_none_or(|voted| voted == node);
-                assert!(first, "a vote in {term} for {node} is recorded after one in {}. {OUT_OF_ORDER}", self.term);
-                (self.term, self.voted) = (term, Some(node));
+                let is_in_order =
+                    term > self.term || (term == self.term && self.voted.is_none_or(|voted| voted == node));
+                assert!(
+                    is_in_order,
+                    "a vote in {term} for {node} is recorded after one in {}. {OUT_OF_ORDER}",
+                    self.term
+                );
+                self.term = term;
+                self.voted = Some(node);
             }
             Record::Appended(slot, term, entry) => {
                 assert!(
-                    self.chosen <= slot && term <= self.term,
+                    slot >= self.chosen && term <= self.term,
                     "the entry for {slot} from {term} is misplaced among the records of {}. {OUT_OF_ORDER}",
                     self.term
                 );
@@ -50,20 +58,24 @@ impl<V: Value> Replica<V> {
                 self.notify_written(slot);
             }
             Record::AppendedAll(slot, entries) => {
-                let records = slot.and_later().zip(entries.iter().cloned());
-                records.for_each(|(slot, (term, entry))| self.restore(Record::Appended(slot, term, entry)));
+                for (slot, (term, entry)) in slot.and_later().zip(entries.iter().cloned()) {
+                    self.restore(Record::Appended(slot, term, entry));
+                }
             }
-            Record::Snapshot(last, part) => self.replay_part(last, &part, None),
-            Record::SnapshotAndMembers(last, part, members) => self.replay_part(last, &part, Some(&members)),
+            Record::Snapshot(last_term, part) => self.replay_snapshot_part(last_term, &part, None),
+            Record::SnapshotAndMembers(last_term, part, members) => {
+                self.replay_snapshot_part(last_term, &part, Some(&members))
+            }
         }
     }
 
-    /// The records from which `restore` builds the durable state of this node.
-    pub(crate) fn records(&self) -> Vec<Record<V>> {
-        let term = match self.voted {
+    /// The records from which `restore` can rebuild this node's durable state.
+    pub(crate) fn checkpoint_records(&self) -> Vec<Record<V>> {
+        let term_record = match self.voted {
             Some(node) => Some(Record::Voted(self.term, node)),
-            None => (Term(0) < self.term).then_some(Record::Term(self.term)),
+            None if self.term > Term(0) => Some(Record::Term(self.term)),
+            None => None,
         };
-        term.into_iter().chain(self.log_checkpoint()).collect()
+        term_record.into_iter().chain(self.log_checkpoint()).collect()
     }
 }

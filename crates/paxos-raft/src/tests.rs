@@ -1,8 +1,9 @@
-//! Tests that scripts cannot express: the cost of an election, all ways in which logs can differ, and long snapshots.
+//! Tests that can't be written as scripts, such as those for the cost of an election, for every way in which two logs
+//! can differ, and for large snapshots.
 
-mod early;
-mod joined;
-mod logs;
+mod batching;
+mod early_replies;
+mod log_repair;
 
 use alloc::{collections::BTreeSet, string::ToString, vec, vec::Vec};
 
@@ -17,151 +18,177 @@ use paxos_sim::{Choice, Disk, Happening, Invariant, Loopback, Setting, World};
 use crate::{Effects, Event, Message, Options, Position, Record, Replica, Term};
 
 const LEADER: NodeId = NodeId(1);
-const OTHER: NodeId = NodeId(2);
+const SECOND: NodeId = NodeId(2);
 const THIRD: NodeId = NodeId(3);
 
-fn majority(count: u8) -> Quorums {
-    Quorums::majority(NodeSet::first(count)).unwrap()
+fn majority(node_count: u8) -> Quorums {
+    Quorums::majority(NodeSet::first(node_count)).unwrap()
 }
 
-/// A world in which all disks sync at once, and node 1 leads.
-fn led(quorums: Quorums, options: Options) -> World<Replica<u64>> {
+/// Creates a cluster in which n1 has been elected and all disks sync immediately.
+fn cluster_with_leader(quorums: Quorums, options: Options) -> World<Replica<u64>> {
     let setting = Setting { quorums, disk: Disk::AtOnce, loopback: Loopback::AtOnce };
     let mut world = World::new(setting, |id| Replica::new(id, quorums, options));
-    run(&mut world, LEADER, Request::Campaign);
+
+    submit(&mut world, LEADER, Request::Campaign);
     assert!(world.process(LEADER).serves());
     world
 }
 
-fn settle(world: &mut World<Replica<u64>>) {
+/// Delivers messages until none are left, and then checks the invariants.
+fn deliver_all(world: &mut World<Replica<u64>>) {
     world.stabilize(&mut ());
     assert_eq!(world.violated(&Invariant::ALL), None);
 }
 
-/// Sends a request, and delivers all messages.
-fn run(world: &mut World<Replica<u64>>, id: NodeId, request: Request<u64>) {
+/// Submits a request to a node and delivers all resulting messages.
+fn submit(world: &mut World<Replica<u64>>, id: NodeId, request: Request<u64>) {
     world.apply(&Choice::Request(id, request), &mut ());
-    settle(world);
+    deliver_all(world);
 }
 
-fn fire(world: &mut World<Replica<u64>>, id: NodeId, timer: Timer) {
+/// Fires a node's timer and delivers all resulting messages.
+fn fire_timer(world: &mut World<Replica<u64>>, id: NodeId, timer: Timer) {
     world.apply(&Choice::Fire(id, timer), &mut ());
-    settle(world);
+    deliver_all(world);
 }
 
-/// Cuts all links of these nodes, and restores all others.
+/// Cuts every link to and from `nodes`, and restores all other links.
 fn isolate(world: &mut World<Replica<u64>>, nodes: NodeSet) {
     world.set_links(|from, to| !nodes.contains(from) && !nodes.contains(to));
 }
 
-/// An election must cost 2(N-1) messages for every length of the log, because votes report no entries.
+/// An election takes 2(N-1) messages however long the log is, because votes don't report any entries.
 #[test]
-fn an_election_costs_the_same_for_every_log() {
-    for commands in [0, 5, 50] {
-        let mut world = led(majority(5), Options::default());
-        for command in 0..commands {
-            run(&mut world, LEADER, Request::Propose(command));
+fn election_cost_is_independent_of_log_length() {
+    for command_count in [0, 5, 50] {
+        let mut world = cluster_with_leader(majority(5), Options::default());
+        for command in 0..command_count {
+            submit(&mut world, LEADER, Request::Propose(command));
         }
-        fire(&mut world, LEADER, Timer::Heartbeat);
-        let mut election = 0;
-        let mut watch = |happening: Happening<'_, Replica<u64>>| {
+        fire_timer(&mut world, LEADER, Timer::Heartbeat);
+
+        let mut election_messages = 0;
+        let mut count_messages = |happening: Happening<'_, Replica<u64>>| {
             let Happening::Sent(packet) = happening else { return };
-            let elects = matches!(packet.message, Message::RequestVote { .. } | Message::Vote { .. });
-            election += usize::from(elects && packet.from != packet.to);
+            let is_election_message = matches!(packet.message, Message::RequestVote { .. } | Message::Vote { .. });
+            election_messages += usize::from(is_election_message && packet.from != packet.to);
         };
-        world.apply(&Choice::Request(OTHER, Request::Campaign), &mut watch);
-        world.stabilize(&mut watch);
-        assert_eq!((election, world.process(OTHER).serves()), (8, true));
+        world.apply(&Choice::Request(SECOND, Request::Campaign), &mut count_messages);
+        world.stabilize(&mut count_messages);
+
+        assert_eq!((election_messages, world.process(SECOND).serves()), (8, true));
     }
 }
 
 #[test]
-fn only_a_quorum_makes_progress() {
+fn committing_requires_a_phase2_quorum() {
     let grid = Quorums::grid(NodeSet::first(4), 2).unwrap();
     for quorums in [majority(3), majority(4), Quorums::flexible(NodeSet::first(5), 4, 2).unwrap(), grid] {
-        for up in quorums.members().subsets().filter(|up| up.contains(LEADER)) {
-            let mut world = led(quorums, Options::default());
-            isolate(&mut world, quorums.members().difference(up));
-            run(&mut world, LEADER, Request::Propose(7));
-            assert_eq!(world.process(LEADER).chosen() == Slot(2), quorums.is_phase2(up), "{quorums} of {up}");
+        for reachable in quorums.members().subsets().filter(|nodes| nodes.contains(LEADER)) {
+            let mut world = cluster_with_leader(quorums, Options::default());
+            isolate(&mut world, quorums.members().difference(reachable));
+
+            submit(&mut world, LEADER, Request::Propose(7));
+            assert_eq!(
+                world.process(LEADER).chosen() == Slot(2),
+                quorums.is_phase2(reachable),
+                "{quorums} of {reachable}"
+            );
         }
     }
 }
 
-/// A long snapshot must arrive completely, even if every third part is lost once. The transfer must continue where it
+/// A large snapshot must arrive in full even if every third part is lost once. The transfer must resume where it
 /// stopped.
 #[test]
-fn a_long_snapshot_arrives_in_parts() {
-    let mut world = led(majority(3), Options { retain: 0, ..Options::default() });
+fn a_large_snapshot_is_transferred_despite_lost_parts() {
+    // n3 misses a command, and the other nodes then replace their logs with a snapshot.
+    let mut world = cluster_with_leader(majority(3), Options { retain: 0, ..Options::default() });
     isolate(&mut world, NodeSet::only(THIRD));
-    run(&mut world, LEADER, Request::Propose(1));
-    fire(&mut world, LEADER, Timer::Heartbeat);
-    let state: Vec<u8> = (0..PART * (2 * PARTS + 3) + 5).map(|at| (at / PART) as u8).collect();
-    for id in [LEADER, OTHER] {
-        run(&mut world, id, Request::Compact { upto: Slot(2), state: state.clone().into() });
+    submit(&mut world, LEADER, Request::Propose(1));
+    fire_timer(&mut world, LEADER, Timer::Heartbeat);
+    let state: Vec<u8> = (0..PART * (2 * PARTS + 3) + 5).map(|offset| (offset / PART) as u8).collect();
+    for id in [LEADER, SECOND] {
+        submit(&mut world, id, Request::Compact { upto: Slot(2), state: state.clone().into() });
     }
+
+    // Reconnect n3, and drop every third part the first time it is sent.
     isolate(&mut world, NodeSet::EMPTY);
-    let (mut lost, mut rounds) = (BTreeSet::new(), 0);
+    let mut lost_offsets = BTreeSet::new();
+    let mut rounds = 0;
     while world.process(THIRD).chosen() < Slot(2) {
         rounds += 1;
         assert!(rounds < 50, "the transfer makes no progress: {:?}", world.process(THIRD).log().partial());
         world.apply(&Choice::Fire(LEADER, Timer::Heartbeat), &mut ());
         while let Some(packet) = world.network().first() {
             let is_lost = matches!(&packet.message, Message::InstallSnapshot { part, .. }
-                if (part.offset / PART as u64).is_multiple_of(3) && lost.insert(part.offset));
-            world.apply(&if is_lost { Choice::Drop(0) } else { Choice::Deliver(0) }, &mut ());
+                if (part.offset / PART as u64).is_multiple_of(3) && lost_offsets.insert(part.offset));
+            let choice = if is_lost { Choice::Drop(0) } else { Choice::Deliver(0) };
+            world.apply(&choice, &mut ());
         }
     }
-    assert_eq!(lost.len(), (2 * PARTS + 4).div_ceil(3), "each lost part was sent again");
-    let installed = world.process(THIRD);
-    assert_eq!((installed.chosen(), installed.log().first()), (Slot(2), Slot(2)));
-    fire(&mut world, LEADER, Timer::Heartbeat);
-    run(&mut world, LEADER, Request::Propose(2));
-    fire(&mut world, LEADER, Timer::Heartbeat);
+
+    assert_eq!(lost_offsets.len(), (2 * PARTS + 4).div_ceil(3), "each lost part was sent again");
+    let follower = world.process(THIRD);
+    assert_eq!((follower.chosen(), follower.log().first()), (Slot(2), Slot(2)));
+
+    // Normal replication continues after the snapshot.
+    fire_timer(&mut world, LEADER, Timer::Heartbeat);
+    submit(&mut world, LEADER, Request::Propose(2));
+    fire_timer(&mut world, LEADER, Timer::Heartbeat);
     assert_eq!(world.process(THIRD).chosen(), Slot(3));
 }
 
-/// A node with leases must take over at once, also from a leader without leases, which goes on sending heartbeats.
+/// A node with leases must take over immediately, even from a leader without leases, which keeps sending heartbeats.
 #[test]
-fn a_node_with_leases_does_not_wait_when_the_leader_hands_over() {
-    for leased in [NodeSet::first(3), NodeSet::only(OTHER)] {
-        let (quorums, options) = (majority(3), Options::default());
+fn leases_do_not_delay_a_leadership_transfer() {
+    for nodes_with_leases in [NodeSet::first(3), NodeSet::only(SECOND)] {
+        let quorums = majority(3);
+        let options = Options::default();
         let setting = Setting { quorums, disk: Disk::AtOnce, loopback: Loopback::AtOnce };
-        let mut world = World::new(setting, |id| Replica::new(id, quorums, options).leased(leased.contains(id)));
-        leased.iter().for_each(|id| fire(&mut world, id, Timer::Suspicion));
-        run(&mut world, LEADER, Request::Campaign);
-        fire(&mut world, LEADER, Timer::Heartbeat);
-        run(&mut world, LEADER, Request::Transfer(OTHER));
-        assert!(world.process(OTHER).serves(), "{leased}");
+        let mut world =
+            World::new(setting, |id| Replica::new(id, quorums, options).leased(nodes_with_leases.contains(id)));
+
+        for id in nodes_with_leases {
+            fire_timer(&mut world, id, Timer::Suspicion);
+        }
+        submit(&mut world, LEADER, Request::Campaign);
+        fire_timer(&mut world, LEADER, Timer::Heartbeat);
+
+        submit(&mut world, LEADER, Request::Transfer(SECOND));
+        assert!(world.process(SECOND).serves(), "{nodes_with_leases}");
     }
 }
 
-/// *Constrained election* (OmniPaxos, EuroSys 2023, §2): only n3 is connected to a quorum, but its log is too short. In
-/// Multi-Paxos, it would be elected and would then learn the rest. In Raft, the nodes with the whole log do not vote
-/// for n3, and they are connected only to n3. So there is no leader.
+/// The *constrained election* scenario (OmniPaxos, EuroSys 2023, §2): only n3 is connected to a quorum, but its log is
+/// too short. Multi-Paxos would elect n3, which would then learn the missing values. In Raft, the nodes that have the
+/// whole log won't vote for n3 and can't reach anyone else, so no leader is elected.
 #[test]
 fn a_node_with_a_short_log_cannot_lead() {
-    let all = NodeSet::first(5);
-    let mut world = led(majority(5), Options::default());
+    let all_nodes = NodeSet::first(5);
+    let mut world = cluster_with_leader(majority(5), Options::default());
     isolate(&mut world, NodeSet::only(THIRD));
-    run(&mut world, LEADER, Request::Propose(1));
+    submit(&mut world, LEADER, Request::Propose(1));
     world.set_links(|from, to| from == THIRD || to == THIRD);
+
     for round in 0..5 {
-        for id in all.without(THIRD) {
-            fire(&mut world, id, Timer::Election); // a leader without a quorum steps down
+        for id in all_nodes.without(THIRD) {
+            fire_timer(&mut world, id, Timer::Election); // a leader without a quorum steps down
         }
-        run(&mut world, THIRD, Request::Campaign);
-        assert!(round == 0 || all.iter().all(|id| world.process(id).leads().is_none()), "no node leads");
+        submit(&mut world, THIRD, Request::Campaign);
+        assert!(round == 0 || all_nodes.iter().all(|id| world.process(id).leads().is_none()), "no node leads");
     }
-    // n2 has the log, and is now connected to a quorum too.
+
+    // Restore the link between n1 and n2. Now n2, which has the whole log, is connected to a quorum too.
     world.set_links(|from, to| from == THIRD || to == THIRD || from.0 + to.0 == 3);
-    run(&mut world, OTHER, Request::Campaign);
-    assert!(world.process(OTHER).serves());
+    submit(&mut world, SECOND, Request::Campaign);
+    assert!(world.process(SECOND).serves());
 }
 
-/// The scripts contain the texts of all other messages.
+/// The scripts cover the text format of all other messages.
 #[test]
-fn a_node_reports_how_much_of_a_snapshot_it_has() {
+fn received_is_displayed_with_its_byte_count() {
     let received = Message::<char>::Received { term: Term(2), upto: Slot(3), bytes: 2 };
     assert_eq!(received.to_string(), "Received t2 2 bytes of the snapshot to s3");
 }

@@ -1,19 +1,20 @@
-//! How a leader makes another node the leader (dissertation, §3.10).
+//! Leadership transfer (dissertation, §3.10).
 //!
-//! During a transfer, the leader refuses commands, so that the other node gets the whole log. With
-//! [`Handover`](paxos_leader::Handover), it begins the transfer only when this node has caught up.
+//! During a transfer, the leader rejects new commands so that the target can catch up with the whole log. With
+//! [`Handover`](paxos_leader::Handover) enabled, the leader doesn't start the transfer until the target has nearly
+//! caught up.
 
 use paxos_messages::multi::Timer;
 use paxos_process::{NodeId, NodeSet, Value};
 
 use crate::{Effects, Message, Replica, replica::Role};
 
-/// The node that is to become the leader, as soon as it has the whole log.
+/// The transfer in progress, if any. Its target is asked to take over as soon as it has the whole log.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize), serde(transparent))]
-pub(crate) struct Transfer(Option<Transferee>);
+pub(crate) struct PendingTransfer(Option<Transferee>);
 
-impl Transfer {
+impl PendingTransfer {
     pub(crate) const NONE: Self = Self(None);
 }
 
@@ -22,98 +23,109 @@ impl Transfer {
 #[cfg_attr(feature = "serde", derive(serde::Serialize))]
 struct Transferee {
     node: NodeId,
-    /// Whether the target has been asked to start an election.
+    /// Whether the leader has sent `TimeoutNow` to the target.
     asked: bool,
-    /// Whether the leader gives up the transfer when its election timer fires. Otherwise, it waits for another timeout.
+    /// Whether the leader aborts the transfer the next time its election timer fires. If false, it waits for one more
+    /// timeout.
     late: bool,
 }
 
 impl<V: Value> Replica<V> {
-    /// The application asks this leader to hand over to `node`.
-    pub(crate) fn on_transfer(&mut self, node: NodeId, out: &mut Effects<V>) {
+    /// Handles the application's request to transfer leadership to `target`.
+    pub(crate) fn on_transfer(&mut self, target: NodeId, out: &mut Effects<V>) {
         if !self.handover.is_on() {
-            self.transfer_at_once(node, out);
-        } else if let Some(matched) = self.leading().and_then(|leading| leading.matched_by(node))
-            && self.may_transfer_to(node)
-            && self.handover.request(node, matched, self.log.end())
+            self.transfer_immediately(target, out);
+        } else if let Some(matched) = self.leader_state_mut().and_then(|leader| leader.match_index_of(target))
+            && self.may_transfer_to(target)
+            && self.handover.request(target, matched, self.log.end())
         {
             self.send_heartbeat(out);
         }
     }
 
-    /// Begins the transfer if `follower` is the successor, and has caught up.
+    /// Starts the transfer if `follower` is the requested successor and has caught up.
     pub(crate) fn transfer_if_caught_up(&mut self, follower: NodeId, out: &mut Effects<V>) {
-        let Some(matched) = self.leading().and_then(|leading| leading.matched_by(follower)) else { return };
+        let Some(matched) = self.leader_state_mut().and_then(|leader| leader.match_index_of(follower)) else { return };
+
         if self.handover.answer(follower, matched, self.log.end())
             && self.may_transfer_to(follower)
-            && let Some(leading) = self.leading()
+            && let Some(leader) = self.leader_state_mut()
         {
-            // The successor gets one election timeout for the rest of the log, and then one for its election.
-            leading.transferee.0 = Some(Transferee { node: follower, asked: false, late: true });
+            // The successor gets one election timeout to receive the rest of the log, and another for its election.
+            leader.transferee.0 = Some(Transferee { node: follower, asked: false, late: true });
             out.set_timer(Timer::Election);
-            self.ask_transferee(out);
+            self.send_timeout_now_if_ready(out);
         }
     }
 
-    /// Whether this node leads, and `node` is another voter. No request prolongs a running transfer.
-    fn may_transfer_to(&self, node: NodeId) -> bool {
-        self.leads().is_some() && node != self.id && self.is_voter(node) && !self.transfers()
+    /// Whether this node leads, `target` is another voter, and no transfer is in progress. The last condition keeps
+    /// further requests from prolonging a transfer.
+    fn may_transfer_to(&self, target: NodeId) -> bool {
+        self.leads().is_some() && target != self.id && self.is_voter(target) && !self.is_transferring()
     }
 
-    /// Begins a transfer, unless `node` does not answer, is no voter, or needs a snapshot first.
-    fn transfer_at_once(&mut self, node: NodeId, out: &mut Effects<V>) {
-        let (alive, first) = (self.detector.is_alive(node) && self.is_voter(node), self.log.first());
-        let Some(leading) = self.leading().filter(|_| alive) else { return };
-        if leading.matched_by(node).is_none_or(|matched| matched < first) {
+    /// Starts a transfer right away, unless `target` is unresponsive, isn't a voter, or needs a snapshot first.
+    fn transfer_immediately(&mut self, target: NodeId, out: &mut Effects<V>) {
+        if !self.detector.is_alive(target) || !self.is_voter(target) {
             return;
         }
-        leading.transferee.0 = Some(Transferee { node, asked: false, late: false });
-        // Send the missing entries again now, because messages may have been lost.
-        leading.rewind(node);
-        self.supply(node, out);
-        self.ask_transferee(out);
+        let first_stored = self.log.first();
+        let Some(leader) = self.leader_state_mut() else { return };
+        if leader.match_index_of(target).is_none_or(|matched| matched < first_stored) {
+            return;
+        }
+
+        leader.transferee.0 = Some(Transferee { node: target, asked: false, late: false });
+
+        // Retransmit the missing entries now, in case earlier messages were lost.
+        leader.rewind(target);
+        self.replicate_to(target, out);
+        self.send_timeout_now_if_ready(out);
     }
 
-    /// Asks the transfer target to start an election, as soon as it has the whole log.
-    pub(crate) fn ask_transferee(&mut self, out: &mut Effects<V>) {
-        let (term, end) = (self.term, self.log.end());
-        let Some(leading) = self.leading() else { return };
-        let Some(transferee) = leading.transferee.0.filter(|transferee| !transferee.asked) else { return };
-        if leading.matched_by(transferee.node) == Some(end) {
-            leading.transferee.0 = Some(Transferee { asked: true, ..transferee });
+    /// Asks the target of the transfer to start an election, once it has the whole log.
+    pub(crate) fn send_timeout_now_if_ready(&mut self, out: &mut Effects<V>) {
+        let term = self.term;
+        let log_end = self.log.end();
+        let Some(leader) = self.leader_state_mut() else { return };
+        let Some(transferee) = leader.transferee.0.filter(|transferee| !transferee.asked) else { return };
+
+        if leader.match_index_of(transferee.node) == Some(log_end) {
+            leader.transferee.0 = Some(Transferee { asked: true, ..transferee });
             out.send(NodeSet::only(transferee.node), Message::TimeoutNow { term });
+
             if self.detector.is_leased() {
                 self.handover.on_step_down_for(transferee.node);
-                self.step_down(out); // a follower that still receives heartbeats does not vote for the target
+                self.step_down(out); // followers won't vote for the target while they receive heartbeats
             } else if self.handover.is_on() {
-                out.set_timer(Timer::Election); // a new command would make the log of the candidate too short
+                out.set_timer(Timer::Election); // a new command would make the candidate's log too short
             }
         }
     }
 
-    /// The election timer has fired during a transfer. If the other node has had a whole timeout to become the leader,
-    /// this node gives up the transfer and accepts commands again.
-    pub(crate) fn give_up_transfer(&mut self) {
-        let Role::Leader(leading) = &mut self.role else { return };
-        match leading.transferee.0.take() {
+    /// Called when the leader's election timer fires. If the target has had a full timeout to take over, the leader
+    /// aborts the transfer and accepts commands again.
+    pub(crate) fn abort_transfer_if_overdue(&mut self) {
+        let Role::Leader(leader) = &mut self.role else { return };
+        match leader.transferee.0.take() {
             Some(transferee) if transferee.late => self.handover.fail(transferee.node),
-            Some(transferee) => leading.transferee.0 = Some(Transferee { late: true, ..transferee }),
+            Some(transferee) => leader.transferee.0 = Some(Transferee { late: true, ..transferee }),
             None => {}
         }
     }
 
-    /// The leader hands over to this node.
+    /// Handles the leader's request that this node take over.
     pub(crate) fn on_timeout_now(&mut self, out: &mut Effects<V>) {
-        // The leader has no lease any more, or never had one. So this node need not wait. It must not, because
-        // a leader without leases continues to send heartbeats until there is a higher term.
+        // The leader has either given up its lease or never had one, so this node doesn't need to wait. In fact it must
+        // not wait, because a leader without leases keeps sending heartbeats until it sees a higher term.
         if self.detector.is_leased() {
             self.detector.suspect();
         }
         self.campaign(out);
     }
 
-    /// Whether this node leads, and is handing over.
-    pub(crate) const fn transfers(&self) -> bool {
-        matches!(&self.role, Role::Leader(leading) if leading.transferee.0.is_some())
+    /// Whether this node leads and is transferring leadership.
+    pub(crate) const fn is_transferring(&self) -> bool {
+        matches!(&self.role, Role::Leader(leader) if leader.transferee.0.is_some())
     }
 }

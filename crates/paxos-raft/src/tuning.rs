@@ -1,4 +1,4 @@
-//! The switches of a replica, as one value.
+//! Applies a [`Tuning`] to a replica. A `Tuning` gathers all the tuning options in a single value.
 
 use paxos_leader::Handover;
 use paxos_messages::{Tunable, Tuning};
@@ -11,6 +11,7 @@ impl<V: Value> Tunable for Replica<V> {
     fn tuned(mut self, tuning: Tuning) -> Self {
         self.handover = Handover::new(tuning.catch_up_first).backing_off(tuning.backs_off);
         self.snapshot_gaps = SnapshotGaps::new(tuning.detects_loss);
+
         self.with_receipts(tuning.receipts)
             .with_early_answers(tuning.early_answers)
             .with_overlapping_reads(tuning.short_waits)
@@ -18,9 +19,9 @@ impl<V: Value> Tunable for Replica<V> {
 }
 
 impl<V: Value> Replica<V> {
-    /// Creates the node that real clusters run: it has the default [`Options`], and [`Tuning::SHIPPED`]. For other
-    /// options, call [`tuned`](Tunable::tuned) after [`new`](Self::new). After a restart, replay the records of the
-    /// node before you use it.
+    /// Creates a node configured as in real clusters, with the default [`Options`] and [`Tuning::SHIPPED`]. To use
+    /// other options, call [`new`](Self::new) followed by [`tuned`](Tunable::tuned). After a restart, replay the node's
+    /// records before using it.
     #[must_use]
     pub fn shipped(id: NodeId, quorums: Quorums) -> Self {
         Self::new(id, quorums, Options::default()).tuned(Tuning::SHIPPED)

@@ -1,7 +1,7 @@
-//! Golden scripts: runs of Raft as text, with their expected results. Those in `rare` are runs that random searches
-//! hardly find.
+//! Golden scripts: runs of Raft, each stored with its expected output. Those in `rare` are runs that random searches
+//! seldom find.
 //!
-//! `UPDATE_GOLDEN=1 cargo test -p paxos-raft` writes the results again. Check the difference before you commit it.
+//! `UPDATE_GOLDEN=1 cargo test -p paxos-raft` rewrites the expected output. Review the diff before you commit it.
 
 use std::path::Path;
 
@@ -9,15 +9,19 @@ use paxos_raft::{Options, Replica, members::Commands, process::NodeSet, quorums:
 use paxos_sim::{Header, World, golden};
 
 #[test]
-fn scripts_give_their_stored_results() {
-    let fresh = |header: &Header| {
-        let option = |name: &str, otherwise| header.options.get(name).copied().unwrap_or(otherwise);
+fn scripts_produce_their_expected_output() {
+    let new_world = |header: &Header| {
+        let option = |name: &str, default| header.options.get(name).copied().unwrap_or(default);
         let Options { window, retain } = Options::default();
         let options = Options { window: option("window", window), retain: option("retain", retain) };
-        let first = Quorums::majority(NodeSet::first(option("members", 0) as u8)).unwrap_or(header.quorums);
-        World::new(header.setting(), |id| Replica::<String>::new(id, first, options).changeable(Commands::text()))
+        let initial_quorums = Quorums::majority(NodeSet::first(option("members", 0) as u8)).unwrap_or(header.quorums);
+
+        World::new(header.setting(), |id| {
+            Replica::<String>::new(id, initial_quorums, options).changeable(Commands::text())
+        })
     };
-    let tests = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests");
-    let count = ["scripts", "rare"].map(|folder| golden(tests.join(folder), fresh));
-    assert!(14 <= count[0] && 8 <= count[1], "scripts are missing: {count:?}");
+
+    let tests_dir = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests");
+    let script_counts = ["scripts", "rare"].map(|directory| golden(tests_dir.join(directory), new_world));
+    assert!(script_counts[0] >= 14 && script_counts[1] >= 8, "scripts are missing: {script_counts:?}");
 }

@@ -1,4 +1,4 @@
-//! Text forms of the messages and records of Raft, for scripts, traces and diagrams.
+//! The text formats of Raft's messages and records, as used in scripts, traces and diagrams.
 
 use core::fmt;
 
@@ -16,7 +16,8 @@ impl fmt::Display for Position {
     }
 }
 
-/// Shown as `RequestVote t2, log t1 s3`, `AppendEntries t2 behind t1 s3: a of t2, chosen below s3`.
+/// Formats a message as, for example, `RequestVote t2, log t1 s3` or `AppendEntries t2 behind t1 s3: a of t2, chosen
+/// below s3`.
 impl<V: fmt::Display> fmt::Display for Message<V> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
@@ -25,8 +26,8 @@ impl<V: fmt::Display> fmt::Display for Message<V> {
             Self::RequestVote { term, last } => write!(f, "RequestVote {term}, log {last}"),
             Self::Vote { term } => write!(f, "Vote {term}"),
             Self::Refused { term, .. } => write!(f, "Refused for {term}"),
-            Self::AppendEntries { term, before, entry: Some((of, entry)), chosen, .. } => {
-                write!(f, "AppendEntries {term} behind {before}: {entry} of {of}, chosen below {chosen}")
+            Self::AppendEntries { term, before, entry: Some((entry_term, entry)), chosen, .. } => {
+                write!(f, "AppendEntries {term} behind {before}: {entry} of {entry_term}, chosen below {chosen}")
             }
             Self::AppendEntries { term, before, entry: None, chosen, everywhere, round } => {
                 write!(
@@ -36,7 +37,9 @@ impl<V: fmt::Display> fmt::Display for Message<V> {
             }
             Self::AppendAll { term, before, entries, chosen, .. } => {
                 write!(f, "AppendEntries {term} behind {before}:")?;
-                entries.iter().try_for_each(|(of, entry)| write!(f, " {entry} of {of},"))?;
+                for (entry_term, entry) in entries.iter() {
+                    write!(f, " {entry} of {entry_term},")?;
+                }
                 write!(f, " chosen below {chosen}")
             }
             Self::Appended { term, matched, round } => write!(f, "Appended {term} to {matched}, round {round}"),
@@ -59,13 +62,13 @@ impl<V: fmt::Display> fmt::Display for Record<V> {
             Self::Term(term) => write!(f, "Term {term}"),
             Self::Voted(term, node) => write!(f, "Voted {term} for {node}"),
             Self::Appended(slot, term, entry) => write!(f, "Appended {slot} {entry} of {term}"),
-            Self::Snapshot(last, part) => write!(f, "Snapshot of {last} {part}"),
-            Self::SnapshotAndMembers(last, part, members) => {
-                write!(f, "Snapshot of {last} {part}, {}", members.as_slice().escape_ascii())
+            Self::Snapshot(last_term, part) => write!(f, "Snapshot of {last_term} {part}"),
+            Self::SnapshotAndMembers(last_term, part, members) => {
+                write!(f, "Snapshot of {last_term} {part}, {}", members.as_slice().escape_ascii())
             }
             Self::AppendedAll(slot, entries) => {
                 write!(f, "Appended {slot}")?;
-                entries.iter().try_for_each(|(of, entry)| write!(f, " {entry} of {of}"))
+                entries.iter().try_for_each(|(term, entry)| write!(f, " {entry} of {term}"))
             }
         }
     }

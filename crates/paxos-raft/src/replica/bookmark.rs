@@ -1,5 +1,8 @@
-//! A restarted node has forgotten how far its log is chosen, and without a leader it never finds out. So a driver can
-//! store a *bookmark*: the position after the chosen entries. It needs no sync, because an older one is true as well.
+//! Bookmarks, which preserve the commit index across a restart.
+//!
+//! A restarted node has forgotten how much of its log is committed, and can't find out without a leader. To avoid this,
+//! a driver can store a *bookmark*: the position after the committed entries. It doesn't have to be synced, because an
+//! older bookmark is still correct.
 
 use core::hash::{Hash, Hasher};
 
@@ -8,7 +11,7 @@ use paxos_process::Value;
 
 use crate::{Effects, Position, Replica};
 
-/// The bookmark of an earlier run, until the node starts.
+/// The bookmark that was saved before the restart. It is consumed when the node starts.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Bookmark(Option<Position>);
 
@@ -17,33 +20,38 @@ impl Bookmark {
 }
 
 impl<V: Value> Replica<V> {
-    /// The position after the entries that this node knows to be chosen. With
-    /// [early answers](Self::with_early_answers), they are stable too, because a bookmark after the end of the log has
-    /// no effect.
+    /// Returns the position after the entries that this node knows to be committed. With
+    /// [early replies](Self::with_early_answers), it covers only entries that are also durable, because a bookmark
+    /// beyond the end of the log would have no effect.
     #[must_use]
     pub fn bookmark(&self) -> Option<Position> {
-        self.log.position(self.stable_and_chosen()?)
+        self.log.position(self.durable_commit_index()?)
     }
 
-    /// Lets the node deliver the entries before an earlier [`bookmark`](Self::bookmark) when it starts. The bookmark
-    /// must come from the same cluster. It has no effect if the log does not contain its position.
+    /// Restores a saved [`bookmark`](Self::bookmark), so that the node delivers the entries before it as soon as it
+    /// starts. The bookmark must come from the same cluster. It has no effect if the log doesn't contain its position.
     #[must_use]
     pub const fn with_bookmark(mut self, bookmark: Position) -> Self {
         self.bookmark = Bookmark(Some(bookmark));
         self
     }
 
-    /// A log with the same position has the same entries before it (§5.3, Log Matching).
+    /// Commits the entries before the saved bookmark, if this log contains its position. This is safe because logs that
+    /// contain the same position have the same entries before it (§5.3, Log Matching).
     pub(crate) fn learn_from_bookmark(&mut self, out: &mut Effects<V>) {
-        if let Some(Position { end, .. }) = self.bookmark.0.take().filter(|it| self.log.position(it.end) == Some(*it)) {
-            self.learn_from_leader(end, end, Slot(0), out);
+        let Some(bookmark) = self.bookmark.0.take() else { return };
+
+        if self.log.position(bookmark.end) == Some(bookmark) {
+            self.learn_from_leader(bookmark.end, bookmark.end, Slot(0), out);
         }
     }
 }
 
-/// Adds nothing without a bookmark, because saved searches contain hashes of such replicas.
+/// Hashes nothing if there is no bookmark, because saved searches contain hashes of replicas without one.
 impl Hash for Bookmark {
     fn hash<H: Hasher>(&self, state: &mut H) {
-        self.0.iter().for_each(|position| position.hash(state));
+        if let Some(position) = self.0 {
+            position.hash(state);
+        }
     }
 }

@@ -1,22 +1,22 @@
-//! A leader with a lease answers reads without asking. So its followers elect no other leader before the lease has
-//! ended.
+//! Leader leases. A leader that holds a lease serves reads without contacting a quorum, so its followers must not elect
+//! another leader until the lease has expired.
 
 use paxos_process::{NodeId, Value};
 
 use crate::{Effects, Message, Position, Replica, Term};
 
-/// The `RequestVote` with the highest term that waits for the end of a lease: its term, its sender, and the end of the
-/// sender's log.
+/// The term, sender and last log position of the highest `RequestVote` that is waiting for a lease to expire.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize), serde(transparent))]
-pub(crate) struct Unanswered(Option<(Term, NodeId, Position)>);
+pub(crate) struct DeferredRequestVote(Option<(Term, NodeId, Position)>);
 
-impl Unanswered {
+impl DeferredRequestVote {
     pub(crate) const NONE: Self = Self(None);
 }
 
 impl<V: Value> Replica<V> {
-    /// Sets whether this node has leases: see `leased` of `paxos_multi::Replica`.
+    /// Enables or disables leases, with which a leader can serve most reads immediately. See `leased` on
+    /// `paxos_multi::Replica` for the assumptions about clocks.
     #[must_use]
     pub fn leased(mut self, leased: bool) -> Self {
         self.detector.set_leased(leased);
@@ -24,35 +24,37 @@ impl<V: Value> Replica<V> {
         self
     }
 
-    /// Whether this node may handle a `RequestVote` now. If not, it does not enter the term of the candidate either.
+    /// Whether this node may handle a `RequestVote` now. If not, it doesn't adopt the candidate's term either.
     pub(crate) fn may_vote(&self) -> bool {
         self.detector.may_vote() || self.has_removed_leader()
     }
 
-    /// Keeps a `RequestVote` that this node may not handle yet.
-    pub(crate) fn vote_later(&mut self, candidate: NodeId, term: Term, last: Position) {
+    /// Defers a `RequestVote` that this node may not handle yet.
+    pub(crate) fn defer_request_vote(&mut self, candidate: NodeId, term: Term, last: Position) {
         self.unanswered.0 = self.unanswered.0.max(Some((term, candidate, last)));
     }
 
-    /// The wait is over: no leader that this node has followed can still have a lease.
-    pub(crate) fn answer_waiting_candidate(&mut self, out: &mut Effects<V>) {
+    /// Handles the deferred `RequestVote`, now that no leader that this node has followed can still hold a lease.
+    pub(crate) fn handle_deferred_request_vote(&mut self, out: &mut Effects<V>) {
         if let Some((term, candidate, last)) = self.unanswered.0.take() {
-            self.receive(candidate, Message::RequestVote { term, last }, out);
+            self.handle_message(candidate, Message::RequestVote { term, last }, out);
         }
     }
 
-    /// A leader runs, so a waiting `RequestVote` is dropped. Entries and snapshots count as heartbeats too.
+    /// Called when a heartbeat, an entry or a snapshot arrives. A leader is alive, so any deferred `RequestVote` is
+    /// dropped.
     pub(crate) const fn notify_heartbeat(&mut self) {
-        self.unanswered = Unanswered::NONE;
+        self.unanswered = DeferredRequestVote::NONE;
     }
 
-    /// Whether `Behind` may leave at once. If it can confirm a lease, the term must be on disk first. Otherwise, after
-    /// a restart, a late `TimeoutNow` of an earlier term would end the wait for this lease.
-    pub(crate) const fn may_refuse_before_sync(&self) -> bool {
+    /// Whether a `Behind` may be sent without waiting for the disk. With leases, that reply can confirm a lease, so the
+    /// term must be durable first. Otherwise, after a restart, a delayed `TimeoutNow` from an earlier term would make
+    /// this node stop waiting for the lease.
+    pub(crate) const fn may_reject_before_sync(&self) -> bool {
         !self.detector.is_leased()
     }
 
-    /// A lease of this leader has ended.
+    /// Called when one of this leader's leases expires.
     pub(crate) fn on_lease_timeout(&mut self, lease: u64) {
         self.reads.end_lease(lease);
     }

@@ -1,4 +1,5 @@
-//! Which value may be proposed in the next ballot: the rule that Fast Paxos adds to Paxos.
+//! The rule for selecting a value that is safe to propose in a new ballot. This is the rule that Fast Paxos adds to
+//! Basic Paxos.
 
 use alloc::collections::BTreeMap;
 
@@ -6,47 +7,52 @@ use paxos_messages::{Ballot, Vote};
 use paxos_process::{NodeId, NodeSet, Value};
 use paxos_quorums::Quorums;
 
-/// The answers that a proposer collects before it proposes a value: which acceptors have answered, and their votes in
-/// the highest reported ballot.
+/// The replies that a proposer collects before it proposes a value. It tracks which acceptors have replied, and their
+/// votes in the highest reported ballot.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize))]
 pub struct Reports<V> {
-    /// The acceptors that have answered: Q in the paper.
+    /// The acceptors that have replied (Q in the paper).
     heard: NodeSet,
-    /// The highest ballot with a reported vote: k in the paper.
+    /// The highest ballot in which a vote was reported (k in the paper).
     highest: Option<Ballot>,
-    /// The values with votes in this ballot (V in the paper), and their voters. Only the fast ballot can have several
-    /// values.
+    /// The values that received votes in the highest ballot (V in the paper), each with its voters. Only the fast
+    /// ballot can have more than one value.
     voters: BTreeMap<V, NodeSet>,
 }
 
 impl<V: Value> Reports<V> {
-    /// Creates an empty collection of answers.
+    /// Creates an empty collection of replies.
     #[must_use]
     pub const fn new() -> Self {
         Self { heard: NodeSet::EMPTY, highest: None, voters: BTreeMap::new() }
     }
 
-    /// The acceptors that have answered.
+    /// The acceptors that have replied.
     #[must_use]
     pub const fn heard(&self) -> NodeSet {
         self.heard
     }
 
-    /// Whether the votes in the highest reported ballot are for different values.
+    /// Whether there is a collision, meaning that the highest reported ballot has votes for different values.
     #[must_use]
     pub fn differ(&self) -> bool {
-        1 < self.voters.len()
+        self.voters.len() > 1
     }
 
-    /// Adds the answer of an acceptor: its highest vote, or `None` if it has not voted. Only the first answer of each
-    /// acceptor counts.
+    /// Adds an acceptor's reply. `reported` is its highest vote, or `None` if it hasn't voted. Only the first reply
+    /// from each acceptor counts.
     pub fn add(&mut self, from: NodeId, reported: Option<Vote<V>>) {
         if !self.heard.insert(from) {
             return; // the network can deliver a message twice
         }
-        let Some(Vote { ballot, value }) = reported.filter(|vote| self.highest <= Some(vote.ballot)) else { return };
-        if self.highest < Some(ballot) {
+
+        let Some(Vote { ballot, value }) = reported else { return };
+        if Some(ballot) < self.highest {
+            return; // only the highest ballot matters
+        }
+
+        if Some(ballot) > self.highest {
             self.highest = Some(ballot);
             self.voters.clear();
         }
@@ -66,9 +72,9 @@ impl<V: Value> Reports<V> {
     pub fn safe(&self, quorums: &Quorums) -> Option<&V> {
         let silent = quorums.members().difference(self.heard);
         let may_be_chosen = |voters: NodeSet| quorums.is_fast(voters.union(silent));
-        let chosen = self.voters.iter().find(|(_, voters)| may_be_chosen(**voters));
+        let possibly_chosen = self.voters.iter().find(|(_, voters)| may_be_chosen(**voters));
         // A classic ballot has only one value. In the fast ballot, any value is safe if none could have been chosen.
-        chosen.or_else(|| self.voters.first_key_value()).map(|(value, _)| value)
+        possibly_chosen.or_else(|| self.voters.first_key_value()).map(|(value, _)| value)
     }
     // ANCHOR_END: safe
 }
