@@ -54,7 +54,7 @@ impl Backup {
             Protocol::Raft => self.seed().create(directory, owner, members, RaftRecord::restored(&self.content)),
             _ => return Err(BackupError::Protocol),
         }?;
-        let note = |program| programs::note_program(directory, node, program);
+        let note = |program| programs::record_program(directory, node, program);
         self.content.program.iter().try_for_each(note).map_err(|error| BackupError::writing(directory, error))
     }
 

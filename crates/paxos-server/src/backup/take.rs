@@ -100,7 +100,7 @@ impl Backup {
         let source = source(&owner.cluster, owner.node, &owner.protocol)?;
         let replay = if source.protocol == Protocol::Raft { replay::<RaftRecord> } else { replay::<MultiRecord> };
         let mut known = replay(directory, owner.node)?;
-        known.content.program = programs::program_in(directory, owner.node);
+        known.content.program = programs::last_program(directory, owner.node);
         known.is_behind |= OldCopy::check(directory).is_err();
         Self::of_knowledge(source, known)
     }

@@ -37,7 +37,7 @@ use super::Nodes;
 use crate::{
     Protocol,
     data::members_file::as_toml,
-    data::members_file::{MEMBERS, MembersFile, update_members},
+    data::members_file::{MEMBERS_FILE, MembersFile, update_members},
     options::args::{self, called},
 };
 
@@ -93,7 +93,9 @@ impl LocalCluster {
         let (file, Description { cluster, protocol, machine, quorums, key, peers }) = read(directory)?;
         let members_file = MembersFile::read(&file)?;
         let has_joined = |id: &str| {
-            members_file.iter().any(|file| args::node_id(id).is_ok_and(|id| !file.first.members().contains(id)))
+            members_file
+                .iter()
+                .any(|file| args::node_id(id).is_ok_and(|id| !file.initial_quorums.members().contains(id)))
         };
         let is_here = |address: &str| args::address(address).is_ok_and(|at| UdpSocket::bind((at.ip(), 0)).is_ok());
         let peers = peers.iter().filter(|(id, address)| !has_joined(id) || is_here(address));
@@ -140,14 +142,14 @@ impl LocalCluster {
     pub fn find_later_members(&mut self) -> anyhow::Result<()> {
         let is_here = |id: &NodeId| Identity::of_log(self.data(*id)).is_some_and(|log| log.cluster == self.name);
         let here: NodeSet = (0..NodeId::LIMIT).map(NodeId).filter(is_here).collect();
-        let files = here.iter().filter_map(|id| MembersFile::read(&self.data(id).join(MEMBERS)).ok()?);
-        let newest = files.max_by_key(|file| (file.removed.len(), file.changes));
+        let files = here.iter().filter_map(|id| MembersFile::read(&self.data(id).join(MEMBERS_FILE)).ok()?);
+        let newest = files.max_by_key(|file| (file.removed.len(), file.change_number));
         let Some(file) = newest.filter(|file| self.members.keys().all(|id| file.removed.contains(*id))) else {
             return Ok(());
         };
         // The file does not distinguish voters and learners.
         let mut now = Configuration::first(Quorums::majority(file.peers.keys().copied().collect())?, 1);
-        (now.members.number, now.removed) = (file.changes.max(1), file.removed);
+        (now.members.number, now.removed) = (file.change_number.max(1), file.removed);
         now.members.addresses = file.peers.iter().map(|(id, address)| (*id, address.to_string())).collect();
         self.follow(&now).map(drop)
     }
@@ -321,7 +323,7 @@ impl LocalCluster {
     ///
     /// If the rule does not fit the members.
     pub fn quorums(&self) -> anyhow::Result<Quorums> {
-        let first = self.members_file.as_ref().map(|file| file.first.members());
+        let first = self.members_file.as_ref().map(|file| file.initial_quorums.members());
         Ok(self.rule.of(first.unwrap_or_else(|| self.members.keys().copied().collect()))?)
     }
 

@@ -1,7 +1,8 @@
-//! The file `chosen` of a Raft node: how far its log is chosen. With it, a restarted node has its state without a
-//! leader.
+//! Stores a Raft node's *bookmark*, the position up to which its log is known to be chosen, in the file `chosen`. The
+//! bookmark lets a restarted node rebuild its state without waiting for a leader.
 //!
-//! The file is never synced. If it is missing, old or damaged, the node only applies less until it has a leader.
+//! The file is never synced. If it is missing, stale or damaged, the node just applies fewer entries until it hears
+//! from a leader.
 
 use std::{
     fs,
@@ -19,38 +20,44 @@ use paxos_messages::Slot;
 use paxos_node::private_file;
 use paxos_raft::{Position, Term};
 
-/// Keeps the bookmark of a running node in its data directory. A thread writes the file, so that the process goes on if
-/// the disk hangs.
+/// Saves a running node's bookmark in its data directory. A background thread writes the file, so that a hanging disk
+/// doesn't block the process.
 pub(crate) struct BookmarkFile {
     path: PathBuf,
-    newest: Position,
-    /// The thread begins with the first new bookmark, so other protocols have none.
+    latest: Position,
+    /// The writer thread and its channel. The first new bookmark starts the thread, so only Raft nodes have one.
     writer: Option<(Sender<Position>, JoinHandle<()>)>,
 }
 
 impl BookmarkFile {
-    /// Also returns the bookmark of the last run. A node without records removes the file, because it belongs to
-    /// another log.
-    pub(crate) fn open(data: &Path, has_records: bool) -> anyhow::Result<(Self, Option<Position>)> {
-        let path = data.join("chosen");
+    /// Opens the bookmark file, and also returns the bookmark that the previous run saved. If the node has no records,
+    /// the file belongs to a different log and is removed.
+    pub(crate) fn open(data_dir: &Path, has_records: bool) -> anyhow::Result<(Self, Option<Position>)> {
+        let path = data_dir.join("chosen");
         if !has_records && path.exists() {
             fs::remove_file(&path).with_context(|| format!("cannot remove {}", path.display()))?;
         }
-        let found = fs::read(&path).ok().and_then(|bytes| decode(&bytes));
-        Ok((Self { path, newest: found.unwrap_or(Position::ORIGIN), writer: None }, found))
+
+        let saved_bookmark = fs::read(&path).ok().and_then(|bytes| decode(&bytes));
+        Ok((Self { path, latest: saved_bookmark.unwrap_or(Position::ORIGIN), writer: None }, saved_bookmark))
     }
 
-    /// Call this after each batch of the process.
-    pub(crate) fn note(&mut self, bookmark: Position) {
-        if mem::replace(&mut self.newest, bookmark) == bookmark {
+    /// Queues `bookmark` for writing if it has changed. Call this after each batch of events that the process handles.
+    pub(crate) fn update(&mut self, bookmark: Position) {
+        if mem::replace(&mut self.latest, bookmark) == bookmark {
             return;
         }
+
         if self.writer.is_none() {
-            let ((sender, bookmarks), path) = (channel(), self.path.clone());
-            let thread = thread::Builder::new().name("bookmark".into()).spawn(move || write(&path, &bookmarks));
+            let (sender, receiver) = channel();
+            let path = self.path.clone();
+            let thread = thread::Builder::new().name("bookmark".into()).spawn(move || run_writer(&path, &receiver));
             self.writer = thread.ok().map(|thread| (sender, thread));
         }
-        self.writer.iter().for_each(|(sender, _)| _ = sender.send(bookmark));
+
+        if let Some((sender, _)) = &self.writer {
+            _ = sender.send(bookmark);
+        }
     }
 }
 
@@ -65,24 +72,27 @@ impl Drop for BookmarkFile {
     }
 }
 
-/// Writes the newest bookmark from time to time, until the node ends.
-fn write(path: &Path, bookmarks: &Receiver<Position>) {
-    while let Ok(first) = bookmarks.recv() {
-        let newest = bookmarks.try_iter().last().unwrap_or(first);
+/// Runs the writer thread, which writes the latest bookmark at most once per [`WRITE_INTERVAL`] until the node stops.
+fn run_writer(path: &Path, bookmarks: &Receiver<Position>) {
+    while let Ok(received) = bookmarks.recv() {
+        let latest = bookmarks.try_iter().last().unwrap_or(received);
         let file = private_file().write(true).create(true).truncate(false).open(path);
-        let _ = file.and_then(|mut file| file.write_all(&encode(newest))); // an older bookmark is true as well
-        thread::park_timeout(BETWEEN_WRITES);
+        // If the write fails, an older bookmark is still valid.
+        let _ = file.and_then(|mut file| file.write_all(&encode(latest)));
+        thread::park_timeout(WRITE_INTERVAL);
     }
 }
 
+/// Encodes a bookmark as three little-endian words: the term, the end slot and a checksum.
 fn encode(Position { term, end }: Position) -> Vec<u8> {
     [term.0, end.0, Fold::new().word(term.0).word(end.0).finish()].map(u64::to_le_bytes).concat()
 }
 
+/// Decodes a bookmark. Returns `None` if the length or the checksum is invalid.
 fn decode(bytes: &[u8]) -> Option<Position> {
     let [term, end, _] = *bytes.as_chunks().0 else { return None };
     let position = Position { term: Term(u64::from_le_bytes(term)), end: Slot(u64::from_le_bytes(end)) };
     (encode(position) == bytes).then_some(position)
 }
 
-const BETWEEN_WRITES: Duration = Duration::from_millis(50);
+const WRITE_INTERVAL: Duration = Duration::from_millis(50);

@@ -1,9 +1,10 @@
-//! Protects the data of a node that has found a violated invariant of agreement.
+//! Protects a node's data after the node has detected that the cluster disagrees about what is chosen.
 //!
-//! A protocol panics if another node contradicts what is chosen. The node that panics need not be the one that is
-//! wrong: if a quorum has started with old copies of its data, the only node with all acknowledged writes is the one
-//! that stops. At its next start, it may not know any more which entries were chosen, and would let the leader replace
-//! them. So the node marks its directory, does not start while the mark is there, and says how to save the writes.
+//! A protocol panics if another node contradicts a chosen value, but the node that panics isn't necessarily the faulty
+//! one. If a quorum was started from old copies of its data, the node that stops is the only one with all the
+//! acknowledged writes. After a restart, that node may no longer know which entries were chosen, and would let the
+//! leader overwrite them. To prevent this, it writes a marker file to its data directory, won't start while the marker
+//! exists, and tells the operator how to save the writes.
 
 use std::path::{Path, PathBuf};
 
@@ -11,30 +12,31 @@ use paxos_process::NodeId;
 
 use crate::{
     NodeError, Protocol,
-    data::marks::{self, DISAGREEMENT},
+    data::markers::{self, DISAGREEMENT_FILE},
     options::{args::quoted, identity::COORDINATION},
 };
 
-/// The data of a node, and what it needs to explain how to save them.
-pub(crate) struct Evidence {
-    data: PathBuf,
+/// Marks a node's data directory after a disagreement, and explains how to save the data in it.
+pub(crate) struct DisagreementGuard {
+    data_dir: PathBuf,
     advice: String,
 }
 
-impl Evidence {
-    /// A node of a single decision has no `protocol`.
-    pub(crate) fn new(node: NodeId, data: &Path, protocol: Option<Protocol>, machine: Option<&str>) -> Self {
-        Self { data: data.to_owned(), advice: advice(node, data, protocol, machine) }
+impl DisagreementGuard {
+    /// Creates the guard for a node's data directory. `protocol` is `None` for a single-decree node.
+    pub(crate) fn new(node: NodeId, data_dir: &Path, protocol: Option<Protocol>, machine: Option<&str>) -> Self {
+        Self { data_dir: data_dir.to_owned(), advice: rescue_advice(node, data_dir, protocol, machine) }
     }
 
-    /// Call this when the node has panicked with `message`. After a disagreement, marks the directory and adds the
-    /// advice.
-    pub(crate) fn secure(&self, message: &str) -> String {
+    /// Handles a panic of the node and returns the text to report. If `message` describes a disagreement, this marks
+    /// the directory and appends the advice.
+    pub(crate) fn handle_panic(&self, message: &str) -> String {
         if !is_disagreement(message) {
             return message.to_owned();
         }
-        match marks::write(&self.data, DISAGREEMENT, message) {
-            Ok(()) => self.explained(message),
+
+        match markers::write(&self.data_dir, DISAGREEMENT_FILE, message) {
+            Ok(()) => self.with_advice(message),
             Err(error) => {
                 format!(
                     "{message}\n\
@@ -46,69 +48,75 @@ impl Evidence {
         }
     }
 
-    /// Fails if an earlier run has marked the directory. Call this before anything is written there.
-    pub(crate) fn refuse_start(&self) -> Result<(), NodeError> {
-        marks::read(&self.data, DISAGREEMENT)?
-            .map_or(Ok(()), |message| Err(NodeError::Panicked(self.explained(&message))))
+    /// Fails if an earlier run marked the directory. Call this before writing anything to the directory.
+    pub(crate) fn ensure_unmarked(&self) -> Result<(), NodeError> {
+        match markers::read(&self.data_dir, DISAGREEMENT_FILE)? {
+            Some(message) => Err(NodeError::Panicked(self.with_advice(&message))),
+            None => Ok(()),
+        }
     }
 
-    /// The message in the mark, with the advice.
-    pub(crate) fn explained(&self, message: &str) -> String {
+    /// Appends the advice and the marker's path to the panic message of a disagreement.
+    pub(crate) fn with_advice(&self, message: &str) -> String {
         let message = message.trim_end();
-        let mark = self.data.join(DISAGREEMENT);
-        format!("{message}\n{}\nnote: this node won't start while {} exists", self.advice, mark.display())
+        let marker = self.data_dir.join(DISAGREEMENT_FILE);
+        format!("{message}\n{}\nnote: this node won't start while {} exists", self.advice, marker.display())
     }
 }
 
-/// Whether the last words of a node up to 0.5.0 mean [`Disagreement`](crate::cluster::Cause::Disagreement).
-/// [`LocalCluster::cause`](crate::cluster::LocalCluster::cause) works with all versions.
-pub fn has_disagreed(last_words: &str) -> bool {
-    last_words.contains(ONLY_COPY)
+/// Returns whether the final log output of a node of version 0.5.0 or earlier reports a
+/// [`Disagreement`](crate::cluster::Cause::Disagreement). [`LocalCluster::cause`](crate::cluster::LocalCluster::cause)
+/// works with all versions.
+pub fn has_disagreed(final_output: &str) -> bool {
+    final_output.contains(ONLY_COPY_MESSAGE)
 }
 
-/// Whether a panic with this message reports that the nodes contradict each other.
+/// Returns whether a panic message reports that the nodes contradict each other.
 pub(crate) fn is_disagreement(message: &str) -> bool {
-    message.split_once(": ").is_some_and(|(name, _)| INVARIANTS.contains(&name))
+    message.split_once(": ").is_some_and(|(invariant, _)| AGREEMENT_INVARIANTS.contains(&invariant))
 }
 
-/// How to save the writes in the directory `data` of `node`. No step changes this directory.
-fn advice(node: NodeId, data: &Path, protocol: Option<Protocol>, machine: Option<&str>) -> String {
-    let data = quoted(&data.display().to_string());
-    let copy = "stop the clients and all nodes, and copy each data directory";
-    let save = match protocol {
+/// Explains how to save the writes in the data directory of `node`. None of the suggested steps modifies that
+/// directory.
+fn rescue_advice(node: NodeId, data_dir: &Path, protocol: Option<Protocol>, machine: Option<&str>) -> String {
+    let data_dir = quoted(&data_dir.display().to_string());
+    let copy_step = "stop the clients and all nodes, and copy each data directory";
+
+    let save_steps = match protocol {
         Some(protocol) if protocol.has_leader() => {
-            let new = if machine == Some(COORDINATION) { " --new-cluster" } else { "" };
+            let new_cluster_flag = if machine == Some(COORDINATION) { " --new-cluster" } else { "" };
             format!(
-                "run `paxos backup {node}.backup --data {data}`. Then `paxos restore {node}.backup --cluster \
-                 saved-{node}{new}` creates a new cluster that contains them\n\
+                "run `paxos backup {node}.backup --data {data_dir}`. Then `paxos restore {node}.backup --cluster \
+                 saved-{node}{new_cluster_flag}` creates a new cluster that contains them\n\
                  help: the other nodes may have acknowledged writes that {node} lacks, so stop the clients and those \
                  nodes, and save each node's data in the same way"
             )
         }
-        // These nodes cannot read without a quorum.
-        None | Some(Protocol::Cas) => copy.into(),
+        // These nodes cannot serve reads without a quorum.
+        None | Some(Protocol::Cas) => copy_step.into(),
         Some(_) => {
             let example = if machine.is_none() { ", such as `paxos kv range --stale`" } else { "" };
             format!(
-                "{copy}\n\
-                 help: to read what {node} knows, remove the file `{DISAGREEMENT}` from its copy and start only \
+                "{copy_step}\n\
+                 help: to read what {node} knows, remove the file `{DISAGREEMENT_FILE}` from its copy and start only \
                  {node} with that copy. It then serves stale reads{example}"
             )
         }
     };
+
     format!(
         "note: the nodes disagree about what is chosen, possibly because other nodes were started with old copies of \
          their data\n\
-         help: do not delete or replace the directory {data}, which {ONLY_COPY}\n\
-         help: to save these writes, {save}"
+         help: do not delete or replace the directory {data_dir}, which {ONLY_COPY_MESSAGE}\n\
+         help: to save these writes, {save_steps}"
     )
 }
 
-/// The names with which the protocols begin the message of such a panic. The marks of released nodes begin with them
-/// too, so they cannot change.
-const INVARIANTS: [&str; 2] = ["Agreement", "Election Safety"];
-/// Released tools, and callers of [`has_disagreed`], look for these words, so they cannot change.
-const ONLY_COPY: &str = "may have the only copy of acknowledged writes";
+/// The invariant names that start the panic message of a disagreement. They can't change, because the markers written
+/// by released versions also start with them.
+const AGREEMENT_INVARIANTS: [&str; 2] = ["Agreement", "Election Safety"];
+/// Released tools and callers of [`has_disagreed`] search for this text, so it can't change.
+const ONLY_COPY_MESSAGE: &str = "may have the only copy of acknowledged writes";
 
 #[cfg(test)]
 mod tests {
@@ -116,8 +124,8 @@ mod tests {
     use crate::cluster::{has_old_copy, must_stay_down};
 
     #[test]
-    fn only_a_disagreement_forbids_the_next_start() {
-        for (message, expected) in [
+    fn only_a_disagreement_prevents_the_next_start() {
+        for (message, is_disagreement) in [
             ("Agreement: s3 is chosen, but its entry would be overwritten", true),
             ("Agreement: learned 'a', and now also 'b'", true),
             ("Election Safety: this node and n2 both lead in t3", true),
@@ -125,26 +133,27 @@ mod tests {
             ("no Agreement: the sum is too large", false),
         ] {
             let directory = tempfile::tempdir().unwrap();
-            let evidence = Evidence::new(NodeId(1), directory.path(), Some(Protocol::Raft), None);
-            let text = evidence.secure(message);
-            assert!(text.starts_with(message) && has_disagreed(&text) == expected, "{text}");
-            assert_eq!(evidence.refuse_start().err(), expected.then_some(NodeError::Panicked(text)));
+            let guard = DisagreementGuard::new(NodeId(1), directory.path(), Some(Protocol::Raft), None);
+
+            let text = guard.handle_panic(message);
+            assert!(text.starts_with(message) && has_disagreed(&text) == is_disagreement, "{text}");
+            assert_eq!(guard.ensure_unmarked().err(), is_disagreement.then_some(NodeError::Panicked(text)));
         }
     }
 
     #[test]
-    fn the_advice_is_not_taken_for_that_about_useless_data() {
+    fn advice_is_not_mistaken_for_a_report_of_unusable_data() {
         for protocol in Protocol::ALL {
-            let text = advice(NodeId(1), Path::new("a b"), Some(protocol), Some(COORDINATION));
+            let text = rescue_advice(NodeId(1), Path::new("a b"), Some(protocol), Some(COORDINATION));
             assert!(has_disagreed(&text) && !has_old_copy(&text) && !must_stay_down(&text), "{text}");
             assert_eq!(text.contains("saved-n1 --new-cluster`"), protocol.has_leader(), "{text}");
         }
     }
 
     #[test]
-    fn stale_reads_are_advised_only_where_one_node_can_serve_them() {
+    fn stale_reads_are_suggested_only_if_a_single_node_can_serve_them() {
         for protocol in Protocol::ALL {
-            let text = advice(NodeId(1), Path::new("n1"), Some(protocol), None);
+            let text = rescue_advice(NodeId(1), Path::new("n1"), Some(protocol), None);
             assert_eq!(text.contains("--stale"), !protocol.has_leader() && protocol != Protocol::Cas, "{text}");
         }
     }

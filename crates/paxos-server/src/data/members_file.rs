@@ -1,12 +1,12 @@
-//! The members in a TOML file, after they have changed: in `cluster.toml`, and in `members.toml` of each data
-//! directory.
+//! Reads and updates the TOML files that list a cluster's members after a membership change: `cluster.toml`, and the
+//! `members.toml` in each data directory.
 //!
-//! The log decides who the members are. A file has only what a node needs before it can read the log: the first
-//! members, which are a part of its identity, and the addresses. Nodes are only added to a file, and then removed
-//! permanently. So the order of updates does not matter, and an outdated one does no harm.
+//! The log is the authority on membership. These files hold only what a node needs before it can read the log: the
+//! initial members, which are part of its identity, and the addresses. A node is added to a file once and later removed
+//! permanently, so updates can be applied in any order, and an outdated update is harmless.
 //!
-//! `members.toml` has the addresses of the log, and the number of their change. The addresses in `cluster.toml` belong
-//! to the operator, so only [`update_addresses`] replaces them.
+//! `members.toml` holds the addresses from the log, along with the number of the membership change that they come from.
+//! The addresses in `cluster.toml` belong to the operator, so only [`update_addresses`] replaces them.
 
 use std::{
     collections::BTreeMap,
@@ -27,16 +27,18 @@ use serde::Deserialize;
 
 use crate::options::args::{Member, node_id};
 
-/// What a file says about a cluster whose members have changed.
+/// The membership information in a file, for a cluster that has had a membership change.
 #[derive(Clone)]
 pub(crate) struct MembersFile {
-    pub(crate) first: Quorums,
+    /// The cluster's initial members and quorums.
+    pub(crate) initial_quorums: Quorums,
     pub(crate) removed: NodeSet,
-    /// The number of the change from which the addresses come. It is 0 if the file does not say.
-    pub(crate) changes: u64,
+    /// The number of the membership change that the addresses come from, or 0 if the file doesn't specify it.
+    pub(crate) change_number: u64,
     pub(crate) peers: BTreeMap<NodeId, Address>,
 }
 
+/// The keys as they are written in the file, before validation.
 #[derive(Deserialize, PartialEq)]
 #[serde(rename_all = "kebab-case")]
 struct Written {
@@ -51,187 +53,244 @@ struct Written {
 }
 
 impl MembersFile {
-    /// Stores the members for a node that has no log yet in its directory `data`, and reads the result.
-    pub(crate) fn create(data: &Path, first: &Quorums, now: &Configuration) -> anyhow::Result<Option<Self>> {
-        create_directory(data).with_context(|| format!("cannot create {}", data.display()))?;
-        update_members(&data.join(MEMBERS), first, now)?;
-        Self::read(&data.join(MEMBERS))
+    /// Creates the members file in the data directory of a node that has no log yet, and reads it back.
+    pub(crate) fn create(data_dir: &Path, initial: &Quorums, current: &Configuration) -> anyhow::Result<Option<Self>> {
+        create_directory(data_dir).with_context(|| format!("cannot create {}", data_dir.display()))?;
+        update_members(&data_dir.join(MEMBERS_FILE), initial, current)?;
+        Self::read(&data_dir.join(MEMBERS_FILE))
     }
 
-    /// The part that decides about a start.
-    pub(crate) const fn members(&self) -> StoredMembers {
-        StoredMembers { first: self.first, removed: self.removed }
+    /// Returns the information that the startup logic needs.
+    pub(crate) const fn stored_members(&self) -> StoredMembers {
+        StoredMembers { first: self.initial_quorums, removed: self.removed }
     }
 
-    /// Returns `None` if there is no such file, or if it does not say that the members have changed.
+    /// Reads a members file. Returns `None` if the file doesn't exist or doesn't record a membership change.
     pub(crate) fn read(file: &Path) -> anyhow::Result<Option<Self>> {
-        let read = || {
-            let Written { first_members, quorums, changes, removed, peers } = toml::from_str(&text_of(file)?)?;
-            let Some(first) = first_members else { return Ok(None) };
-            let first = quorums.map_or(Ok(Rule::Majority), |rule| rule.parse())?.of(first.into_iter().collect())?;
-            let peers = peers.iter().map(|(id, address)| format!("{id}={address}").parse::<Member>());
-            let peers = peers.map(|peer| peer.map(|peer| (peer.id, peer.address))).collect::<Result<_, _>>();
+        let parse = || {
+            let Written { first_members, quorums, changes, removed, peers } = toml::from_str(&read_or_empty(file)?)?;
+            let Some(initial_members) = first_members else { return Ok(None) };
+
+            let rule = quorums.map_or(Ok(Rule::Majority), |rule| rule.parse())?;
+            let initial_quorums = rule.of(initial_members.into_iter().collect())?;
+            let peers = peers
+                .iter()
+                .map(|(id, address)| format!("{id}={address}").parse::<Member>().map(|peer| (peer.id, peer.address)))
+                .collect::<Result<_, _>>();
+
             anyhow::Ok(Some(Self {
-                first,
-                changes,
+                initial_quorums,
+                change_number: changes,
                 removed: removed.into_iter().collect(),
                 peers: peers.map_err(anyhow::Error::msg)?,
             }))
         };
-        read().with_context(|| format!("cannot read the members in {}", file.display()))
+
+        parse().with_context(|| format!("cannot read the members in {}", file.display()))
     }
 }
 
-/// Adds the new members of `now` to a file such as `cluster.toml`, and removes those that may stop. `first` are the
-/// first members. All other lines stay as they are, and so does the whole file before the first change. The file is
-/// replaced atomically.
+/// Updates the member list in a file such as `cluster.toml` to match the `current` configuration.
+///
+/// New members are added, and removed members are deleted once they are allowed to stop. `initial` holds the cluster's
+/// initial members. All other lines are preserved, and the file isn't touched at all before the first membership
+/// change. The file is replaced atomically.
 ///
 /// # Errors
 ///
-/// If the file cannot be read or written, or if its table `[peers]` does not have one line for each node.
-pub fn update_members(file: &Path, first: &Quorums, now: &Configuration) -> anyhow::Result<()> {
-    edit(file, |text| {
-        if !file.ends_with(MEMBERS) || now.members.number <= toml::from_str::<Written>(text)?.changes {
-            return updated(text, first, now);
+/// Fails if the file cannot be read or written, or if its `[peers]` table doesn't have one line per node.
+pub fn update_members(file: &Path, initial: &Quorums, current: &Configuration) -> anyhow::Result<()> {
+    edit_atomically(file, |text| {
+        if !file.ends_with(MEMBERS_FILE) || current.members.number <= toml::from_str::<Written>(text)?.changes {
+            return updated_text(text, initial, current);
         }
-        let kept =
-            text.lines().filter(|line| !line.starts_with("changes") && *line != "[peers]" && peer_in(line).is_none());
-        let kept: String = kept.flat_map(|line| [line, "\n"]).collect();
-        updated(&format!("changes = {}\n{kept}", now.members.number), first, now)
+
+        // This change is newer than `members.toml`, so drop the file's addresses and list them afresh.
+        let other_lines: String = text
+            .lines()
+            .filter(|line| !line.starts_with("changes") && *line != "[peers]" && parse_peer_id(line).is_none())
+            .flat_map(|line| [line, "\n"])
+            .collect();
+        updated_text(&format!("changes = {}\n{other_lines}", current.members.number), initial, current)
     })
 }
 
-/// Replaces the addresses of these members in a file such as `cluster.toml`.
+/// Replaces the addresses of the given members in a file such as `cluster.toml`.
 ///
 /// # Errors
 ///
-/// If the file cannot be read or written.
+/// Fails if the file cannot be read or written.
 pub fn update_addresses(file: &Path, addresses: &BTreeMap<NodeId, String>) -> anyhow::Result<()> {
-    edit(file, |text| {
-        let old: Written = toml::from_str(text)?;
-        let moved = |line: &str| {
-            let node = peer_in(line)?;
-            let (_, before) = old.peers.iter().find(|(id, _)| node_id(id) == Ok(node))?;
-            Some(line.replacen(before, addresses.get(&node)?, 1))
+    edit_atomically(file, |text| {
+        let old_contents: Written = toml::from_str(text)?;
+        let with_new_address = |line: &str| {
+            let node = parse_peer_id(line)?;
+            let (_, old_address) = old_contents.peers.iter().find(|(id, _)| node_id(id) == Ok(node))?;
+            Some(line.replacen(old_address, addresses.get(&node)?, 1))
         };
-        Ok(Some(text.lines().map(|line| moved(line).unwrap_or_else(|| line.into()) + "\n").collect()))
+
+        Ok(Some(text.lines().map(|line| with_new_address(line).unwrap_or_else(|| line.into()) + "\n").collect()))
     })
 }
 
-/// The node whose address is in this line.
-fn peer_in(line: &str) -> Option<NodeId> {
+/// Returns the node ID if `line` has the form `ID = ADDRESS`.
+fn parse_peer_id(line: &str) -> Option<NodeId> {
     node_id(line.split_once('=')?.0.trim().trim_matches('"')).ok()
 }
 
-/// Replaces the file atomically, if `change` returns a new text.
-fn edit(file: &Path, change: impl FnOnce(&str) -> anyhow::Result<Option<String>>) -> anyhow::Result<()> {
+/// Passes the file's text to `transform`, and atomically replaces the file if that returns a new text.
+fn edit_atomically(file: &Path, transform: impl FnOnce(&str) -> anyhow::Result<Option<String>>) -> anyhow::Result<()> {
     let update = || {
         let directory = file.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."));
-        // A command and the supervisor can update the file at the same time. Only Unix can lock a directory.
-        let _lock = File::open(directory).and_then(|lock| lock.lock().map(|()| lock));
-        let Some(text) = change(&text_of(file)?)? else { return Ok(()) };
-        let new = file.with_extension("toml.new");
-        let mut written = File::create(&new)?;
-        fs::metadata(file).iter().try_for_each(|old| written.set_permissions(old.permissions()))?;
-        written.write_all(text.as_bytes())?;
-        written.sync_all()?;
-        fs::rename(new, file)?;
+        // A command and the supervisor may update the file concurrently. Locking a directory works only on Unix.
+        let _lock = File::open(directory).and_then(|handle| handle.lock().map(|()| handle));
+        let Some(text) = transform(&read_or_empty(file)?)? else { return Ok(()) };
+
+        let temp_path = file.with_extension("toml.new");
+        let mut temp_file = File::create(&temp_path)?;
+        if let Ok(metadata) = fs::metadata(file) {
+            temp_file.set_permissions(metadata.permissions())?;
+        }
+        temp_file.write_all(text.as_bytes())?;
+        temp_file.sync_all()?;
+
+        fs::rename(temp_path, file)?;
         anyhow::Ok(sync_directory(directory)?)
     };
+
     update().with_context(|| format!("cannot write the new members to {}", file.display()))
 }
 
-/// The new text of a file, or `None` if it is up to date.
+/// Returns the file's text updated for the `current` configuration, or `None` if it is already up to date.
 ///
-/// This edits lines, so that the comments of the user stay. `toml_edit` could do that too, but would add five packages
-/// to the first build of `cargo paxos`. The result is parsed again, so a layout that this function cannot edit is an
-/// error.
-fn updated(text: &str, first: &Quorums, now: &Configuration) -> anyhow::Result<Option<String>> {
-    let old: Written = toml::from_str(text)?;
-    let removed = now.may_stop().union(old.removed.iter().copied().collect());
+/// The text is edited line by line to preserve the user's comments. `toml_edit` could do the same, but would add five
+/// packages to the first build of `cargo paxos`. The result is parsed again, so a layout that this function cannot edit
+/// is reported as an error.
+fn updated_text(text: &str, initial: &Quorums, current: &Configuration) -> anyhow::Result<Option<String>> {
+    let old_contents: Written = toml::from_str(text)?;
+    let removed = current.may_stop().union(old_contents.removed.iter().copied().collect());
     let is_removed = |key: &str| node_id(key.trim().trim_matches('"')).is_ok_and(|node| removed.contains(node));
-    let mut lines = String::new();
+
+    // Copy the text without the removed nodes, and insert the membership keys above the table.
+    let mut new_text = String::new();
     let mut has_table = false;
-    for line in text.lines().chain(old.peers.is_empty().then_some("[peers]")) {
+    for line in text.lines().chain(old_contents.peers.is_empty().then_some("[peers]")) {
         let key = line.split('=').next().unwrap_or_default();
         if line.trim_start().starts_with('[') {
             has_table = true;
-            lines = lines.trim_end().to_owned() + "\n";
-            if old.first_members.is_none() {
-                _ = writeln!(lines, "{FIRST}\nfirst-members = {:?}", numbers(first.members()));
-                lines += &old.quorums.as_ref().map_or(format!("quorums = \"{}\"\n", first.rule()), |_| String::new());
+            new_text = new_text.trim_end().to_owned() + "\n";
+            if old_contents.first_members.is_none() {
+                _ = writeln!(
+                    new_text,
+                    "{FIRST_MEMBERS_COMMENT}\nfirst-members = {:?}",
+                    node_numbers(initial.members())
+                );
+                if old_contents.quorums.is_none() {
+                    let quorums_line = format!("quorums = \"{}\"\n", initial.rule());
+                    new_text += &quorums_line;
+                }
             }
-            _ = writeln!(lines, "removed = {:?}\n", numbers(removed));
+            _ = writeln!(new_text, "removed = {:?}\n", node_numbers(removed));
         }
         if key.trim() != "removed" && !is_removed(key) {
-            _ = writeln!(lines, "{line}");
+            _ = writeln!(new_text, "{line}");
         }
     }
-    let listed: NodeSet = old.peers.keys().filter_map(|id| node_id(id).ok()).collect();
-    for node in now.nodes().difference(listed).difference(removed).iter().filter(|_| old.changes <= now.members.number)
-    {
-        now.members.addresses.get(&node).into_iter().for_each(|at| _ = writeln!(lines, "{} = {}", node.0, as_toml(at)));
+
+    // Append the new members, unless the file already reflects a later change.
+    let listed_nodes: NodeSet = old_contents.peers.keys().filter_map(|id| node_id(id).ok()).collect();
+    if current.members.number >= old_contents.changes {
+        for node in current.nodes().difference(listed_nodes).difference(removed).iter() {
+            if let Some(address) = current.members.addresses.get(&node) {
+                _ = writeln!(new_text, "{} = {}", node.0, as_toml(address));
+            }
+        }
     }
-    let new =
-        toml::from_str::<Written>(&lines).ok().filter(|new| has_table && !new.peers.keys().any(|id| is_removed(id)));
-    ensure!(new.is_some() || now.members.number == 0, "the file must have a [peers] table with one line for each node");
-    Ok((0 < now.members.number && new != Some(old)).then_some(lines))
+
+    // Parse the result to check that the edit worked.
+    let new_contents = toml::from_str::<Written>(&new_text)
+        .ok()
+        .filter(|contents| has_table && !contents.peers.keys().any(|id| is_removed(id)));
+    ensure!(
+        new_contents.is_some() || current.members.number == 0,
+        "the file must have a [peers] table with one line for each node"
+    );
+
+    Ok((current.members.number > 0 && new_contents != Some(old_contents)).then_some(new_text))
 }
 
-/// A text as a string of TOML. A string of JSON is one, except for the sign DEL. But `{:?}` has other escapes.
+/// Quotes `text` as a TOML string. A JSON string is valid TOML except for the DEL character, whereas `{:?}` uses
+/// different escapes.
 pub(crate) fn as_toml(text: &str) -> String {
     serde_json::Value::from(text).to_string().replace('\u{7f}', "\\u007f")
 }
 
-fn numbers(nodes: NodeSet) -> Vec<u8> {
+fn node_numbers(nodes: NodeSet) -> Vec<u8> {
     nodes.iter().map(|node| node.0).collect()
 }
 
-/// A file that does not exist is empty.
-fn text_of(file: &Path) -> std::io::Result<String> {
+/// Reads a text file, treating a missing file as empty.
+fn read_or_empty(file: &Path) -> std::io::Result<String> {
     match read_file(file, MAX_TEXT) {
         Err(error) if matches!(error.kind(), ErrorKind::NotFound | ErrorKind::NotADirectory) => Ok(String::new()),
-        text => text,
+        result => result,
     }
 }
 
-/// The file in the data directory of a node.
-pub(crate) const MEMBERS: &str = "members.toml";
-const FIRST: &str = "# The membership has changed: `paxos members` shows the current members. `first-members` and\n\
-                     # `quorums` describe the cluster's initial membership and must not be edited.";
+/// The name of the members file in a node's data directory.
+pub(crate) const MEMBERS_FILE: &str = "members.toml";
+const FIRST_MEMBERS_COMMENT: &str = "# The membership has changed: `paxos members` shows the current members. \
+    `first-members` and\n\
+    # `quorums` describe the cluster's initial membership and must not be edited.";
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[test]
-    fn a_node_stores_the_newest_addresses_and_a_move_edits_only_its_line() {
+    fn newest_addresses_win_and_a_move_edits_only_its_own_line() {
         let directory = tempfile::tempdir().unwrap();
-        let first = Quorums::majority(NodeSet::first(2)).unwrap();
-        let file = directory.path().join(MEMBERS);
-        let (old, new) = ("members 1: n1 n2, n1 at a:1, n2 at b:1; since s1", "members 2: n1 n2, n1 at c:1; since s2");
-        for now in [old, new, old] {
-            update_members(&file, &first, &now.parse().unwrap()).unwrap();
+        let initial = Quorums::majority(NodeSet::first(2)).unwrap();
+        let file = directory.path().join(MEMBERS_FILE);
+        let older_change = "members 1: n1 n2, n1 at a:1, n2 at b:1; since s1";
+        let newer_change = "members 2: n1 n2, n1 at c:1; since s2";
+
+        for configuration in [older_change, newer_change, older_change] {
+            update_members(&file, &initial, &configuration.parse().unwrap()).unwrap();
         }
         assert_eq!(MembersFile::read(&file).unwrap().unwrap().peers, [(NodeId(1), "c:1".parse().unwrap())].into());
+
         fs::write(&file, "[peers]\nn1 = 'a:1' # near\n2 = 'a:11'\n").unwrap();
         update_addresses(&file, &[(NodeId(1), "c:1".into())].into()).unwrap();
-        assert_eq!(text_of(&file).unwrap(), "[peers]\nn1 = 'c:1' # near\n2 = 'a:11'\n");
+        assert_eq!(read_or_empty(&file).unwrap(), "[peers]\nn1 = 'c:1' # near\n2 = 'a:11'\n");
     }
 
     #[test]
-    fn a_file_keeps_its_own_lines_and_an_outdated_update_does_nothing() {
-        let first = Quorums::majority(NodeSet::first(3)).unwrap();
-        let update = |text: &str, now: &str| updated(text, &first, &now.parse().unwrap());
-        let mine = "# mine\nheartbeat = \"5ms\"\n[peers]\n1 = \"mine:1\" # near\n2 = \"b:1\"\nn3 = \"c:1\"\n";
-        let learns = "members 1: n1 n2 n3, learners n4, n1 at a:1, n3 at c:1, n4 at d:1; since s1";
-        let replaced = "members 2: n1 n2 n4, n1 at a:1, n3 at c:1, n4 at d:1; since s9; removed n3";
-        assert_eq!(update(mine, "members 0: n1 n2 n3; since s0").unwrap(), None);
-        let text = update(&update(mine, learns).unwrap().unwrap(), replaced).unwrap().unwrap();
-        let added = "first-members = [1, 2, 3]\nquorums = \"majority\"\nremoved = [3]";
-        let peers = "[peers]\n1 = \"mine:1\" # near\n2 = \"b:1\"\n4 = \"d:1\"";
-        assert_eq!(text, format!("# mine\nheartbeat = \"5ms\"\n{FIRST}\n{added}\n\n{peers}\n"));
-        assert_eq!([learns, replaced].map(|now| update(&text, now).unwrap()), [None, None]);
-        assert!(update("peers = { 1 = \"a:1\" }", learns).is_err());
+    fn updates_preserve_user_lines_and_outdated_ones_are_ignored() {
+        let initial = Quorums::majority(NodeSet::first(3)).unwrap();
+        let update = |text: &str, configuration: &str| updated_text(text, &initial, &configuration.parse().unwrap());
+        let user_text = "# mine\nheartbeat = \"5ms\"\n[peers]\n1 = \"mine:1\" # near\n2 = \"b:1\"\nn3 = \"c:1\"\n";
+        let add_learner = "members 1: n1 n2 n3, learners n4, n1 at a:1, n3 at c:1, n4 at d:1; since s1";
+        let replace_voter = "members 2: n1 n2 n4, n1 at a:1, n3 at c:1, n4 at d:1; since s9; removed n3";
+
+        // The file is left alone until the first membership change.
+        assert_eq!(update(user_text, "members 0: n1 n2 n3; since s0").unwrap(), None);
+
+        let text = update(&update(user_text, add_learner).unwrap().unwrap(), replace_voter).unwrap().unwrap();
+        let added_keys = "first-members = [1, 2, 3]\nquorums = \"majority\"\nremoved = [3]";
+        let peers_table = "[peers]\n1 = \"mine:1\" # near\n2 = \"b:1\"\n4 = \"d:1\"";
+        assert_eq!(
+            text,
+            format!("# mine\nheartbeat = \"5ms\"\n{FIRST_MEMBERS_COMMENT}\n{added_keys}\n\n{peers_table}\n")
+        );
+
+        // Applying either change a second time has no effect.
+        assert_eq!(
+            [add_learner, replace_voter].map(|configuration| update(&text, configuration).unwrap()),
+            [None, None]
+        );
+
+        // An inline table can't be edited line by line.
+        assert!(update("peers = { 1 = \"a:1\" }", add_learner).is_err());
     }
 }

@@ -1,7 +1,7 @@
-//! The small files that a node keeps beside its log.
+//! The small files that a node stores in its data directory alongside the log.
 
 pub(crate) mod bookmark;
 pub(crate) mod disagreement;
-pub(crate) mod marks;
+pub(crate) mod markers;
 pub(crate) mod members_file;
 pub(crate) mod programs;

@@ -1,4 +1,5 @@
-//! The file `programs`: the last known program of each member, for a state machine of your own.
+//! Reads and writes the file `programs`, which records the last known [`Program`] of each member. Only nodes with a
+//! custom state machine use this file.
 
 use std::{
     collections::BTreeMap,
@@ -13,28 +14,30 @@ use paxos_process::NodeId;
 
 pub(crate) type Programs = BTreeMap<NodeId, Program>;
 
-/// Without a valid file, the node only knows less until its peers have answered.
-pub(crate) fn stored(file: &Path) -> Programs {
+/// Loads the stored programs. A missing or invalid file counts as empty, which only means that the node knows less
+/// until its peers have replied.
+pub(crate) fn load_programs(file: &Path) -> Programs {
     fs::read(file).ok().and_then(|bytes| decode_long(&bytes).ok()).unwrap_or_default()
 }
 
-pub(crate) fn store(file: &Path, programs: &Programs) -> io::Result<()> {
-    let new = file.with_extension("new");
-    let mut written = paxos_node::private_file().write(true).create(true).truncate(true).open(&new)?;
-    written.write_all(&encode_long(programs).map_err(io::Error::other)?)?;
-    written.sync_all()?;
-    fs::rename(&new, file)
+/// Atomically replaces the file with `programs`.
+pub(crate) fn save_programs(file: &Path, programs: &Programs) -> io::Result<()> {
+    let temp_path = file.with_extension("new");
+    let mut temp_file = paxos_node::private_file().write(true).create(true).truncate(true).open(&temp_path)?;
+    temp_file.write_all(&encode_long(programs).map_err(io::Error::other)?)?;
+    temp_file.sync_all()?;
+    fs::rename(&temp_path, file)
 }
 
-/// The last program that `node` has run with this data directory.
-pub(crate) fn program_in(directory: &Path, node: NodeId) -> Option<Program> {
-    stored(&directory.join(PROGRAMS)).remove(&node)
+/// Returns the program that `node` last ran with this data directory.
+pub(crate) fn last_program(directory: &Path, node: NodeId) -> Option<Program> {
+    load_programs(&directory.join(PROGRAMS_FILE)).remove(&node)
 }
 
-/// Notes that the restored data of `node` come from this program.
-pub(crate) fn note_program(directory: &Path, node: NodeId, program: &Program) -> io::Result<()> {
-    store(&directory.join(PROGRAMS), &[(node, program.clone())].into())
+/// Records that the restored data of `node` was written by `program`.
+pub(crate) fn record_program(directory: &Path, node: NodeId, program: &Program) -> io::Result<()> {
+    save_programs(&directory.join(PROGRAMS_FILE), &[(node, program.clone())].into())
 }
 
-/// The file in the data directory.
-pub(crate) const PROGRAMS: &str = "programs";
+/// The name of the file in the data directory.
+pub(crate) const PROGRAMS_FILE: &str = "programs";

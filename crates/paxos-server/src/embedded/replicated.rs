@@ -99,7 +99,7 @@ impl<M: StateMachine> Replicated<M> {
     /// The same as [`start`](Self::start), with a part that is not replicated: see [`NodePart`]. Send its queries with
     /// the [`client`](Self::client).
     pub async fn start_with_part<P: NodePart<M>>(config: Config) -> Result<Self, NodeError> {
-        let settings = Settings::of(config, Some(M::NAME)).map_err(node_error)?;
+        let settings = Settings::from_config(config, Some(M::NAME)).map_err(node_error)?;
         let node = EmbeddedNode::start(settings, Host::run_custom::<M, P>).await?;
         Ok(Self { node: Arc::new(node), machine: |state| Some(state.downcast_ref::<Custom<M, P>>()?.view()) })
     }

@@ -1,7 +1,8 @@
-//! Compares the state of a node with those of its peers, in the background.
+//! Compares a node's state with that of its peers in the background, to detect replicas that have diverged.
 //!
-//! The node asks them for their samples as an operator does, so the protocols need no message for it. A difference is
-//! reported, but the node continues: it cannot know which state is the right one.
+//! The node connects to each peer as an operator and requests its *samples*, which are digests of its state at certain
+//! slots. The protocols therefore need no message for this. If the states differ, the node logs an error but keeps
+//! running, because it cannot know which state is correct.
 
 use std::{
     collections::BTreeMap,
@@ -21,7 +22,7 @@ use paxos_process::NodeId;
 use tracing::{error, info};
 
 use crate::{
-    node::{answers::Responder, owner::Access, settings::Settings},
+    node::{owner::StoreHandle, responder::Responder, settings::Settings},
     operator::{
         inspect::{SLOW_NODE, ask, question},
         samples::{Sampler, Samples},
@@ -31,127 +32,159 @@ use crate::{
     os::threads::spawn,
 };
 
-/// The results of the comparisons, for the metrics.
+/// The results of the comparisons, which are exported as metrics.
 #[derive(Default)]
-pub(crate) struct Findings {
-    /// The number of connected peers with another state.
-    pub(crate) different: AtomicU64,
-    /// The newest slot at which the state was compared.
-    pub(crate) slot: AtomicU64,
+pub(crate) struct ComparisonResults {
+    /// The number of connected peers whose state differs from this node's.
+    pub(crate) diverged_peers: AtomicU64,
+    /// The latest slot at which the state was compared.
+    pub(crate) latest_slot: AtomicU64,
 }
 
-/// Compares the states on a new thread, until the second result is dropped.
+/// Starts comparing states on a new thread, which runs until the returned sender is dropped.
 pub(crate) fn start(
     settings: &Settings,
     responder: &Responder,
-    handle: Arc<dyn Access>,
-) -> io::Result<(Arc<Findings>, mpsc::Sender<()>)> {
-    let (running, ended) = mpsc::channel();
-    let findings = Arc::default();
-    let roster = responder.members.as_ref().map(|members| members.roster.clone());
-    let comparing = Comparing {
+    handle: Arc<dyn StoreHandle>,
+) -> io::Result<(Arc<ComparisonResults>, mpsc::Sender<()>)> {
+    let (stop_sender, stop_receiver) = mpsc::channel();
+    let results = Arc::default();
+    let roster = responder.membership.as_ref().map(|membership| membership.roster.clone());
+    let comparer = StateComparer {
         node: settings.id,
-        cluster: settings.for_own_cluster().1,
+        client_config: settings.for_bound_client().1,
         roster: roster.unwrap_or_else(|| Roster::new(settings.id, settings.peers.clone())),
         sampler: responder.sampler.clone(),
-        findings: Arc::clone(&findings),
+        results: Arc::clone(&results),
     };
-    spawn(&format!("{} compare", settings.id), move || comparing.run(&*handle, &ended))?;
-    Ok((findings, running))
+
+    spawn(&format!("{} compare", settings.id), move || comparer.run(&*handle, &stop_receiver))?;
+    Ok((results, stop_sender))
 }
 
-struct Comparing {
+/// The state of the comparison thread.
+struct StateComparer {
     node: NodeId,
-    /// The name and the key of the cluster.
-    cluster: Config,
+    /// The client configuration, which holds the cluster's name and key.
+    client_config: Config,
     roster: Roster,
     sampler: Sampler,
-    findings: Arc<Findings>,
+    results: Arc<ComparisonResults>,
 }
 
 /// What this node knows about a connected peer.
 #[derive(Default)]
-struct Peer {
-    /// The number of the connection. A peer can restart with another program or other data between two rounds.
-    connection: u64,
+struct PeerState {
+    /// The number of the current connection. A peer may restart with a different program or different data between two
+    /// rounds.
+    connection_number: u64,
     /// The slot of the last comparison, and whether the states were equal.
-    compared: Option<(Slot, bool)>,
-    /// The number of rounds since the peer was asked.
-    rounds: u32,
-    /// Whether its program is too old to have samples.
-    is_old: bool,
+    last_comparison: Option<(Slot, bool)>,
+    /// The number of rounds since the peer was last queried.
+    rounds_since_query: u32,
+    /// Whether the peer runs a version that is too old to provide samples.
+    is_outdated: bool,
 }
 
-impl Comparing {
-    fn run(&self, handle: &dyn Access, ended: &mpsc::Receiver<()>) {
+impl StateComparer {
+    fn run(&self, handle: &dyn StoreHandle, stop_receiver: &mpsc::Receiver<()>) {
         let mut peers = BTreeMap::new();
-        let mut applied = None;
-        while ended.recv_timeout(ROUND) == Err(RecvTimeoutError::Timeout) {
-            let wanted = applied.filter(|_| self.sampler.has_rested());
-            let Ok(answer) = handle.ask(Question::Samples { wanted }.into()) else { continue };
-            let Ok(answer) = answer.blocking_recv() else { continue };
-            let Ok(Some(own)) = unpack::<Option<Samples>>(&answer) else { return }; // this store has no log
-            applied = Some(own.applied);
-            let connected = handle.stats().counts().peers.into_iter().filter(|(_, peer)| peer.connected);
-            self.round(&own, connected.map(|(node, peer)| (node, peer.connections)).collect(), &mut peers);
+        let mut previously_applied = None;
+
+        while stop_receiver.recv_timeout(ROUND_INTERVAL) == Err(RecvTimeoutError::Timeout) {
+            // Request a new sample if the state hasn't advanced since the previous round.
+            let wanted = previously_applied.filter(|_| self.sampler.has_rested());
+            let Ok(pending_reply) = handle.submit(Question::Samples { wanted }.into()) else { continue };
+            let Ok(reply) = pending_reply.blocking_recv() else { continue };
+            let Ok(Some(own_samples)) = unpack::<Option<Samples>>(&reply) else { return }; // this store has no log
+            previously_applied = Some(own_samples.applied);
+
+            let connected_peers = handle.stats().counts().peers.into_iter().filter(|(_, peer)| peer.connected);
+            let connections = connected_peers.map(|(node, peer)| (node, peer.connections)).collect();
+            self.compare_with_peers(&own_samples, connections, &mut peers);
         }
     }
 
-    fn round(&self, own: &Samples, connected: BTreeMap<NodeId, u64>, peers: &mut BTreeMap<NodeId, Peer>) {
-        peers.retain(|node, peer| connected.get(node) == Some(&peer.connection));
-        for (node, connection) in connected {
-            let peer = peers.entry(node).or_insert(Peer { connection, ..Peer::default() });
-            peer.rounds += 1;
-            let is_settled = peer.compared == own.digests.keys().next_back().map(|slot| (*slot, true));
-            if (peer.is_old && peer.rounds < OLD_ROUNDS) || (is_settled && peer.rounds < IDLE_ROUNDS) {
+    /// Compares this node with each connected peer that is due, and logs when their states diverge or match again.
+    /// `connections` holds each peer's connection number.
+    fn compare_with_peers(
+        &self,
+        own_samples: &Samples,
+        connections: BTreeMap<NodeId, u64>,
+        peers: &mut BTreeMap<NodeId, PeerState>,
+    ) {
+        peers.retain(|node, peer| connections.get(node) == Some(&peer.connection_number));
+
+        for (node, connection_number) in connections {
+            let peer = peers.entry(node).or_insert(PeerState { connection_number, ..PeerState::default() });
+            peer.rounds_since_query += 1;
+            let matches_latest_sample =
+                peer.last_comparison == own_samples.digests.keys().next_back().map(|slot| (*slot, true));
+            if (peer.is_outdated && peer.rounds_since_query < OUTDATED_QUERY_ROUNDS)
+                || (matches_latest_sample && peer.rounds_since_query < IDLE_QUERY_ROUNDS)
+            {
                 continue;
             }
-            let result = self.compare(own, node);
-            (peer.rounds, peer.is_old) = (0, matches!(result, Err(ClientError::Dismissed(_))));
+
+            let result = self.compare_with(own_samples, node);
+            peer.rounds_since_query = 0;
+            peer.is_outdated = matches!(result, Err(ClientError::Dismissed(_)));
             let Ok(Some((slot, is_equal))) = result else { continue };
-            self.findings.slot.fetch_max(slot.0, Relaxed);
-            // Equal states at an earlier slot say nothing about a difference.
-            if is_equal && peer.compared.is_some_and(|(before, _)| slot < before) {
+            self.results.latest_slot.fetch_max(slot.0, Relaxed);
+
+            // A match at an earlier slot doesn't disprove a difference at a later one.
+            if is_equal && peer.last_comparison.is_some_and(|(previous_slot, _)| slot < previous_slot) {
                 continue;
             }
-            let id = self.node;
-            let was_equal = !peer.differs();
-            peer.compared = Some((slot, is_equal));
+
+            let own_id = self.node;
+            let was_equal = !peer.has_diverged();
+            peer.last_comparison = Some((slot, is_equal));
             if was_equal && !is_equal {
-                error!(target: "paxos::node", node = %id, "ALARM: {id} and {node} have different states at {slot}. {ADVICE}");
+                error!(
+                    target: "paxos::node", node = %own_id,
+                    "ALARM: {own_id} and {node} have different states at {slot}. {ADVICE}"
+                );
             } else if is_equal && !was_equal {
-                info!(target: "paxos::node", node = %id, "{id} and {node} have the same state again at {slot}");
+                info!(target: "paxos::node", node = %own_id, "{own_id} and {node} have the same state again at {slot}");
             }
         }
-        self.findings.different.store(peers.values().filter(|peer| peer.differs()).count() as u64, Relaxed);
+
+        let diverged_count = peers.values().filter(|peer| peer.has_diverged()).count();
+        self.results.diverged_peers.store(diverged_count as u64, Relaxed);
     }
 
-    /// The newest slot at which this node can be compared with `peer`, and whether their states are equal there.
-    fn compare(&self, own: &Samples, peer: NodeId) -> Result<Option<(Slot, bool)>, ClientError> {
+    /// Returns the latest slot at which this node can be compared with `peer`, and whether their states are equal
+    /// there.
+    fn compare_with(&self, own_samples: &Samples, peer: NodeId) -> Result<Option<(Slot, bool)>, ClientError> {
         let Some(address) = self.roster.address(peer) else { return Ok(None) };
-        // Each request has its own handshake, which takes up to four round trips.
-        let next = || Instant::now() + SLOW_NODE;
-        address.reach(next(), |address, deadline| {
-            let config = Config { nodes: [(peer, address)].into(), ..self.cluster.clone() };
-            let other: Option<Samples> = question(&config, peer, Question::Samples { wanted: None }, deadline)?;
-            let Some(other) = other else { return Ok(None) };
-            // If a majority has started with old copies, it may never reach the slots of this node again.
-            let is_ahead = other.applied < own.applied
-                && matches!(ask(&config, peer, &Ask::Status, next())?, Reply::Status(status) if status.leads)
-                && confirmed_end(&config, peer, next()).is_some_and(|end| end < own.applied);
-            Ok(if is_ahead { Some((own.applied, false)) } else { own.compare(&other) })
+        // Each request gets a fresh deadline, because it needs its own handshake of up to four round trips.
+        let next_deadline = || Instant::now() + SLOW_NODE;
+
+        address.reach(next_deadline(), |address, deadline| {
+            let config = Config { nodes: [(peer, address)].into(), ..self.client_config.clone() };
+            let peer_samples: Option<Samples> = question(&config, peer, Question::Samples { wanted: None }, deadline)?;
+            let Some(peer_samples) = peer_samples else { return Ok(None) };
+
+            // If a majority was started from old copies of its data, it may never reach this node's slots again. Being
+            // ahead of the leader therefore counts as a difference.
+            let is_ahead_of_leader = peer_samples.applied < own_samples.applied
+                && matches!(ask(&config, peer, &Ask::Status, next_deadline())?, Reply::Status(status) if status.leads)
+                && confirmed_end(&config, peer, next_deadline()).is_some_and(|end| end < own_samples.applied);
+            Ok(if is_ahead_of_leader { Some((own_samples.applied, false)) } else { own_samples.compare(&peer_samples) })
         })
     }
 }
 
-impl Peer {
-    const fn differs(&self) -> bool {
-        matches!(self.compared, Some((_, false)))
+impl PeerState {
+    const fn has_diverged(&self) -> bool {
+        matches!(self.last_comparison, Some((_, false)))
     }
 }
 
-const ROUND: Duration = Duration::from_millis(500);
-/// How often a peer is asked if nothing has changed here. It can have another state after a restart.
-const IDLE_ROUNDS: u32 = 10;
-/// How often an older program is asked. It may log each request that it does not know.
-const OLD_ROUNDS: u32 = 1_200;
+const ROUND_INTERVAL: Duration = Duration::from_millis(500);
+/// The number of rounds between queries to a peer while this node's state doesn't change. The peer may have a different
+/// state after a restart.
+const IDLE_QUERY_ROUNDS: u32 = 10;
+/// The number of rounds between queries to an outdated peer, which may log every request that it doesn't recognise.
+const OUTDATED_QUERY_ROUNDS: u32 = 1_200;

@@ -1,18 +1,17 @@
-//! Logs what a node of the store does. Each kind of event has its own target, so that `RUST_LOG` can select it. Each
-//! line names the node. Lines about messages and leaders also have the phase, the ballot and the slot, as far as they
-//! apply.
+//! Logs what a store node does. Each kind of event has its own target, so that `RUST_LOG` can select it. Every line
+//! includes the node's ID. Lines about messages and leaders also include the phase, ballot and slot where they apply.
 //!
-//! | target | level | what |
+//! | target | level | event |
 //! |---|---|---|
 //! | `paxos::timer` | warn | the timers are too short for the measured round trips and syncs |
-//! | `paxos::apply` | warn | a state machine of your own is too slow: see `slow_slots.rs` |
-//! | `paxos::output` | warn | the store is full, and refuses writes |
+//! | `paxos::apply` | warn | a custom state machine is too slow: see `slow_slots.rs` |
+//! | `paxos::output` | warn | the store is full and rejects writes |
 //! | `paxos::output` | info | the node leads, follows, has installed a snapshot, or votes again after losing its data |
-//! | `paxos::request` | info | a client asks the node to hand over leadership, or to try to lead |
+//! | `paxos::request` | info | a client asks the node to transfer leadership or to start an election |
 //! | `paxos::message` | debug | a message is sent |
 //! | `paxos::received` | debug | a message arrives |
 //! | `paxos::timer` | debug | a timer fires |
-//! | `paxos::output` | trace | a client gets an answer, a slot is applied |
+//! | `paxos::output` | trace | a client gets a response, or a slot is applied |
 //! | `paxos::record` | trace | a record is appended, or the appended records are on disk |
 
 use std::time::{Duration, Instant};
@@ -27,34 +26,35 @@ use tracing::{Level, Span, debug, debug_span, enabled, field::display, info, inf
 /// Logs the events of one node.
 pub(crate) struct EventLog {
     node: NodeId,
-    /// When it has last logged that the store is full.
-    warned: Option<Instant>,
+    /// When the node last warned that the store is full.
+    last_full_warning: Option<Instant>,
 }
 
 impl EventLog {
     pub(crate) const fn new(node: NodeId) -> Self {
-        Self { node, warned: None }
+        Self { node, last_full_warning: None }
     }
 
     fn warn_if_full(&mut self, output: &Output) {
         if let Output::Answer { reply: Reply::Done(Outcome::Failed(failure @ Failure::StoreFull)), .. } = output
-            && self.warned.is_none_or(|warned| BETWEEN_WARNINGS <= warned.elapsed())
+            && self.last_full_warning.is_none_or(|last_warning| last_warning.elapsed() >= FULL_WARNING_INTERVAL)
         {
-            self.warned = Some(Instant::now());
+            self.last_full_warning = Some(Instant::now());
             warn!(target: "paxos::output", node = %self.node, "rejected a write: {failure}");
         }
     }
 
     fn log_output(&self, output: &Output) {
         let node = self.node;
-        let leadership = |ballot: Option<Ballot>| {
+        let leadership_span = |ballot: Option<Ballot>| {
             let ballot = ballot.map(display);
             info_span!(target: "paxos", "leadership", %node, phase = "elect", ballot)
         };
+
         match output {
-            Output::Leads { ballot } => leadership(Some(*ballot))
+            Output::Leads { ballot } => leadership_span(Some(*ballot))
                 .in_scope(|| info!(target: "paxos::output", "{node} was elected and now leads the cluster")),
-            Output::Follows { leader } => leadership(None).in_scope(|| match leader {
+            Output::Follows { leader } => leadership_span(None).in_scope(|| match leader {
                 Some(leader) => info!(target: "paxos::output", "{node} now follows the leader {leader}"),
                 None => info!(target: "paxos::output", "{node} doesn't know of a leader at the moment"),
             }),
@@ -67,10 +67,11 @@ impl EventLog {
         }
     }
 
-    /// The span of a message: its phase, its ballot and its slot.
-    fn span<R: StoreNode>(&self, message: &R::Message) -> Span {
+    /// Returns a tracing span that holds the phase, ballot and slot of `message`.
+    fn message_span<R: StoreNode>(&self, message: &R::Message) -> Span {
         let (ballot, slot) = R::about(message);
-        let (ballot, slot) = (ballot.map(display), slot.map(display));
+        let ballot = ballot.map(display);
+        let slot = slot.map(display);
         debug_span!(target: "paxos", "step", node = %self.node, phase = %R::phase(message), ballot, slot)
     }
 }
@@ -79,7 +80,7 @@ impl<R: StoreNode> Observer<R> for EventLog {
     fn stepping(&mut self, event: &Event<R::Message, R::Timer, Request>) {
         match event {
             Event::Receive { from, message } if enabled!(target: "paxos::received", Level::DEBUG) => {
-                self.span::<R>(message).in_scope(|| debug!(target: "paxos::received", %from, "{message}"));
+                self.message_span::<R>(message).in_scope(|| debug!(target: "paxos::received", %from, "{message}"));
             }
             Event::Timeout(timer) => debug!(target: "paxos::timer", node = %self.node, "{timer}"),
             Event::Request(Request::Campaign) | Event::Request(Request::Transfer(_)) => {
@@ -95,7 +96,7 @@ impl<R: StoreNode> Observer<R> for EventLog {
 
     fn sending(&mut self, to: NodeSet, message: &R::Message) {
         if enabled!(target: "paxos::message", Level::DEBUG) {
-            self.span::<R>(message).in_scope(|| debug!(target: "paxos::message", %to, "{message}"));
+            self.message_span::<R>(message).in_scope(|| debug!(target: "paxos::message", %to, "{message}"));
         }
     }
 
@@ -120,7 +121,8 @@ impl<R: StoreNode> Observer<R> for EventLog {
     }
 }
 
-const BETWEEN_WARNINGS: Duration = Duration::from_secs(10);
+/// The minimum time between two warnings that the store is full.
+const FULL_WARNING_INTERVAL: Duration = Duration::from_secs(10);
 
 #[cfg(test)]
 mod tests {
@@ -129,14 +131,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_full_store_is_logged_but_not_for_each_write() {
+    fn full_store_warnings_are_rate_limited() {
         let file = tempfile::NamedTempFile::new().unwrap();
         let subscriber = tracing_subscriber::fmt().with_writer(Arc::new(file.reopen().unwrap())).finish();
-        let _default = tracing::subscriber::set_default(subscriber);
+        let _subscriber_guard = tracing::subscriber::set_default(subscriber);
         let mut log = EventLog::new(NodeId(1));
+
         for failure in [Failure::KeyTooLong].into_iter().chain([Failure::StoreFull; 100]) {
             log.warn_if_full(&Output::Answer { token: 1, reply: Reply::Done(Outcome::Failed(failure)) });
         }
+
         let text = fs::read_to_string(file.path()).unwrap();
         assert!(text.lines().count() < 100 && text.lines().next().unwrap().contains("the store is full"), "{text}");
     }

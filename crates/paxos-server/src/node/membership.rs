@@ -1,5 +1,5 @@
-//! What a running node does when the members change: it connects to the new ones, stores them, and reports them.
-//! The rules are in `paxos_host::membership`.
+//! Applies membership changes to a running node, which connects to the new members, stores them on disk and reports
+//! them. The decision logic is in `paxos_host::membership`.
 
 use std::{
     path::PathBuf,
@@ -17,54 +17,59 @@ use paxos_process::{NodeId, NodeSet};
 use tracing::{info, warn};
 
 use crate::{
-    data::members_file::{MEMBERS, update_members},
+    data::members_file::{MEMBERS_FILE, update_members},
     node::{owner::Owner, reachability::Reachability, settings::Settings},
     operator::wording::names,
     options::identity::words_with,
 };
 
-/// A configuration in words. Its `Display` is a storage format.
-fn described(now: &Configuration) -> String {
-    let Members { number, quorums, learners, addresses, .. } = &now.members;
-    let voters = names(now.members.voters());
-    let mut sentences = vec![format!("membership change {number} applies from slot {}. Voters: {voters}", now.since.0)];
+/// Describes a configuration for a log message. Its `Display` output isn't suitable, because that is a storage format.
+fn describe_configuration(configuration: &Configuration) -> String {
+    let Members { number, quorums, learners, addresses, .. } = &configuration.members;
+    let voters = names(configuration.members.voters());
+    let mut sentences =
+        vec![format!("membership change {number} applies from slot {}. Voters: {voters}", configuration.since.0)];
+
     if quorums.rule() != paxos_quorums::Rule::Majority {
         sentences.push(format!("Quorums: {}", quorums.rule()));
     }
-    for (label, nodes) in [("Learners", *learners), ("Removed", now.removed)] {
+    for (label, nodes) in [("Learners", *learners), ("Removed", configuration.removed)] {
         if !nodes.is_empty() {
             sentences.push(format!("{label}: {}", names(nodes)));
         }
     }
-    if let Some(old) = now.old {
+
+    if let Some(old) = configuration.old {
         sentences.push(format!("The old voters ({}) are needed until the change is complete", names(old.members())));
     } else {
         sentences.push("This change is complete".to_owned());
     }
-    let current = addresses.iter().filter(|(node, _)| now.nodes().contains(**node));
-    let addresses: Vec<_> = current.map(|(node, address)| format!("{node} at {address}")).collect();
+
+    let current_addresses = addresses.iter().filter(|(node, _)| configuration.nodes().contains(**node));
+    let addresses: Vec<_> = current_addresses.map(|(node, address)| format!("{node} at {address}")).collect();
     if !addresses.is_empty() {
         sentences.push(format!("Addresses: {}", addresses.join(", ")));
     }
+
     sentences.join(". ")
 }
 
-/// The members of a running node. Clones share them.
+/// A running node's view of the cluster's membership. Clones share the same state.
 #[derive(Clone)]
 pub(crate) struct Membership {
     pub(crate) roster: Roster,
-    pub(crate) known: Option<KnownNodes>,
+    pub(crate) known_nodes: Option<KnownNodes>,
     pub(crate) reachability: Arc<Reachability>,
     state: Arc<Mutex<membership::Membership>>,
     node: NodeId,
     protocol: String,
-    file: PathBuf,
+    members_file: PathBuf,
     owner: Arc<dyn Owner>,
 }
 
 impl Membership {
-    /// `first` is the configuration of a node without records.
-    pub(crate) fn new(settings: &Settings, first: &Configuration, owner: Arc<dyn Owner>) -> Self {
+    /// Creates the membership state. `initial` is the configuration that the process has before it reads any records.
+    pub(crate) fn new(settings: &Settings, initial: &Configuration, owner: Arc<dyn Owner>) -> Self {
         let node = settings.id;
         let roster = settings.roster();
         if let Some(own) = roster.address(node).filter(|_| roster.is_elsewhere()) {
@@ -74,67 +79,79 @@ impl Membership {
                  cluster. List all members in --peers. The next membership change will store the new addresses"
             );
         }
-        roster.call_first(settings.alive);
-        let stored = settings.members_file.as_ref().map_or(0, |file| file.changes);
+
+        roster.call_first(settings.alive_members);
+        let stored_change_number = settings.members_file.as_ref().map_or(0, |file| file.change_number);
         Self {
             reachability: Reachability::new(settings, roster.clone()),
             roster,
-            known: None,
-            state: Arc::new(Mutex::new(membership::Membership::new(first, stored))),
+            known_nodes: None,
+            state: Arc::new(Mutex::new(membership::Membership::new(initial, stored_change_number))),
             node,
             protocol: words_with(settings.protocol, settings.machine.as_deref()),
-            file: settings.data.join(MEMBERS),
+            members_file: settings.data_dir.join(MEMBERS_FILE),
             owner,
         }
     }
 
-    /// Call this after each batch of the process. Returns whether the members have ever changed.
+    /// Applies any new configuration of the process, and returns whether the membership has ever changed. Call this
+    /// after each batch of events.
     pub(crate) fn update(&self, process: &impl StoreNode) -> bool {
-        let Some(used) = process.configuration() else { return false };
-        if !self.state().is_current(used) {
-            self.apply(used, process.report().map(|report| report.configuration));
+        let Some(active) = process.configuration() else { return false };
+        if !self.state().is_current(active) {
+            self.apply(active, process.report().map(|report| report.configuration));
         }
-        0 < used.members.number
+        active.members.number > 0
     }
 
-    fn apply(&self, used: &Configuration, chosen: Option<Configuration>) {
+    /// Updates the roster from the process's `active` configuration. If `chosen` is new, also logs it, writes it to the
+    /// members file and reports it to the node's owner.
+    fn apply(&self, active: &Configuration, chosen: Option<Configuration>) {
         let Tasks { has_changed, store } = {
             let mut state = self.state(); // always locked before the roster
-            self.roster.modify(|roster| state.update(used, chosen, roster))
+            self.roster.modify(|roster| state.update(active, chosen, roster))
         };
-        if has_changed {
-            self.known.iter().for_each(KnownNodes::members_have_changed);
+        if has_changed && let Some(known_nodes) = &self.known_nodes {
+            known_nodes.members_have_changed();
         }
-        let Some(mut now) = store else { return };
-        info!(target: "paxos::node", node = %self.node, "{}", described(&now));
-        let first = self.state().first().quorums;
-        if let Err(error) = update_members(&self.file, &first, &now) {
-            warn!(target: "paxos::node", node = %self.node, "{error:#}"); // the log has them too
+
+        let Some(mut configuration) = store else { return };
+        info!(target: "paxos::node", node = %self.node, "{}", describe_configuration(&configuration));
+        let initial_quorums = self.state().first().quorums;
+        if let Err(error) = update_members(&self.members_file, &initial_quorums, &configuration) {
+            warn!(target: "paxos::node", node = %self.node, "{error:#}"); // not fatal: the log also has the members
         }
-        self.locate(&mut now);
-        self.owner.members(&now);
+
+        self.resolve_addresses(&mut configuration);
+        self.owner.on_membership_change(&configuration);
     }
 
-    /// Adds what the connections show: the addresses of the members, and which of them run.
+    /// Updates `report` with what this node's connections show: the members' addresses, and which members are alive.
     pub(crate) fn adjust_report(&self, report: &mut Report, counts: &Counts) {
-        self.state().adjust_report(report, connected(counts), &self.roster.snapshot(), &self.reachability.strays());
+        self.state().adjust_report(
+            report,
+            connected_peers(counts),
+            &self.roster.snapshot(),
+            &self.reachability.strays(),
+        );
     }
 
-    /// Gives the members the addresses that a client may follow.
-    pub(crate) fn locate(&self, now: &mut Configuration) {
-        self.state().locate(now, &self.roster.snapshot(), &self.reachability.strays());
+    /// Sets each member's address in `configuration` to the one that clients should use.
+    pub(crate) fn resolve_addresses(&self, configuration: &mut Configuration) {
+        self.state().locate(configuration, &self.roster.snapshot(), &self.reachability.strays());
     }
 
-    /// The answer to `Ask::Founding`.
-    pub(crate) fn founding(&self) -> Reply {
+    /// Returns the response to `Ask::Founding`, which holds the cluster's initial members and its protocol.
+    pub(crate) fn founding_reply(&self) -> Reply {
         Reply::Founding { members: Box::new(self.state().first().clone()), protocol: self.protocol.clone() }
     }
 
-    /// The objection to a change because of addresses or versions, which the protocol does not know.
-    pub(crate) fn objection(&self, next: &Members, counts: &Counts) -> Option<Objection> {
-        let checked = self.state().check(next, connected(counts), &self.roster.snapshot());
-        match checked {
-            Ok(check) => self.reachability.objection(check?),
+    /// Returns the reason to reject a change to `next_members`, if there is one. This checks the nodes' addresses and
+    /// versions, which the protocol knows nothing about.
+    pub(crate) fn check_change(&self, next_members: &Members, counts: &Counts) -> Option<Objection> {
+        let result = self.state().check(next_members, connected_peers(counts), &self.roster.snapshot());
+        match result {
+            Ok(check) => self.reachability.poll_check(check?),
             Err(objection) => Some(objection),
         }
     }
@@ -144,6 +161,6 @@ impl Membership {
     }
 }
 
-fn connected(counts: &Counts) -> NodeSet {
+fn connected_peers(counts: &Counts) -> NodeSet {
     counts.peers.iter().filter(|(_, peer)| peer.connected).map(|(node, _)| *node).collect()
 }

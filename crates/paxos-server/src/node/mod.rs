@@ -1,19 +1,19 @@
-//! The parts of a running node around its process.
+//! The components that surround a running node's process, such as request handling, membership, metrics and logging.
 
-pub(crate) mod answers;
 pub(crate) mod comparison;
 pub(crate) mod event_log;
-pub(crate) mod handover;
+pub(crate) mod leadership_transfer;
 pub(crate) mod membership;
 pub(crate) mod metrics;
 pub(crate) mod monitor;
+pub(crate) mod observer;
 pub(crate) mod owner;
 pub(crate) mod probe;
-pub(crate) mod programs;
+pub(crate) mod program_survey;
 pub(crate) mod reachability;
-pub(crate) mod reactions;
-pub(crate) mod record;
+pub(crate) mod recording;
 pub(crate) mod recovery;
+pub(crate) mod responder;
 pub(crate) mod settings;
 pub(crate) mod slow_slots;
 pub(crate) mod target;

@@ -1,6 +1,8 @@
-//! Passes the events of a running node to the meter and the gate of `paxos-host`, with the time and the connections.
+//! Tracks a running node's readiness: whether it and its peers can currently vote.
 //!
-//! Other threads can read the result while the process waits for its disk.
+//! The monitor passes the node's events to the [`Meter`] from `paxos-host`, along with the current time and the state
+//! of the connections. It also runs the [`Gate`], which checks membership changes against these measurements. Other
+//! threads can read the results even while the process is waiting for its disk.
 
 use std::{
     sync::{Arc, Mutex, MutexGuard, PoisonError},
@@ -20,72 +22,78 @@ use paxos_node::{Observer, Stats};
 use paxos_process::{Event, EventOf, NodeId, NodeSet};
 use paxos_quorums::Quorums;
 
-/// The measurements of one node. All clones share them.
+/// Measures the readiness of one node. All clones share the same measurements.
 #[derive(Clone)]
 pub(crate) struct Monitor {
-    shared: Arc<Mutex<Shared>>,
+    state: Arc<Mutex<MonitorState>>,
     last_write: Option<SystemTime>,
-    /// Whether this clone observes a batch now.
+    /// Whether this clone is in the middle of observing a batch of events.
     is_in_batch: bool,
 }
 
-struct Shared {
+struct MonitorState {
     meter: Meter,
     gate: Gate,
     stats: Option<Stats>,
-    /// The clock is behind the lock, so that the times of all threads reach the meter in their order.
+    /// The origin of the monitor's clock. Keeping it behind the lock ensures that timestamps from different threads
+    /// reach the meter in order.
     started: Instant,
 }
 
 impl Monitor {
-    /// `leaderless` has the quorums if the protocol has no leader. `last_write` is that of the log before this start.
+    /// Creates a monitor. `leaderless_quorums` is set only if the protocol has no leader. `last_write` is the time of
+    /// the last write to the log before this start.
     pub(crate) fn new(
         node: NodeId,
-        leaderless: Option<Quorums>,
+        leaderless_quorums: Option<Quorums>,
         heartbeat: Option<Duration>,
         last_write: Option<SystemTime>,
     ) -> Self {
-        let meter = Meter::new(node, leaderless, heartbeat, Duration::ZERO);
-        let shared = Shared { meter, gate: Gate::default(), stats: None, started: Instant::now() };
-        Self { shared: Arc::new(Mutex::new(shared)), last_write, is_in_batch: false }
+        let meter = Meter::new(node, leaderless_quorums, heartbeat, Duration::ZERO);
+        let state = MonitorState { meter, gate: Gate::default(), stats: None, started: Instant::now() };
+        Self { state: Arc::new(Mutex::new(state)), last_write, is_in_batch: false }
     }
 
-    /// Sets the counters of the node, which show its connections.
-    pub(crate) fn counts_of(&self, stats: &Stats) {
+    /// Gives the monitor access to the driver's counters, which show the state of the node's connections.
+    pub(crate) fn attach_stats(&self, stats: &Stats) {
         self.lock().stats = Some(stats.clone());
     }
 
-    /// The readiness now. Only the process knows the `unconfirmed` entries, so their number is 0.
+    /// Returns the node's current readiness. `unconfirmed` is always 0, because only the process knows that number.
     pub(crate) fn readiness(&self) -> Readiness {
-        let Shared { meter, stats, started, .. } = &mut *self.lock();
-        let mut readiness = meter.readiness(started.elapsed(), &links(stats.as_ref()));
+        let MonitorState { meter, stats, started, .. } = &mut *self.lock();
+        let mut readiness = meter.readiness(started.elapsed(), &current_links(stats.as_ref()));
         readiness.last_write = self.last_write.and_then(|time| time.elapsed().ok());
         readiness
     }
 
-    /// The readiness that all ports report. A process that `has_answered` a request just now is not stuck. One slow
-    /// sync delays the answer, but is no obstacle.
-    pub(crate) fn verdict(&self, has_answered: bool) -> Readiness {
-        let mut own = self.readiness();
-        let Shared { meter, started, .. } = &*self.lock();
-        if !has_answered && meter.is_stuck(started.elapsed()) {
-            own.obstacle = Some(Obstacle::Stuck);
+    /// Returns the readiness that all the node's ports report, given whether the process has just responded to a
+    /// request. A process that has responded isn't stuck. Nor is one whose response is merely delayed by a single slow
+    /// sync.
+    pub(crate) fn reported_readiness(&self, has_responded: bool) -> Readiness {
+        let mut readiness = self.readiness();
+        let MonitorState { meter, started, .. } = &*self.lock();
+        if !has_responded && meter.is_stuck(started.elapsed()) {
+            readiness.obstacle = Some(Obstacle::Stuck);
         }
-        own
+        readiness
     }
 
-    /// The answer of a node that must not propose the members `next` now.
-    pub(crate) fn refusal(&self, report: Report, next: &Members) -> Option<Reply> {
-        let Shared { meter, gate, stats, started } = &mut *self.lock();
-        Some(match gate.check(next, report, meter, &links(stats.as_ref()), started.elapsed()).err()? {
+    /// Checks whether this node may propose a change to `next_members` now. If it may not, returns the response for the
+    /// client.
+    pub(crate) fn check_change(&self, report: Report, next_members: &Members) -> Option<Reply> {
+        let MonitorState { meter, gate, stats, started } = &mut *self.lock();
+        let refusal =
+            gate.check(next_members, report, meter, &current_links(stats.as_ref()), started.elapsed()).err()?;
+        Some(match refusal {
             Refusal::NotLeader(leader) => Reply::NotLeader { leader },
             Refusal::Objection(objection) => Reply::Objection(objection),
             Refusal::Busy => Reply::Busy,
         })
     }
 
-    fn lock(&self) -> MutexGuard<'_, Shared> {
-        self.shared.lock().unwrap_or_else(PoisonError::into_inner)
+    fn lock(&self) -> MutexGuard<'_, MonitorState> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -98,20 +106,21 @@ impl Default for Monitor {
 impl<R: StoreNode> Observer<R> for Monitor {
     fn stepping(&mut self, event: &EventOf<R>) {
         if !std::mem::replace(&mut self.is_in_batch, true) {
-            let Shared { meter, started, .. } = &mut *self.lock();
+            let MonitorState { meter, started, .. } = &mut *self.lock();
             meter.begin_batch(started.elapsed());
         }
+
         let Event::Receive { from, message } = event else { return };
         if let Some(chosen) = R::chosen_in(message) {
             self.lock().meter.on_chosen(*from, chosen);
-        } else if let Some(has) = R::progress_in(message) {
-            self.lock().meter.on_progress(*from, has);
+        } else if let Some(progress) = R::progress_in(message) {
+            self.lock().meter.on_progress(*from, progress);
         }
     }
 
     fn sending(&mut self, _: NodeSet, message: &R::Message) {
-        if let Some(has) = R::chosen_in(message) {
-            self.lock().meter.on_own_report(has);
+        if let Some(chosen) = R::chosen_in(message) {
+            self.lock().meter.on_own_report(chosen);
         }
     }
 
@@ -126,23 +135,24 @@ impl<R: StoreNode> Observer<R> for Monitor {
     }
 
     fn appended(&mut self, record: &R::Record) {
-        if let Some(goes_on) = R::recovers(record) {
-            self.lock().meter.on_recovery(goes_on);
+        if let Some(is_recovering) = R::recovers(record) {
+            self.lock().meter.on_recovery(is_recovering);
         }
     }
 
     fn stepped(&mut self, process: &R) -> bool {
         self.is_in_batch = false;
-        let Shared { meter, stats, started, .. } = &mut *self.lock();
-        meter.end_batch(started.elapsed(), process.configuration(), &|| links(stats.as_ref()));
+        let MonitorState { meter, stats, started, .. } = &mut *self.lock();
+        meter.end_batch(started.elapsed(), process.configuration(), &|| current_links(stats.as_ref()));
         false
     }
 }
 
-fn links(stats: Option<&Stats>) -> Links {
+/// Returns the node's open connections and its measured round-trip and sync times.
+fn current_links(stats: Option<&Stats>) -> Links {
     let Some(stats) = stats else { return Links::default() };
-    let connected = stats.counts().peers.into_iter().filter(|(_, peer)| peer.connected);
-    let connections = connected.map(|(node, peer)| (node, peer.connections)).collect();
+    let connected_peers = stats.counts().peers.into_iter().filter(|(_, peer)| peer.connected);
+    let connections = connected_peers.map(|(node, peer)| (node, peer.connections)).collect();
     let delay = stats.delay();
     Links { connections, round_trip: delay.round_trip, sync: delay.sync }
 }

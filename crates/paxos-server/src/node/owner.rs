@@ -1,5 +1,6 @@
-//! The trait through which a node reports to the code that has started it. This is the only difference between a node
-//! that is a program (`program/process.rs`) and a node inside a program (`embedded/replicated/reports.rs`).
+//! The interface between a node and its *owner*, the code that started it. The owner is the only difference between a
+//! standalone node (`program/process.rs`) and one that is embedded in another program
+//! (`embedded/replicated/reports.rs`).
 
 use std::{any::Any, net::SocketAddr, path::Path, sync::Arc};
 
@@ -10,78 +11,87 @@ use tokio::sync::oneshot;
 use crate::{
     NodeError,
     cluster::Cause,
-    node::{monitor::Monitor, recovery::Recovery, settings::Settings},
+    node::{monitor::Monitor, recovery::RecoveryTracker, settings::Settings},
     operator::wire::WireAsk,
 };
 
-/// The code that has started a node.
+/// The code that started a node. The node calls these methods at each stage of its lifecycle.
 pub(crate) trait Owner: Send + Sync {
-    /// Whether the process exists for this node, so that the node may raise its limit of open files.
-    fn is_whole_process(&self) -> bool;
+    /// Whether the operating system process exists only to run this node. If so, the node may raise the limit on open
+    /// files.
+    fn is_standalone(&self) -> bool;
 
-    /// The node cannot start before a leader or a name server answers.
-    fn waits(&self) {}
+    /// Called when the node can't start until a leader or a name server responds.
+    fn on_waiting(&self) {}
 
-    /// A store will now start with this `recovery`. Returns what must see its commands.
-    fn prepare(&self, _recovery: &Recovery) -> Option<Arc<dyn Witness>> {
+    /// Called just before the store starts. Returns a witness if the owner needs to see the store's commands.
+    fn before_start(&self, _recovery: &RecoveryTracker) -> Option<Arc<dyn Witness>> {
         None
     }
 
-    /// The store runs. The result is dropped when it has ended. A node that finds out that it has lost its data starts
-    /// again, and calls this a second time.
-    fn attach(&self, settings: &Settings, node: Arc<dyn Access>, monitor: &Monitor) -> Result<Box<dyn Any>, NodeError>;
+    /// Called once the store is running. The returned value is dropped when the store has stopped. A node that
+    /// discovers that it has lost its data restarts, and calls this a second time.
+    fn attach(
+        &self,
+        settings: &Settings,
+        node: Arc<dyn StoreHandle>,
+        monitor: &Monitor,
+    ) -> Result<Box<dyn Any>, NodeError>;
 
-    /// The node listens at all its addresses.
-    fn ready(&self, ready: &Ready<'_>);
+    /// Called once the node is listening on all its addresses.
+    fn on_ready(&self, on_ready: &ReadyInfo<'_>);
 
-    /// The user has asked the node to stop. It stops when `stop` is called.
+    /// Called when the user has asked the node to stop. The node keeps running until the owner calls `stop`.
     fn before_stop(&self, stop: Box<dyn FnOnce() + Send>) {
         stop();
     }
 
-    /// The node is about to fail for a cause that its [`NodeError`] shows only in words.
-    fn fails(&self, _cause: Cause) {}
+    /// Called when the node is about to fail, with a cause that its [`NodeError`] describes only as text.
+    fn on_failure(&self, _cause: Cause) {}
 
-    /// Further metrics, in the text format of Prometheus.
-    fn metrics(&self) -> Option<String> {
+    /// Returns additional metrics in the Prometheus text format.
+    fn extra_metrics(&self) -> Option<String> {
         None
     }
 
-    /// These members are chosen.
-    fn members(&self, _now: &Configuration) {}
+    /// Called when a new configuration has been chosen.
+    fn on_membership_change(&self, _configuration: &Configuration) {}
 
-    /// The store has reported this. The call comes from the thread of the node, and must not wait.
-    fn told(&self, _output: &Output) {}
+    /// Called for each output of the store. This runs on the node's thread and must not block.
+    fn on_output(&self, _output: &Output) {}
 }
 
-/// A running store, without the type of its protocol. Code that uses it is compiled once for all protocols.
-pub(crate) trait Access: Send + Sync {
-    /// Sends a request, as a client does.
-    fn ask(&self, ask: WireAsk) -> Result<oneshot::Receiver<Reply>, AskError>;
+/// A handle to a running store that hides the protocol's type, so that code using it is compiled only once for all
+/// protocols.
+pub(crate) trait StoreHandle: Send + Sync {
+    /// Submits a request as if it came from a client.
+    fn submit(&self, submit: WireAsk) -> Result<oneshot::Receiver<Reply>, AskError>;
 
-    /// Sends a request of this size, which can be longer than a frame.
-    fn ask_sized(&self, ask: WireAsk, bytes: usize) -> Result<oneshot::Receiver<Reply>, AskError>;
+    /// Submits a request whose size is `bytes`, which may be larger than a frame.
+    fn submit_sized(&self, ask: WireAsk, bytes: usize) -> Result<oneshot::Receiver<Reply>, AskError>;
 
-    /// Calls `visit` on the thread of the node.
-    fn visit(&self, visit: Visit) -> Result<(), AskError>;
+    /// Calls `visit` with the store's state on the node's thread.
+    fn visit(&self, visit: StateVisitor) -> Result<(), AskError>;
 
     /// Stops the node after it has handled all earlier requests.
     fn stop(&self);
 
+    /// Returns the driver's counters.
     fn stats(&self) -> &Stats;
 
-    /// The number of messages and requests that wait for the process.
-    fn waiting(&self) -> usize;
+    /// Returns the number of messages and requests that are waiting for the process.
+    fn queued_inputs(&self) -> usize;
 }
 
 /// A function that reads the [`State`](paxos_kv::State) of a store.
-pub(crate) type Visit = Box<dyn FnOnce(&dyn Any) + Send>;
+pub(crate) type StateVisitor = Box<dyn FnOnce(&dyn Any) + Send>;
 
-/// A node that has started.
-pub(crate) struct Ready<'a> {
+/// Describes a node that has finished starting.
+pub(crate) struct ReadyInfo<'a> {
     pub(crate) address: SocketAddr,
     pub(crate) metrics: Option<SocketAddr>,
-    /// Its log on disk, and the number of records in it.
+    /// The path of the node's log on disk.
     pub(crate) log: &'a Path,
+    /// The number of records that the log held at startup.
     pub(crate) records: usize,
 }

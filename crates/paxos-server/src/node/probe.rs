@@ -1,8 +1,8 @@
-//! The answer to `/ready`.
+//! Asks the leader about this node's readiness, for the `/ready` endpoint.
 //!
-//! A follower cannot see the messages that wait at its leader. On a slow link, it applies old news without delay, and
-//! seems current to itself. So it also asks the leader, as an operator does. In a protocol without a leader, it asks a
-//! peer.
+//! A follower cannot see the messages that are still queued at its leader. On a slow link, it promptly applies messages
+//! that are already old, and so believes that it is up to date. To detect this, it connects to the leader as an
+//! operator and requests the leader's view. In a leaderless protocol, it queries a peer instead.
 
 use std::{
     sync::mpsc::{Receiver, RecvTimeoutError, channel},
@@ -23,67 +23,89 @@ use crate::{
 };
 
 /// Asks the leader whether this node can vote.
-pub(crate) struct Probe {
-    /// The name and the key of the cluster.
-    cluster: Config,
+pub(crate) struct ReadinessProbe {
+    /// The client configuration, which holds the cluster's name and key.
+    client_config: Config,
     roster: Roster,
-    asking: Option<Receiver<Result<Readiness, ClientError>>>,
-    /// The last answer. It counts while a distant leader has not given the next one.
-    last: Option<Obstacle>,
-    /// A leader whose program does not know the question, and when it was asked. It may log each such request.
-    outdated: Option<(NodeId, Instant)>,
+    /// Receives the reply to the query that is in flight, if there is one.
+    pending_reply: Option<Receiver<Result<Readiness, ClientError>>>,
+    /// The obstacle from the leader's last reply. It remains valid while a distant leader's next reply is in flight.
+    last_obstacle: Option<Obstacle>,
+    /// A leader that is too old to understand the query, and when it was last queried. Such a leader may log every
+    /// unknown request.
+    outdated_leader: Option<(NodeId, Instant)>,
 }
 
-impl Probe {
-    pub(crate) const fn new(cluster: Config, roster: Roster) -> Self {
-        Self { cluster, roster, asking: None, last: Some(Obstacle::Unmeasured), outdated: None }
+impl ReadinessProbe {
+    pub(crate) const fn new(client_config: Config, roster: Roster) -> Self {
+        Self {
+            client_config,
+            roster,
+            pending_reply: None,
+            last_obstacle: Some(Obstacle::Unmeasured),
+            outdated_leader: None,
+        }
     }
 
-    /// What the leader knows against the node with this readiness. `None` also if the leader cannot be asked.
-    pub(crate) fn obstacle(&mut self, own: &Readiness) -> Option<Obstacle> {
-        let leader = own.leader.or(own.connected.iter().next()).filter(|_| !own.leads())?;
-        if self.outdated.is_some_and(|(node, asked)| node == leader && asked.elapsed() < OUTDATED) {
+    /// Returns the reason why the leader considers this node unable to vote. Returns `None` if there is no such reason,
+    /// or if the leader can't be queried.
+    pub(crate) fn check(&mut self, readiness: &Readiness) -> Option<Obstacle> {
+        let leader = readiness.leader.or(readiness.connected.iter().next()).filter(|_| !readiness.leads())?;
+        if self
+            .outdated_leader
+            .is_some_and(|(node, queried_at)| node == leader && queried_at.elapsed() < OUTDATED_LEADER_BACKOFF)
+        {
             return None;
         }
-        if let Some(earlier) = self.asking.take() {
-            self.receive(earlier, own.node, leader, Duration::ZERO);
+
+        // Collect the reply to an earlier query, and start a new query unless that one is still in flight.
+        if let Some(earlier_reply) = self.pending_reply.take() {
+            self.wait_for_reply(earlier_reply, readiness.node, leader, Duration::ZERO);
         }
-        let asking = self.asking.take().or_else(|| self.ask(leader))?;
-        self.receive(asking, own.node, leader, MOMENT);
-        self.last
+        let pending_reply = self.pending_reply.take().or_else(|| self.start_query(leader))?;
+        self.wait_for_reply(pending_reply, readiness.node, leader, REPLY_TIMEOUT);
+        self.last_obstacle
     }
 
-    fn ask(&self, leader: NodeId) -> Option<Receiver<Result<Readiness, ClientError>>> {
+    /// Queries `leader` on a new thread, and returns the channel on which the reply will arrive.
+    fn start_query(&self, leader: NodeId) -> Option<Receiver<Result<Readiness, ClientError>>> {
         let address = self.roster.address(leader)?;
-        let cluster = self.cluster.clone();
-        let (answer, asking) = channel();
-        let ask = move || {
-            let found = address.reach(Instant::now() + SLOW_NODE, |address, deadline| {
-                let config = Config { nodes: [(leader, address)].into(), ..cluster.clone() };
+        let client_config = self.client_config.clone();
+        let (sender, receiver) = channel();
+
+        let query = move || {
+            let reply = address.reach(Instant::now() + SLOW_NODE, |address, deadline| {
+                let config = Config { nodes: [(leader, address)].into(), ..client_config.clone() };
                 question(&config, leader, Question::Readiness, deadline)
             });
-            let _ = answer.send(found); // the node may have stopped
+            let _ = sender.send(reply); // the node may have stopped
         };
-        spawn("probe", ask).ok().map(|()| asking)
+        spawn("probe", query).ok().map(|()| receiver)
     }
 
-    fn receive(
+    /// Waits up to `timeout` for the leader's reply and records it. If the wait times out, the query stays pending.
+    fn wait_for_reply(
         &mut self,
-        asking: Receiver<Result<Readiness, ClientError>>,
+        pending_reply: Receiver<Result<Readiness, ClientError>>,
         node: NodeId,
         leader: NodeId,
-        limit: Duration,
+        timeout: Duration,
     ) {
-        match asking.recv_timeout(limit) {
-            Ok(Ok(its)) => self.last = its.followers.get(&node).and_then(|verdict| verdict.err()),
-            Ok(Err(ClientError::Dismissed(_))) => (self.last, self.outdated) = (None, Some((leader, Instant::now()))),
-            Ok(Err(_)) | Err(RecvTimeoutError::Disconnected) => self.last = None,
-            Err(RecvTimeoutError::Timeout) => self.asking = Some(asking),
+        match pending_reply.recv_timeout(timeout) {
+            Ok(Ok(leader_view)) => {
+                self.last_obstacle = leader_view.followers.get(&node).and_then(|verdict| verdict.err())
+            }
+            Ok(Err(ClientError::Dismissed(_))) => {
+                self.last_obstacle = None;
+                self.outdated_leader = Some((leader, Instant::now()));
+            }
+            Ok(Err(_)) | Err(RecvTimeoutError::Disconnected) => self.last_obstacle = None,
+            Err(RecvTimeoutError::Timeout) => self.pending_reply = Some(pending_reply),
         }
     }
 }
 
-/// How long a probe waits for the leader. Kubernetes gives the whole probe one second.
-const MOMENT: Duration = Duration::from_millis(250);
-/// The pause before an older program is asked again.
-const OUTDATED: Duration = Duration::from_secs(10);
+/// How long a probe waits for the leader. Kubernetes allows one second for the whole probe.
+const REPLY_TIMEOUT: Duration = Duration::from_millis(250);
+/// How long to wait before querying an outdated leader again.
+const OUTDATED_LEADER_BACKOFF: Duration = Duration::from_secs(10);

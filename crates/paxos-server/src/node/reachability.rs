@@ -1,4 +1,8 @@
-//! Makes the test calls that check the addresses of the members. The rules are in `paxos_host::reachability`.
+//! Checks that the members can be reached at their addresses, by opening test connections (*calls*) to them. The
+//! decision logic is in `paxos_host::reachability`.
+//!
+//! The leader has the voters make these calls before a membership change. Each node also regularly looks for *strays*,
+//! which are members that respond at a different address from their registered one.
 
 use std::{
     hash::{BuildHasher, RandomState},
@@ -15,7 +19,7 @@ use paxos_process::{NodeId, NodeSet};
 use tracing::warn;
 
 use crate::{
-    node::{settings::Settings, target::target_at},
+    node::{settings::Settings, target::target_options_for},
     operator::wire::{Question, WireAsk, unpack},
     os::threads::{each, spawn},
 };
@@ -24,163 +28,181 @@ mod jobs;
 
 use jobs::Jobs;
 
-/// The calls of one node.
+/// Makes one node's test calls and keeps their results.
 pub(crate) struct Reachability {
     node: NodeId,
     cluster: String,
-    /// The options that name the cluster in a printed command.
-    target: String,
+    /// The command-line options that select this cluster, for use in suggested commands.
+    target_options: String,
     key: Option<Key>,
     roster: Roster,
     stats: OnceLock<Stats>,
-    /// On the leader: the objection to each change.
+    /// On the leader, the running and recent checks of membership changes. Each yields the reason to reject its change,
+    /// if any.
     checks: Jobs<Check, Option<Objection>>,
+    /// The running and recent calls that the leader has requested from this node.
     calls: Jobs<Calls, CallResults>,
     strays: Mutex<Strays>,
-    /// The result of the last check. A new objection is logged, because clients of an earlier version cannot read it.
-    logged: Mutex<Option<Objection>>,
+    /// The result of the last check. Each new rejection is logged, because older clients cannot decode it.
+    last_rejection: Mutex<Option<Objection>>,
 }
 
 impl Reachability {
     pub(crate) fn new(settings: &Settings, roster: Roster) -> Arc<Self> {
         let node = settings.id;
-        let target = target_at(settings, &roster.claimed(node).unwrap_or_else(|| settings.own.clone()).to_string());
+        let own_address = roster.claimed(node).unwrap_or_else(|| settings.own_address.clone());
+        let target = target_options_for(settings, &own_address.to_string());
+
         Arc::new(Self {
             node,
             cluster: settings.cluster.clone(),
-            target,
+            target_options: target,
             key: settings.for_client().1.key,
             roster,
             stats: OnceLock::new(),
             checks: Jobs::new(),
             calls: Jobs::new(),
             strays: Mutex::default(),
-            logged: Mutex::default(),
+            last_rejection: Mutex::default(),
         })
     }
 
-    /// Looks for strays on a new thread, until this value is dropped.
+    /// Starts a thread that looks for strays until this value is dropped.
     pub(crate) fn start(self: &Arc<Self>, stats: &Stats) -> io::Result<()> {
         self.stats.get_or_init(|| stats.clone());
-        let this = Arc::downgrade(self);
-        let look = move || {
-            while this.upgrade().map(|this| this.find_strays()).is_some() {
-                thread::sleep(BETWEEN_LOOKS);
+        let weak_self = Arc::downgrade(self);
+        let watch_strays = move || {
+            while weak_self.upgrade().map(|this| this.refresh_strays()).is_some() {
+                thread::sleep(STRAY_CHECK_INTERVAL);
             }
         };
-        spawn("addresses", look)
+        spawn("addresses", watch_strays)
     }
 
+    /// Returns the known strays, except those whose address has since been corrected.
     pub(crate) fn strays(&self) -> Strays {
         let roster = self.roster.snapshot();
         uncorrected(&self.strays.lock().expect("the lock is never poisoned"), &roster)
     }
 
-    fn find_strays(&self) {
-        let before = self.strays();
+    /// Looks for strays, and logs a warning for each new one.
+    fn refresh_strays(&self) {
+        let previous_strays = self.strays();
         let roster = self.roster.snapshot();
-        let strays =
-            find_strays(self.peers().map(|(node, _)| node).collect(), self.linked(), &roster, |at| self.call(at));
-        for (node, claimed) in strays.iter().filter(|(node, _)| !before.contains_key(node)) {
+        let peers = self.peers().map(|(node, _)| node).collect();
+        let strays = find_strays(peers, self.connected_peers(), &roster, |address| self.call(address));
+
+        for (node, claimed) in strays.iter().filter(|(node, _)| !previous_strays.contains_key(node)) {
             let published = roster.published(*node).expect("a stray has an address");
             warn!(
                 target: "paxos::node", node = %self.node,
                 "{node} is reachable at {claimed}, but not at its registered address {published}. Run `paxos members \
                  move {}={claimed} {}`. If there is no leader, restart this node with the new address in --peers",
-                node.0, self.target
+                node.0, self.target_options
             );
         }
+
         *self.strays.lock().expect("the lock is never poisoned") = strays;
     }
 
-    /// The objection to the addresses in a change. While the calls run, it is `InProgress`.
-    pub(crate) fn objection(self: &Arc<Self>, check: Check) -> Option<Objection> {
+    /// Checks the addresses in a membership change, and returns the reason to reject it, if any. Returns `InProgress`
+    /// while the calls are still running.
+    pub(crate) fn poll_check(self: &Arc<Self>, check: Check) -> Option<Objection> {
         let this = Arc::clone(self);
-        let run = move |check| {
-            let found = this.run(&check);
-            let last = mem::replace(&mut *this.logged.lock().expect("the lock is never poisoned"), found.clone());
-            if let Some(Objection::Unreachable { from, to, address, why, .. }) = &found
-                && found != last
+        let check_and_log = move |check| {
+            let rejection = this.run_check(&check);
+            let previous_rejection =
+                mem::replace(&mut *this.last_rejection.lock().expect("the lock is never poisoned"), rejection.clone());
+            if let Some(Objection::Unreachable { from, to, address, why, .. }) = &rejection
+                && rejection != previous_rejection
             {
                 warn!(
                     target: "paxos::node", node = %this.node, why,
                     "a membership change is waiting, because {from} cannot reach {to} at {address}"
                 );
             }
-            found
+            rejection
         };
-        self.checks.poll(check, run).unwrap_or(Some(Objection::InProgress))
+
+        self.checks.poll(check, check_and_log).unwrap_or(Some(Objection::InProgress))
     }
 
-    fn run(&self, check: &Check) -> Option<Objection> {
+    /// Has the voters make their test calls, and evaluates the results. Blocks until all the calls have finished.
+    fn run_check(&self, check: &Check) -> Option<Objection> {
         let calls = check.calls(RandomState::new().hash_one(self.node), &self.roster.snapshot());
-        let results = each(check.callers(self.node, self.linked()), |node| {
+        let results = each(check.callers(self.node, self.connected_peers()), |node| {
             if node == self.node {
                 Ok(self.call_all(&calls))
             } else {
-                self.ask(node, &calls).map_err(|error| error.to_string())
+                self.request_calls(node, &calls).map_err(|error| error.to_string())
             }
         });
-        check.objection(&results, &self.roster.snapshot(), &self.strays(), |at| self.call(at))
+        check.objection(&results, &self.roster.snapshot(), &self.strays(), |address| self.call(address))
     }
 
-    /// Lets `peer` make the calls. An earlier version can only report its connections.
-    fn ask(&self, peer: NodeId, calls: &Calls) -> Result<CallResults, ClientError> {
+    /// Asks `peer` to make the calls and waits for the results. An older version can only report its connections.
+    fn request_calls(&self, peer: NodeId, calls: &Calls) -> Result<CallResults, ClientError> {
         let address = self.roster.address(peer).ok_or_else(|| ClientError::Unsent("its address is unknown".into()))?;
         let mut operator = self.connect(&address)?;
-        let deadline = Instant::now() + 2 * HANDSHAKE_LIMIT;
+        let deadline = Instant::now() + 2 * HANDSHAKE_TIMEOUT;
+
         if operator.fingerprint().run().is_none()
             && let Reply::Inspected(inspection) = operator.ask(&Ask::Inspect.into(), deadline)?
         {
-            let linked = inspection.peers.iter().filter(|peer| peer.connected).map(|peer| peer.node).collect();
-            return Ok(CallResults::without_calls(linked));
+            let connected_peers = inspection.peers.iter().filter(|peer| peer.connected).map(|peer| peer.node).collect();
+            return Ok(CallResults::without_calls(connected_peers));
         }
+
         loop {
             match unpack(&operator.ask(&Question::Reach(calls.clone()).into(), deadline)?)? {
-                Some(called) => return Ok(called),
-                None => thread::sleep(PAUSE),
+                Some(results) => return Ok(results),
+                None => thread::sleep(CALL_POLL_INTERVAL),
             }
         }
     }
 
-    /// The answer to [`Question::Reach`]. `None` while the calls run.
-    pub(crate) fn answer(self: &Arc<Self>, calls: &Calls) -> Option<CallResults> {
+    /// Returns the reply to [`Question::Reach`], or `None` while the calls are still running.
+    pub(crate) fn poll_calls(self: &Arc<Self>, calls: &Calls) -> Option<CallResults> {
         let this = Arc::clone(self);
         self.calls.poll(calls.clone(), move |calls| this.call_all(&calls))
     }
 
     fn call_all(&self, calls: &Calls) -> CallResults {
-        let before = self.linked();
-        let addresses = calls.addresses(before);
-        let answers = each(addresses.keys().copied().collect(), |node| self.call(&addresses[&node]));
-        calls.results(answers, before, self.linked(), &self.roster.snapshot())
+        let connected_before = self.connected_peers();
+        let addresses = calls.addresses(connected_before);
+        let replies = each(addresses.keys().copied().collect(), |node| self.call(&addresses[&node]));
+        calls.results(replies, connected_before, self.connected_peers(), &self.roster.snapshot())
     }
 
+    /// Makes one test call, which finds out which node responds at `address`.
     fn call(&self, address: &Address) -> Answer {
         match self.connect(address) {
-            Ok(other) => Answer::Node(other.node(), other.fingerprint().run()),
-            Err(ClientError::Refused(why)) => Answer::Refusal(why),
+            Ok(client) => Answer::Node(client.node(), client.fingerprint().run()),
+            Err(ClientError::Refused(reason)) => Answer::Refusal(reason),
             Err(error) => Answer::Unreachable(error.to_string()),
         }
     }
 
     fn connect(&self, address: &Address) -> Result<Client<WireAsk, Reply>, ClientError> {
         let key = self.key.as_ref();
-        address.reach(Instant::now() + HANDSHAKE_LIMIT, |at, until| Client::operate(at, &self.cluster, key, until))
+        address.reach(Instant::now() + HANDSHAKE_TIMEOUT, |address, deadline| {
+            Client::operate(address, &self.cluster, key, deadline)
+        })
     }
 
-    fn linked(&self) -> NodeSet {
+    fn connected_peers(&self) -> NodeSet {
         self.peers().filter_map(|(node, is_connected)| is_connected.then_some(node)).collect()
     }
 
+    /// Returns each peer and whether this node is connected to it.
     fn peers(&self) -> impl Iterator<Item = (NodeId, bool)> {
         self.stats.get().into_iter().flat_map(|stats| stats.counts().peers).map(|(node, peer)| (node, peer.connected))
     }
 }
 
-/// The time limit for a handshake, which takes several round trips.
-const HANDSHAKE_LIMIT: Duration = Duration::from_secs(6);
-/// The pause between two questions whether the calls have ended.
-const PAUSE: Duration = Duration::from_millis(10);
-/// The pause between two searches for strays.
-const BETWEEN_LOOKS: Duration = Duration::from_millis(500);
+/// The timeout for a handshake, which takes several round trips.
+const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(6);
+/// How often to ask a peer whether its calls have finished.
+const CALL_POLL_INTERVAL: Duration = Duration::from_millis(10);
+/// How often to look for strays.
+const STRAY_CHECK_INTERVAL: Duration = Duration::from_millis(500);

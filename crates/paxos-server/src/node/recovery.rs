@@ -1,4 +1,4 @@
-//! Tracks whether a node is recovering its votes, and how much of a snapshot it has received.
+//! Tracks whether a node is recovering from data loss, and how much of a snapshot it has received.
 
 use std::sync::{
     Arc,
@@ -7,47 +7,50 @@ use std::sync::{
 
 use paxos_catalogue::StoreNode;
 
-/// What a node still needs: its votes, if it has lost its data, and the rest of a snapshot. All clones of this value
-/// share one state.
+/// Tracks what a node still needs to catch up: its votes, if it has lost its data, and the rest of any snapshot that it
+/// is receiving. All clones share the same state.
 #[derive(Clone, Default)]
-pub(crate) struct Recovery(Arc<Needs>);
+pub(crate) struct RecoveryTracker(Arc<RecoveryState>);
 
 #[derive(Default)]
-struct Needs {
-    votes: AtomicBool,
-    received: AtomicU64,
-    total: AtomicU64,
+struct RecoveryState {
+    is_recovering: AtomicBool,
+    snapshot_bytes_received: AtomicU64,
+    snapshot_bytes_total: AtomicU64,
 }
 
-impl Recovery {
-    /// The state of a node that starts with these records.
-    pub(crate) fn after<R: StoreNode>(records: &[R::Record]) -> Self {
+impl RecoveryTracker {
+    /// Creates the tracker for a node that starts with `records` in its log.
+    pub(crate) fn from_records<R: StoreNode>(records: &[R::Record]) -> Self {
         let recovery = Self::default();
-        records.iter().for_each(|record| recovery.see::<R>(record));
+        for record in records {
+            recovery.observe::<R>(record);
+        }
         recovery
     }
 
-    /// Updates this state from a record of the node.
-    pub(crate) fn see<R: StoreNode>(&self, record: &R::Record) {
-        if let Some(recovers) = R::recovers(record) {
-            self.0.votes.store(recovers, Relaxed);
+    /// Updates the state from one of the node's records.
+    pub(crate) fn observe<R: StoreNode>(&self, record: &R::Record) {
+        if let Some(is_recovering) = R::recovers(record) {
+            self.0.is_recovering.store(is_recovering, Relaxed);
         }
-        if let Some(part) = R::part(record) {
-            let received = part.offset + part.part.len() as u64;
-            let (received, total) = if received < part.total { (received, part.total) } else { (0, 0) };
-            self.0.received.store(received, Relaxed);
-            self.0.total.store(total, Relaxed);
+
+        if let Some(chunk) = R::part(record) {
+            let received = chunk.offset + chunk.part.len() as u64;
+            let (received, total) = if received < chunk.total { (received, chunk.total) } else { (0, 0) };
+            self.0.snapshot_bytes_received.store(received, Relaxed);
+            self.0.snapshot_bytes_total.store(total, Relaxed);
         }
     }
 
-    /// Whether the node has lost its data and does not vote yet.
-    pub(crate) fn goes_on(&self) -> bool {
-        self.0.votes.load(Relaxed)
+    /// Returns whether the node has lost its data and isn't voting yet.
+    pub(crate) fn is_recovering(&self) -> bool {
+        self.0.is_recovering.load(Relaxed)
     }
 
-    /// How many bytes of a snapshot the node has received, and the size of the snapshot. Both are 0 if it receives
-    /// none.
-    pub(crate) fn progress(&self) -> (u64, u64) {
-        (self.0.received.load(Relaxed), self.0.total.load(Relaxed))
+    /// Returns the number of snapshot bytes received so far and the snapshot's total size. Both are 0 if the node isn't
+    /// receiving a snapshot.
+    pub(crate) fn snapshot_progress(&self) -> (u64, u64) {
+        (self.0.snapshot_bytes_received.load(Relaxed), self.0.snapshot_bytes_total.load(Relaxed))
     }
 }

@@ -1,5 +1,5 @@
-//! Warns if a state machine is slow. Its node sends no heartbeat and no vote meanwhile, so users would otherwise only
-//! see elections without a reason.
+//! Warns when a custom state machine is slow. A node can't send heartbeats or votes while it applies commands, so
+//! without this warning, users would only see unexplained elections.
 
 use std::{
     sync::{Arc, Mutex, MutexGuard, PoisonError},
@@ -13,39 +13,42 @@ use tracing::warn;
 
 use crate::node::settings::Settings;
 
-/// Measures how long each slot takes. Many commands in one slot stop the node as long as one slow command.
-pub(crate) struct SlowSlots {
+/// Measures how long it takes to apply each slot. Whole slots are timed because many commands in one slot block the
+/// node just as a single slow command does.
+pub(crate) struct SlowSlotDetector {
     node: NodeId,
     machine: String,
-    /// The shortest election timeout.
-    election: Duration,
-    state: Mutex<State>,
+    /// The minimum election timeout.
+    election_timeout: Duration,
+    timing: Mutex<SlotTiming>,
 }
 
-struct State {
-    /// When the current slot has begun, and how many commands it has executed.
-    begun: Instant,
+struct SlotTiming {
+    /// When the node started applying the current slot.
+    slot_start: Instant,
+    /// The number of commands executed in the current slot.
     commands: u64,
-    warned: Option<Instant>,
+    last_warning: Option<Instant>,
 }
 
-impl SlowSlots {
-    /// `None` without a state machine of your own.
-    pub(crate) fn of(settings: &Settings) -> Option<Arc<dyn Witness>> {
+impl SlowSlotDetector {
+    /// Creates the detector, or returns `None` if the node has no custom state machine.
+    pub(crate) fn from_settings(settings: &Settings) -> Option<Arc<dyn Witness>> {
         let machine = settings.program.as_ref().and(settings.machine.clone())?;
-        let state = Mutex::new(State { begun: Instant::now(), commands: 0, warned: None });
-        Some(Arc::new(Self { node: settings.id, machine, election: *settings.config.election.start(), state }))
+        let timing = Mutex::new(SlotTiming { slot_start: Instant::now(), commands: 0, last_warning: None });
+        Some(Arc::new(Self { node: settings.id, machine, election_timeout: *settings.config.election.start(), timing }))
     }
 
-    fn lock(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    fn lock(&self) -> MutexGuard<'_, SlotTiming> {
+        self.timing.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-impl Witness for SlowSlots {
+impl Witness for SlowSlotDetector {
     fn before_slot(&self) {
-        let mut state = self.lock();
-        (state.begun, state.commands) = (Instant::now(), 0);
+        let mut timing = self.lock();
+        timing.slot_start = Instant::now();
+        timing.commands = 0;
     }
 
     fn executed(&self, _: &Execution<'_>) {
@@ -53,47 +56,54 @@ impl Witness for SlowSlots {
     }
 
     fn after_slot(&self, slot: Slot) {
-        let Self { node, machine, election, .. } = self;
-        let mut state = self.lock();
-        if let Some(time) = state.warning(Instant::now(), *election) {
+        let Self { node, machine, election_timeout, .. } = self;
+        let mut timing = self.lock();
+        if let Some(elapsed) = timing.finish_slot(Instant::now(), *election_timeout) {
             warn!(
-                target: "paxos::apply", %node, machine, %slot, commands = state.commands, ms = time.as_millis() as u64,
+                target: "paxos::apply", %node, machine, %slot,
+                commands = timing.commands, ms = elapsed.as_millis() as u64,
                 "`apply` is slow, and the node can't send heartbeats or votes while it runs. If it takes longer than \
-                 {election:?}, it can trigger an election. Move slow work out of the state machine, or increase the \
-                 election timeout"
+                 {election_timeout:?}, it can trigger an election. Move slow work out of the state machine, or \
+                 increase the election timeout"
             );
         }
     }
 }
 
-impl State {
-    /// The time of the slot that ends `now`, if it needs a warning.
-    fn warning(&mut self, now: Instant, election: Duration) -> Option<Duration> {
-        let time = now - self.begun;
-        let is_due = 0 < self.commands && election / 2 <= time && self.warned.is_none_or(|last| last + PAUSE <= now);
-        is_due.then(|| {
-            self.warned = Some(now);
-            time
-        })
+impl SlotTiming {
+    /// Finishes timing the current slot at `now`. Returns the time that the slot took if a warning is due.
+    fn finish_slot(&mut self, now: Instant, election_timeout: Duration) -> Option<Duration> {
+        let elapsed = now - self.slot_start;
+        let is_slow = self.commands > 0 && elapsed >= election_timeout / 2;
+        let is_warning_due = is_slow && self.last_warning.is_none_or(|previous| now >= previous + WARNING_INTERVAL);
+        if !is_warning_due {
+            return None;
+        }
+
+        self.last_warning = Some(now);
+        Some(elapsed)
     }
 }
 
-/// The shortest time between two warnings.
-const PAUSE: Duration = Duration::from_secs(60);
+/// The minimum time between two warnings.
+const WARNING_INTERVAL: Duration = Duration::from_secs(60);
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[test]
-    fn half_an_election_timeout_gives_a_warning_but_only_one_in_a_minute() {
-        let (start, ms) = (Instant::now(), Duration::from_millis);
-        let mut state = State { begun: start, commands: 1, warned: None };
-        let slots = [(0, 99), (100, 200), (300, 900), (59_000, 60_199), (60_200, 60_500)];
-        let warnings = slots.map(|(begin, end)| {
-            state.begun = start + ms(begin);
-            state.warning(start + ms(end), ms(200))
+    fn warns_at_half_an_election_timeout_at_most_once_a_minute() {
+        let origin = Instant::now();
+        let ms = Duration::from_millis;
+        let mut timing = SlotTiming { slot_start: origin, commands: 1, last_warning: None };
+        let slot_times_ms = [(0, 99), (100, 200), (300, 900), (59_000, 60_199), (60_200, 60_500)];
+
+        let warnings = slot_times_ms.map(|(start, end)| {
+            timing.slot_start = origin + ms(start);
+            timing.finish_slot(origin + ms(end), ms(200))
         });
+
         assert_eq!(warnings, [None, Some(ms(100)), None, None, Some(ms(300))]);
     }
 }

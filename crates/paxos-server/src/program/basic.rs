@@ -18,7 +18,7 @@ use crate::{
         flags::{Common, Flags},
         tools::command_line::{adapted_option, as_called, one_of},
     },
-    start::host::{Host, Hosted},
+    start::host::{Host, HostedProcess},
 };
 
 mod log;
@@ -99,35 +99,35 @@ impl Visitor<Decree> for OneDecision {
     /// Runs the node until it is stopped.
     fn decision<P: Decision<Decree>>(self, make: impl Make<P>) -> Self::Output {
         let Self { host, log_format, words, retry } = self;
-        host.settings.evidence().refuse_start()?;
+        host.settings.disagreement_guard().ensure_unmarked()?;
         let settings = &host.settings;
-        let listen = host.address()?;
+        let listen = host.resolve_listen_address()?;
         let id = settings.id;
-        let data = &settings.data;
+        let data = &settings.data_dir;
         settings.expect_data()?;
         // A directory without a log belongs to a new node, unless it contains the file of the known nodes.
         let is_new = !data.join("wal").exists();
         if is_new && KnownNodes::exist_in(data) {
             let data = data.display();
             let problem = format!("{id} has lost its log: {data} contains the node's other files, but no log");
-            host.owner.fails(Cause::NoRecovery);
+            host.owner.on_failure(Cause::NoRecovery);
             return Err(NodeError::LostData(format!("{problem}\nnote: {}", stay_down())));
         }
         let identity = crate::identity(words, id, &settings.cluster, &settings.quorums);
         let (store, records) =
             Store::open(data, identity.clone()).map_err(|error| match NodeError::of_store(&error) {
                 NodeError::DamagedData(text) => {
-                    host.owner.fails(Cause::NoRecovery);
+                    host.owner.on_failure(Cause::NoRecovery);
                     NodeError::DamagedData(advice::if_damaged(&text, &stay_down()))
                 }
                 error => error,
             })?;
-        let hosted = Hosted {
+        let hosted = HostedProcess {
             identity,
             process: make(id, settings.quorums),
             records,
             store,
-            known: known_nodes(data, id, if is_new { Origin::NewCluster } else { Origin::Earlier })
+            known_nodes: known_nodes(data, id, if is_new { Origin::NewCluster } else { Origin::Earlier })
                 .map_err(NodeError::of_known_nodes)?,
             leases: Leases::default(),
             roster: None,
@@ -141,7 +141,7 @@ impl Visitor<Decree> for OneDecision {
         })?;
         match end.lost {
             Some(why) => {
-                host.owner.fails(Cause::NoRecovery);
+                host.owner.on_failure(Cause::NoRecovery);
                 Err(NodeError::LostData(format!("{why}\nnote: {}", stay_down())))
             }
             None => Ok(()),

@@ -13,7 +13,7 @@ use paxos_process::NodeId;
 use tokio::sync::oneshot;
 
 use crate::{
-    node::{monitor::Monitor, owner::Access, settings::Settings},
+    node::{monitor::Monitor, owner::StoreHandle, settings::Settings},
     operator::readiness::Obstacle,
 };
 
@@ -52,7 +52,7 @@ pub enum Retention {
 pub struct Port {
     /// The certificates, if clients must use TLS.
     pub tls: Option<HttpTls>,
-    node: Arc<dyn Access>,
+    node: Arc<dyn StoreHandle>,
     monitor: Monitor,
     metrics: Metrics,
     warning: Warning,
@@ -90,7 +90,7 @@ impl Port {
     /// verdict. A process without a regular timer counts as stuck while it is idle.
     #[must_use]
     pub fn obstacle(&self) -> Option<Obstacle> {
-        self.monitor.verdict(false).obstacle
+        self.monitor.reported_readiness(false).obstacle
     }
 
     /// The longest time for which a follower waits for its leader.
@@ -176,10 +176,10 @@ impl Serve {
     pub(crate) fn start(
         &self,
         settings: &Settings,
-        node: Arc<dyn Access>,
+        node: Arc<dyn StoreHandle>,
         monitor: Monitor,
     ) -> anyhow::Result<Box<dyn Any>> {
-        let (nodes, config) = settings.for_own_cluster();
+        let (nodes, config) = settings.for_bound_client();
         if let Some(tls) = &self.tls {
             tls.is_reached_at(&self.listen.to_string());
             tls.is_reached_at(self.advertised.split_once("://").map_or(&self.advertised, |(_, address)| address));
@@ -206,9 +206,9 @@ impl Serve {
                 // The process divides a call that is too long for a frame.
                 Ask::ReadStale(Query::Custom { query }) => {
                     let bytes = query.len();
-                    node.ask_sized(ask.into(), bytes)
+                    node.submit_sized(ask.into(), bytes)
                 }
-                _ => node.ask(ask.into()),
+                _ => node.submit(ask.into()),
             }),
             client: Client::at(nodes, config),
         };

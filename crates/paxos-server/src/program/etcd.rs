@@ -212,7 +212,7 @@ impl Node {
             }))
         };
         flags.run(Some(MACHINE), prepare, |host, given| {
-            let options = host.settings.options();
+            let options = host.settings.process_options();
             // With a retention, the server compacts as a client does.
             let keep_history = retention(given).map_err(crate::NodeError::Config)?.is_some();
             let progress = progress.watch_progress_notify_interval.or(given.progress).unwrap_or_default();
@@ -224,7 +224,7 @@ impl Node {
 impl Settings {
     /// The URL at which clients reach this node. The error is for the user.
     fn client_url(&self, given: Option<String>, scheme: &str, listen: SocketAddr) -> Result<String, String> {
-        let own = self.own.to_string();
+        let own = self.own_address.to_string();
         let host = own.rsplit_once(':').filter(|_| listen.ip().is_unspecified());
         let default = host.map_or_else(|| listen.to_string(), |(host, _)| format!("{host}:{}", listen.port()));
         let url = given.unwrap_or(default);
@@ -249,7 +249,7 @@ impl Settings {
         }
         let written = written.map(str::parse).transpose();
         let written = written.map_err(|error| format!("invalid `clients` in the --config file: {error}"))?;
-        let is_local = args::address(&self.own.to_string()).is_ok_and(|own| own.ip().is_loopback());
+        let is_local = args::address(&self.own_address.to_string()).is_ok_and(|own| own.ip().is_loopback());
         let default = if is_local { Clients::Examples } else { Clients::At(Clients::Examples.of(NodeId(1))) };
         Ok(given.or(written).map_or(Ok(default), |named| named.resolved())?.of(self.id))
     }

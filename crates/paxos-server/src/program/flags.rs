@@ -322,10 +322,10 @@ mod tests {
         for is_single_decree in [false, true] {
             let words = ["node", "--id=1", "--peers=1=127.0.0.1:1,2=127.0.0.1:2", "--expect-data", "--data", data];
             let flags = Flags { is_single_decree, ..Program::parse_from(words).flags };
-            let settings = Settings::of(flags.complete(None).unwrap().config, None).unwrap();
+            let settings = Settings::from_config(flags.complete(None).unwrap().config, None).unwrap();
             let error = settings.expect_data().unwrap_err().to_string();
             assert_eq!(error.contains("if the data is lost, don't start"), is_single_decree, "{error}");
-            let advice = settings.evidence().explained("Agreement: two values");
+            let advice = settings.disagreement_guard().with_advice("Agreement: two values");
             assert_eq!(advice.contains("`paxos "), !is_single_decree, "{advice}");
         }
     }

@@ -16,10 +16,10 @@ use serde_json::json;
 use crate::{
     LogFormat, NodeError,
     cluster::Cause,
-    data::{disagreement::is_disagreement, members_file::MEMBERS},
+    data::{disagreement::is_disagreement, members_file::MEMBERS_FILE},
     node::{
         monitor::Monitor,
-        owner::{Access, Owner, Ready},
+        owner::{Owner, ReadyInfo, StoreHandle},
         settings::Settings,
     },
     options::{args, problem::Problem},
@@ -53,7 +53,7 @@ impl Flags {
         };
         let id = given.config.id;
         let format = given.log_format;
-        let ended = match Settings::of(given.config.clone(), machine) {
+        let ended = match Settings::from_config(given.config.clone(), machine) {
             Ok(settings) => {
                 let serve =
                     match logging::start(format).map_err(Problem::from).and_then(|()| prepare(&settings, &given)) {
@@ -62,15 +62,17 @@ impl Flags {
                     };
                 let stopping = Stopping::listen(with_stdin)?;
                 let owner = Arc::new(Program { id, format, serve });
-                let evidence = settings.evidence();
+                let evidence = settings.disagreement_guard();
                 ending::at_a_panic_with(Box::new(move |message| {
                     note_panic(message);
-                    evidence.secure(message)
+                    evidence.handle_panic(message)
                 }));
                 run(Host { settings, stopping, owner }, &given)
             }
             Err(error @ (NodeError::Removed | NodeError::Panicked(_) | NodeError::Disk(_))) => Err(error),
-            Err(error @ NodeError::DamagedData(_)) if is_unreadable(&given.config.data.join(MEMBERS)) => Err(error),
+            Err(error @ NodeError::DamagedData(_)) if is_unreadable(&given.config.data.join(MEMBERS_FILE)) => {
+                Err(error)
+            }
             Err(problem) => return Ok(args::usage(problem)),
         };
         match ended {
@@ -115,16 +117,21 @@ struct Program {
 }
 
 impl Owner for Program {
-    fn is_whole_process(&self) -> bool {
+    fn is_standalone(&self) -> bool {
         true
     }
 
-    fn attach(&self, settings: &Settings, node: Arc<dyn Access>, monitor: &Monitor) -> Result<Box<dyn Any>, NodeError> {
+    fn attach(
+        &self,
+        settings: &Settings,
+        node: Arc<dyn StoreHandle>,
+        monitor: &Monitor,
+    ) -> Result<Box<dyn Any>, NodeError> {
         let Some(serve) = &self.serve else { return Ok(Box::new(())) };
         serve.start(settings, node, monitor.clone()).map_err(NodeError::of_server)
     }
 
-    fn ready(&self, Ready { address, metrics, log, records }: &Ready<'_>) {
+    fn on_ready(&self, ReadyInfo { address, metrics, log, records }: &ReadyInfo<'_>) {
         let id = self.id.to_string();
         lines::on_stdout(match self.format {
             LogFormat::Text => {
@@ -147,19 +154,19 @@ impl Owner for Program {
         }
     }
 
-    fn fails(&self, cause: Cause) {
+    fn on_failure(&self, cause: Cause) {
         lines::set_cause(cause);
     }
 
-    fn metrics(&self) -> Option<String> {
+    fn extra_metrics(&self) -> Option<String> {
         self.serve.as_ref()?.metrics.lock().ok()?.as_ref().map(|text| text())
     }
 
-    fn told(&self, output: &Output) {
+    fn on_output(&self, output: &Output) {
         self.serve.iter().for_each(|serve| serve.told(output));
     }
 
-    fn members(&self, now: &Configuration) {
+    fn on_membership_change(&self, now: &Configuration) {
         if self.format == LogFormat::Json {
             lines::on_stdout(json!({ "members": now.to_string() }));
         }

@@ -1,19 +1,20 @@
-//! Collects the options and the files that decide about the start of a node.
+//! Gathers the inputs for the startup decisions in [`paxos_host::start`] from a node's settings and data directory.
 
 use paxos_host::start::{Disk, Log, Options};
 use paxos_node::Identity;
 
 use crate::{
     NodeError, cluster,
-    data::{marks, members_file::MembersFile},
+    data::{markers, members_file::MembersFile},
     node::settings::Settings,
     options::identity::words_with,
 };
 
-pub(super) fn options(settings: &Settings) -> Options {
+/// Returns the options that affect how the node starts.
+pub(super) fn start_options(settings: &Settings) -> Options {
     Options {
         node: settings.id,
-        address: settings.own.to_string(),
+        address: settings.own_address.to_string(),
         knows_peers: settings.knows_peers(),
         first: settings.quorums,
         intent: settings.config.intent(),
@@ -24,17 +25,18 @@ pub(super) fn options(settings: &Settings) -> Options {
     }
 }
 
-pub(super) fn disk(settings: &Settings) -> Result<Disk, NodeError> {
-    let data = &settings.data;
+/// Reads the state of the node's data directory, without modifying it.
+pub(super) fn inspect_disk(settings: &Settings) -> Result<Disk, NodeError> {
+    let data_dir = &settings.data_dir;
     Ok(Disk {
-        is_empty: cluster::is_empty(data),
-        log: match Identity::of_log(data) {
+        is_empty: cluster::is_empty(data_dir),
+        log: match Identity::of_log(data_dir) {
             Some(identity) => Log::Of(identity.membership),
-            None if data.join("wal").exists() => Log::Unreadable,
+            None if data_dir.join("wal").exists() => Log::Unreadable,
             None => Log::Absent,
         },
-        members: settings.members_file.as_ref().map(MembersFile::members),
-        disagreement: marks::read(data, marks::DISAGREEMENT)?,
-        second_cluster: marks::read(data, marks::SECOND_CLUSTER)?,
+        members: settings.members_file.as_ref().map(MembersFile::stored_members),
+        disagreement: markers::read(data_dir, markers::DISAGREEMENT_FILE)?,
+        second_cluster: markers::read(data_dir, markers::SECOND_CLUSTER_FILE)?,
     })
 }

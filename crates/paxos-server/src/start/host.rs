@@ -1,4 +1,5 @@
-//! Runs a process as a node: the store on each protocol, and a single decision.
+//! Runs a protocol's process as a node. This code is shared by the stores on all protocols and by the single-decree
+//! node.
 
 use std::{
     collections::BTreeMap,
@@ -18,30 +19,30 @@ use tracing::{info, warn};
 use crate::{
     NodeError, cluster,
     node::{
-        owner::{Owner, Ready},
+        owner::{Owner, ReadyInfo},
         settings::Settings,
     },
     os::ending::Stopping,
     start::listen_address,
 };
 
-/// Everything that a node needs to run. It changes nothing that belongs to the whole process.
+/// Everything that a node needs in order to run. A host never changes the global state of the operating system process.
 pub(crate) struct Host {
     pub(crate) settings: Settings,
     pub(crate) stopping: Stopping,
     pub(crate) owner: Arc<dyn Owner>,
 }
 
-/// A process, its data, and everything else that depends on its protocol.
-pub(crate) struct Hosted<P: Subject, A, O> {
+/// A process that is ready to run, together with its data and everything else that depends on its protocol.
+pub(crate) struct HostedProcess<P: Subject, A, O> {
     pub(crate) identity: Identity,
     pub(crate) process: P,
-    /// The records that the log in `store` had at the start.
+    /// The records that the log in `store` held at startup.
     pub(crate) records: Vec<P::Record>,
     pub(crate) store: Store<P::Record>,
-    pub(crate) known: Option<KnownNodes>,
+    pub(crate) known_nodes: Option<KnownNodes>,
     pub(crate) leases: Leases,
-    /// `None` if the members cannot change.
+    /// The members' addresses, or `None` if the protocol doesn't support membership changes.
     pub(crate) roster: Option<Roster>,
     pub(crate) durations: Durations<P::Timer>,
     pub(crate) answers: A,
@@ -49,91 +50,116 @@ pub(crate) struct Hosted<P: Subject, A, O> {
 }
 
 impl Host {
-    /// Returns the address at which the node listens. If it is in use, a new node fails here, before it writes
+    /// Returns the address to listen on. If that address is in use, a new node fails here, before it has written
     /// anything.
-    pub(crate) fn address(&self) -> Result<SocketAddr, NodeError> {
-        let Settings { config, id, own, peers, data, .. } = &self.settings;
-        listen_address::check_own(*id, own);
-        let listen =
-            config.listen.or_else(|| listen_address::at(*id, own, peers, &self.stopping, || self.owner.waits()));
-        let listen = listen.ok_or(NodeError::Stopped)?;
-        if cluster::is_empty(data) {
-            TcpListener::bind(listen).map_err(|error| self.cannot_listen(listen, &error))?;
+    pub(crate) fn resolve_listen_address(&self) -> Result<SocketAddr, NodeError> {
+        let Settings { config, id, own_address, peers, data_dir, .. } = &self.settings;
+        listen_address::warn_if_unspecified(*id, own_address);
+
+        let address = config
+            .listen
+            .or_else(|| listen_address::resolve(*id, own_address, peers, &self.stopping, || self.owner.on_waiting()));
+        let address = address.ok_or(NodeError::Stopped)?;
+
+        if cluster::is_empty(data_dir) {
+            TcpListener::bind(address).map_err(|error| self.listen_error(address, &error))?;
         }
-        Ok(listen)
+        Ok(address)
     }
 
-    fn cannot_listen(&self, address: SocketAddr, error: &std::io::Error) -> NodeError {
-        self.owner.fails(cluster::Cause::PortTaken);
+    fn listen_error(&self, address: SocketAddr, error: &std::io::Error) -> NodeError {
+        self.owner.on_failure(cluster::Cause::PortTaken);
         NodeError::listen(address, error)
     }
 
-    /// The node is about to fail because it has no usable data. That is final if its protocol has no recovery rule.
-    pub(super) fn has_lost_its_data(&self) {
+    /// Called when the node is about to fail because it has no usable data. If the protocol has no recovery rule, this
+    /// notifies the owner that the failure is permanent.
+    pub(super) fn report_data_loss(&self) {
         if !self.settings.protocol.recalls() {
-            self.owner.fails(cluster::Cause::NoRecovery);
+            self.owner.on_failure(cluster::Cause::NoRecovery);
         }
     }
 
-    /// Runs the process until it is stopped or removed, or until a peer shows that the node has lost its data. `begun`
-    /// gets the handle of the running node. It returns the server of the counters, whose port is closed when the node
-    /// reports that it has stopped.
+    /// Runs the process until the node is stopped or removed, or until a peer reveals that the node has lost its data.
+    ///
+    /// `on_started` receives the running node's handle and returns the metrics server, if there is one. That server's
+    /// port is closed by the time the node logs that it has stopped.
     pub(crate) fn drive<P: Subject, A: Answers<P> + Send + 'static>(
         &self,
-        listen: SocketAddr,
-        hosted: Hosted<P, A, impl Observer<P> + Send + 'static>,
-        begun: impl FnOnce(Handle<P, A>) -> Result<Option<MetricsServer>, NodeError>,
+        listen_address: SocketAddr,
+        hosted: HostedProcess<P, A, impl Observer<P> + Send + 'static>,
+        on_started: impl FnOnce(Handle<P, A>) -> Result<Option<MetricsServer>, NodeError>,
     ) -> Result<End, NodeError> {
-        let Hosted { identity, process, records, store, known, leases, roster, durations, answers, observer } = hosted;
+        let HostedProcess {
+            identity,
+            process,
+            records,
+            store,
+            known_nodes,
+            leases,
+            roster,
+            durations,
+            answers,
+            observer,
+        } = hosted;
         let settings = &self.settings;
         let id = self.settings.id;
-        let log = store.path().to_owned();
-        let count = records.len();
+        let log_path = store.path().to_owned();
+        let record_count = records.len();
+
         let seed = RandomState::new().hash_one(id);
         let delay = settings.config.delay;
         let key = settings.config.key.clone();
-        let config = Config { identity, listen, peers: BTreeMap::new(), durations, answers, key, seed, delay };
+        let config =
+            Config { identity, listen: listen_address, peers: BTreeMap::new(), durations, answers, key, seed, delay };
         let peers = roster.clone().map_or_else(|| Peers::at(settings.peers.clone()), Peers::changing);
-        let peers = peers.known(known.clone()).leases(leases).keep_file_limit(!self.owner.is_whole_process());
+        let peers = peers.known(known_nodes.clone()).leases(leases).keep_file_limit(!self.owner.is_standalone());
+
         let faults = settings.config.disk_faults.unwrap_or_default(); // by default, no fault ever happens
-        if let Some(faults) = settings.config.disk_faults.map(described) {
+        if let Some(faults) = settings.config.disk_faults.map(describe_faults) {
             warn!(target: "paxos::node", node = %id, faults, "injecting disk faults, as requested");
         }
+
         let node = Node::start_among(peers, config, process, records, Faulty::new(store, faults), observer)
-            .map_err(|error| self.cannot_listen(listen, &error))?;
+            .map_err(|error| self.listen_error(listen_address, &error))?;
         let address = node.address();
         let handle = node.handle();
-        let server = begun(handle.clone());
-        match &server {
-            Ok(server) => {
-                info!(target: "paxos::node", node = %id, %address, records = count, "ready");
-                let metrics = server.as_ref().map(MetricsServer::address);
-                self.owner.ready(&Ready { address, metrics, log: &log, records: count });
+
+        let metrics_server = on_started(handle.clone());
+        match &metrics_server {
+            Ok(metrics_server) => {
+                info!(target: "paxos::node", node = %id, %address, records = record_count, "ready");
+                let metrics = metrics_server.as_ref().map(MetricsServer::address);
+                self.owner.on_ready(&ReadyInfo { address, metrics, log: &log_path, records: record_count });
             }
-            Err(_) => handle.stop(), // the port and the directory must be free when the error is reported
+            Err(_) => handle.stop(), // free the port and the directory before the error is reported
         }
+
         node.join().map_err(|error| match NodeError::of_driver(error) {
-            NodeError::Panicked(message) => NodeError::Panicked(settings.evidence().secure(&message)),
+            NodeError::Panicked(message) => NodeError::Panicked(settings.disagreement_guard().handle_panic(&message)),
             error => error,
         })?;
-        drop(server?);
+        drop(metrics_server?);
         log_stop(id, handle.dropped());
+
         let is_removed = roster.is_some_and(|roster| roster.is_removed());
-        Ok(End { is_removed, lost: known.and_then(|known| known.lost()), contradiction: None })
+        Ok(End { is_removed, lost: known_nodes.and_then(|known_nodes| known_nodes.lost()), contradiction: None })
     }
 }
 
-/// The faults that can happen, with their probabilities.
-fn described(faults: paxos_node::DiskFaults) -> String {
-    let all = [
+/// Lists the disk faults that can be injected, with their probabilities.
+fn describe_faults(faults: paxos_node::DiskFaults) -> String {
+    let all_faults = [
         (faults.fsync, "a sync fails"),
         (faults.full, "the disk is full"),
         (faults.short, "a write is cut short"),
         (faults.slow, "a sync is slow"),
         (faults.lie, "a sync reports success without writing"),
     ];
-    let possible = all.iter().filter(|(chance, _)| 0.0 < *chance);
-    let mut parts: Vec<_> = possible.map(|(chance, fault)| format!("{fault} with probability {chance}")).collect();
+
+    let enabled_faults = all_faults.iter().filter(|(probability, _)| *probability > 0.0);
+    let mut parts: Vec<_> =
+        enabled_faults.map(|(probability, fault)| format!("{fault} with probability {probability}")).collect();
     parts.push(format!("the random seed is {}", faults.seed));
     parts.join("; ")
 }

@@ -1,4 +1,4 @@
-//! The address at which a node listens, if its own address is a host name.
+//! Chooses the address that a node listens on, given that its own address may be a host name.
 
 use std::{
     collections::BTreeMap,
@@ -14,92 +14,101 @@ use tracing::{info, warn};
 
 use crate::os::ending::Stopping;
 
-/// Returns the address at which a node listens. `own` is its address for other nodes, and `peers` has theirs. Waits
-/// until a host name can be resolved, because a name server can start later than the node. Returns `None` if the user
-/// stops the node in the meantime. But if the first lookup succeeds, its result is always returned, so that a new node
-/// can record that it is new (see [`Stopping`]). `waits` is called when a lookup has failed.
-pub(crate) fn at(
+/// Returns the address to listen on. `own_address` is the address at which the `peers` reach this node.
+///
+/// A name server may start later than the node, so this waits until the host name can be resolved, and calls
+/// `on_waiting` when the first lookup failure is reported. It returns `None` if the user stops the node in the
+/// meantime. However, if the first lookup succeeds, its result is always returned, so that a new node can record that
+/// it is new (see [`Stopping`]).
+pub(crate) fn resolve(
     node: NodeId,
-    own: &Address,
+    own_address: &Address,
     peers: &BTreeMap<NodeId, Address>,
     stopping: &Stopping,
-    waits: impl Fn(),
+    on_waiting: impl Fn(),
 ) -> Option<SocketAddr> {
-    let since = Instant::now();
-    let mut is_reported = false;
+    let start_time = Instant::now();
+    let mut has_warned = false;
+
     loop {
-        match own.resolve(Instant::now() + PAUSE) {
+        match own_address.resolve(Instant::now() + LOOKUP_INTERVAL) {
             Ok(addresses) => {
-                let deadline = Instant::now() + PAUSE;
-                let is_elsewhere = |peer: &Address| !peer.resolve(deadline).is_ok_and(|at| at.iter().any(is_loopback));
-                let is_name = own.to_string().parse::<SocketAddr>().is_err();
-                let address = choose(&addresses, || is_name && peers.values().any(is_elsewhere));
-                if is_name && address.ip().is_unspecified() {
+                let deadline = Instant::now() + LOOKUP_INTERVAL;
+                let is_remote =
+                    |peer: &Address| !peer.resolve(deadline).is_ok_and(|resolved| resolved.iter().any(is_loopback));
+                let is_host_name = own_address.to_string().parse::<SocketAddr>().is_err();
+                let address = choose_address(&addresses, || is_host_name && peers.values().any(is_remote));
+
+                if is_host_name && address.ip().is_unspecified() {
                     info!(
                         target: "paxos::node",
-                        %node, name = %own, %address,
+                        %node, name = %own_address, %address,
                         "listening on all addresses, because this node's host name resolves only to a loopback \
                          address here, which other machines can't reach. To choose one address, use --listen"
                     );
                 }
                 return Some(address);
             }
-            // The lookup takes longer than `PAUSE`, but not long enough for a warning. It still runs, and the next call
-            // waits for its result.
-            Err(error) if error.kind() == ErrorKind::TimedOut && since.elapsed() < SLOW_LOOKUP => {}
-            Err(error) if !is_reported => {
+            // The lookup has taken longer than `LOOKUP_INTERVAL`, but not long enough for a warning. It is still
+            // running, and the next call will wait for its result.
+            Err(error) if error.kind() == ErrorKind::TimedOut && start_time.elapsed() < SLOW_LOOKUP_THRESHOLD => {}
+            Err(error) if !has_warned => {
                 warn!(
                     target: "paxos::node",
                     %node, %error, "waiting until this node's own host name can be resolved. To start without \
                                     resolving it, use --listen"
                 );
-                is_reported = true;
-                waits();
+                has_warned = true;
+                on_waiting();
             }
             Err(_) => {}
         }
+
         if stopping.is_requested() {
             return None;
         }
-        thread::sleep(PAUSE);
+        thread::sleep(LOOKUP_INTERVAL);
     }
 }
 
-/// Warns if the address of a node is `0.0.0.0` or `[::]`. A cluster works with it until its members change.
-pub(crate) fn check_own(node: NodeId, own: &Address) {
-    if own.is_unspecified() {
+/// Warns if the node's own address is `0.0.0.0` or `[::]`. Such a cluster works only until its membership changes.
+pub(crate) fn warn_if_unspecified(node: NodeId, own_address: &Address) {
+    if own_address.is_unspecified() {
         warn!(
             target: "paxos::node", %node,
-            "other machines can't reach {node} at {own}. Specify its real address in --peers, as {}=HOST:{}. To \
-             listen on all addresses, add --listen {own}",
-            node.0, own.port()
+            "other machines can't reach {node} at {own_address}. Specify its real address in --peers, as \
+             {}=HOST:{}. To listen on all addresses, add --listen {own_address}",
+            node.0, own_address.port()
         );
     }
 }
 
-/// Returns the first of a node's own addresses that belongs to this machine, or else the first one. But if some peers
-/// are on other machines, they cannot reach a loopback address. The installer of Debian gives such an address to the
-/// name of the machine, in `/etc/hosts`. Then the result is the first other address, or the unspecified address.
-fn choose(own: &[SocketAddr], has_peers_elsewhere: impl FnOnce() -> bool) -> SocketAddr {
-    let is_here = |address: &&SocketAddr| UdpSocket::bind((address.ip(), 0)).is_ok();
-    let first = *own.iter().find(is_here).unwrap_or(&own[0]);
-    if !is_loopback(&first) || !has_peers_elsewhere() {
+/// Returns the first of the `candidates` that belongs to this machine, or the very first if none does.
+///
+/// Peers on other machines can't reach a loopback address, yet Debian's installer maps the machine's name to one in
+/// `/etc/hosts`. If there are such peers, a loopback address is replaced by the first other local candidate, or by the
+/// unspecified address.
+fn choose_address(candidates: &[SocketAddr], has_remote_peers: impl FnOnce() -> bool) -> SocketAddr {
+    let is_local = |address: &&SocketAddr| UdpSocket::bind((address.ip(), 0)).is_ok();
+    let first = *candidates.iter().find(is_local).unwrap_or(&candidates[0]);
+    if !is_loopback(&first) || !has_remote_peers() {
         return first;
     }
-    let all = if first.is_ipv4() { IpAddr::from(Ipv4Addr::UNSPECIFIED) } else { Ipv6Addr::UNSPECIFIED.into() };
-    let others = own.iter().filter(|address| !is_loopback(address));
-    others.copied().find(|address| is_here(&address)).unwrap_or(SocketAddr::new(all, first.port()))
+
+    let unspecified = if first.is_ipv4() { IpAddr::from(Ipv4Addr::UNSPECIFIED) } else { Ipv6Addr::UNSPECIFIED.into() };
+    let non_loopback = candidates.iter().filter(|address| !is_loopback(address));
+    non_loopback.copied().find(|address| is_local(&address)).unwrap_or(SocketAddr::new(unspecified, first.port()))
 }
 
 fn is_loopback(address: &SocketAddr) -> bool {
     address.ip().is_loopback()
 }
 
-/// How long a lookup may take before there is a warning.
-const SLOW_LOOKUP: Duration = Duration::from_secs(5);
-/// How long to wait for the result of a lookup, and then how long to pause. After each pause, the node checks whether
-/// the user has stopped it.
-const PAUSE: Duration = Duration::from_millis(500);
+/// How long a lookup may take before a warning is logged.
+const SLOW_LOOKUP_THRESHOLD: Duration = Duration::from_secs(5);
+/// How long to wait for a lookup's result, and also the delay before the next attempt. Between attempts, the node
+/// checks whether the user has stopped it.
+const LOOKUP_INTERVAL: Duration = Duration::from_millis(500);
 
 #[cfg(test)]
 mod tests {
@@ -107,25 +116,31 @@ mod tests {
     use crate::os::ending::Haste;
 
     #[test]
-    fn a_node_listens_at_an_address_of_this_machine() {
+    fn node_listens_on_a_local_address() {
         let peers = |peer: &str| BTreeMap::from([(NodeId(2), peer.parse().unwrap())]);
-        let at =
-            |own: &str, peer| at(NodeId(1), &own.parse().unwrap(), &peers(peer), &Stopping::default(), || {}).unwrap();
-        let check = |own, peer, expected: &str| assert_eq!(at(own, peer).to_string(), expected, "{own}, {peer}");
+        let listen_address = |own: &str, peer| {
+            resolve(NodeId(1), &own.parse().unwrap(), &peers(peer), &Stopping::default(), || {}).unwrap()
+        };
+        let check =
+            |own, peer, expected: &str| assert_eq!(listen_address(own, peer).to_string(), expected, "{own}, {peer}");
+
         // An IP address is used as it is.
         check("127.0.0.1:7001", "192.0.2.1:7001", "127.0.0.1:7001");
-        assert!(at("localhost:7001", "localhost:7002").ip().is_loopback());
-        assert!(at("localhost:7001", "192.0.2.1:7001").ip().is_unspecified());
+
+        // A name that resolves to loopback is used only if the peers are local too.
+        assert!(listen_address("localhost:7001", "localhost:7002").ip().is_loopback());
+        assert!(listen_address("localhost:7001", "192.0.2.1:7001").ip().is_unspecified());
     }
 
     #[test]
-    fn a_node_with_peers_on_other_machines_does_not_listen_only_at_loopback() {
+    fn node_with_remote_peers_does_not_listen_only_on_loopback() {
         // No machine has the address 192.0.2.1 (RFC 5737).
-        let check = |own: &[&str], expected: &str, alone: &str| {
-            let own: Vec<SocketAddr> = own.iter().map(|address| address.parse().unwrap()).collect();
-            assert_eq!(choose(&own, || true).to_string(), expected, "{own:?}");
-            assert_eq!(choose(&own, || false).to_string(), alone, "{own:?}");
+        let check = |candidates: &[&str], with_remote_peers: &str, without_remote_peers: &str| {
+            let candidates: Vec<SocketAddr> = candidates.iter().map(|address| address.parse().unwrap()).collect();
+            assert_eq!(choose_address(&candidates, || true).to_string(), with_remote_peers, "{candidates:?}");
+            assert_eq!(choose_address(&candidates, || false).to_string(), without_remote_peers, "{candidates:?}");
         };
+
         check(&["127.0.1.1:7"], "0.0.0.0:7", "127.0.1.1:7");
         check(&["127.0.1.1:7", "192.0.2.1:7"], "0.0.0.0:7", "127.0.1.1:7");
         check(&["192.0.2.1:7"], "192.0.2.1:7", "192.0.2.1:7");
@@ -133,20 +148,21 @@ mod tests {
     }
 
     #[test]
-    fn a_node_that_is_stopped_while_it_starts_still_gets_its_address() {
+    fn node_stopped_during_startup_still_gets_its_address() {
         let stopping = Stopping::default();
         stopping.request(Haste::HandOver);
-        assert!(at(NodeId(1), &"127.0.0.1:7001".parse().unwrap(), &BTreeMap::new(), &stopping, || {}).is_some());
+        assert!(resolve(NodeId(1), &"127.0.0.1:7001".parse().unwrap(), &BTreeMap::new(), &stopping, || {}).is_some());
     }
 
     #[test]
-    fn a_node_that_waits_for_its_name_can_be_stopped() {
-        let own = "no..such..host:7001".parse().unwrap();
+    fn node_waiting_for_name_resolution_can_be_stopped() {
+        let own_address = "no..such..host:7001".parse().unwrap();
         let stopping = Stopping::default();
-        thread::scope(|threads| {
-            let waiting = threads.spawn(|| at(NodeId(1), &own, &BTreeMap::new(), &stopping, || {}));
+
+        thread::scope(|scope| {
+            let resolver = scope.spawn(|| resolve(NodeId(1), &own_address, &BTreeMap::new(), &stopping, || {}));
             stopping.request(Haste::HandOver);
-            assert_eq!(waiting.join().unwrap(), None);
+            assert_eq!(resolver.join().unwrap(), None);
         });
     }
 }

@@ -1,15 +1,16 @@
-//! The start of a node, from its options to a running process. [`paxos_host::start`] decides, and these files act.
+//! A node's startup sequence, from its options to a running process. [`paxos_host::start`] makes the decisions, and
+//! this module executes them.
 
-mod life;
+mod lifecycle;
 
+mod discovery;
 mod facts;
 mod leader;
 mod listen_address;
 mod log;
 mod refusal;
 mod restore;
-mod scout;
 
-mod companions;
+mod background;
 pub(crate) mod host;
 mod run;

@@ -1,4 +1,4 @@
-//! The error and the advice for each reason why a node does not run.
+//! Turns each reason why a node won't run into an error message with advice for the operator.
 
 use paxos_host::start::{Refusal, Remedy, Sighting};
 use paxos_kv::members::Objection;
@@ -7,40 +7,43 @@ use paxos_process::NodeId;
 use super::host::Host;
 use crate::{
     NodeError, Start,
-    data::marks::SECOND_CLUSTER,
+    data::markers::SECOND_CLUSTER_FILE,
     node::{
         settings::Settings,
-        target::{advice, target},
+        target::{advice_for, target_options},
     },
     options::identity::words_with,
 };
 
-pub(super) fn refused(host: &Host, refusal: Refusal) -> NodeError {
+/// Converts `refusal` into the error that the node exits with. If the cause is lost data, also reports that to the
+/// host.
+pub(super) fn refusal_error(host: &Host, refusal: Refusal) -> NodeError {
     use NodeError::{Config, ForeignData, LostData};
 
     let settings = &host.settings;
-    let Settings { id, protocol, ref data, .. } = *settings;
+    let Settings { id, protocol, ref data_dir, .. } = *settings;
     if matches!(refusal, Refusal::SecondCluster(_) | Refusal::NoData | Refusal::NotNew(_) | Refusal::LostVoter(_)) {
-        host.has_lost_its_data();
+        host.report_data_loss();
     }
+
     match refusal {
         Refusal::Removed => NodeError::Removed,
-        Refusal::Disagreement(message) => NodeError::Panicked(settings.evidence().explained(&message)),
-        Refusal::SecondCluster(why) => LostData(second_cluster(settings, &why)),
+        Refusal::Disagreement(message) => NodeError::Panicked(settings.disagreement_guard().with_advice(&message)),
+        Refusal::SecondCluster(reason) => LostData(second_cluster_message(settings, &reason)),
         Refusal::DataExpected => settings.expect_data().err().unwrap_or_else(|| {
             LostData(format!(
                 "the data in {} appeared only after {id} had started\nhelp: start the node again",
-                data.display()
+                data_dir.display()
             ))
         }),
-        Refusal::NoData => LostData(advice(settings, None).forgotten(true)),
-        Refusal::NotNew(why) => LostData(advice(settings, None).remembered(&why)),
-        Refusal::LostVoter(now) => LostData(advice(settings, Some(&now)).forgotten(false)),
-        Refusal::LostLearner(now) => LostData(format!(
+        Refusal::NoData => LostData(advice_for(settings, None).forgotten(true)),
+        Refusal::NotNew(reason) => LostData(advice_for(settings, None).remembered(&reason)),
+        Refusal::LostVoter(configuration) => LostData(advice_for(settings, Some(&configuration)).forgotten(false)),
+        Refusal::LostLearner(configuration) => LostData(format!(
             "the learner {id} has lost its data\n\
              help: remove it with `paxos members remove {} {}`, then add it again with a new ID",
             id.0,
-            target(settings, Some(&now))
+            target_options(settings, Some(&configuration))
         )),
         Refusal::FirstMember => Config(format!(
             "cannot join, because {id} is one of the cluster's initial members\nhelp: start it without --join"
@@ -49,23 +52,29 @@ pub(super) fn refused(host: &Host, refusal: Refusal) -> NodeError {
             Config(format!("{id} has no data and doesn't know any other node\nhelp: add a current member to --peers"))
         }
         Refusal::FixedMembers => Config(format!("cannot join: {}", Objection::Fixed)),
-        Refusal::OtherProtocol(used) => {
-            let own = words_with(protocol, settings.machine.as_deref());
+        Refusal::OtherProtocol(cluster_protocol) => {
+            let own_protocol = words_with(protocol, settings.machine.as_deref());
             Config(format!(
-                "the cluster uses the protocol {used:?}, but this node uses {own:?}\nhelp: check --protocol"
+                "the cluster uses the protocol {cluster_protocol:?}, but this node uses {own_protocol:?}\n\
+                 help: check --protocol"
             ))
         }
-        Refusal::OtherFirstMembers(peer, remedy) => Config(other_first_members(id, &peer, remedy)),
+        Refusal::OtherFirstMembers(peer, remedy) => Config(different_initial_members_message(id, &peer, remedy)),
         Refusal::UsedLog(Sighting { node, address, .. }) => ForeignData(format!(
             "the data in {} belongs to a cluster whose initial members differ from those of {node} at {address}\n\
              help: if {id} should be in the same cluster as {node}, move the whole directory away and start it with \
              --join",
-            data.display()
+            data_dir.display()
         )),
     }
 }
 
-fn other_first_members(id: NodeId, Sighting { node, address, first, .. }: &Sighting, remedy: Remedy) -> String {
+/// Builds the message for a node without data that finds a peer running a cluster with different initial members.
+fn different_initial_members_message(
+    id: NodeId,
+    Sighting { node, address, first, .. }: &Sighting,
+    remedy: Remedy,
+) -> String {
     let advice = match remedy {
         Remedy::SameOptions => "start it with these members in --peers and the same --quorums",
         Remedy::NewId => {
@@ -74,6 +83,7 @@ fn other_first_members(id: NodeId, Sighting { node, address, first, .. }: &Sight
         }
         Remedy::Join => "start it with --join and without --new-cluster",
     };
+
     format!(
         "{id} has no data, and {node} at {address} is already running a cluster with different initial members and \
          quorums: {} {first}\n\
@@ -83,22 +93,26 @@ fn other_first_members(id: NodeId, Sighting { node, address, first, .. }: &Sight
     )
 }
 
-fn second_cluster(settings: &Settings, why: &str) -> String {
-    let (founding, joining) = match settings.config.start {
+/// Builds the message for a node that may have created a second cluster after losing its data.
+fn second_cluster_message(settings: &Settings, reason: &str) -> String {
+    let (founding_option, join_instructions) = match settings.config.start {
         Start::FromBackup(_) => ("`Start::FromBackup`", "its peers, and start it with `Start::Join`"),
         _ => ("--new-cluster", "--peers, and start it with --join"),
     };
     let advice = if settings.protocol.recalls() {
-        format!("move the whole directory away, add a current member to {joining} and without {founding}")
+        format!(
+            "move the whole directory away, add a current member to {join_instructions} and without {founding_option}"
+        )
     } else {
-        advice(settings, None).without_data()
+        advice_for(settings, None).without_data()
     };
+
     format!(
-        "{why}. The node won't run, because it may have started a second cluster\n\
+        "{reason}. The node won't run, because it may have started a second cluster\n\
          note: any writes that it has accepted exist only in {}\n\
          help: if it has lost its disk, {advice}\n\
-         help: if you want a separate cluster, remove {} and take {founding} out of the node's options",
-        settings.data.display(),
-        settings.data.join(SECOND_CLUSTER).display()
+         help: if you want a separate cluster, remove {} and take {founding_option} out of the node's options",
+        settings.data_dir.display(),
+        settings.data_dir.join(SECOND_CLUSTER_FILE).display()
     )
 }

@@ -1,4 +1,4 @@
-//! The start of a node with [`Start::FromBackup`].
+//! Restores a node's data from a backup when the node starts with [`Start::FromBackup`].
 
 use std::io::ErrorKind;
 
@@ -8,21 +8,25 @@ use crate::{
     node::settings::Settings,
 };
 
-/// Creates the data of this node from its backup, unless an earlier start has done so.
-pub(super) fn restore(settings: &Settings) -> Result<(), NodeError> {
+/// Creates this node's data from its backup, unless an earlier start has already done so.
+pub(super) fn restore_from_backup(settings: &Settings) -> Result<(), NodeError> {
     let Start::FromBackup(file) = &settings.config.start else { return Ok(()) };
     let backup = Backup::read(file);
-    let name = file.display();
-    if settings.data.join("wal").exists() {
-        let data = settings.data.display();
+    let backup_name = file.display();
+
+    // If there is already a log, only check that it came from this backup.
+    if settings.data_dir.join("wal").exists() {
+        let data_dir = settings.data_dir.display();
         let problem = match backup {
-            Ok(backup) if backup.seed().contradicts(&settings.data) => {
-                format!("the data in {data} wasn't restored from {name}")
+            Ok(backup) if backup.seed().contradicts(&settings.data_dir) => {
+                format!("the data in {data_dir} wasn't restored from {backup_name}")
             }
             Ok(_) => return Ok(()),
             // The operator may have removed the file since the first start.
             Err(BackupError::Read(_, error)) if error.kind() == ErrorKind::NotFound => return Ok(()),
-            Err(error) => format!("cannot check whether the data in {data} was restored from {name}: {error}"),
+            Err(error) => {
+                format!("cannot check whether the data in {data_dir} was restored from {backup_name}: {error}")
+            }
         };
         return Err(NodeError::ForeignData(format!(
             "{problem}\n\
@@ -30,12 +34,13 @@ pub(super) fn restore(settings: &Settings) -> Result<(), NodeError> {
              `Start::Member`"
         )));
     }
-    let restored = backup.and_then(|backup| match &backup.summary().machine {
-        other if *other != settings.machine => Err(BackupError::Machine(other.clone())),
-        _ => backup.restore(&settings.data, settings.id, &settings.cluster, settings.protocol, &settings.quorums),
+
+    let result = backup.and_then(|backup| match &backup.summary().machine {
+        machine if *machine != settings.machine => Err(BackupError::Machine(machine.clone())),
+        _ => backup.restore(&settings.data_dir, settings.id, &settings.cluster, settings.protocol, &settings.quorums),
     });
-    restored.map_err(|error| {
-        let variant = match error {
+    result.map_err(|error| {
+        let error_variant = match error {
             BackupError::Damaged => NodeError::DamagedData,
             BackupError::Format | BackupError::Compressed(_) | BackupError::Machine(_) | BackupError::Exists(_) => {
                 NodeError::ForeignData
@@ -44,6 +49,6 @@ pub(super) fn restore(settings: &Settings) -> Result<(), NodeError> {
             BackupError::Write(..) | BackupError::Log(_) => NodeError::Disk,
             _ => NodeError::Config,
         };
-        variant(format!("cannot restore {name}: {error}"))
+        error_variant(format!("cannot restore {backup_name}: {error}"))
     })
 }

@@ -1,6 +1,6 @@
-//! Builds the parts of a node around its open log, and runs it once.
+//! Assembles a node's components around its open log, and runs the node once.
 //!
-//! Each part is made from the values that it needs, and is finished before it is shared.
+//! Each component is built from just the values that it needs, and is complete before it is shared.
 
 use std::{
     hash::{BuildHasher, RandomState},
@@ -20,151 +20,182 @@ use crate::{
     NodeError, Protocol,
     data::bookmark::BookmarkFile,
     node::{
-        answers::Responder, event_log::EventLog, membership::Membership, monitor::Monitor, programs::ProgramSurvey,
-        reactions::Reactions, record::Recording, recovery::Recovery, settings::Settings, slow_slots::SlowSlots,
+        event_log::EventLog, membership::Membership, monitor::Monitor, observer::NodeObserver,
+        program_survey::ProgramSurvey, recording::RecordingObserver, recovery::RecoveryTracker, responder::Responder,
+        settings::Settings, slow_slots::SlowSlotDetector,
     },
     options::advice::while_recovering,
     start::{
-        companions::Companions,
-        host::{Host, Hosted},
+        background::BackgroundTasks,
+        host::{Host, HostedProcess},
         log::OpenLog,
     },
 };
 
 impl Host {
-    /// Runs the node until it is stopped, or finds out something that ends this run.
+    /// Runs the node until it is stopped or discovers something that ends this run.
     pub(super) fn run_once<R: StoreNode>(
         &self,
         run: Run,
         mut process: R,
         log: OpenLog<R>,
-        listen: SocketAddr,
+        listen_address: SocketAddr,
     ) -> Result<End, NodeError> {
         let settings = &self.settings;
         assert_eq!(settings.quorums, run.first, "the log and the process have the same initial members");
         let OpenLog { data: NodeData { store, records, .. }, last_write, was_connected } = log;
-        // This comes first. A founder that fails before it has this file is no longer new at its next start.
-        let known = known(settings, &run)?;
+
+        // This must come first. If a founding member fails before it has this file, it no longer counts as new at its
+        // next start.
+        let known_nodes = open_known_nodes(settings, &run)?;
         let survey = ProgramSurvey::new(settings, !records.is_empty())?;
-        let (bookmark, found) = BookmarkFile::open(&settings.data, !records.is_empty()).map_err(NodeError::disk)?;
-        // A recording has no bookmark, so its replay would differ.
-        if settings.config.record.is_none() {
-            process = found.into_iter().fold(process, R::with_bookmark);
+
+        let (bookmark_file, saved_bookmark) =
+            BookmarkFile::open(&settings.data_dir, !records.is_empty()).map_err(NodeError::disk)?;
+        // A recording doesn't include the bookmark, so using one would make the replay differ.
+        if settings.config.record.is_none()
+            && let Some(position) = saved_bookmark
+        {
+            process = R::with_bookmark(process, position);
         }
-        let recovery = Recovery::after::<R>(&records);
-        if recovery.goes_on() {
+
+        let recovery = RecoveryTracker::from_records::<R>(&records);
+        if recovery.is_recovering() {
             let outlook = while_recovering(settings.knows_peers());
             warn!(target: "paxos::node", node = %settings.id, "this node is still recovering lost data: {outlook}");
         }
-        let leases = leases(settings, was_connected)?;
-        let reactions = Reactions {
-            log: EventLog::new(settings.id),
+
+        let leases = open_leases(settings, was_connected)?;
+        let observer = NodeObserver {
+            event_log: EventLog::new(settings.id),
             recovery,
-            members: process.configuration().map(|first| self.members(first, known.clone())),
+            membership: process.configuration().map(|initial| self.build_membership(initial, known_nodes.clone())),
             owner: Arc::clone(&self.owner),
-            monitor: monitor(settings, last_write),
-            bookmark,
+            monitor: build_monitor(settings, last_write),
+            bookmark: bookmark_file,
         };
-        let answers = answers(settings, &reactions);
-        let witnesses = [SlowSlots::of(settings), self.owner.prepare(&reactions.recovery)].into_iter().flatten();
-        process.after_slot(witnesses.fold(answers.sampler.after_slot(), AfterSlot::with));
-        let hosted = Hosted {
+        let responder = build_responder(settings, &observer);
+        let witnesses = [SlowSlotDetector::from_settings(settings), self.owner.before_start(&observer.recovery)]
+            .into_iter()
+            .flatten();
+        process.after_slot(witnesses.fold(responder.sampler.after_slot(), AfterSlot::with));
+
+        let hosted = HostedProcess {
             identity: settings.identity(),
-            roster: reactions.members.as_ref().map(|members| members.roster.clone()),
-            durations: durations::<R>(settings, leases.clone()),
-            answers: answers.clone(),
-            observer: recording(settings, records.len(), reactions)?,
+            roster: observer.membership.as_ref().map(|membership| membership.roster.clone()),
+            durations: timer_durations::<R>(settings, leases.clone()),
+            answers: responder.clone(),
+            observer: with_recording(settings, records.len(), observer)?,
             process,
             records,
             store,
-            known,
+            known_nodes,
             leases,
         };
-        let mut companions = Companions::default();
-        let end =
-            self.drive(listen, hosted, |handle| companions.start(self, run, Arc::new(handle), &answers, survey))?;
-        Ok(End { contradiction: companions.end(), ..end })
+
+        let mut background_tasks = BackgroundTasks::default();
+        let outcome = self.drive(listen_address, hosted, |handle| {
+            background_tasks.start(self, run, Arc::new(handle), &responder, survey)
+        })?;
+        Ok(End { contradiction: background_tasks.finish(), ..outcome })
     }
 
-    fn members(&self, first: &Configuration, known: Option<KnownNodes>) -> Membership {
-        let mut members = Membership::new(&self.settings, first, Arc::clone(&self.owner));
-        members.known = known;
-        members
+    fn build_membership(&self, initial: &Configuration, known_nodes: Option<KnownNodes>) -> Membership {
+        let mut membership = Membership::new(&self.settings, initial, Arc::clone(&self.owner));
+        membership.known_nodes = known_nodes;
+        membership
     }
 }
 
-/// Returns a service that does not vote before all other nodes have answered.
-pub(super) fn without_memory<R: StoreNode>(settings: &Settings, service: R) -> R {
-    let (node, outlook) = (settings.id, while_recovering(settings.knows_peers()));
+/// Puts `service` into recovery mode, in which it doesn't vote until all the other nodes have replied.
+pub(super) fn start_recovery<R: StoreNode>(settings: &Settings, service: R) -> R {
+    let node = settings.id;
+    let outlook = while_recovering(settings.knows_peers());
     warn!(target: "paxos::node", %node, "assuming that this node has lost its data: {outlook}");
     service.without_memory(RandomState::new().hash_one(node)).expect("only a protocol with a recovery rule recovers")
 }
 
-fn known(settings: &Settings, run: &Run) -> Result<Option<KnownNodes>, NodeError> {
-    let known = known_nodes(&settings.data, settings.id, run.origin).map_err(NodeError::of_known_nodes)?;
-    known.iter().filter(|_| run.founds_alone).for_each(KnownNodes::founds_alone);
-    Ok(known)
+/// Opens the file with the data IDs of this node and its peers.
+fn open_known_nodes(settings: &Settings, run: &Run) -> Result<Option<KnownNodes>, NodeError> {
+    let nodes = known_nodes(&settings.data_dir, settings.id, run.origin).map_err(NodeError::of_known_nodes)?;
+    if run.founds_alone
+        && let Some(nodes) = &nodes
+    {
+        nodes.founds_alone();
+    }
+    Ok(nodes)
 }
 
-/// The answers read the state that the reactions keep up to date.
-fn answers(settings: &Settings, reactions: &Reactions) -> Responder {
-    let mut answers = Responder::of(settings.protocol, reactions.recovery.clone());
-    answers.monitor.clone_from(&reactions.monitor);
-    answers.members.clone_from(&reactions.members);
-    answers.removed = settings.members_file.as_ref().map(|file| file.removed).unwrap_or_default();
-    answers.program.clone_from(&settings.program);
-    answers
+/// Builds the responder, which reads the state that `observer` keeps up to date.
+fn build_responder(settings: &Settings, observer: &NodeObserver) -> Responder {
+    let mut responder = Responder::new(settings.protocol, observer.recovery.clone());
+    responder.monitor.clone_from(&observer.monitor);
+    responder.membership.clone_from(&observer.membership);
+    responder.removed = settings.members_file.as_ref().map(|file| file.removed).unwrap_or_default();
+    responder.program.clone_from(&settings.program);
+    responder
 }
 
-/// How long this node waits with its votes for other leaders, and how long the other nodes do. A node that
-/// `was_connected` may have granted a lease whose length is not stored. So may a node that has lost its disk, but it
-/// recovers before it votes.
-fn leases(settings: &Settings, was_connected: bool) -> Result<Leases, NodeError> {
+/// Opens the lease state, which tracks how long this node and its peers wait before voting for a different leader.
+///
+/// A node that `was_connected` may have granted a lease whose length isn't stored. So may a node that has lost its
+/// disk, but that node recovers before it votes.
+fn open_leases(settings: &Settings, was_connected: bool) -> Result<Leases, NodeError> {
     if !settings.protocol.has_leader() {
         return Ok(Leases::default());
     }
-    let shortest = *settings.config.election.start();
-    let wait = if settings.config.leases { shortest } else { Duration::ZERO };
-    let unknown = if was_connected { shortest } else { Duration::ZERO };
-    Leases::open(&settings.data, wait, unknown).map_err(|error| match error.kind() {
+
+    let min_election = *settings.config.election.start();
+    let lease_wait = if settings.config.leases { min_election } else { Duration::ZERO };
+    let assumed_previous_wait = if was_connected { min_election } else { Duration::ZERO };
+    Leases::open(&settings.data_dir, lease_wait, assumed_previous_wait).map_err(|error| match error.kind() {
         std::io::ErrorKind::InvalidData => NodeError::DamagedData(error.to_string()),
-        _ => NodeError::Disk(format!("cannot write to {}: {error}", settings.data.display())),
+        _ => NodeError::Disk(format!("cannot write to {}: {error}", settings.data_dir.display())),
     })
 }
 
-fn monitor(settings: &Settings, last_write: Option<SystemTime>) -> Monitor {
-    let leaderless = (!settings.protocol.has_leader()).then_some(settings.quorums);
-    // A log without a leader reports its progress at each election timeout.
-    let is_rare = leaderless.is_some() && settings.protocol.has_log();
-    let between_reports = if is_rare { *settings.config.election.end() } else { settings.config.heartbeat };
-    Monitor::new(settings.id, leaderless, settings.protocol.converges().then_some(between_reports), last_write)
+fn build_monitor(settings: &Settings, last_write: Option<SystemTime>) -> Monitor {
+    let leaderless_quorums = (!settings.protocol.has_leader()).then_some(settings.quorums);
+    // A leaderless log reports its progress once per election timeout instead of once per heartbeat.
+    let is_leaderless_log = leaderless_quorums.is_some() && settings.protocol.has_log();
+    let report_interval = if is_leaderless_log { *settings.config.election.end() } else { settings.config.heartbeat };
+    Monitor::new(settings.id, leaderless_quorums, settings.protocol.converges().then_some(report_interval), last_write)
 }
 
-fn durations<R: StoreNode>(settings: &Settings, leases: Leases) -> Durations<R::Timer> {
-    // `retry` is for CASPaxos. If another node interrupts the change of a register, the node waits for a random
-    // time from one heartbeat to three before it tries again.
+/// Returns the function that gives the range of durations for each of the process's timers.
+fn timer_durations<R: StoreNode>(settings: &Settings, leases: Leases) -> Durations<R::Timer> {
+    // `retry` is for CASPaxos. If another node interrupts an update of a register, this node backs off for a random
+    // time of one to three heartbeats before it retries.
     let heartbeat = settings.config.heartbeat;
     let election = settings.config.election.clone();
     let timeouts = Timeouts { heartbeat, election, retry: heartbeat..=3 * heartbeat };
+
     Box::new(move |timer: R::Timer| {
         if !timer.is_lease() {
             return timer.length(&timeouts);
         }
-        let wait = leases.wait(); // a follower can have a shorter election timeout, or no leases
+        let wait = leases.wait(); // a follower may have a shorter election timeout, or no leases
         timer.length(&Timeouts { election: wait..=wait, ..timeouts.clone() })
     })
 }
 
-/// Records the run if the user has asked for this. The node has recovered this many `records`.
-fn recording(settings: &Settings, records: usize, then: Reactions) -> Result<Recording<Reactions>, NodeError> {
-    let Some(file) = &settings.config.record else { return Ok(Recording::off(settings.id, then)) };
-    let options = [("thrifty", settings.config.thrifty), ("leases", settings.config.leases)];
-    let options = options.into_iter().filter(|(_, set)| *set).map(|(name, _)| (name.to_owned(), 1));
+/// Wraps `inner` in an observer that records the run, if the user requested a recording. `record_count` is the number
+/// of records that the node recovered from its log.
+fn with_recording(
+    settings: &Settings,
+    record_count: usize,
+    inner: NodeObserver,
+) -> Result<RecordingObserver<NodeObserver>, NodeError> {
+    let Some(file) = &settings.config.record else { return Ok(RecordingObserver::disabled(settings.id, inner)) };
+
+    let flags = [("thrifty", settings.config.thrifty), ("leases", settings.config.leases)];
+    let options = flags.into_iter().filter(|(_, is_set)| *is_set).map(|(name, _)| (name.to_owned(), 1));
     let options = options.chain(options_for(settings.protocol.world(), Tuning::SHIPPED));
-    let pipeline = ("pipeline".to_owned(), settings.options().store.pipeline as u64);
-    let is_named =
+    let pipeline = ("pipeline".to_owned(), settings.process_options().store.pipeline as u64);
+    let includes_pipeline =
         settings.protocol == Protocol::Epaxos || settings.protocol.has_log() && settings.config.pipeline.is_some();
-    let options = options.chain(is_named.then_some(pipeline));
+    let options = options.chain(includes_pipeline.then_some(pipeline));
+
     let header = (settings.protocol.world(), settings.quorums, options.collect());
-    Recording::to(file, header, settings.id, records, then).map_err(NodeError::disk)
+    RecordingObserver::appending_to(file, header, settings.id, record_count, inner).map_err(NodeError::disk)
 }

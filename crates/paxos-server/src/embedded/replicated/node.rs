@@ -33,7 +33,7 @@ use super::{
 };
 use crate::{
     NodeError,
-    node::{owner::Access, settings::Settings},
+    node::{owner::StoreHandle, settings::Settings},
     operator::wire::WireAsk,
     os::ending::{Haste, Stopping},
     start::host::Host,
@@ -87,7 +87,7 @@ impl EmbeddedNode {
 
     fn spawn(settings: Settings, run: fn(Host) -> Result<(), NodeError>) -> Result<Self, NodeError> {
         let (id, has_leader) = (settings.id, settings.protocol.has_leader());
-        let (nodes, config) = settings.for_own_cluster();
+        let (nodes, config) = settings.for_bound_client();
         let runtime = Runtime::start(format!("{id} handle")).map_err(NodeError::system)?;
         let feed = Arc::new(Feed::new());
         let stopping = Stopping::default();
@@ -107,7 +107,7 @@ impl EmbeddedNode {
         let own = store.1.clone();
         let client = Client::beside(nodes, &config, id, runtime.clone(), move || {
             let access = own.borrow().access.clone()?;
-            Some(Arc::new(move |ask: Ask| access.ask(ask.into())) as AskOwn)
+            Some(Arc::new(move |ask: Ask| access.submit(ask.into())) as AskOwn)
         });
         Ok(Self {
             id,
@@ -183,7 +183,7 @@ impl EmbeddedNode {
                 "hasn't started yet, because it is waiting for `add_member` or `replace_member`, or for its host \
                  name to resolve",
             )
-        } else if store.recovery.goes_on() {
+        } else if store.recovery.is_recovering() {
             Some(
                 "has found no data, so it can't vote unless it recovers from other nodes, all of which must reply. \
                  If this is the first start of a new cluster, start all its nodes with `Start::NewCluster`",
@@ -225,7 +225,7 @@ impl EmbeddedNode {
 
     /// Sends a request to this node, as soon as it has applied all slots below `slot`.
     pub(super) async fn ask(&self, slot: Slot, ask: WireAsk) -> Result<Reply, Error> {
-        self.store_at(slot).await?.ask(ask).map_err(unsent)?.await.map_err(|_| self.unanswered())
+        self.store_at(slot).await?.submit(ask).map_err(unsent)?.await.map_err(|_| self.unanswered())
     }
 
     /// Calls `visit` with the state, as soon as this node has applied all slots below `slot`.
@@ -245,7 +245,7 @@ impl EmbeddedNode {
         result.await.map_err(|_| self.unanswered())?.map_err(Error::Panicked)
     }
 
-    async fn store_at(&self, slot: Slot) -> Result<Arc<dyn Access>, Error> {
+    async fn store_at(&self, slot: Slot) -> Result<Arc<dyn StoreHandle>, Error> {
         let mut store = self.store.clone();
         let reached = async {
             store.wait_for(|store| store.access.is_some() && slot <= store.applied).await.ok()?.access.clone()

@@ -12,8 +12,8 @@ use crate::{
     NodeError,
     node::{
         monitor::Monitor,
-        owner::{Access, Owner, Ready},
-        recovery::Recovery,
+        owner::{Owner, ReadyInfo, StoreHandle},
+        recovery::RecoveryTracker,
         settings::Settings,
     },
 };
@@ -31,7 +31,7 @@ pub(super) struct Reports {
 #[derive(Clone)]
 pub(super) enum Phase {
     Starts,
-    /// See [`Owner::waits`].
+    /// See [`Owner::on_waiting`].
     Waits,
     Runs {
         metrics: Option<SocketAddr>,
@@ -51,43 +51,43 @@ pub(super) async fn ended(phase: &Receiver<Phase>) -> NodeError {
 
 /// The running store. All fields are in one channel, because a store that starts again begins at an earlier slot.
 pub(super) struct Store {
-    pub(super) access: Option<Arc<dyn Access>>,
+    pub(super) access: Option<Arc<dyn StoreHandle>>,
     /// The first slot that it has not applied.
     pub(super) applied: Slot,
-    pub(super) recovery: Recovery,
+    pub(super) recovery: RecoveryTracker,
 }
 
 impl Default for Store {
     fn default() -> Self {
-        Self { access: None, applied: Slot(0), recovery: Recovery::default() }
+        Self { access: None, applied: Slot(0), recovery: RecoveryTracker::default() }
     }
 }
 
 impl Owner for Reports {
-    fn is_whole_process(&self) -> bool {
+    fn is_standalone(&self) -> bool {
         false
     }
 
-    fn waits(&self) {
+    fn on_waiting(&self) {
         self.phase.send_replace(Phase::Waits);
     }
 
-    fn prepare(&self, recovery: &Recovery) -> Option<Arc<dyn Witness>> {
+    fn before_start(&self, recovery: &RecoveryTracker) -> Option<Arc<dyn Witness>> {
         self.store.send_modify(|store| store.recovery = recovery.clone());
         self.feed.interrupt(); // an earlier store may have had readers
         Some(self.feed.clone())
     }
 
-    fn attach(&self, _: &Settings, node: Arc<dyn Access>, _: &Monitor) -> Result<Box<dyn Any>, NodeError> {
+    fn attach(&self, _: &Settings, node: Arc<dyn StoreHandle>, _: &Monitor) -> Result<Box<dyn Any>, NodeError> {
         self.store.send_modify(|store| store.access = Some(node));
         Ok(Box::new(Attached(self.store.clone(), self.leader.clone())))
     }
 
-    fn ready(&self, ready: &Ready<'_>) {
+    fn on_ready(&self, ready: &ReadyInfo<'_>) {
         self.phase.send_replace(Phase::Runs { metrics: ready.metrics });
     }
 
-    fn told(&self, output: &Output) {
+    fn on_output(&self, output: &Output) {
         match output {
             Output::Applied { slot, .. } => self.store.send_modify(|store| store.applied = slot.next()),
             Output::Restored { upto } => self.store.send_modify(|store| store.applied = *upto),

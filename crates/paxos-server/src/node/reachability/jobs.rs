@@ -1,4 +1,5 @@
-//! Work that waits for the network. The thread of the process must not wait, so it asks again until there is a result.
+//! Runs jobs that wait for the network on background threads. The process's thread must not block, so it polls a job
+//! until the result is available.
 
 use std::{
     sync::{Arc, Mutex, OnceLock},
@@ -7,40 +8,48 @@ use std::{
 
 use crate::os::threads::spawn;
 
-/// The running jobs, and the recent results. `K` describes a job.
-pub(super) struct Jobs<K, V>(Mutex<Vec<(K, Ended<V>)>>);
+/// The running jobs and the recent results, oldest first. `K` identifies a job, and `V` is its result.
+pub(super) struct Jobs<K, V>(Mutex<Vec<(K, JobResult<V>)>>);
 
-type Ended<V> = Arc<OnceLock<(Instant, V)>>;
+/// A job's finishing time and result. It is empty while the job is running.
+type JobResult<V> = Arc<OnceLock<(Instant, V)>>;
 
 impl<K: Clone + PartialEq + Send + 'static, V: Clone + Send + Sync + 'static> Jobs<K, V> {
     pub(super) const fn new() -> Self {
         Self(Mutex::new(Vec::new()))
     }
 
-    /// The newest result for `key`. Starts `work` on a thread, unless it runs or has just ended.
+    /// Returns the latest result for `key`, if there is one. Also starts `work` on a new thread, unless the same job is
+    /// running or has only just finished.
     pub(super) fn poll(&self, key: K, work: impl FnOnce(K) -> V + Send + 'static) -> Option<V> {
         let mut jobs = self.0.lock().expect("the lock is never poisoned");
-        let is_within = |job: &Ended<V>, time| job.get().is_none_or(|(ended, _)| ended.elapsed() < time);
-        jobs.retain(|(_, job)| is_within(job, KEPT));
-        let same = || jobs.iter().rev().filter(|(other, _)| *other == key).map(|(_, job)| job);
-        let result = same().find_map(|job| job.get()).map(|(_, result)| result.clone());
-        let is_due = !same().any(|job| is_within(job, FRESH));
-        if is_due && jobs.iter().filter(|(_, job)| is_within(job, FRESH)).count() < MOST {
-            let job = (key, Ended::default());
-            let (key, ended) = job.clone();
+        let is_running_or_recent =
+            |job: &JobResult<V>, max_age| job.get().is_none_or(|(finished_at, _)| finished_at.elapsed() < max_age);
+        jobs.retain(|(_, job)| is_running_or_recent(job, RETENTION_PERIOD));
+
+        let matching_jobs = || jobs.iter().rev().filter(|(job_key, _)| *job_key == key).map(|(_, job)| job);
+        let latest_result = matching_jobs().find_map(|job| job.get()).map(|(_, latest_result)| latest_result.clone());
+
+        let is_due = !matching_jobs().any(|job| is_running_or_recent(job, RERUN_DELAY));
+        if is_due && jobs.iter().filter(|(_, job)| is_running_or_recent(job, RERUN_DELAY)).count() < MAX_ACTIVE_JOBS {
+            let job = (key, JobResult::default());
+            let (key, job_result) = job.clone();
             let started = spawn("reach", move || {
                 let result = work(key);
-                ended.get_or_init(|| (Instant::now(), result));
+                job_result.get_or_init(|| (Instant::now(), result));
             });
-            jobs.extend(started.map(|()| job));
+            if started.is_ok() {
+                jobs.push(job);
+            }
         }
-        result
+
+        latest_result
     }
 }
 
-/// The pause before the same work is done again.
-const FRESH: Duration = Duration::from_millis(300);
-/// How long a result counts. On a slow network, a client needs several seconds to ask again.
-const KEPT: Duration = Duration::from_secs(10);
-/// Maximum number of jobs that run or have just ended.
-const MOST: usize = 16;
+/// The minimum time after a job finishes before it is run again.
+const RERUN_DELAY: Duration = Duration::from_millis(300);
+/// How long a result remains valid. On a slow network, a client may take several seconds to poll again.
+const RETENTION_PERIOD: Duration = Duration::from_secs(10);
+/// The maximum number of jobs that are running or have only just finished.
+const MAX_ACTIVE_JOBS: usize = 16;

@@ -1,0 +1,45 @@
+//! Marker files that a node writes to prevent itself from starting again. Without one, a service manager would restart
+//! the node immediately.
+
+use std::{
+    fs,
+    io::{self, Write as _},
+    path::Path,
+};
+
+use paxos_node::{private_file, sync_directory};
+
+use crate::NodeError;
+
+/// Writes the marker file `name` to the data directory, and syncs it so that it survives a power failure.
+pub(crate) fn write(data_dir: &Path, name: &str, reason: &str) -> io::Result<()> {
+    let mut file = private_file().write(true).create(true).truncate(true).open(data_dir.join(name))?;
+    file.write_all(reason.as_bytes())?;
+    file.sync_all()?;
+    sync_directory(data_dir)
+}
+
+/// Returns the reason stored in the marker file `name`, or `None` if there is no such marker. An unreadable marker is
+/// an error, because its presence still prevents the node from starting.
+pub(crate) fn read(data_dir: &Path, name: &str) -> Result<Option<String>, NodeError> {
+    let path = data_dir.join(name);
+    match fs::read(&path) {
+        Ok(bytes) => Ok(Some(String::from_utf8_lossy(&bytes).into_owned())),
+        // If the directory itself is unusable, opening the log will fail with a better error message.
+        Err(_) if path.symlink_metadata().is_err_and(|error| indicates_no_marker(error.kind())) => Ok(None),
+        Err(error) => Err(NodeError::Disk(format!(
+            "cannot read {}, whose presence prevents the node from starting: {error}",
+            path.display()
+        ))),
+    }
+}
+
+const fn indicates_no_marker(kind: io::ErrorKind) -> bool {
+    matches!(kind, io::ErrorKind::NotFound | io::ErrorKind::NotADirectory | io::ErrorKind::PermissionDenied)
+}
+
+/// The marker that a node writes when it detects that the nodes disagree about what is chosen.
+pub(crate) const DISAGREEMENT_FILE: &str = "disagreement";
+/// The marker that a node writes when it has created a single-node cluster, but a connecting peer remembers it with
+/// earlier data.
+pub(crate) const SECOND_CLUSTER_FILE: &str = "second-cluster";

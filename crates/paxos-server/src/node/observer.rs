@@ -1,0 +1,66 @@
+//! Keeps the rest of a node up to date with its process: the membership, bookmark, disk format, recovery status and
+//! readiness.
+//!
+//! The driver calls this code through [`Observer`] at each step. It updates files and connections, but never modifies
+//! the process.
+
+use std::sync::Arc;
+
+use paxos_catalogue::StoreNode;
+use paxos_kv::{Output, Request};
+use paxos_node::Observer;
+use paxos_process::{Event, NodeSet};
+
+use crate::{
+    data::bookmark::BookmarkFile,
+    node::{event_log::EventLog, membership::Membership, monitor::Monitor, owner::Owner, recovery::RecoveryTracker},
+};
+
+/// Forwards the process's events to the node's components.
+pub(crate) struct NodeObserver {
+    pub(crate) event_log: EventLog,
+    pub(crate) recovery: RecoveryTracker,
+    /// The cluster's membership, or `None` if the protocol doesn't support membership changes.
+    pub(crate) membership: Option<Membership>,
+    pub(crate) owner: Arc<dyn Owner>,
+    pub(crate) monitor: Monitor,
+    pub(crate) bookmark: BookmarkFile,
+}
+
+impl<R: StoreNode> Observer<R> for NodeObserver {
+    fn stepping(&mut self, event: &Event<R::Message, R::Timer, Request>) {
+        Observer::<R>::stepping(&mut self.monitor, event);
+        Observer::<R>::stepping(&mut self.event_log, event);
+    }
+
+    /// Returns whether the membership has ever changed. If so, the driver raises the log's format version, so that
+    /// releases without membership changes cannot open the log.
+    fn stepped(&mut self, process: &R) -> bool {
+        self.monitor.stepped(process);
+        if let Some(bookmark) = process.bookmark() {
+            self.bookmark.update(bookmark);
+        }
+        self.membership.as_ref().is_some_and(|membership| membership.update(process))
+    }
+
+    fn sending(&mut self, to: NodeSet, message: &R::Message) {
+        Observer::<R>::sending(&mut self.monitor, to, message);
+        Observer::<R>::sending(&mut self.event_log, to, message);
+    }
+
+    fn appended(&mut self, record: &R::Record) {
+        self.recovery.observe::<R>(record);
+        Observer::<R>::appended(&mut self.monitor, record);
+        Observer::<R>::appended(&mut self.event_log, record);
+    }
+
+    fn synced(&mut self) {
+        Observer::<R>::synced(&mut self.event_log);
+    }
+
+    fn telling(&mut self, output: &Output) {
+        Observer::<R>::telling(&mut self.monitor, output);
+        self.owner.on_output(output);
+        Observer::<R>::telling(&mut self.event_log, output);
+    }
+}

@@ -1,0 +1,223 @@
+//! Finds out which version of a custom state machine each member runs, and reports the result to this node's service. A
+//! [`Program`] describes the versions that one node supports.
+//!
+//! A peer can change its program only by restarting, so it is queried once per connection. The last known programs are
+//! stored in the data directory. This lets a node remember the program of a peer that is down, as well as the program
+//! that wrote its own data.
+
+use std::{
+    collections::BTreeMap,
+    io,
+    path::{Path, PathBuf},
+    sync::{
+        Arc, Mutex,
+        mpsc::{self, RecvTimeoutError, Sender},
+    },
+    time::{Duration, Instant},
+};
+
+use paxos_kv::{Program, Reply, Survey};
+use paxos_node::{Address, Client, ClientError, Key, Roster, Stats};
+use paxos_process::{NodeId, NodeSet};
+use tokio::sync::oneshot;
+use tracing::{info, warn};
+
+use crate::{
+    NodeError,
+    data::programs::{PROGRAMS_FILE, Programs, load_programs, save_programs},
+    node::{owner::StoreHandle, settings::Settings},
+    operator::wire::{Question, Versions, WireAsk, unpack},
+    os::threads::spawn,
+};
+
+/// What one node knows about the programs that the cluster's members run.
+pub(crate) struct ProgramSurvey {
+    node: NodeId,
+    cluster: String,
+    key: Option<Key>,
+    peers: BTreeMap<NodeId, Address>,
+    /// The members listed in the data directory. After a restart, the log may take a moment to catch up with this list.
+    stored_members: NodeSet,
+    file: PathBuf,
+    /// The last known program of each node.
+    programs: Programs,
+    /// For each peer, the number of the connection on which it last reported its program.
+    surveyed_connections: BTreeMap<NodeId, u64>,
+}
+
+/// Stops the survey when dropped. The survey's thread won't write the file after that.
+pub(crate) struct SurveyThread {
+    _stop_sender: Sender<()>,
+    file: SharedPath,
+}
+
+/// The path of the programs file, or `None` once the survey has been stopped.
+type SharedPath = Arc<Mutex<Option<PathBuf>>>;
+
+impl Drop for SurveyThread {
+    fn drop(&mut self) {
+        *self.file.lock().expect("the lock is never poisoned") = None;
+    }
+}
+
+impl ProgramSurvey {
+    /// Prepares the survey, or returns `None` if the node has no custom state machine.
+    ///
+    /// A new node assumes that unknown peers run the same program as it does. If the node has records but no stored
+    /// programs, its data was written by a version of the library that had no versioning.
+    ///
+    /// Fails if this node's program would misread the existing data.
+    pub(crate) fn new(settings: &Settings, has_records: bool) -> Result<Option<Self>, NodeError> {
+        let Some(program) = &settings.program else { return Ok(None) };
+        let node = settings.id;
+        let file = settings.data_dir.join(PROGRAMS_FILE);
+        let peers = settings.peers.clone();
+
+        let mut programs = load_programs(&file);
+        if let Some(conflict) = programs.get(&node).and_then(|previous| program.conflict(previous)) {
+            return Err(NodeError::ForeignData(format!(
+                "this program is incompatible with the data of {node}: {conflict}\n\
+                 help: if it fixes a program that couldn't run or couldn't save its state, or a version that never \
+                 took effect, delete {} and start the node again",
+                file.display()
+            )));
+        }
+
+        if programs.is_empty() && has_records {
+            programs.extend(peers.keys().map(|peer| (*peer, Program::default())));
+        }
+        programs.insert(node, program.clone());
+
+        let stored_members = settings.members_file.iter().flat_map(|file| file.peers.keys().copied()).collect();
+        let cluster = settings.cluster.clone();
+        let key = settings.for_bound_client().1.key;
+        Ok(Some(Self {
+            node,
+            cluster,
+            key,
+            peers,
+            stored_members,
+            file,
+            programs,
+            surveyed_connections: BTreeMap::new(),
+        }))
+    }
+
+    /// Starts the survey on a new thread. `roster` is `None` if the protocol doesn't support membership changes.
+    pub(crate) fn start(mut self, roster: Option<Roster>, handle: Arc<dyn StoreHandle>) -> io::Result<SurveyThread> {
+        let stats = handle.stats().clone();
+        let submit = move |request| handle.submit(request).ok();
+        let initial_members: NodeSet = self.peers.keys().copied().chain([self.node]).collect();
+
+        // Until the first survey, the service assumes that all members run its own program. The members known here may
+        // be incomplete, so this survey lists no replies and doesn't allow a version switch.
+        submit(WireAsk::Survey(Box::new(
+            self.build_survey(initial_members.union(self.stored_members), NodeSet::EMPTY),
+        )));
+
+        let (stop_sender, stop_receiver) = mpsc::channel();
+        let shared_path = SharedPath::new(Some(self.file.clone()).into());
+        let thread = SurveyThread { _stop_sender: stop_sender, file: shared_path.clone() };
+        let wait_for_versions = |pending_reply: Option<oneshot::Receiver<Reply>>| {
+            unpack::<Option<Versions>>(&pending_reply?.blocking_recv().ok()?).ok()?
+        };
+
+        let mut last_survey = None;
+        let mut saved_programs = load_programs(&self.file);
+        let mut logged_version = 1;
+        let mut delay = Duration::ZERO;
+        spawn("survey", move || {
+            while stop_receiver.recv_timeout(delay) == Err(RecvTimeoutError::Timeout) {
+                delay = POLL_INTERVAL;
+                self.query_peers(roster.as_ref(), &stats);
+
+                // The node responds only after it has read its data, so a program that can't read the data is never
+                // stored.
+                let Some(Versions { in_effect, members, .. }) = wait_for_versions(submit(Question::Versions.into()))
+                else {
+                    continue;
+                };
+                if in_effect > logged_version {
+                    logged_version = in_effect;
+                    info!(target: "paxos::node", node = %self.node, "version {in_effect} is in effect");
+                }
+
+                let remaining_members = self.stored_members.intersection(stats.counts().peers.into_keys().collect());
+                let survey = self
+                    .build_survey(members.unwrap_or(initial_members).union(remaining_members), self.responders(&stats));
+                // A proposal to switch to the next version may be lost, so resend the survey to retry it.
+                if last_survey.as_ref() != Some(&survey) || in_effect < survey.oldest() {
+                    last_survey = submit(WireAsk::Survey(Box::new(survey.clone()))).map(|_| survey);
+                }
+
+                if saved_programs != self.programs {
+                    saved_programs.clone_from(&self.programs);
+                    if let Some(path) = &*shared_path.lock().expect("the lock is never poisoned") {
+                        self.save(path);
+                    }
+                }
+            }
+        })?;
+
+        Ok(thread)
+    }
+
+    /// Builds the survey for the service. Members whose program is unknown are assumed to run this node's program.
+    fn build_survey(&mut self, members: NodeSet, responders: NodeSet) -> Survey {
+        let own_program = self.programs[&self.node].clone();
+        let program_entry = |node| (node, self.programs.entry(node).or_insert_with(|| own_program.clone()).clone());
+        let programs = members.with(self.node).iter().map(program_entry).collect();
+        Survey::new(self.node, programs, responders)
+    }
+
+    /// Returns this node and the peers that have reported their program on their current connection.
+    fn responders(&self, stats: &Stats) -> NodeSet {
+        let surveyed_peers =
+            connections(stats).filter(|(peer, connection)| self.surveyed_connections.get(peer) == Some(connection));
+        surveyed_peers.map(|(peer, _)| peer).chain([self.node]).collect()
+    }
+
+    /// Queries each connected peer that hasn't reported its program on its current connection.
+    fn query_peers(&mut self, roster: Option<&Roster>, stats: &Stats) {
+        for (peer, connection) in connections(stats) {
+            if self.surveyed_connections.get(&peer) != Some(&connection)
+                && let Some(program) = self.fetch_program(peer, roster)
+            {
+                if let Some(conflict) = program.conflict(&self.programs[&self.node]) {
+                    warn!(target: "paxos::node", node = %self.node, "{peer} runs an incompatible program, in which \
+                                                                     {conflict}");
+                }
+                self.surveyed_connections.insert(peer, connection);
+                self.programs.insert(peer, program);
+            }
+        }
+    }
+
+    /// Asks `peer` which program it runs. A peer that is too old to understand the query gets the default program.
+    fn fetch_program(&self, peer: NodeId, roster: Option<&Roster>) -> Option<Program> {
+        let address = roster.map_or_else(|| self.peers.get(&peer).cloned(), |roster| roster.address(peer))?;
+        let deadline = Instant::now() + REPLY_TIMEOUT;
+        let connect = |address, deadline| Client::operate(address, &self.cluster, self.key.as_ref(), deadline);
+        let mut operator = address.reach(deadline, connect).ok().filter(|operator| operator.node() == peer)?;
+
+        match operator.ask(&WireAsk::from(Question::Program), deadline) {
+            Err(ClientError::Dismissed(_)) => Some(Program::default()),
+            reply => unpack(&reply.ok()?).ok()?,
+        }
+    }
+
+    fn save(&self, file: &Path) {
+        if let Err(error) = save_programs(file, &self.programs) {
+            warn!(target: "paxos::node", node = %self.node, "cannot write {}: {error}", file.display());
+        }
+    }
+}
+
+/// Returns each connected peer with the number of its connection.
+fn connections(stats: &Stats) -> impl Iterator<Item = (NodeId, u64)> {
+    stats.counts().peers.into_iter().filter(|(_, peer)| peer.connected).map(|(node, peer)| (node, peer.connections))
+}
+
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
+/// How long to wait for a peer's reply. This allows for the handshake on a slow network.
+const REPLY_TIMEOUT: Duration = Duration::from_secs(6);

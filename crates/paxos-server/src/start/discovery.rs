@@ -1,0 +1,196 @@
+//! Asks other nodes which members they know of, both at startup and while this node has no leader.
+//!
+//! The node's normal peer links can't be used for this. Peers reject a node that has mistaken the current members for
+//! the initial ones, and a node that has taken over an address rejects connections meant for the previous owner.
+//! However, every node responds to an operator, so the queries use operator connections.
+
+use std::{
+    io,
+    path::PathBuf,
+    sync::{
+        Arc,
+        mpsc::{self, RecvTimeoutError},
+    },
+    time::{Duration, Instant},
+};
+
+use paxos_host::start::{ANSWER_TIMEOUT, Rejection, Round, Sighting, Verdict, WATCH_INTERVAL, Warning, Watch};
+use paxos_kv::{Ask, Reply, client::Config};
+use paxos_node::{Address, ClientError, Fingerprint, KnownNodes, Roster};
+use paxos_process::{NodeId, NodeSet};
+use tracing::warn;
+
+use crate::{
+    node::{owner::StoreHandle, settings::Settings},
+    operator::inspect::Operator,
+    options::{advice::OLD_PEERS, identity::words_with},
+    os::threads::spawn,
+};
+
+/// Queries other nodes about the cluster's membership.
+#[derive(Clone)]
+pub(super) struct PeerDiscovery {
+    node: NodeId,
+    /// The addresses known at startup. They include this node's own address, which another node may have taken over.
+    addresses: Vec<Address>,
+    /// The client configuration, which holds the cluster's name and key.
+    client_config: Config,
+    protocol: String,
+    data_dir: PathBuf,
+}
+
+/// Stops the thread started by [`PeerDiscovery::spawn_watch`] when dropped.
+pub(super) struct WatchThread {
+    _stop_sender: mpsc::Sender<()>,
+    contradiction: mpsc::Receiver<Sighting>,
+}
+
+impl WatchThread {
+    /// If the node was stopped because its initial members were incorrect, returns the peer's reply that revealed this.
+    pub(super) fn into_contradiction(self) -> Option<Sighting> {
+        self.contradiction.try_recv().ok()
+    }
+}
+
+impl PeerDiscovery {
+    pub(super) fn new(settings: &Settings) -> Self {
+        let (nodes, client_config) = settings.for_client();
+        let protocol = words_with(settings.protocol, settings.machine.as_deref());
+        Self {
+            node: settings.id,
+            addresses: nodes.into_values().collect(),
+            client_config,
+            protocol,
+            data_dir: settings.data_dir.clone(),
+        }
+    }
+
+    /// Queries all the addresses concurrently and yields the replies as they arrive. The iterator ends after `timeout`,
+    /// or once every address has replied or failed.
+    pub(super) fn discover(&self, timeout: Duration) -> impl Iterator<Item = Sighting> + use<> {
+        self.query_all(self.addresses.clone(), timeout).flatten()
+    }
+
+    /// Drives `watch` on a new thread, to find out why the running node has no leader whenever that happens.
+    pub(super) fn spawn_watch(
+        self,
+        mut watch: Watch,
+        handle: Arc<dyn StoreHandle>,
+        roster: Roster,
+        known_nodes: Option<KnownNodes>,
+    ) -> io::Result<WatchThread> {
+        let (stop_sender, stop_receiver) = mpsc::channel();
+        let (contradiction_sender, contradiction) = mpsc::channel();
+
+        spawn(&format!("{} scout", self.node), move || {
+            while stop_receiver.recv_timeout(WATCH_INTERVAL) == Err(RecvTimeoutError::Timeout) {
+                let reply = handle.submit(Ask::Status.into()).ok().and_then(|pending| pending.blocking_recv().ok());
+                let Some(Reply::Status(status)) = reply else { continue };
+                if !watch.tick(status.leader.is_some()) {
+                    continue;
+                }
+
+                let round = self.query_round(&roster, status.applied.0 > 0);
+                let knows_peers = round.asked > 0;
+                match watch
+                    .judge(&Round { met: known_nodes.as_ref().map(KnownNodes::met).unwrap_or_default(), ..round })
+                {
+                    Verdict::Continue => {}
+                    Verdict::Warn(warning) => {
+                        let advice = self.advice(&warning, knows_peers);
+                        warn!(target: "paxos::node", node = %self.node, "cannot find a leader. {advice}");
+                    }
+                    Verdict::Removed => roster.change([], NodeSet::only(self.node)),
+                    Verdict::Contradiction(peer) => {
+                        let _ = contradiction_sender.send(peer); // the run may have ended already
+                        return handle.stop();
+                    }
+                }
+            }
+        })?;
+
+        Ok(WatchThread { _stop_sender: stop_sender, contradiction })
+    }
+
+    /// Queries every other node at its current address, and collects the replies and rejections.
+    fn query_round(&self, roster: &Roster, has_applied: bool) -> Round {
+        let peers = (0..NodeId::LIMIT).map(NodeId).filter(|peer| *peer != self.node);
+        let addresses: Vec<_> = peers.filter_map(|peer| roster.address(peer)).collect();
+
+        let mut round = Round { has_applied, asked: addresses.len(), ..Round::default() };
+        for reply in self.query_all(addresses, ANSWER_TIMEOUT) {
+            match reply {
+                Ok(peer) => round.peers.push(peer),
+                Err(rejection) => _ = round.rejections.insert(rejection),
+            }
+        }
+        Round { is_removed: roster.is_removed(), ..round }
+    }
+
+    /// Queries each address on its own thread, and yields the results as they arrive.
+    fn query_all(&self, addresses: Vec<Address>, timeout: Duration) -> mpsc::IntoIter<Result<Sighting, Rejection>> {
+        let (sender, receiver) = mpsc::channel();
+        let deadline = Instant::now() + timeout;
+
+        for address in addresses {
+            let discovery = self.clone();
+            let sender = sender.clone();
+            // If the thread can't be started, the address counts as unresponsive.
+            let _ = spawn("scout", move || {
+                if let Some(reply) = discovery.query(&address, deadline) {
+                    _ = sender.send(reply);
+                }
+            });
+        }
+
+        receiver.into_iter()
+    }
+
+    /// Asks the node at `address` for its initial and current members. Returns `None` if there is no usable reply.
+    fn query(&self, address: &Address, deadline: Instant) -> Option<Result<Sighting, Rejection>> {
+        let Config { cluster, key, .. } = &self.client_config;
+        let mut operator = match address
+            .reach(deadline, |address, deadline| Operator::operate(address, cluster, key.as_ref(), deadline))
+        {
+            Err(ClientError::Refused(reason)) => return Some(Err(Rejection::Connection(address.to_string(), reason))),
+            result => result.ok()?,
+        };
+
+        let Reply::Founding { members, protocol } = operator.ask(&Ask::Founding, deadline).ok()? else { return None };
+        let Reply::Members(report) = operator.ask(&Ask::Members, deadline).ok()? else { return None };
+        Some(Ok(Sighting {
+            node: report.node,
+            address: address.to_string(),
+            protocol,
+            first: members.quorums,
+            now: report.configuration,
+            has_begun: report.learned.0 > 0,
+            is_same_cluster: Fingerprint::of_directory(&self.data_dir).is_same_cluster(operator.fingerprint()),
+        }))
+    }
+
+    /// Explains to the operator why the node may be unable to find a leader.
+    fn advice(&self, warning: &Warning, knows_peers: bool) -> String {
+        let describe_rejection = |rejection: &Rejection| match rejection {
+            Rejection::Connection(address, reason) => {
+                format!("The node at {address} is running but rejects this one: {reason}. ")
+            }
+            Rejection::Protocol(node, address, protocol) => {
+                format!("{node} at {address} uses the protocol {protocol:?}, but this node uses {:?}. ", self.protocol)
+            }
+        };
+
+        match warning {
+            Warning::MayBeRemoved(node, address) => format!(
+                "{node} at {address} reports that {} was removed. If {node} belongs to this node's cluster, stop \
+                 this node permanently. Otherwise, correct --peers",
+                self.node
+            ),
+            Warning::Peers { rejections, are_silent } => {
+                let start_hint =
+                    if *are_silent && knows_peers { "Start the other nodes, or wait for them. " } else { "" };
+                rejections.iter().map(describe_rejection).collect::<String>() + start_hint + OLD_PEERS
+            }
+        }
+    }
+}

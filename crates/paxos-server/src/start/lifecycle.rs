@@ -1,0 +1,235 @@
+//! Runs a store node from startup to exit. The node is restarted if a run reveals that it has lost its data or has the
+//! wrong initial members.
+//!
+//! [`Host::run`] is the only function that starts a store node: `paxos node`, the coordination service and
+//! [`Replicated`](crate::Replicated) all call it. It makes no decisions of its own, and only executes the steps that
+//! [`start`] returns.
+
+use std::{net::SocketAddr, time::Duration};
+
+use paxos_catalogue::{Make, StoreNode, Tuning, Visitor, enter, enter_with};
+use paxos_host::start::{
+    Answers, Disk, Guide, Next, Options, Plan, Question, REPLACEMENT_TIMEOUT, Refusal, Sighting, Step, after_run,
+    is_replaced, start,
+};
+use paxos_kv::{Custom, NodePart, Program, StateMachine};
+use paxos_node::Beginning;
+use tracing::warn;
+
+use crate::{
+    NodeError,
+    data::{markers, members_file::MembersFile},
+    node::target::advice_for,
+    node::{recording, settings::Settings},
+    options::advice::if_old_copy,
+    start::{
+        discovery::PeerDiscovery, facts, host::Host, leader::LeaderClient, log::OpenLog, refusal::refusal_error,
+        restore::restore_from_backup, run::start_recovery,
+    },
+};
+
+impl Host {
+    /// Runs the key-value store on the configured protocol.
+    pub(crate) fn run_store(self) -> Result<(), NodeError> {
+        let result = enter(self.settings.protocol.world(), &self.settings.process_options(), self);
+        result.expect("the catalogue has a store on each protocol")
+    }
+
+    /// Runs the custom state machine `M` on the configured protocol.
+    pub(crate) fn run_custom<M: StateMachine, P: NodePart<M>>(self) -> Result<(), NodeError> {
+        let program = Program::of::<M>();
+        if let Some(problem) = program.mistake() {
+            return Err(NodeError::Config(problem));
+        }
+
+        let host = Self { settings: Settings { program: Some(program), ..self.settings }, ..self };
+        let result =
+            enter_with::<Custom<M, P>, _, _>(host.settings.protocol.world(), &host.settings.process_options(), host);
+        result.expect("the settings are valid only if the protocol has a log")
+    }
+
+    /// Runs a node until it exits. `make` creates the initial state of a founding member.
+    pub(crate) fn run<R: StoreNode>(self, make: impl Make<R>) -> Result<(), NodeError> {
+        let mut lifecycle = Lifecycle::new(self)?;
+        lifecycle.run(&make).map_err(|error| lifecycle.explain_error(error))
+    }
+}
+
+/// The catalogue calls this visitor with the store for the selected protocol.
+impl Visitor<String> for Host {
+    type Output = Result<(), NodeError>;
+
+    fn tuning(&self) -> Tuning {
+        Tuning::SHIPPED
+    }
+
+    fn store<R: StoreNode>(self, make: impl Make<R>) -> Self::Output {
+        self.run(make)
+    }
+}
+
+/// The state of a node from its first startup step to its exit.
+struct Lifecycle {
+    /// The host, whose settings reflect the most recent [`Plan`].
+    host: Host,
+    options: Options,
+    disk: Disk,
+    /// The results of the startup steps so far.
+    answers: Answers,
+    /// The peers' replies that are still to come, once the peers have been queried.
+    peer_replies: Option<Box<dyn Iterator<Item = Sighting>>>,
+    leader_client: Option<LeaderClient>,
+    listen_address: Option<SocketAddr>,
+}
+
+impl Lifecycle {
+    fn new(host: Host) -> Result<Self, NodeError> {
+        let options = facts::start_options(&host.settings);
+        let disk = facts::inspect_disk(&host.settings)?;
+        Ok(Self {
+            host,
+            options,
+            disk,
+            answers: Answers::default(),
+            peer_replies: None,
+            leader_client: None,
+            listen_address: None,
+        })
+    }
+
+    fn run<R: StoreNode>(&mut self, make: &impl Make<R>) -> Result<(), NodeError> {
+        let node = self.options.node;
+
+        loop {
+            // Execute startup steps until the node is ready to run.
+            let mut opened_log = None;
+            let (run, process) = loop {
+                match start(&self.options, &self.disk, &self.answers) {
+                    Step::Found(run) | Step::Resume(run) | Step::Join(run) => break (run, make(node, run.first)),
+                    Step::Recover(run) => break (run, start_recovery(&self.host.settings, make(node, run.first))),
+                    Step::Refuse(refusal) => return Err(refusal_error(&self.host, refusal)),
+                    Step::Wait(reason) => {
+                        self.leader_client
+                            .as_mut()
+                            .expect("a node waits only for the leader")
+                            .wait_to_retry(&self.host, &reason)?;
+                        self.answers.leader.clear();
+                    }
+                    Step::Restore => self.restore_backup()?,
+                    Step::AskPeers(timeout) => self.receive_peer_reply(timeout),
+                    Step::AskLeader(question, guide) => self.query_leader(question, guide.as_ref())?,
+                    Step::Open(plan) => {
+                        let listen_address = self.apply_plan(&plan)?;
+                        let log = OpenLog::<R>::open(&self.host, plan.beginning)?;
+                        self.answers.opened = Some(log.summary());
+                        opened_log = Some((log, listen_address));
+                    }
+                }
+            };
+
+            // Run the node, and then either exit or start over.
+            let (log, listen_address) = opened_log.expect("a node opens its log before it runs");
+            let outcome = self.host.run_once(run, process, log, listen_address)?;
+            match after_run(&self.options, &run, outcome) {
+                Next::Exit => return Ok(()),
+                Next::Refuse(refusal) => return Err(refusal_error(&self.host, refusal)),
+                Next::MarkSecondCluster(reason) => return Err(self.mark_second_cluster(reason)),
+                Next::Recover(reason) => self.handle_data_loss(&reason),
+                Next::RemoveLog(peer) => {
+                    let is_log_removed = OpenLog::<R>::remove_if_unused(&self.host)?;
+                    self.answers.note_contradiction(peer, is_log_removed);
+                }
+            }
+        }
+    }
+
+    fn restore_backup(&mut self) -> Result<(), NodeError> {
+        restore_from_backup(&self.host.settings)?;
+        self.answers.note_restore(&self.disk);
+        self.disk = facts::inspect_disk(&self.host.settings)?;
+        Ok(())
+    }
+
+    /// Waits for just one more reply from the peers, because it may be enough to decide. The first call sends the
+    /// queries.
+    fn receive_peer_reply(&mut self, timeout: Duration) {
+        let replies = self
+            .peer_replies
+            .get_or_insert_with(|| Box::new(PeerDiscovery::new(&self.host.settings).discover(timeout)));
+        match replies.next() {
+            Some(peer) => self.answers.peers.push(peer),
+            None => self.answers.has_all_peers = true,
+        }
+    }
+
+    fn query_leader(&mut self, question: Question, guide: Option<&Guide>) -> Result<(), NodeError> {
+        let client = match &mut self.leader_client {
+            Some(client) => client,
+            vacant => vacant.insert(LeaderClient::new(&self.host.settings, guide)?),
+        };
+        self.answers.leader.push(client.query(&self.host, question)?);
+        Ok(())
+    }
+
+    /// Updates the settings according to `plan`, and returns the address to listen on.
+    fn apply_plan(&mut self, plan: &Plan) -> Result<SocketAddr, NodeError> {
+        if let (Beginning::Lost, Some(listen_address)) = (plan.beginning, self.listen_address) {
+            // A plan for lost data contains nothing new, and the previous run has already passed the checks.
+            return Ok(listen_address);
+        }
+
+        self.leader_client = None;
+        let base_settings = self.host.settings.with_guide(plan.guide.as_ref())?;
+        let settings = match &plan.report {
+            Some(report) => {
+                let members_file = MembersFile::create(&base_settings.data_dir, &plan.first, &report.configuration);
+                Settings {
+                    quorums: plan.first,
+                    members_file: members_file.map_err(NodeError::disk)?,
+                    alive_members: report.alive,
+                    ..base_settings
+                }
+            }
+            None => Settings { quorums: plan.first, ..base_settings },
+        };
+
+        if let Some(file) = &settings.config.record {
+            recording::check_recordable(file, &settings.data_dir, &plan.first)
+                .map_err(|error| NodeError::Config(error.to_string()))?;
+        }
+
+        self.host.settings = settings;
+        Ok(*self.listen_address.insert(self.host.resolve_listen_address()?))
+    }
+
+    fn handle_data_loss(&mut self, reason: &str) {
+        warn!(
+            target: "paxos::node",
+            node = %self.options.node, why = %reason,
+            "this node has lost its data, so it is restarting to recover. To discard the existing cluster's data and \
+             create a new cluster instead, start all nodes with empty directories"
+        );
+        self.answers.note_loss();
+    }
+
+    /// Writes the marker that keeps this node from starting again, and returns the error to exit with.
+    fn mark_second_cluster(&self, reason: String) -> NodeError {
+        let settings = &self.host.settings;
+        if let Err(error) = markers::write(&settings.data_dir, markers::SECOND_CLUSTER_FILE, &reason) {
+            warn!(target: "paxos::node", node = %settings.id, %error, "cannot mark the data directory as that of a \
+                                                                       second cluster");
+        }
+        refusal_error(&self.host, Refusal::SecondCluster(reason))
+    }
+
+    /// Adds advice to `error`. If the node can't listen because it was removed and a new member has taken its address,
+    /// this reports the removal instead.
+    fn explain_error(&self, error: NodeError) -> NodeError {
+        let settings = &self.host.settings;
+        let query_peers = || PeerDiscovery::new(settings).discover(REPLACEMENT_TIMEOUT);
+        if matches!(error, NodeError::Listen(..)) && is_replaced(&self.options, query_peers) {
+            return NodeError::Removed;
+        }
+        if_old_copy(error, &advice_for(settings, None).without_data())
+    }
+}
