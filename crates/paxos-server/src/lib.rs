@@ -29,9 +29,9 @@
 //! }
 //! ```
 //!
-//! A node's decision logic is pure and lives in `paxos-host`. This crate gathers the facts for those decisions and
-//! carries out the results. Each folder in the table depends only on the folders below it. To read the source, start
-//! with `start/life.rs`.
+//! A node's decision logic is pure and lives in `paxos-host`. This crate gathers the inputs for those decisions and
+//! acts on the results. Each folder in the table depends only on the folders below it. To read the source, start with
+//! `start/life.rs`.
 //!
 //! | folder | contents |
 //! |---|---|
@@ -79,7 +79,7 @@ pub use embedded::{
 #[doc(hidden)]
 pub use operator::survey;
 pub use operator::{inspect, overview, readiness, states, versions};
-use options::identity::words_with;
+use options::identity::protocol_id;
 pub use options::{
     args,
     config::{Config, Start},
@@ -89,7 +89,7 @@ pub use options::{
 };
 use os::logging::LogFormat;
 pub use os::{ending, lines, logging};
-/// The earlier names of the requests and answers.
+/// Former names of the request and response types.
 #[doc(hidden)]
 pub use paxos_kv::{Ask as Asked, Reply as Replied};
 pub use paxos_kv::{Inspection, PeerConnection as Connection};
@@ -100,8 +100,8 @@ use program::{basic, flags::Flags};
 pub use program::{decree::Decree, etcd};
 use start::host::Host;
 
-/// Whether the code of the nodes was compiled with optimisation: for size, or with at least level 2. If not,
-/// measurements come with a warning.
+/// Whether the node code was compiled with optimisation, either for size or at level 2 or higher. Measurements come
+/// with a warning if it wasn't.
 pub const IS_OPTIMISED: bool = !matches!(env!("OPT_LEVEL").as_bytes(), b"0" | b"1");
 
 /// Run one node of a replicated key-value store, another state machine or Basic Paxos
@@ -114,21 +114,21 @@ pub const IS_OPTIMISED: bool = !matches!(env!("OPT_LEVEL").as_bytes(), b"0" | b"
 /// You can set options on the command line, in environment variables, or in the file given by --config. The command
 /// line overrides the environment, which overrides the file.
 #[derive(clap::Args)]
-#[command(after_help = tools::command_line::as_called(EXAMPLES), subcommand_negates_reqs = true)]
+#[command(after_help = tools::command_line::as_called(AFTER_HELP), subcommand_negates_reqs = true)]
 pub struct Node {
     #[command(subcommand)]
-    other: Option<Other>,
+    other: Option<NodeSubcommand>,
     #[command(flatten)]
     flags: Flags,
 }
 
 /// Nodes that keep no log.
 #[derive(clap::Subcommand)]
-enum Other {
-    Basic(basic::Basic),
+enum NodeSubcommand {
+    Basic(basic::BasicCommand),
 }
 
-const EXAMPLES: &str = "Examples:
+const AFTER_HELP: &str = "Examples:
   To start a new three-node cluster on one machine, set this in each of three terminals:
     PEERS=1=127.0.0.1:7001,2=127.0.0.1:7002,3=127.0.0.1:7003
   Then start one of these nodes in each terminal:
@@ -165,46 +165,48 @@ Exit code: 0 stopped on request, or removed from the cluster; 2 invalid argument
 or a key, certificate or host in its options is not available yet.";
 
 impl Node {
-    /// Runs the node until it is stopped. Returns the exit code, which `--help` explains. Invalid options are not an
-    /// error: they are reported on stderr, and the exit code is 2.
+    /// Runs the node until it is stopped, and returns one of the exit codes listed in `--help`. Invalid options don't
+    /// produce an `Err`: they are reported on stderr, and the exit code is 2.
     ///
     /// # Errors
     ///
-    /// If the data of the node cannot be read or written, if its address is in use, if a peer shows that its data are
-    /// an old copy, or if the node has lost its data and its protocol has no recovery rule.
+    /// Fails if the node's data can't be read or written, if its address is in use, if a peer proves that the node is
+    /// running on an old copy of its data, or if the node has lost its data and its protocol has no recovery rule.
     pub fn run(self) -> anyhow::Result<ExitCode> {
-        self.run_as(None, Host::run_store)
+        self.dispatch(None, Host::run_store)
     }
 
-    /// Runs the node like [`run`](Self::run), with a state machine of your own instead of the key-value store.
+    /// Like [`run`](Self::run), but replicates your own state machine instead of the key-value store.
     ///
-    /// Both take over the signals and the panic hook of the process. If your program does anything else, use
-    /// [`Replicated`].
+    /// Both methods install process-wide signal handlers and a panic hook. If your program does more than run a node,
+    /// use [`Replicated`].
     ///
     /// # Errors
     ///
-    /// As for [`run`](Self::run).
+    /// Fails in the same cases as [`run`](Self::run).
     pub fn run_with<M: StateMachine>(self) -> anyhow::Result<ExitCode> {
         self.run_with_part::<M, ()>()
     }
 
-    /// Runs the node like [`run_with`](Self::run_with), with a part that is not replicated: see [`NodePart`].
+    /// Like [`run_with`](Self::run_with), but also runs a node-local component that isn't replicated. See [`NodePart`].
     ///
     /// # Errors
     ///
-    /// As for [`run`](Self::run).
+    /// Fails in the same cases as [`run`](Self::run).
     pub fn run_with_part<M: StateMachine, P: NodePart<M>>(self) -> anyhow::Result<ExitCode> {
-        self.run_as(Some(M::NAME), Host::run_custom::<M, P>)
+        self.dispatch(Some(M::NAME), Host::run_custom::<M, P>)
     }
 
-    /// `machine` is the name of the state machine, if it is not the key-value store.
-    fn run_as(self, machine: Option<&str>, run: fn(Host) -> Result<(), NodeError>) -> anyhow::Result<ExitCode> {
+    /// Runs the `basic` subcommand if it was given, and otherwise starts a store node with `run`. `machine` is the
+    /// state machine's name, or `None` for the key-value store.
+    fn dispatch(self, machine: Option<&str>, run: fn(Host) -> Result<(), NodeError>) -> anyhow::Result<ExitCode> {
         match self.other {
-            // The options before `basic` belong to the store. This node would ignore them, and accept every caller.
-            Some(Other::Basic(_)) if self.flags.has_credentials() => Ok(args::usage(
+            // Options before `basic` configure the store. A single-decree node would ignore them and accept connections
+            // from anyone.
+            Some(NodeSubcommand::Basic(_)) if self.flags.has_credentials() => Ok(args::usage(
                 "the key and certificate options must come after `basic`\nhelp: put all options after `basic`",
             )),
-            Some(Other::Basic(basic)) => basic.run(),
+            Some(NodeSubcommand::Basic(basic)) => basic.run(),
             None => self.flags.run(machine, |_, _| Ok(None), |host, _| run(host)),
         }
     }

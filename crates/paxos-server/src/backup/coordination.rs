@@ -17,7 +17,7 @@ use super::{
 };
 use crate::{
     Protocol,
-    options::identity::{COORDINATION, words_with},
+    options::identity::{COORDINATION_MACHINE, protocol_id},
 };
 
 impl Backup {
@@ -33,8 +33,11 @@ impl Backup {
         machine.apply(Slot(0), &Entry::Noop, drop); // a snapshot has at least one slot
         let content = Content { upto: 1, snapshot: machine.snapshot(), ..Content::default() };
         drop(machine);
-        let summary =
-            source(old_cluster.unwrap_or_default(), NodeId(0), &words_with(Protocol::Multi, Some(COORDINATION)))?;
+        let summary = source(
+            old_cluster.unwrap_or_default(),
+            NodeId(0),
+            &protocol_id(Protocol::Multi, Some(COORDINATION_MACHINE)),
+        )?;
         let mut backup = Self::new(&Summary { time: 0, slots: 1, ..summary }, content)?;
         backup.is_prepared = true;
         Ok(backup)
@@ -44,7 +47,8 @@ impl Backup {
     pub(crate) fn is_for_coordination(bytes: &[u8]) -> bool {
         let head = &bytes[..bytes.len().min(HEAD)];
         let summary: Option<Summary> = head.strip_prefix(MAGIC).and_then(|mut rest| decode_first(&mut rest).ok());
-        head.starts_with(Self::ETCDCTL_MAGIC) || summary.is_some_and(|it| it.machine.as_deref() == Some(COORDINATION))
+        head.starts_with(Self::ETCDCTL_MAGIC)
+            || summary.is_some_and(|it| it.machine.as_deref() == Some(COORDINATION_MACHINE))
     }
 }
 

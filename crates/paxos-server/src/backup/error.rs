@@ -9,7 +9,7 @@ use std::{
 use paxos_node::{ClientError, StoreError, WalError};
 use paxos_process::NodeId;
 
-use crate::options::identity::{COORDINATION, program_of};
+use crate::options::identity::{COORDINATION_MACHINE, program_of};
 
 /// Why a backup cannot be taken, read or restored.
 #[derive(Debug)]
@@ -94,7 +94,7 @@ impl fmt::Display for BackupError {
             Self::Coordination => write!(
                 f,
                 "this is a backup of the coordination service\nhelp: restore it with `{} restore`",
-                program_of(Some(COORDINATION))
+                program_of(Some(COORDINATION_MACHINE))
             ),
             Self::Foreign => f.write_str(
                 "the file is not a backup of paxos-etcd\n\

@@ -21,7 +21,7 @@ use crate::{
     Protocol,
     cluster::LocalCluster,
     data::programs,
-    options::identity::{COORDINATION, identity, words_with},
+    options::identity::{COORDINATION_MACHINE, identity, protocol_id},
 };
 
 impl Backup {
@@ -48,7 +48,7 @@ impl Backup {
         if !members.contains(node) {
             return Err(BackupError::NoMember(node));
         }
-        let owner = identity(&words_with(protocol, summary.machine.as_deref()), node, cluster, quorums);
+        let owner = identity(&protocol_id(protocol, summary.machine.as_deref()), node, cluster, quorums);
         match protocol {
             Protocol::Multi => self.seed().create(directory, owner, members, MultiRecord::restored(&self.content)),
             Protocol::Raft => self.seed().create(directory, owner, members, RaftRecord::restored(&self.content)),
@@ -90,7 +90,7 @@ impl Backup {
     }
 
     fn check_prepared(&self) -> Result<(), BackupError> {
-        let is_safe = self.is_prepared || self.summary().machine.as_deref() != Some(COORDINATION);
+        let is_safe = self.is_prepared || self.summary().machine.as_deref() != Some(COORDINATION_MACHINE);
         if is_safe { Ok(()) } else { Err(BackupError::Coordination) }
     }
 }

@@ -5,7 +5,7 @@ use std::fmt;
 use paxos_process::NodeId;
 use serde::{Deserialize, Serialize, Serializer};
 
-use crate::{Protocol, options::identity::COORDINATION};
+use crate::{Protocol, options::identity::COORDINATION_MACHINE};
 
 /// Where a backup comes from, and what it may lack. `Display` says this in sentences.
 // This is also the header of the file, so another field needs a new version of the format.
@@ -39,7 +39,7 @@ impl fmt::Display for Summary {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { cluster, node, slots, unconfirmed, left_out, .. } = self;
         let own = self.machine.as_deref().map(|name| match name {
-            COORDINATION => "the coordination service".into(),
+            COORDINATION_MACHINE => "the coordination service".into(),
             _ => format!("the state machine {name:?}"),
         });
         let machine = own.as_deref().unwrap_or("the key-value store");

@@ -314,7 +314,7 @@ impl LocalCluster {
 
     /// The identity of a node, as it is stored with its data.
     pub(super) fn identity(&self, id: NodeId, quorums: &Quorums) -> Identity {
-        crate::identity(&crate::words_with(self.protocol, self.machine.as_deref()), id, &self.name, quorums)
+        crate::identity(&crate::protocol_id(self.protocol, self.machine.as_deref()), id, &self.name, quorums)
     }
 
     /// The quorums of the first members.

@@ -13,7 +13,7 @@ use paxos_process::NodeId;
 use crate::{
     NodeError, Protocol,
     data::markers::{self, DISAGREEMENT_FILE},
-    options::{args::quoted, identity::COORDINATION},
+    options::{args::quoted, identity::COORDINATION_MACHINE},
 };
 
 /// Marks a node's data directory after a disagreement, and explains how to save the data in it.
@@ -84,7 +84,7 @@ fn rescue_advice(node: NodeId, data_dir: &Path, protocol: Option<Protocol>, mach
 
     let save_steps = match protocol {
         Some(protocol) if protocol.has_leader() => {
-            let new_cluster_flag = if machine == Some(COORDINATION) { " --new-cluster" } else { "" };
+            let new_cluster_flag = if machine == Some(COORDINATION_MACHINE) { " --new-cluster" } else { "" };
             format!(
                 "run `paxos backup {node}.backup --data {data_dir}`. Then `paxos restore {node}.backup --cluster \
                  saved-{node}{new_cluster_flag}` creates a new cluster that contains them\n\
@@ -144,7 +144,7 @@ mod tests {
     #[test]
     fn advice_is_not_mistaken_for_a_report_of_unusable_data() {
         for protocol in Protocol::ALL {
-            let text = rescue_advice(NodeId(1), Path::new("a b"), Some(protocol), Some(COORDINATION));
+            let text = rescue_advice(NodeId(1), Path::new("a b"), Some(protocol), Some(COORDINATION_MACHINE));
             assert!(has_disagreed(&text) && !has_old_copy(&text) && !must_stay_down(&text), "{text}");
             assert_eq!(text.contains("saved-n1 --new-cluster`"), protocol.has_leader(), "{text}");
         }

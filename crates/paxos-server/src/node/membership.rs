@@ -20,7 +20,7 @@ use crate::{
     data::members_file::{MEMBERS_FILE, update_members},
     node::{owner::Owner, reachability::Reachability, settings::Settings},
     operator::wording::names,
-    options::identity::words_with,
+    options::identity::protocol_id,
 };
 
 /// Describes a configuration for a log message. Its `Display` output isn't suitable, because that is a storage format.
@@ -88,7 +88,7 @@ impl Membership {
             known_nodes: None,
             state: Arc::new(Mutex::new(membership::Membership::new(initial, stored_change_number))),
             node,
-            protocol: words_with(settings.protocol, settings.machine.as_deref()),
+            protocol: protocol_id(settings.protocol, settings.machine.as_deref()),
             members_file: settings.data_dir.join(MEMBERS_FILE),
             owner,
         }

@@ -16,10 +16,10 @@ use crate::{
         members_file::{MEMBERS_FILE, MembersFile},
     },
     options::{
-        advice::unexpected,
+        advice::expected_data_message,
         args,
-        config::{DATA_SOURCES, EXPECT_DATA_SOURCES},
-        identity::{identity, words_with},
+        config::{DATA_SOURCES_HELP, EXPECT_DATA_SOURCES_HELP},
+        identity::{identity, protocol_id},
     },
 };
 
@@ -104,7 +104,7 @@ impl Settings {
     }
 
     pub(crate) fn identity(&self) -> Identity {
-        identity(&words_with(self.protocol, self.machine.as_deref()), self.id, &self.cluster, &self.quorums)
+        identity(&protocol_id(self.protocol, self.machine.as_deref()), self.id, &self.cluster, &self.quorums)
     }
 
     pub(crate) fn disagreement_guard(&self) -> DisagreementGuard {
@@ -157,7 +157,12 @@ impl Settings {
         // Replace the error from `paxos-node`, whose advice applies only to a node that can recover.
         if self.config.expect_data && paxos_node::expect_data(&self.data_dir, self.id).is_err() {
             let protocol = self.config.store_protocol();
-            return Err(NodeError::LostData(unexpected(self.id, &self.data_dir, protocol, self.knows_peers())));
+            return Err(NodeError::LostData(expected_data_message(
+                self.id,
+                &self.data_dir,
+                protocol,
+                self.knows_peers(),
+            )));
         }
         Ok(())
     }
@@ -197,10 +202,10 @@ impl Config {
         let (min_election, max_election) = self.election.clone().into_inner();
 
         if self.data.as_os_str().is_empty() {
-            Err(format!("no data directory specified\nhelp: use {DATA_SOURCES}"))
+            Err(format!("no data directory specified\nhelp: use {DATA_SOURCES_HELP}"))
         } else if self.expect_data && self.start == Start::NewCluster {
             Err(format!(
-                "cannot combine --new-cluster with --expect-data{EXPECT_DATA_SOURCES}\n\
+                "cannot combine --new-cluster with --expect-data{EXPECT_DATA_SOURCES_HELP}\n\
                  note: --new-cluster is for a node without data, but --expect-data makes missing data an error"
             ))
         } else if max_election < min_election || max_election > Duration::from_secs(3600) {

@@ -18,7 +18,7 @@ pub(crate) fn advice_for<'a>(settings: &'a Settings, configuration: Option<&Conf
         protocol: settings.protocol,
         node: settings.id,
         directory: &settings.data_dir,
-        target: target_options(settings, configuration),
+        target_flags: target_options(settings, configuration),
         knows_peers: configuration.is_some() || settings.knows_peers(),
     }
 }

@@ -1,6 +1,8 @@
-//! What to do if a node cannot start with its data. The advice must be possible for this node: only Multi-Paxos has a
-//! recovery rule for lost votes, only the protocols with a leader have backups and membership changes, and the only
-//! node of a cluster has no peers that could help.
+//! Advice for the operator of a node that can't start because its data is missing, damaged or belongs elsewhere.
+//!
+//! The advice must be something that this particular node can do. Only Multi-Paxos can recover lost votes, only
+//! leader-based protocols support backups and membership changes, and a single-node cluster has no peers to recover
+//! from.
 
 use std::path::Path;
 
@@ -9,32 +11,35 @@ use paxos_process::NodeId;
 
 use crate::{
     NodeError, Protocol,
-    options::identity::{COORDINATION, program_of},
+    options::identity::{COORDINATION_MACHINE, program_of},
     os::cause::MUST_STAY_DOWN,
 };
 
-/// What the advice for a node with a store depends on.
+/// The facts about a store node that determine which advice it gets.
 pub(crate) struct Advice<'a> {
     pub(crate) protocol: Protocol,
     pub(crate) node: NodeId,
     pub(crate) directory: &'a Path,
-    /// The options with which a command reaches the cluster.
-    pub(crate) target: String,
-    /// If not, the node is the only member, or its cluster has grown and it has lost the addresses with its disk.
+    /// The command-line flags that point a suggested command at this cluster.
+    pub(crate) target_flags: String,
+    /// Whether the node knows any other node. If it doesn't, either it is the only member, or the cluster has grown and
+    /// the node lost the newer addresses along with its disk.
     pub(crate) knows_peers: bool,
 }
 
 impl Advice<'_> {
-    /// Adds advice to the error, if there is any. For damaged data, this is what the protocol allows. For the data of
-    /// another protocol, this is the value of --protocol with which it was written.
-    pub(crate) fn added_to(&self, error: StoreError) -> NodeError {
+    /// Converts `error` to a `NodeError`, adding advice where there is any. For damaged data, the advice is whatever
+    /// recovery the protocol allows. For another protocol's data, it is the `--protocol` value that the data was
+    /// written with.
+    pub(crate) fn explain(&self, error: StoreError) -> NodeError {
         match &error {
             StoreError::Wal(WalError::Corrupt { .. } | WalError::Missing { .. }) => {
-                NodeError::DamagedData(if_damaged(&error.to_string(), &self.without_data()))
+                NodeError::DamagedData(with_damaged_log_advice(&error.to_string(), &self.data_loss_advice()))
             }
+            // The identities differ only in their membership, and in its set of nodes rather than just its quorums.
             StoreError::Foreign { found, expected, .. }
                 if self.protocol.has_leader()
-                    && found.membership.split(' ').next() != expected.membership.split(' ').next() // not just quorums
+                    && found.membership.split(' ').next() != expected.membership.split(' ').next()
                     && **found == (Identity { membership: found.membership.clone(), ..*expected.clone() }) =>
             {
                 NodeError::ForeignData(format!(
@@ -54,8 +59,8 @@ impl Advice<'_> {
                 ))
             }
             StoreError::Foreign { found, .. } => {
-                let mut others = Protocol::ALL.into_iter().filter(|other| *other != self.protocol);
-                match others.find(|other| other.words() == found.protocol) {
+                let mut other_protocols = Protocol::ALL.into_iter().filter(|other| *other != self.protocol);
+                match other_protocols.find(|other| other.words() == found.protocol) {
                     Some(other) => NodeError::ForeignData(format!(
                         "the data in {directory} was written with --protocol {old}, but this node was started with \
                          --protocol {new}\n\
@@ -64,15 +69,16 @@ impl Advice<'_> {
                         old = other.name(),
                         new = self.protocol.name()
                     )),
-                    None => NodeError::of_store(&error),
+                    None => NodeError::from_store(&error),
                 }
             }
-            _ => NodeError::of_store(&error),
+            _ => NodeError::from_store(&error),
         }
     }
 
-    /// What to do with a node whose data cannot be used. The text continues a condition in a `help:` line.
-    pub(crate) fn without_data(&self) -> String {
+    /// Explains what to do with a node whose data is unusable. The text completes a `help:` line that starts with "if
+    /// …,".
+    pub(crate) fn data_loss_advice(&self) -> String {
         let directory = self.directory.display();
         match (self.protocol.recalls(), self.knows_peers) {
             (true, true) => format!(
@@ -84,104 +90,116 @@ impl Advice<'_> {
                 "the node can recover only from other members, but it doesn't know any\n\
                  help: if the cluster has other members, move the whole directory {directory} away, add a current \
                  member to --peers and start the node without --new-cluster\n\
-                 {ONLY_MEMBER}"
+                 {ONLY_MEMBER_ADVICE}"
             ),
             (false, _) => format!(
                 "the node {MUST_STAY_DOWN}, because {} can't recover a node that has lost its votes{}",
                 self.protocol.title(),
-                self.without_node()
+                self.replacement_advice()
             ),
         }
     }
 
-    /// The error message for a node that was started with --new-cluster, although a peer has shown that it has lost its
-    /// data. `why` says so. Its protocol has no recovery rule.
-    pub(crate) fn remembered(&self, why: &str) -> String {
+    /// Returns the error message for a node that was started with `--new-cluster`, although a peer has proved that it
+    /// has lost its data. `reason` describes that finding. Only for protocols without a recovery rule.
+    pub(crate) fn not_new_message(&self, reason: &str) -> String {
         format!(
-            "{why}. {} can't recover such a node, so it {MUST_STAY_DOWN}{}\n\
+            "{reason}. {} can't recover such a node, so it {MUST_STAY_DOWN}{}\n\
              help: if the cluster really is new, the other nodes still have an older cluster's data. In that case, \
              start all nodes with empty directories",
             self.protocol.title(),
-            self.without_node()
+            self.replacement_advice()
         )
     }
 
-    /// The error message for a node that finds no data and was started without --new-cluster. Its protocol has no
-    /// recovery rule. The cluster `may_be_new` unless the node has reached it.
-    pub(crate) fn forgotten(&self, may_be_new: bool) -> String {
-        let new =
+    /// Returns the error message for a node that has no data and was started without `--new-cluster`. `may_be_new` is
+    /// false once the node has reached an existing cluster. Only for protocols without a recovery rule.
+    pub(crate) fn no_data_message(&self, may_be_new: bool) -> String {
+        let new_cluster_help =
             if may_be_new { "\nhelp: if this is a new cluster, use --new-cluster with an empty directory" } else { "" };
-        let harm = if self.protocol == Protocol::Raft {
+        let risk = if self.protocol == Protocol::Raft {
             "two leaders could be elected"
         } else {
             "a second value could be chosen"
         };
+
         format!(
-            "{} found no data in {}{new}\n\
+            "{} found no data in {}{new_cluster_help}\n\
              help: if the data is in another directory, pass that directory to --data. If it is on a disk that isn't \
              mounted, mount that disk\n\
              note: if the data is lost, this node {MUST_STAY_DOWN}, because {} can't recover its votes. If the node \
-             ran without them, it could vote twice and {harm}{}",
+             ran without them, it could vote twice and {risk}{}",
             self.node,
             self.directory.display(),
             self.protocol.title(),
-            self.without_node()
+            self.replacement_advice()
         )
     }
 
-    /// Further lines for a node that must stay down: how its cluster can go on.
-    fn without_node(&self) -> String {
-        let outlook = match (self.knows_peers, self.protocol.has_leader()) {
+    /// Returns extra lines that explain how the cluster can continue without a node that must stay down.
+    fn replacement_advice(&self) -> String {
+        let availability_note = match (self.knows_peers, self.protocol.has_leader()) {
             (true, _) => "\nnote: the cluster remains available as long as the other nodes form a quorum",
             (false, true) => "",
             (false, false) => "\nnote: it is the only member, so a new cluster has to be created",
         };
         if !self.protocol.has_leader() {
-            return outlook.into();
+            return availability_note.into();
         }
+
         format!(
-            "{outlook}\n\
+            "{availability_note}\n\
              help: to replace it with a node that has a new ID, run `paxos members replace {} NEW=HOST:PORT {}`, where \
              NEW is that ID. If too few members remain to form a quorum, restore a backup as a new cluster instead",
-            self.node.0, self.target
+            self.node.0, self.target_flags
         )
     }
 }
 
 fn is_coordination(identity: &Identity) -> bool {
-    identity.protocol.split_once(' ').is_some_and(|(_, machine)| machine == COORDINATION)
+    identity.protocol.split_once(' ').is_some_and(|(_, machine)| machine == COORDINATION_MACHINE)
 }
 
-/// Adds to the `error` about a damaged log what to do, and what to do `otherwise`: without a copy of the log.
-pub(crate) fn if_damaged(error: &str, otherwise: &str) -> String {
+/// Appends advice to an `error` about a damaged log. `fallback` says what to do if the operator has no copy of the log.
+pub(crate) fn with_damaged_log_advice(error: &str, fallback: &str) -> String {
     let error = error.trim_end_matches('.');
     format!(
         "{error}\n\
          help: if you have a copy of the log that was made after this node last stopped, restore it\n\
-         help: if you don't, {otherwise}"
+         help: if you don't, {fallback}"
     )
 }
 
-/// If the node has failed because it has an old copy of its data, adds what to do `otherwise`: without the newer data.
-pub(crate) fn if_old_copy(error: NodeError, otherwise: &str) -> NodeError {
+/// Appends advice to an `OldCopy` error and returns any other error unchanged. `fallback` says what to do if the
+/// operator doesn't have the newer data.
+pub(crate) fn with_old_copy_advice(error: NodeError, fallback: &str) -> NodeError {
     match error {
         NodeError::OldCopy(text) => {
-            NodeError::OldCopy(format!("{text}\nhelp: if you have no complete directory, {otherwise}"))
+            NodeError::OldCopy(format!("{text}\nhelp: if you have no complete directory, {fallback}"))
         }
         error => error,
     }
 }
 
-/// The error message for a node that has --expect-data, but no data. A node of a single decision has no `protocol`.
-pub(crate) fn unexpected(node: NodeId, directory: &Path, protocol: Option<Protocol>, knows_peers: bool) -> String {
-    let mount = dangling_link(directory).unwrap_or_else(|| "if the data is on another disk, mount that disk".into());
+/// Returns the error message for a node that was started with `--expect-data` but has no data. `protocol` is `None` for
+/// a single-decree node.
+pub(crate) fn expected_data_message(
+    node: NodeId,
+    directory: &Path,
+    protocol: Option<Protocol>,
+    knows_peers: bool,
+) -> String {
+    let mount_advice =
+        dangling_link(directory).unwrap_or_else(|| "if the data is on another disk, mount that disk".into());
     let title = protocol.map_or("single-decree Paxos", Protocol::title);
-    let lost = match protocol {
+    let recovery_advice = match protocol {
         Some(protocol) if protocol.recalls() && knows_peers => {
             "start the node once without --expect-data, so that it recovers from its peers".into()
         }
         Some(protocol) if protocol.recalls() => {
-            format!("add a current member to --peers and start the node once without --expect-data\n{ONLY_MEMBER}")
+            format!(
+                "add a current member to --peers and start the node once without --expect-data\n{ONLY_MEMBER_ADVICE}"
+            )
         }
         Some(protocol) if protocol.has_leader() => format!(
             "don't start the node again, because {title} can't recover its votes. Replace it with a node that has a \
@@ -190,17 +208,18 @@ pub(crate) fn unexpected(node: NodeId, directory: &Path, protocol: Option<Protoc
         ),
         Some(_) | None => format!("don't start the node again, because {title} can't recover its votes"),
     };
+
     format!(
         "{node} was started with --expect-data, but found no data in {}\n\
-         help: {mount}\n\
+         help: {mount_advice}\n\
          help: if the node is new, start it once without --expect-data\n\
-         help: if the data is lost, {lost}",
+         help: if the data is lost, {recovery_advice}",
         directory.display()
     )
 }
 
-/// What a node of Multi-Paxos logs about its votes while it recovers.
-pub(crate) const fn while_recovering(knows_peers: bool) -> &'static str {
+/// Returns the log text that explains why a recovering Multi-Paxos node isn't voting.
+pub(crate) const fn recovery_notice(knows_peers: bool) -> &'static str {
     if knows_peers {
         "it won't vote until all other nodes have replied. If this is the first start of a new cluster, stop all \
          nodes and start them with --new-cluster"
@@ -210,11 +229,11 @@ pub(crate) const fn while_recovering(knows_peers: bool) -> &'static str {
     }
 }
 
-/// The advice for a node that finds no leader at the addresses that it has.
-pub(crate) const OLD_PEERS: &str = "If the other nodes have moved or been replaced, add a current member to --peers \
-                                    and restart this node";
+/// Advice for a node that can't find a leader at any of the addresses it knows.
+pub(crate) const STALE_PEERS_ADVICE: &str =
+    "If the other nodes have moved or been replaced, add a current member to --peers and restart this node";
 
-const ONLY_MEMBER: &str =
+const ONLY_MEMBER_ADVICE: &str =
     "help: if it was the only member, restore a backup as a new cluster (see `paxos restore --help`)";
 
 #[cfg(test)]
@@ -228,20 +247,23 @@ mod tests {
     use crate::{Decree, cluster::must_stay_down, identity, program::basic};
 
     fn advice(protocol: Protocol, directory: &Path, knows_peers: bool) -> Advice<'_> {
-        Advice { protocol, node: NodeId(1), directory, target: String::new(), knows_peers }
+        Advice { protocol, node: NodeId(1), directory, target_flags: String::new(), knows_peers }
     }
 
     #[test]
-    fn a_node_without_data_is_advised_only_what_its_protocol_can_do() {
+    fn advice_after_data_loss_suggests_only_what_the_protocol_supports() {
         let directory = Path::new("n1");
-        for (protocol, knows_peers) in Protocol::ALL.into_iter().flat_map(|it| [(it, true), (it, false)]) {
+        for (protocol, knows_peers) in
+            Protocol::ALL.into_iter().flat_map(|protocol| [(protocol, true), (protocol, false)])
+        {
             let advice = advice(protocol, directory, knows_peers);
-            let mut texts = vec![advice.without_data()];
+            let mut texts = vec![advice.data_loss_advice()];
             if !protocol.recalls() {
-                texts.extend([advice.forgotten(true), advice.forgotten(false), advice.remembered("")]);
+                texts.extend([advice.no_data_message(true), advice.no_data_message(false), advice.not_new_message("")]);
             }
             assert!(texts.iter().all(|text| must_stay_down(text) != protocol.recalls()), "{texts:#?}");
-            texts.push(unexpected(NodeId(1), directory, Some(protocol), knows_peers));
+
+            texts.push(expected_data_message(NodeId(1), directory, Some(protocol), knows_peers));
             let is_raft = protocol == Protocol::Raft;
             for text in texts {
                 let promises_recovery = text.contains("votes again") || text.contains("it recovers");
@@ -251,40 +273,45 @@ mod tests {
                 assert!(knows_peers || !text.contains("remains available"), "{text}");
             }
         }
-        assert!(while_recovering(false).contains("backup") && !while_recovering(false).contains("until"));
+        assert!(recovery_notice(false).contains("backup") && !recovery_notice(false).contains("until"));
     }
 
     #[test]
-    fn a_damaged_log_comes_with_the_advice_of_its_protocol() {
+    fn advice_for_a_damaged_log_depends_on_the_protocol() {
         for protocol in Protocol::ALL {
             let error = || StoreError::Wal(WalError::Missing { file: "wal".into() });
-            let advice = advice(protocol, Path::new("n1"), true).added_to(error()).to_string();
-            let (away, down) = (advice.contains("away and start"), advice.contains("must stay down permanently"));
-            assert_eq!((away, down), (protocol.recalls(), !protocol.recalls()), "{advice}");
+            let advice = advice(protocol, Path::new("n1"), true).explain(error()).to_string();
+
+            let suggests_recovery = advice.contains("away and start");
+            let stays_down = advice.contains("must stay down permanently");
+            assert_eq!((suggests_recovery, stays_down), (protocol.recalls(), !protocol.recalls()), "{advice}");
         }
     }
 
     #[test]
-    fn a_node_does_not_change_the_data_of_another_protocol() {
+    fn data_from_another_protocol_is_rejected_with_advice() {
         let directory = tempfile::tempdir().unwrap();
         let id = NodeId(1);
         let quorums = Quorums::majority(paxos_process::NodeSet::first(3)).unwrap();
-        let of = |words| identity(words, id, "paxos", &quorums);
-        drop(Store::<multi::Record<Batch>>::open(&directory, of(Protocol::Multi.words())).unwrap());
-        let check = |error: StoreError, protocol, expected: &[&str]| {
-            let error = advice(protocol, directory.path(), true).added_to(error).to_string();
-            for words in expected {
-                assert!(error.contains(words), "{words:?} in {error}");
+        let identity_for = |protocol_id| identity(protocol_id, id, "paxos", &quorums);
+        drop(Store::<multi::Record<Batch>>::open(&directory, identity_for(Protocol::Multi.words())).unwrap());
+        let assert_advice = |error: StoreError, protocol, expected: &[&str]| {
+            let error = advice(protocol, directory.path(), true).explain(error).to_string();
+            for fragment in expected {
+                assert!(error.contains(fragment), "{fragment:?} in {error}");
             }
         };
-        let opened = Store::<single::Record<Decree>>::open(&directory, of(basic::PROTOCOL));
-        let words = ["protocol \"paxos-log/1\", but this", "protocol \"basic-paxos/1\"", "another directory"];
-        check(opened.map(drop).unwrap_err(), Protocol::Multi, &words);
-        let opened = Store::<paxos_raft::Record<Batch>>::open(&directory, of(Protocol::Raft.words()));
-        let words = ["started with --protocol raft", "was written with --protocol multi"];
-        check(opened.map(drop).unwrap_err(), Protocol::Raft, &words);
-        let open = |words| Store::<()>::open(directory.path().join("etcd"), of(words)).map(drop);
+
+        let opened = Store::<single::Record<Decree>>::open(&directory, identity_for(basic::BASIC_PROTOCOL_ID));
+        let expected = ["protocol \"paxos-log/1\", but this", "protocol \"basic-paxos/1\"", "another directory"];
+        assert_advice(opened.map(drop).unwrap_err(), Protocol::Multi, &expected);
+
+        let opened = Store::<paxos_raft::Record<Batch>>::open(&directory, identity_for(Protocol::Raft.words()));
+        let expected = ["started with --protocol raft", "was written with --protocol multi"];
+        assert_advice(opened.map(drop).unwrap_err(), Protocol::Raft, &expected);
+
+        let open = |protocol_id| Store::<()>::open(directory.path().join("etcd"), identity_for(protocol_id)).map(drop);
         open("paxos-log/1 etcd/1").unwrap();
-        check(open("paxos-log/1").unwrap_err(), Protocol::Multi, &["coordination service", "etcd node`"]);
+        assert_advice(open("paxos-log/1").unwrap_err(), Protocol::Multi, &["coordination service", "etcd node`"]);
     }
 }

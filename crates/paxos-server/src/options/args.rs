@@ -1,4 +1,4 @@
-//! Parsers for command-line arguments that several programs need. Their error messages are for the user.
+//! Parsers for the command-line arguments that several programs share. Their error messages are meant for the user.
 
 use std::{
     collections::BTreeMap,
@@ -22,44 +22,47 @@ pub use paxos_text::duration;
 
 use crate::os::lines::on_stderr;
 
-/// Returns what the user types to start this program: `cargo paxos` in the workspace, or `paxos`.
+/// Returns the command that the user types to start this program: `cargo paxos` inside the workspace, and `paxos`
+/// otherwise.
 pub fn called() -> &'static str {
-    // When cargo runs a program, it sets this variable to the name of the package. The tests of `paxos-bench` draw the
-    // figures of the book, which name their command.
+    // Cargo sets this variable to the package name when it runs a program. `paxos-bench` is listed because its tests
+    // generate the book's figures, which show the command that produced them.
     match env::var("CARGO_PKG_NAME").as_deref() {
         Ok("paxos-quick" | "paxos-cli" | "paxos-lenses" | "paxos-bench") => "cargo paxos",
         _ => "paxos",
     }
 }
 
-/// A word of a command with quotes around it, if a shell needs them.
+/// Quotes a command-line argument if a shell would require it.
 #[must_use]
-pub fn quoted(word: &str) -> String {
-    let others = if cfg!(windows) { "/._-\\:" } else { "/._-" };
-    let is_plain = word.chars().all(|character| character.is_ascii_alphanumeric() || others.contains(character));
-    if is_plain {
-        word.to_owned()
+pub fn quoted(argument: &str) -> String {
+    let safe_punctuation = if cfg!(windows) { "/._-\\:" } else { "/._-" };
+    let is_safe =
+        argument.chars().all(|character| character.is_ascii_alphanumeric() || safe_punctuation.contains(character));
+
+    if is_safe {
+        argument.to_owned()
     } else if cfg!(windows) {
-        format!("\"{word}\"") // cmd.exe does not know single quotes
+        format!("\"{argument}\"") // cmd.exe doesn't support single quotes
     } else {
-        format!("'{}'", word.replace('\'', r"'\''"))
+        format!("'{}'", argument.replace('\'', r"'\''"))
     }
 }
 
-/// Prints what is wrong with the command line, and returns the exit code for invalid arguments.
+/// Prints a usage error and returns the exit code for invalid arguments.
 pub fn usage(problem: impl Display) -> ExitCode {
     on_stderr(format_args!("error: {problem}\n\nFor more information, try '--help'."));
     ExitCode::from(2)
 }
 
-/// Treats an environment variable that is set to an empty text as if it was not set. Service files and scripts often
-/// contain such variables. Use it with `mut_args` of a [`clap::Command`].
+/// Makes `argument` treat an empty environment variable as unset, because service files and scripts often contain such
+/// variables. Pass this function to `mut_args` on a [`clap::Command`].
 pub fn without_empty_variable(argument: Arg) -> Arg {
     let is_empty = argument.get_env().and_then(env::var_os).is_some_and(|value| value.is_empty());
     if is_empty { argument.env(None::<&'static str>) } else { argument }
 }
 
-/// Parses the number of a node, such as `1`, or its name, such as `n1`.
+/// Parses a node ID, written either as a number (`1`) or as a name (`n1`).
 pub fn node_id(text: &str) -> Result<NodeId, String> {
     let number = text.strip_prefix(['n', 'N']).unwrap_or(text).parse::<u8>();
     let number =
@@ -68,16 +71,16 @@ pub fn node_id(text: &str) -> Result<NodeId, String> {
         .map_err(|error| format!("{error}. If a cluster has run out of IDs, restore a backup as a new cluster"))
 }
 
-/// Parses an element of a list that is separated by commas. Spaces around it do not matter. An element without text is
-/// `None`, so a list can end with a comma.
-pub fn listed<P: TypedValueParser>(element: P) -> impl TypedValueParser<Value = Option<P::Value>> {
-    Listed(element)
+/// Adapts a parser to one element of a comma-separated list. Surrounding whitespace is ignored, and an empty element
+/// parses as `None`, which allows a trailing comma.
+pub fn listed<P: TypedValueParser>(element_parser: P) -> impl TypedValueParser<Value = Option<P::Value>> {
+    ListElementParser(element_parser)
 }
 
 #[derive(Clone)]
-struct Listed<P>(P);
+struct ListElementParser<P>(P);
 
-impl<P: TypedValueParser> TypedValueParser for Listed<P> {
+impl<P: TypedValueParser> TypedValueParser for ListElementParser<P> {
     type Value = Option<P::Value>;
 
     fn parse_ref(&self, command: &Command, argument: Option<&Arg>, value: &OsStr) -> Result<Self::Value, clap::Error> {
@@ -90,78 +93,85 @@ impl<P: TypedValueParser> TypedValueParser for Listed<P> {
     }
 }
 
-/// Checks that each node has its own address. The error is for the user.
+/// Checks that no two nodes share an address. The error message is meant for the user.
 pub fn check_distinct<'a, A: Display + 'a>(
     members: impl IntoIterator<Item = (&'a NodeId, &'a A)>,
 ) -> Result<(), String> {
-    let mut nodes = BTreeMap::new();
+    let mut node_by_address = BTreeMap::new();
     for (node, address) in members {
-        if let Some(other) = nodes.insert(address.to_string(), node) {
+        if let Some(other) = node_by_address.insert(address.to_string(), node) {
             return Err(format!("{other} and {node} have the same address {address}, but each node needs its own"));
         }
     }
     Ok(())
 }
 
-/// Parses `HOST:PORT`, and resolves the host name.
+/// Parses `HOST:PORT` and resolves the host name.
 pub fn address(text: &str) -> Result<SocketAddr, String> {
     let resolved = text.to_socket_addrs().map_err(|error| format!("{error}: expected HOST:PORT"))?.next();
     resolved.ok_or_else(|| format!("no address found for {text}"))
 }
 
-/// Parses a number of seconds, such as `90`, or a duration of whole seconds with its unit, such as `90s` or `2m`.
+/// Returns a parser for a whole number of seconds within `range`. The unit is optional: `90`, `90s` and `2m` are all
+/// valid.
 pub fn seconds(range: RangeInclusive<u64>) -> impl Fn(&str) -> Result<u64, String> + Clone + Send + Sync {
     move |text| {
         let seconds = match text.parse() {
             Ok(seconds) => Some(seconds),
             Err(_) => duration(text).ok().filter(|time| time.subsec_nanos() == 0).map(|time| time.as_secs()),
         };
+
         seconds.filter(|seconds| range.contains(seconds)).ok_or_else(|| {
-            let (least, most) = (range.start(), range.end());
-            format!("expected {least} to {most} seconds, such as 90, 90s or 2m")
+            let min = range.start();
+            let max = range.end();
+            format!("expected {min} to {max} seconds, such as 90, 90s or 2m")
         })
     }
 }
 
-/// Parses a time as etcd does: `0`, `5s`, `1h30m`.
-pub(crate) fn interval(text: &str) -> Result<Duration, String> {
+/// Parses a duration in etcd's syntax, which can combine several units: `0`, `5s`, `1h30m`.
+pub(crate) fn etcd_duration(text: &str) -> Result<Duration, String> {
     let mut rest = if text == "0" { "" } else { text };
-    let mut sum = Duration::ZERO;
+    let mut total = Duration::ZERO;
+
     while !rest.is_empty() {
-        let next = rest.trim_start_matches(|c: char| !c.is_alphabetic()).trim_start_matches(char::is_alphabetic);
-        let part = &rest[..rest.len() - next.len()];
-        sum += match part.strip_suffix('h') {
+        // Split off one number and its unit.
+        let after_part = rest.trim_start_matches(|c: char| !c.is_alphabetic()).trim_start_matches(char::is_alphabetic);
+        let part = &rest[..rest.len() - after_part.len()];
+        total += match part.strip_suffix('h') {
             Some(hours) => 60 * duration(&format!("{hours}m"))?,
             None => duration(part)?,
         };
-        rest = next;
+        rest = after_part;
     }
-    Ok(sum)
+
+    Ok(total)
 }
 
-/// Parses a range `MIN..MAX`, both included: `150ms..300ms`, or in milliseconds `150..300`.
+/// Parses an inclusive range of durations, such as `150ms..300ms`. Bare numbers, as in `150..300`, are milliseconds.
 pub fn milliseconds(text: &str) -> Result<RangeInclusive<Duration>, String> {
-    // Either both times have a unit, or none of them has. With only one unit, the other time would be ambiguous.
+    // Either both bounds have a unit or neither does. With only one unit, the other bound would be ambiguous.
     let bounds = text.split_once("..").and_then(|(min, max)| match (min.parse(), max.parse()) {
         (Ok(min), Ok(max)) => Some((Duration::from_millis(min), Duration::from_millis(max))),
         (Err(_), Err(_)) => Some((duration(min).ok()?, duration(max).ok()?)),
         _ => None,
     });
-    let Some((shortest, longest)) = bounds else {
+    let Some((min, max)) = bounds else {
         return Err("expected MIN..MAX, such as 150ms..300ms, or 150..300 in milliseconds".into());
     };
-    if shortest.is_zero() || longest < shortest || Duration::from_secs(3600) < longest {
+
+    if min.is_zero() || max < min || max > Duration::from_secs(3600) {
         return Err("expected two times from 1 ms to one hour, with the shorter time first".into());
     }
-    Ok(shortest..=longest)
+    Ok(min..=max)
 }
 
-/// A node and its address: `1=127.0.0.1:7001`.
+/// A node ID and its resolved address, written as `1=127.0.0.1:7001`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Peer {
-    /// The number of the node.
+    /// The node's ID.
     pub id: NodeId,
-    /// The address at which the node listens.
+    /// The address that the node listens on.
     pub address: SocketAddr,
 }
 
@@ -169,17 +179,17 @@ impl FromStr for Peer {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        let (id, at) = text.split_once('=').ok_or("expected ID=HOST:PORT, such as 1=127.0.0.1:7001")?;
-        Ok(Self { id: node_id(id)?, address: address(at)? })
+        let (id, host_port) = text.split_once('=').ok_or("expected ID=HOST:PORT, such as 1=127.0.0.1:7001")?;
+        Ok(Self { id: node_id(id)?, address: address(host_port)? })
     }
 }
 
-/// A node and its address, which can be a host name: `1=n1.example:7001`. The name is not resolved yet.
+/// A node ID and its unresolved address, which may contain a host name: `1=n1.example:7001`.
 #[derive(Clone, Debug)]
 pub struct Member {
-    /// The number of the node.
+    /// The node's ID.
     pub id: NodeId,
-    /// The address at which the node listens.
+    /// The address that the node listens on.
     pub address: Address,
 }
 
@@ -187,8 +197,8 @@ impl FromStr for Member {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        let (id, at) = text.split_once('=').ok_or("expected ID=HOST:PORT, such as 1=127.0.0.1:7001")?;
-        Ok(Self { id: node_id(id)?, address: at.parse()? })
+        let (id, host_port) = text.split_once('=').ok_or("expected ID=HOST:PORT, such as 1=127.0.0.1:7001")?;
+        Ok(Self { id: node_id(id)?, address: host_port.parse()? })
     }
 }
 
@@ -197,64 +207,73 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_interval_can_have_several_units() {
-        assert_eq!(["0", "250ms", "1h1m0.5s"].map(|text| interval(text).unwrap().as_millis()), [0, 250, 3_660_500]);
-        assert!(["5", "-1s", "s", "1m5"].iter().all(|text| interval(text).is_err()));
+    fn etcd_durations_can_combine_units() {
+        assert_eq!(
+            ["0", "250ms", "1h1m0.5s"].map(|text| etcd_duration(text).unwrap().as_millis()),
+            [0, 250, 3_660_500]
+        );
+        assert!(["5", "-1s", "s", "1m5"].iter().all(|text| etcd_duration(text).is_err()));
     }
 
     #[test]
-    fn durations_have_units() {
+    fn durations_require_a_unit() {
         for (text, expected) in [("300ms", 300), ("5s", 5_000), ("2m", 120_000), ("1.5s", 1_500), ("2000us", 2)] {
             assert_eq!(duration(text).ok(), Some(Duration::from_millis(expected)), "{text}");
         }
-        for wrong in ["", "5", "s", "-1s", "1.5.1s", "5 s", "99999999999s", "ä"] {
-            assert!(duration(wrong).is_err(), "{wrong}");
+
+        for invalid in ["", "5", "s", "-1s", "1.5.1s", "5 s", "99999999999s", "ä"] {
+            assert!(duration(invalid).is_err(), "{invalid}");
         }
     }
 
     #[test]
-    fn seconds_need_no_unit() {
+    fn the_unit_is_optional_for_seconds() {
         let check = |text: &str, expected| assert_eq!(seconds(1..=600)(text).ok(), expected, "{text}");
+
         for (text, expected) in [("5", 5), ("5s", 5), ("2m", 120), ("3000ms", 3), ("1.5m", 90)] {
             check(text, Some(expected));
         }
-        for wrong in ["", "0", "0s", "601", "11m", "1500ms", "5x", "-5"] {
-            check(wrong, None);
+
+        for invalid in ["", "0", "0s", "601", "11m", "1500ms", "5x", "-5"] {
+            check(invalid, None);
         }
     }
 
     #[test]
-    fn nodes_are_named_as_they_are_printed() {
+    fn node_ids_parse_as_numbers_or_names() {
         for text in ["2", "n2", "N2"] {
             assert_eq!(node_id(text), Ok(NodeId(2)), "{text}");
         }
-        for wrong in ["", "n", "nn2", "x2", "n64", "64"] {
-            assert!(node_id(wrong).is_err(), "{wrong}");
+
+        for invalid in ["", "n", "nn2", "x2", "n64", "64"] {
+            assert!(node_id(invalid).is_err(), "{invalid}");
         }
     }
 
     #[test]
-    fn lists_can_have_spaces_and_end_with_a_comma() {
+    fn lists_allow_spaces_and_a_trailing_comma() {
         let nodes = Arg::new("nodes").value_delimiter(',').value_parser(listed(node_id));
         let command = Command::new("test").arg(nodes);
-        let read = |text: &str| {
+        let parse = |text: &str| {
             let mut matches = command.clone().try_get_matches_from(["test", text]).ok()?;
             Some(matches.remove_many::<Option<NodeId>>("nodes")?.flatten().collect::<Vec<_>>())
         };
-        assert_eq!(read("1, n2 ,"), Some(vec![NodeId(1), NodeId(2)]));
-        assert_eq!(read("1 2"), None);
+
+        assert_eq!(parse("1, n2 ,"), Some(vec![NodeId(1), NodeId(2)]));
+        assert_eq!(parse("1 2"), None);
     }
 
     #[test]
-    fn each_node_has_its_own_address() {
+    fn duplicate_addresses_are_rejected() {
         let members = |ports: [u16; 3]| (1..).map(NodeId).zip(ports).collect::<BTreeMap<_, _>>();
         assert_eq!(check_distinct(&members([7001, 7002, 7003])), Ok(()));
+
         let error = check_distinct(&members([7001, 7002, 7001])).unwrap_err();
         assert!(error.starts_with("n1 and n3 have the same address 7001"), "{error}");
     }
 
     #[test]
-    fn ranges_are_in_order() {
+    fn ranges_need_ordered_bounds_and_consistent_units() {
         for (text, max) in [("150..300", 300), ("150..150", 150), ("150ms..0.3s", 300)] {
             assert_eq!(
                 milliseconds(text).ok(),
@@ -262,19 +281,22 @@ mod tests {
                 "{text}"
             );
         }
-        for wrong in ["", "150", "300..150", "0..10", "a..b", "1..2..3", "1..99999999", "1..2s", "150ms..300"] {
-            assert!(milliseconds(wrong).is_err(), "{wrong}");
+
+        for invalid in ["", "150", "300..150", "0..10", "a..b", "1..2..3", "1..99999999", "1..2s", "150ms..300"] {
+            assert!(milliseconds(invalid).is_err(), "{invalid}");
         }
     }
 
     #[test]
-    fn peers_are_numbered_addresses() {
+    fn peers_parse_as_an_id_and_an_address() {
         let peer = Peer { id: NodeId(1), address: ([127, 0, 0, 1], 7001).into() };
         assert_eq!("1=127.0.0.1:7001".parse(), Ok(peer));
-        for wrong in ["", "127.0.0.1:7001", "1=", "64=127.0.0.1:7001", "x=127.0.0.1:7001", "1=127.0.0.1"] {
-            assert!(wrong.parse::<Peer>().is_err() && wrong.parse::<Member>().is_err(), "{wrong}");
+
+        for invalid in ["", "127.0.0.1:7001", "1=", "64=127.0.0.1:7001", "x=127.0.0.1:7001", "1=127.0.0.1"] {
+            assert!(invalid.parse::<Peer>().is_err() && invalid.parse::<Member>().is_err(), "{invalid}");
         }
-        let named: Member = "3=a..name..that..does..not..resolve:7001".parse().unwrap();
-        assert_eq!((named.id, named.address.port()), (NodeId(3), 7001));
+
+        let unresolved: Member = "3=a..name..that..does..not..resolve:7001".parse().unwrap();
+        assert_eq!((unresolved.id, unresolved.address.port()), (NodeId(3), 7001));
     }
 }

@@ -1,4 +1,4 @@
-//! The options of a node, as a value. A program writes it in code, or `flags.rs` fills it from a command line.
+//! A node's configuration. An embedding program builds it in code, and `flags.rs` builds it from the command line.
 
 use std::{
     fmt::Display,
@@ -16,9 +16,10 @@ use paxos_quorums::Rule;
 
 use crate::Protocol;
 
-/// The options of a node. [`Replicated::start`](crate::Replicated::start) checks them.
+/// A node's configuration, which [`Replicated::start`](crate::Replicated::start) validates.
 ///
-/// Each option has the name and the default of a flag of `paxos node`, and the log uses the names of these flags.
+/// Each option has the same name and default as a `paxos node` flag, and log messages refer to options by their flag
+/// names.
 ///
 /// ```
 /// use paxos_server::{Config, NodeId, Protocol, Start};
@@ -46,40 +47,44 @@ pub struct Config {
     pub(crate) thrifty: bool,
     pub(crate) checkpoint_past: u64,
     pub(crate) deadline: Duration,
-    /// The file of --config, which can name later members. Only flags set this option and the following ones.
+    /// The `--config` file, which may list members that were added later. This field and the ones below it are set only
+    /// from the command line.
     pub(crate) file: Option<PathBuf>,
-    /// The file of --key, for the commands that the node advises.
+    /// The `--key` file, for the commands that the node suggests in its advice.
     pub(crate) key_file: Option<PathBuf>,
     pub(crate) pipeline: Option<u8>,
     pub(crate) record: Option<PathBuf>,
     pub(crate) delay: Duration,
     pub(crate) disk_faults: Option<DiskFaults>,
-    /// Whether this is `paxos node basic`. It has no store, so `protocol` does not apply.
+    /// Whether this is a `paxos node basic` node, which has no store and ignores `protocol`.
     pub(crate) is_single_decree: bool,
 }
 
-/// What an empty data directory means. A node that finds its data continues with it.
+/// How a node starts when its data directory is empty. A node that finds existing data resumes from it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Start {
-    /// The cluster has run before, so the node has lost its disk. With Multi-Paxos, it votes again after all other
-    /// nodes have reported what it may have promised. With another protocol, it does not start, and must be replaced.
+    /// The node is an existing member, so an empty directory means that it has lost its disk. With Multi-Paxos, it
+    /// resumes voting once all other nodes have reported what it may have promised. With any other protocol, it refuses
+    /// to start and must be replaced.
     #[default]
     Member,
-    /// The node is one of the first members of a new cluster (`--new-cluster`). Use this only for the first start.
+    /// The node is an initial member of a new cluster (`--new-cluster`). Use this only for the first start.
     NewCluster,
-    /// The node waits until it is added to a running cluster (`--join`). Its peers must include one member. This value
-    /// can stay after the first start: a node that loses its disk later is recognised.
+    /// The node waits to be added to a running cluster (`--join`). Its peers must include at least one member. You can
+    /// leave this set after the first start, because a later loss of data is still detected.
     Join,
-    /// The node is one of the first members of a new cluster that begins with this [backup](crate::backup). All of them
-    /// need the same file, and a [name](Config::cluster) that no earlier cluster has had. A restart keeps the data.
-    /// Like `NewCluster`, use this only until all nodes have run.
+    /// The node is an initial member of a new cluster that is restored from this [backup](crate::backup). All initial
+    /// members need the same file and a cluster [name](Config::cluster) that no earlier cluster has used. Restarting
+    /// the node keeps its data. As with `NewCluster`, use this only until every node has run.
     FromBackup(PathBuf),
 }
 
 impl Config {
-    /// The options of the node `id`, with its own directory `data`. `peers` are the *first* members of the cluster and
-    /// this node, each with its `HOST:PORT`. The node stores later members itself. IDs are below 64.
+    /// Creates a configuration for node `id`, which needs a `data` directory of its own.
+    ///
+    /// `peers` lists the cluster's *initial* members and this node, each with its `HOST:PORT`. The node keeps track of
+    /// later members itself. IDs must be below 64.
     pub fn new(id: NodeId, data: impl Into<PathBuf>, peers: impl IntoIterator<Item = (NodeId, impl Display)>) -> Self {
         let Timeouts { heartbeat, election, .. } = Timeouts::default();
         Self {
@@ -110,61 +115,63 @@ impl Config {
         }
     }
 
-    /// For tests: the options of all nodes of a new cluster, with free ports of 127.0.0.1. Their data is in `n1`, `n2`,
-    /// … below `directory`.
+    /// Creates the configurations for a new test cluster whose nodes listen on free ports of 127.0.0.1. The nodes keep
+    /// their data in the subdirectories `n1`, `n2`, … of `directory`.
     ///
     /// # Errors
     ///
-    /// If too few ports are free.
+    /// Fails if there aren't enough free ports.
     ///
     /// # Panics
     ///
-    /// If `nodes` is 64 or more.
+    /// Panics if `nodes` is 64 or more.
     pub fn on_loopback(directory: impl AsRef<Path>, nodes: u8) -> io::Result<Vec<Self>> {
         let peers = free_addresses(NodeSet::first(nodes))?;
-        let config = |id: &NodeId| Self::new(*id, directory.as_ref().join(id.to_string()), peers.clone());
-        Ok(peers.keys().map(|id| config(id).start(Start::NewCluster)).collect())
+        let config_for = |id: &NodeId| Self::new(*id, directory.as_ref().join(id.to_string()), peers.clone());
+        Ok(peers.keys().map(|id| config_for(id).start(Start::NewCluster)).collect())
     }
 
-    /// What an empty data directory means. The default is [`Start::Member`].
+    /// Sets how the node starts when its data directory is empty. The default is [`Start::Member`].
     pub fn start(self, start: Start) -> Self {
         Self { start, ..self }
     }
 
-    /// Makes an empty data directory an error, because its disk may not be mounted.
+    /// Treats an empty data directory as an error, which guards against starting while the disk isn't mounted.
     pub fn expect_data(self, expect_data: bool) -> Self {
         Self { expect_data, ..self }
     }
 
-    /// The name of the cluster, by default `paxos`. Nodes and clients with another name are refused.
+    /// Sets the cluster name, which defaults to `paxos`. Nodes and clients that use a different name are rejected.
     pub fn cluster(self, name: impl Into<String>) -> Self {
         Self { cluster: name.into(), ..self }
     }
 
-    /// Refuses nodes and clients without this key. By default, every program that reaches the port is accepted.
+    /// Sets the cluster key. Nodes and clients without it are rejected. By default, any program that can reach the port
+    /// is accepted.
     pub fn key(self, key: Key) -> Self {
         let tls = key.tls().or(self.key.as_ref().and_then(Key::tls)).cloned();
         Self { key: Key::combine(Some(key), tls), ..self }
     }
 
-    /// Encrypts all connections of the node and its handle, and refuses nodes and clients without a trusted
-    /// certificate. This needs the feature `tls`.
+    /// Encrypts all connections made by the node and its handle, and rejects nodes and clients that lack a trusted
+    /// certificate. Requires the `tls` feature.
     pub fn tls(self, tls: Tls) -> Self {
         Self { key: Key::combine(self.key, Some(tls)), ..self }
     }
 
-    /// The protocol of the log, by default Multi-Paxos. It is the same on all nodes, and never changes.
+    /// Sets the replication protocol, which defaults to Multi-Paxos. It must be the same on all nodes and can never be
+    /// changed.
     pub fn protocol(self, protocol: Protocol) -> Self {
         Self { protocol, ..self }
     }
 
-    /// The quorums of the first members, the same on all nodes. The default is that of the protocol, usually a
-    /// majority.
+    /// Sets the quorum system for the initial members, which must be the same on all nodes. The default depends on the
+    /// protocol and is usually a majority.
     pub fn quorums(self, rule: Rule) -> Self {
         Self { quorums: Some(rule), ..self }
     }
 
-    /// Listens at this address instead of the own address among the peers.
+    /// Listens on this address instead of the node's own address in the list of peers.
     pub fn listen(self, address: SocketAddr) -> Self {
         Self { listen: Some(address), ..self }
     }
@@ -174,59 +181,61 @@ impl Config {
         Self { metrics: Some(address), ..self }
     }
 
-    /// The time between two heartbeats of the leader, by default 40 ms.
+    /// Sets the interval between the leader's heartbeats. The default is 40 ms.
     pub fn heartbeat(self, heartbeat: Duration) -> Self {
         Self { heartbeat, ..self }
     }
 
-    /// How long the node waits for a leader before it tries to lead: a random time in this range, by default 200 to 400
-    /// ms.
+    /// Sets the election timeout: how long the node waits to hear from a leader before trying to become leader. The
+    /// timeout is picked at random from this range, which defaults to 200 to 400 ms.
     pub fn election(self, election: RangeInclusive<Duration>) -> Self {
         Self { election, ..self }
     }
 
-    /// Lets the leader confirm most reads without asking other nodes. This is only correct if no clock runs more than a
-    /// quarter faster than another, and if no machine is suspended.
+    /// Enables leader leases, which let the leader confirm most reads without contacting other nodes. Reads are then
+    /// correct only if no clock runs more than 25% faster than another and no machine is suspended.
     pub fn leases(self, leases: bool) -> Self {
         Self { leases, ..self }
     }
 
-    /// Lets a leader of Multi-Paxos ask only as many nodes for votes as it needs.
+    /// Makes a Multi-Paxos leader request votes from only as many nodes as it needs.
     pub fn thrifty(self, thrifty: bool) -> Self {
         Self { thrifty, ..self }
     }
 
-    /// Compacts the log on disk when it is longer than this many bytes, by default 64 MiB.
+    /// Compacts the on-disk log when it exceeds this many bytes. The default is 64 MiB.
     pub fn checkpoint_past(self, bytes: u64) -> Self {
         Self { checkpoint_past: bytes, ..self }
     }
 
-    /// How long a command or a read of the handle may take, by default 10 s and at most a year. No flag sets this.
+    /// Sets the timeout for commands and reads made through the node's handle. It defaults to 10 s and is capped at one
+    /// year. This option has no corresponding flag.
     pub fn deadline(self, deadline: Duration) -> Self {
-        Self { deadline: deadline.min(YEAR), ..self }
+        Self { deadline: deadline.min(MAX_DEADLINE), ..self }
     }
 
-    /// The ID of the node.
+    /// Returns the node's ID.
     #[must_use]
     pub const fn id(&self) -> NodeId {
         self.id
     }
 
-    /// Its data directory.
+    /// Returns the node's data directory.
     #[must_use]
     pub fn data(&self) -> &Path {
         &self.data
     }
 
-    /// The nodes and addresses that [`new`](Self::new) has got.
+    /// Returns the node IDs and addresses that were passed to [`new`](Self::new).
     pub fn peers(&self) -> impl Iterator<Item = (NodeId, &str)> {
         self.peers.iter().map(|(id, address)| (*id, address.as_str()))
     }
 }
 
-/// `Duration::MAX` cannot be added to the current time.
-const YEAR: Duration = Duration::from_secs(365 * 24 * 3600);
+/// One year. The deadline needs a cap because adding `Duration::MAX` to the current time would overflow.
+const MAX_DEADLINE: Duration = Duration::from_secs(365 * 24 * 3600);
 
-/// Where else `paxos node` takes these options from. An embedded node has no such sources, so it removes these words.
-pub(crate) const EXPECT_DATA_SOURCES: &str = " (or PAXOS_EXPECT_DATA, or `expect-data` in the --config file)";
-pub(crate) const DATA_SOURCES: &str = "--data, PAXOS_DATA, or `data` in the --config file";
+/// Fragments of error messages that list where `paxos node` can read an option from. An embedded node has no such
+/// sources, so it removes or replaces these fragments.
+pub(crate) const EXPECT_DATA_SOURCES_HELP: &str = " (or PAXOS_EXPECT_DATA, or `expect-data` in the --config file)";
+pub(crate) const DATA_SOURCES_HELP: &str = "--data, PAXOS_DATA, or `data` in the --config file";

@@ -1,4 +1,4 @@
-//! The identity of a node, on its disk and for the other nodes.
+//! Builds a node's identity, which it stores with its data and presents to its peers.
 
 use paxos_host::start::membership;
 use paxos_node::Identity;
@@ -7,33 +7,36 @@ use paxos_quorums::Quorums;
 
 use crate::{Protocol, options::args::called};
 
-/// The protocol in the identity of a node: its version, and the name of the state machine if it is not the key-value
-/// store.
-pub(crate) fn words_with(protocol: Protocol, machine: Option<&str>) -> String {
+/// Returns the protocol field of an identity: the protocol's versioned name, followed by the state machine's name
+/// unless it is the key-value store.
+pub(crate) fn protocol_id(protocol: Protocol, machine: Option<&str>) -> String {
     machine.map_or_else(|| protocol.words().to_owned(), |machine| format!("{} {machine}", protocol.words()))
 }
 
-/// The identity of a node, on its disk and for the other nodes. `words` names the version of its records and messages,
-/// such as `paxos-log/1`.
-pub fn identity(words: &str, node: NodeId, cluster: &str, quorums: &Quorums) -> Identity {
-    Identity { node, cluster: cluster.to_owned(), membership: membership(quorums), protocol: words.to_owned() }
+/// Builds the identity that a node stores with its data and presents to its peers. `protocol_id` identifies the format
+/// of its records and messages, such as `paxos-log/1`.
+pub fn identity(protocol_id: &str, node: NodeId, cluster: &str, quorums: &Quorums) -> Identity {
+    Identity { node, cluster: cluster.to_owned(), membership: membership(quorums), protocol: protocol_id.to_owned() }
 }
 
-/// What the user types before `node` for this state machine. `None` is the key-value store.
+/// Returns the command that runs this state machine, which the user types before `node`. `None` stands for the
+/// key-value store.
 pub fn program_of(machine: Option<&str>) -> &'static str {
     // The user may have installed only one of `paxos` and `paxos-etcd`.
-    let is_etcd_alone = || std::env::current_exe().is_ok_and(|this| this.file_stem() == Some("paxos-etcd".as_ref()));
+    let is_etcd_binary =
+        || std::env::current_exe().is_ok_and(|executable| executable.file_stem() == Some("paxos-etcd".as_ref()));
+
     match machine {
         None => called(),
-        Some(COORDINATION) if called() != "paxos" => "cargo paxos etcd",
-        Some(COORDINATION) if is_etcd_alone() => "paxos-etcd",
-        Some(COORDINATION) => "paxos etcd",
-        Some(_) => "YOUR-PROGRAM", // the data name the state machine, but not the file of its program
+        Some(COORDINATION_MACHINE) if called() != "paxos" => "cargo paxos etcd",
+        Some(COORDINATION_MACHINE) if is_etcd_binary() => "paxos-etcd",
+        Some(COORDINATION_MACHINE) => "paxos etcd",
+        Some(_) => "YOUR-PROGRAM", // the data records the state machine's name, but not its executable
     }
 }
 
-/// The name of the state machine of the coordination service. It is a part of the identity, so it cannot change.
-pub(crate) const COORDINATION: &str = "etcd/1";
+/// The name of the coordination service's state machine. It is part of the identity, so it must never change.
+pub(crate) const COORDINATION_MACHINE: &str = "etcd/1";
 
 #[cfg(test)]
 mod tests {
@@ -42,12 +45,13 @@ mod tests {
 
     use super::*;
 
-    /// A node compares these texts with its log on disk, and with the handshakes of its peers.
+    /// These strings must not change, because a node compares them with its on-disk log and its peers' handshakes.
     #[test]
-    fn an_identity_has_the_words_of_released_versions() {
+    fn identities_match_those_of_released_versions() {
         let released = ["paxos-log/1", "raft-log/1", "basic-log/1", "fast-log/1", "cas-registers/1", "epaxos-keys/1"];
-        assert_eq!(Protocol::ALL.map(|protocol| words_with(protocol, None)), released);
-        assert_eq!(words_with(Protocol::Multi, Some(COORDINATION)), "paxos-log/1 etcd/1");
+        assert_eq!(Protocol::ALL.map(|protocol| protocol_id(protocol, None)), released);
+        assert_eq!(protocol_id(Protocol::Multi, Some(COORDINATION_MACHINE)), "paxos-log/1 etcd/1");
+
         for (rule, nodes, released) in [
             ("majority", 3, "{n1,n2,n3} 2 of 3"),
             ("flexible:3,2", 4, "{n1,n2,n3,n4} phase 1: 3, phase 2: 2 of 4"),

@@ -1,9 +1,9 @@
-//! The options of a node, the errors of its start, and the advice for them.
+//! A node's options, the errors that it can fail with, and advice on fixing them.
 
 pub(crate) mod advice;
 pub mod args;
 pub(crate) mod config;
 pub(crate) mod identity;
 pub(crate) mod node_error;
-pub(crate) mod problem;
+pub(crate) mod options_error;
 pub mod tls;

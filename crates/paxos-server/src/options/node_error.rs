@@ -1,4 +1,4 @@
-//! Why a node does not start, or has ended.
+//! The error type for a node that fails to start or has stopped.
 
 use std::{error::Error, fmt, io, net::SocketAddr};
 
@@ -6,7 +6,8 @@ use paxos_node::{OldCopy, StoreError, WalError};
 
 use crate::os::cause::CANNOT_LISTEN;
 
-/// Why a node does not start, or has ended. The variant is for your program. Its text is for the operator.
+/// The reason why a node failed to start or has stopped. Match on the variant in your program, and show the message to
+/// the operator.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum NodeError {
@@ -14,27 +15,27 @@ pub enum NodeError {
     Stopped,
     /// The node was removed from its cluster. Its data is no longer needed.
     Removed,
-    /// The options are invalid, or do not fit the cluster that the node should join.
+    /// The options are invalid, or are incompatible with the cluster that the node is trying to join.
     Config(String),
-    /// The node cannot open its port, or that of its metrics.
+    /// The node can't listen on its own port or on its metrics port.
     Listen(io::ErrorKind, String),
-    /// Another node uses the data directory.
+    /// Another node is using the data directory.
     Locked(String),
     /// The data belongs to another node, cluster, protocol, state machine or version.
     ForeignData(String),
     /// The data is damaged.
     DamagedData(String),
-    /// The node finds no data, and cannot or may not get it from its peers.
+    /// The node has no data, and is unable or not allowed to recover it from its peers.
     LostData(String),
-    /// The peers know that the node has stored more than its directory contains.
+    /// The data directory is an outdated copy: peers know that the node has stored more than the directory contains.
     OldCopy(String),
-    /// The disk has failed, or is full.
+    /// The disk has failed or is full.
     Disk(String),
-    /// The state machine has panicked, or the node has found a violated invariant. The text begins with the message of
-    /// the panic. If the nodes disagree about what is chosen, it says how to save the data, and each later start fails
-    /// with it.
+    /// The state machine panicked, or the node detected an invariant violation. The text starts with the panic message.
+    /// If the nodes disagree about what was chosen, the text also explains how to save the data, and every later start
+    /// fails with this error.
     Panicked(String),
-    /// The operating system has refused something else, such as a thread.
+    /// Some other request to the operating system failed, such as spawning a thread.
     System(String),
 }
 
@@ -43,12 +44,12 @@ impl NodeError {
         Self::Listen(error.kind(), format!("{CANNOT_LISTEN} {address}: {error}"))
     }
 
-    /// The error of a server beside the node, such as that of the metrics.
-    pub(crate) fn of_server(error: anyhow::Error) -> Self {
+    /// Converts the error from starting an auxiliary server, such as the metrics server.
+    pub(crate) fn from_server(error: anyhow::Error) -> Self {
         Self::Listen(error.downcast_ref().map_or(io::ErrorKind::Other, io::Error::kind), format!("{error:#}"))
     }
 
-    pub(crate) fn system(error: io::Error) -> Self {
+    pub(crate) fn from_thread_spawn(error: io::Error) -> Self {
         Self::System(format!("cannot start one of the node's threads: {error}"))
     }
 
@@ -56,7 +57,7 @@ impl NodeError {
         Self::Disk(format!("{error:#}"))
     }
 
-    pub(crate) fn of_store(error: &StoreError) -> Self {
+    pub(crate) fn from_store(error: &StoreError) -> Self {
         let variant = match error {
             StoreError::Wal(WalError::InUse { .. }) => Self::Locked,
             StoreError::Wal(WalError::Corrupt { .. } | WalError::Missing { .. }) => Self::DamagedData,
@@ -69,13 +70,13 @@ impl NodeError {
         variant(error.to_string())
     }
 
-    /// The error of [`paxos_node::known_nodes`].
-    pub(crate) fn of_known_nodes(error: io::Error) -> Self {
-        let is_old = error.get_ref().is_some_and(|cause| cause.is::<OldCopy>());
-        if is_old { Self::OldCopy(error.to_string()) } else { Self::DamagedData(error.to_string()) }
+    /// Converts an error from [`paxos_node::known_nodes`].
+    pub(crate) fn from_known_nodes(error: io::Error) -> Self {
+        let is_old_copy = error.get_ref().is_some_and(|cause| cause.is::<OldCopy>());
+        if is_old_copy { Self::OldCopy(error.to_string()) } else { Self::DamagedData(error.to_string()) }
     }
 
-    pub(crate) fn of_driver(error: paxos_node::NodeError) -> Self {
+    pub(crate) fn from_driver(error: paxos_node::NodeError) -> Self {
         match error {
             paxos_node::NodeError::Panicked(message) => Self::Panicked(message),
             paxos_node::NodeError::Disk(cause) if cause.is::<OldCopy>() => Self::OldCopy(cause.to_string()),

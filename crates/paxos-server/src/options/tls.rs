@@ -1,4 +1,4 @@
-//! The flags for TLS, of nodes and of clients. They have the same names as in etcd.
+//! The TLS flags for nodes and clients. They have the same names as etcd's.
 
 use std::{
     io,
@@ -9,7 +9,7 @@ use std::{
 use clap::builder::BoolishValueParser;
 use paxos_node::{HttpTls, Key, Tls, TlsOptions};
 
-use crate::options::problem::Problem;
+use crate::options::options_error::OptionsError;
 
 /// The certificates of a client.
 #[derive(Clone, Default, clap::Args)]
@@ -57,28 +57,35 @@ pub struct NodeFlags {
 }
 
 impl ClientFlags {
-    /// The values of the flags.
+    /// Returns the flags as [`TlsOptions`].
     #[must_use]
     pub fn options(&self) -> TlsOptions {
         let mut options = TlsOptions::default();
         let Self { cert_file, key_file, trusted_ca_file } = self.clone();
-        (options.cert_file, options.key_file, options.trusted_ca_file) = (cert_file, key_file, trusted_ca_file);
+        options.cert_file = cert_file;
+        options.key_file = key_file;
+        options.trusted_ca_file = trusted_ca_file;
         options
     }
 
-    /// Adds the certificates to `key`. They replace those that it has from the file of a cluster.
+    /// Attaches the certificates from these flags to `key`, replacing any that it got from a cluster's configuration
+    /// file.
     ///
     /// # Errors
     ///
-    /// The same as for [`Tls::check`].
+    /// Fails in the same cases as [`Tls::check`].
     pub fn added_to(&self, key: Option<Key>) -> io::Result<Option<Key>> {
         let mut options = self.options();
-        let written = key.as_ref().and_then(Key::tls);
+        let file_tls = key.as_ref().and_then(Key::tls);
         if options.is_empty() {
-            return written.map_or(Ok(()), Tls::check).map(|()| key);
+            if let Some(tls) = file_tls {
+                tls.check()?;
+            }
+            return Ok(key);
         }
-        if let Some(written) = written.map(Tls::options) {
-            let authorities = written.trusted_ca_file.as_ref().or(written.peer_trusted_ca_file.as_ref());
+
+        if let Some(file_options) = file_tls.map(Tls::options) {
+            let authorities = file_options.trusted_ca_file.as_ref().or(file_options.peer_trusted_ca_file.as_ref());
             options.trusted_ca_file = options.trusted_ca_file.or(authorities.cloned());
         }
         Ok(Key::combine(key, Some(Tls::read(options)?)))
@@ -86,36 +93,48 @@ impl ClientFlags {
 }
 
 impl NodeFlags {
-    /// Reads the certificates, if a flag or an option in `written` asks for TLS. Flags have priority.
+    /// Loads the certificates if TLS is enabled by a flag or by `file_options`, the options from the configuration
+    /// file. Flags take precedence.
     ///
     /// # Errors
     ///
-    /// The same as for [`Tls::check`].
-    pub fn read(&self, written: Option<&TlsOptions>) -> io::Result<Option<Tls>> {
+    /// Fails in the same cases as [`Tls::check`].
+    pub fn read(&self, file_options: Option<&TlsOptions>) -> io::Result<Option<Tls>> {
         let mut options = self.clients.options();
         let flags = self.clone();
-        (options.peer_cert_file, options.peer_key_file) = (flags.peer_cert_file, flags.peer_key_file);
+        options.peer_cert_file = flags.peer_cert_file;
+        options.peer_key_file = flags.peer_key_file;
         options.peer_trusted_ca_file = flags.peer_trusted_ca_file;
-        (options.peer_cert_allowed_cn, options.allow_plaintext) = (flags.peer_cert_allowed_cn, flags.allow_plaintext);
+        options.peer_cert_allowed_cn = flags.peer_cert_allowed_cn;
+        options.allow_plaintext = flags.allow_plaintext;
+
         let needs_certificates = flags.client_cert_auth.or(flags.peer_client_cert_auth).is_some();
-        let is_wanted = needs_certificates || written.is_some() || !options.is_empty();
-        is_wanted.then(|| Tls::read(options.or(written.cloned().unwrap_or_default(), Path::new("")))).transpose()
+        let is_enabled = needs_certificates || file_options.is_some() || !options.is_empty();
+        if !is_enabled {
+            return Ok(None);
+        }
+        Tls::read(options.or(file_options.cloned().unwrap_or_default(), Path::new(""))).map(Some)
     }
 
-    /// Removes the flags that etcd uses for its port for clients, and reads their files. The remaining flags are for
-    /// the links between nodes. The arguments come from the --config file, and the error is for the user.
-    pub(crate) fn take_for_etcd(
+    /// Removes the flags that etcd applies to its client port, and loads the files that they name. The remaining flags
+    /// apply to connections between nodes. Both arguments come from the `--config` file.
+    pub(crate) fn take_etcd_client_tls(
         &mut self,
-        written: TlsOptions,
-        auth: Option<bool>,
-    ) -> Result<Option<HttpTls>, Problem> {
-        let options = take(&mut self.clients).options().or(written, Path::new(""));
-        let auth = self.client_cert_auth.take().map(|flag| flag.eq_ignore_ascii_case("true")).or(auth);
-        if auth == Some(true) && options.trusted_ca_file.is_none() {
+        file_options: TlsOptions,
+        file_client_cert_auth: Option<bool>,
+    ) -> Result<Option<HttpTls>, OptionsError> {
+        let options = take(&mut self.clients).options().or(file_options, Path::new(""));
+        let client_cert_auth =
+            self.client_cert_auth.take().map(|flag| flag.eq_ignore_ascii_case("true")).or(file_client_cert_auth);
+        if client_cert_auth == Some(true) && options.trusted_ca_file.is_none() {
             return Err("--client-cert-auth requires --trusted-ca-file, with the CAs that may sign the clients' \
                         certificates"
                 .into());
         }
-        (!options.is_empty()).then(|| HttpTls::read(options)).transpose().map_err(|error| Problem::of_tls(&error))
+
+        if options.is_empty() {
+            return Ok(None);
+        }
+        HttpTls::read(options).map(Some).map_err(|error| OptionsError::from_tls(&error))
     }
 }

@@ -1,4 +1,5 @@
-//! `paxos node basic`: a node that decides a single value. It runs like a node of the store: see `start/host.rs`.
+//! The `paxos node basic` command, which runs a single-decree node. It is hosted in the same way as a store node (see
+//! `start/host.rs`).
 
 use std::{ops::RangeInclusive, process::ExitCode, time::Duration};
 
@@ -15,8 +16,8 @@ use crate::{
     options::{advice, args},
     os::cause::MUST_STAY_DOWN,
     program::{
-        flags::{Common, Flags},
-        tools::command_line::{adapted_option, as_called, one_of},
+        flags::{CommonFlags, Flags},
+        tools::command_line::{adapt_option, as_called, one_of},
     },
     start::host::{Host, HostedProcess},
 };
@@ -31,12 +32,12 @@ mod log;
 ///
 /// Never restart a node that has lost its data. It could vote again, and a second value could be chosen.
 #[derive(clap::Args)]
-#[command(after_help = as_called(include_str!("basic.txt")), mut_args(adapted_option), mut_args(for_one_decision))]
-pub(crate) struct Basic {
+#[command(after_help = as_called(include_str!("basic.txt")), mut_args(adapt_option), mut_args(adapt_for_single_decree))]
+pub(crate) struct BasicCommand {
     #[command(flatten)]
-    common: Common,
+    common: CommonFlags,
     /// Single-decree protocol to run. It must be the same on every node
-    #[arg(long, default_value = "basic", value_parser = one_of(protocols()))]
+    #[arg(long, default_value = "basic", value_parser = one_of(single_decree_protocols()))]
     protocol: String,
     /// Older spelling of --protocol fast
     #[arg(long, hide = true, conflicts_with = "protocol")]
@@ -46,13 +47,15 @@ pub(crate) struct Basic {
     retry: RangeInclusive<Duration>,
 }
 
-fn protocols() -> Vec<(&'static str, String)> {
-    ENTRIES.iter().filter(|it| it.purpose == Purpose::Decision).map(|it| (it.name, it.about.into())).collect()
+/// Returns the name and description of each single-decree protocol.
+fn single_decree_protocols() -> Vec<(&'static str, String)> {
+    let entries = ENTRIES.iter().filter(|entry| entry.purpose == Purpose::Decision);
+    entries.map(|entry| (entry.name, entry.about.into())).collect()
 }
 
-/// Changes an option of the store for a single decision. There is no file with options, and the environment variables
-/// belong to the store, except those that protect the user from a mistake.
-fn for_one_decision(option: Arg) -> Arg {
+/// Adapts one of the store's options to a single-decree node. Such a node has no configuration file and ignores the
+/// store's environment variables, except for those that protect the user from a mistake.
+fn adapt_for_single_decree(option: Arg) -> Arg {
     match option.get_id().as_str() {
         "expect_data" => option,
         "record" => option.hide(true),
@@ -61,97 +64,106 @@ fn for_one_decision(option: Arg) -> Arg {
     }
 }
 
-impl Basic {
+impl BasicCommand {
     pub(crate) fn run(self) -> anyhow::Result<ExitCode> {
         let Self { mut common, protocol, fast, retry } = self;
-        let fast = fast || protocol == "fast";
-        let (protocol, words) = if fast { ("fast", FAST) } else { ("basic", PROTOCOL) };
-        if fast {
+        let is_fast = fast || protocol == "fast";
+        let (protocol, protocol_id) = if is_fast { ("fast", FAST_PROTOCOL_ID) } else { ("basic", BASIC_PROTOCOL_ID) };
+        if is_fast {
             common.quorums.get_or_insert(Rule::Fast);
         }
         if !common.json {
-            common.log_format.get_or_insert(LogFormat::Text); // PAXOS_LOG_FORMAT belongs to the store
+            common.log_format.get_or_insert(LogFormat::Text); // PAXOS_LOG_FORMAT applies only to the store
         }
+
         let mut flags = Flags::default();
         flags.common = common;
         flags.is_single_decree = true;
-        let prepare =
-            |settings: &Settings, _: &_| settings.config.record.as_ref().map_or(Ok(None), |_| Err(NO_RECORD.into()));
-        flags.run(None, prepare, |host, given| {
-            let node = OneDecision { host, log_format: given.log_format, words, retry };
-            let ended = enter(protocol, &Options::default(), node).expect("the catalogue has both protocols");
-            ended.map_err(|error| advice::if_old_copy(error, &stay_down()))
+
+        let prepare = |settings: &Settings, _: &_| match settings.config.record {
+            Some(_) => Err(CANNOT_RECORD_ERROR.into()),
+            None => Ok(None),
+        };
+        flags.run(None, prepare, |host, options| {
+            let node = SingleDecreeNode { host, log_format: options.log_format, protocol_id, retry_timeout: retry };
+            let result = enter(protocol, &Options::default(), node).expect("the catalogue has both protocols");
+            result.map_err(|error| advice::with_old_copy_advice(error, &stay_down_advice()))
         })
     }
 }
 
-/// A node of Basic Paxos or Fast Paxos. `words` is the version of its records and messages.
-struct OneDecision {
+/// A Basic Paxos or Fast Paxos node.
+struct SingleDecreeNode {
     host: Host,
     log_format: LogFormat,
-    words: &'static str,
-    retry: RangeInclusive<Duration>,
+    /// Identifies the format of the node's records and messages.
+    protocol_id: &'static str,
+    retry_timeout: RangeInclusive<Duration>,
 }
 
-impl Visitor<Decree> for OneDecision {
+impl Visitor<Decree> for SingleDecreeNode {
     type Output = Result<(), NodeError>;
 
     /// Runs the node until it is stopped.
-    fn decision<P: Decision<Decree>>(self, make: impl Make<P>) -> Self::Output {
-        let Self { host, log_format, words, retry } = self;
+    fn decision<P: Decision<Decree>>(self, make_process: impl Make<P>) -> Self::Output {
+        let Self { host, log_format, protocol_id, retry_timeout } = self;
         host.settings.disagreement_guard().ensure_unmarked()?;
         let settings = &host.settings;
         let listen = host.resolve_listen_address()?;
         let id = settings.id;
         let data = &settings.data_dir;
         settings.expect_data()?;
-        // A directory without a log belongs to a new node, unless it contains the file of the known nodes.
+
+        // A directory without a log belongs to a new node, unless it contains the known-nodes file.
         let is_new = !data.join("wal").exists();
         if is_new && KnownNodes::exist_in(data) {
             let data = data.display();
-            let problem = format!("{id} has lost its log: {data} contains the node's other files, but no log");
+            let message = format!("{id} has lost its log: {data} contains the node's other files, but no log");
             host.owner.on_failure(Cause::NoRecovery);
-            return Err(NodeError::LostData(format!("{problem}\nnote: {}", stay_down())));
+            return Err(NodeError::LostData(format!("{message}\nnote: {}", stay_down_advice())));
         }
-        let identity = crate::identity(words, id, &settings.cluster, &settings.quorums);
+
+        let identity = crate::identity(protocol_id, id, &settings.cluster, &settings.quorums);
         let (store, records) =
-            Store::open(data, identity.clone()).map_err(|error| match NodeError::of_store(&error) {
+            Store::open(data, identity.clone()).map_err(|error| match NodeError::from_store(&error) {
                 NodeError::DamagedData(text) => {
                     host.owner.on_failure(Cause::NoRecovery);
-                    NodeError::DamagedData(advice::if_damaged(&text, &stay_down()))
+                    NodeError::DamagedData(advice::with_damaged_log_advice(&text, &stay_down_advice()))
                 }
                 error => error,
             })?;
+
         let hosted = HostedProcess {
             identity,
-            process: make(id, settings.quorums),
+            process: make_process(id, settings.quorums),
             records,
             store,
             known_nodes: known_nodes(data, id, if is_new { Origin::NewCluster } else { Origin::Earlier })
-                .map_err(NodeError::of_known_nodes)?,
+                .map_err(NodeError::from_known_nodes)?,
             leases: Leases::default(),
             roster: None,
-            durations: Box::new(move |Timer::Retry| retry.clone()),
-            answers: Matching::new(answers),
-            observer: log::Log::new(id, log_format),
+            durations: Box::new(move |Timer::Retry| retry_timeout.clone()),
+            answers: Matching::new(is_response_to),
+            observer: log::EventLogger::new(id, log_format),
         };
-        let end = host.drive(listen, hosted, |handle| {
+        let outcome = host.drive(listen, hosted, |handle| {
             host.stopping.stops(move |_| handle.stop());
             Ok(None)
         })?;
-        match end.lost {
-            Some(why) => {
+
+        match outcome.lost {
+            Some(reason) => {
                 host.owner.on_failure(Cause::NoRecovery);
-                Err(NodeError::LostData(format!("{why}\nnote: {}", stay_down())))
+                Err(NodeError::LostData(format!("{reason}\nnote: {}", stay_down_advice())))
             }
             None => Ok(()),
         }
     }
 }
 
-/// Whether `output` answers `request`. Only a chosen value answers a proposal. A request to learn is also answered if
-/// no value is chosen yet.
-fn answers(request: &Request<Decree>, output: &Output<Decree>) -> bool {
+/// Whether `output` is a response to `request`. A proposal gets a response only once a value is chosen, whereas a
+/// request to learn also gets one if nothing is chosen yet.
+fn is_response_to(request: &Request<Decree>, output: &Output<Decree>) -> bool {
     match (request, output) {
         (Request::Propose(_) | Request::Learn, Output::Learned(_)) => true,
         (Request::Learn, Output::NothingChosen { .. }) => true,
@@ -159,29 +171,30 @@ fn answers(request: &Request<Decree>, output: &Output<Decree>) -> bool {
     }
 }
 
-/// A recorded run contains each request as `Display` shows it, and `Display` shows only the beginning of a [`Decree`].
-/// So a replay of the run could propose another value.
-const NO_RECORD: &str = "a single-decree node can't record its run (--record, PAXOS_RECORD), because its values may \
-                         not fit on one line of a recording\n\
-                         help: to record a simulated run of Basic Paxos, use `paxos sim basic --record FILE`\n\
-                         help: to record a node of the replicated store, use `paxos node --record FILE`";
-/// The advice for a node without usable data.
-fn stay_down() -> String {
+/// Why a single-decree node rejects `--record`. A recording stores each request in its `Display` form, which truncates
+/// a [`Decree`], so a replay could propose a different value.
+const CANNOT_RECORD_ERROR: &str = "a single-decree node can't record its run (--record, PAXOS_RECORD), because its \
+    values may not fit on one line of a recording\n\
+    help: to record a simulated run of Basic Paxos, use `paxos sim basic --record FILE`\n\
+    help: to record a node of the replicated store, use `paxos node --record FILE`";
+
+/// Returns the advice for a node without usable data.
+fn stay_down_advice() -> String {
     format!("the node {MUST_STAY_DOWN}, because it could vote again and a second value could be chosen")
 }
 
-/// The version of the records and messages of Basic Paxos. The number grows when they change. [`FAST`] is the same for
-/// Fast Paxos.
-pub(crate) const PROTOCOL: &str = "basic-paxos/1";
-const FAST: &str = "fast-paxos/1";
+/// Identifies the format of Basic Paxos records and messages. The number increases whenever the format changes.
+pub(crate) const BASIC_PROTOCOL_ID: &str = "basic-paxos/1";
+/// The equivalent identifier for Fast Paxos.
+const FAST_PROTOCOL_ID: &str = "fast-paxos/1";
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    /// A node compares these texts with its log on disk, and with the handshakes of its peers.
+    /// These strings must not change, because a node compares them with its on-disk log and its peers' handshakes.
     #[test]
-    fn the_protocols_keep_their_released_names() {
-        assert_eq!([PROTOCOL, FAST], ["basic-paxos/1", "fast-paxos/1"]);
+    fn protocol_ids_match_those_of_released_versions() {
+        assert_eq!([BASIC_PROTOCOL_ID, FAST_PROTOCOL_ID], ["basic-paxos/1", "fast-paxos/1"]);
     }
 }

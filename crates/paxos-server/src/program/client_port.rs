@@ -1,4 +1,4 @@
-//! The interface between a node and the gRPC server at its client port: see `etcd.rs`.
+//! The interface between a node and the gRPC server on its client port. `etcd.rs` sets up both sides.
 
 use std::{
     any::Any,
@@ -17,162 +17,167 @@ use crate::{
     operator::readiness::Obstacle,
 };
 
-/// A running node, for its gRPC server.
+/// The gRPC server's handle to a running node.
 pub struct Running {
-    /// The ID of the node.
+    /// The node's ID.
     pub id: NodeId,
-    /// The name of its cluster.
+    /// The name of the node's cluster.
     pub cluster: String,
-    /// The address at which it must serve clients.
+    /// The address on which the server must listen for clients.
     pub listen: SocketAddr,
-    /// The URL at which clients reach it.
+    /// The URL that is advertised to clients.
     pub advertised: String,
-    /// Sends a request to its process.
+    /// Sends a request to the node's protocol process.
     pub ask: Box<dyn Fn(Ask) -> Result<oneshot::Receiver<Reply>, AskError> + Send + Sync>,
-    /// A client of the cluster, for changes of members.
+    /// A cluster client for making membership changes.
     pub client: Client,
 }
 
-/// Starts a server. It stops when the result is dropped.
+/// A function that starts the server. The server stops when the returned value is dropped.
 pub type Start = fn(Running) -> anyhow::Result<Box<dyn Any>>;
 
-/// The history that a leader keeps, if the operator has chosen it.
+/// How much history the leader keeps, if the operator has set a policy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Retention {
-    /// Only clients compact.
+    /// Keep all history until a client requests compaction.
     All,
-    /// The revisions of this time.
+    /// Keep the revisions from this recent period.
     Time(Duration),
-    /// This number of revisions.
+    /// Keep this many revisions.
     Revisions(u32),
 }
 
-/// What a server needs for TLS, metrics, probes and compaction.
+/// The client port's settings and node state, which the server needs for TLS, metrics, health probes and compaction.
 pub struct Port {
     /// The certificates, if clients must use TLS.
     pub tls: Option<HttpTls>,
     node: Arc<dyn StoreHandle>,
     monitor: Monitor,
-    metrics: Metrics,
-    warning: Warning,
-    leaders: Leaders,
+    metrics_provider: MetricsProvider,
+    stop_sender: StopSender,
+    leader_stats: LeaderStats,
     retention: Option<Retention>,
     election_timeout: Duration,
 }
 
-/// A request of the user to stop the node. The node continues to run until this is dropped.
+/// A pending request from the user to stop the node. The node keeps running until this value is dropped.
 pub struct Stop(Option<Box<dyn FnOnce() + Send>>);
 
 impl Drop for Stop {
     fn drop(&mut self) {
-        self.0.take().into_iter().for_each(|stop| stop());
+        if let Some(stop) = self.0.take() {
+            stop();
+        }
     }
 }
 
-/// Passes the first request to stop to the server that runs now.
-type Warning = Arc<Mutex<Option<oneshot::Sender<Stop>>>>;
+/// The channel that forwards the first stop request to the currently running server.
+type StopSender = Arc<Mutex<Option<oneshot::Sender<Stop>>>>;
 
-/// Returns the metrics of the server that runs now.
-type Metrics = Arc<Mutex<Option<Box<dyn Fn() -> String + Send>>>>;
+/// The callback that renders the currently running server's metrics.
+type MetricsProvider = Arc<Mutex<Option<Box<dyn Fn() -> String + Send>>>>;
 
-/// The leader that the node knows, and how often it has got one.
-type Leaders = Arc<Mutex<(Option<NodeId>, u64)>>;
+/// The leader that the node currently knows of, and the number of leader changes that it has seen.
+type LeaderStats = Arc<Mutex<(Option<NodeId>, u64)>>;
 
 impl Port {
-    /// The counters of the node. They are also available while its disk hangs.
+    /// Returns the node's counters. They remain available while its disk is hanging.
     #[must_use]
     pub fn counts(&self) -> Counts {
         self.node.stats().counts()
     }
 
-    /// Why the node cannot vote now, as far as it knows without asking another node. `/ready` begins with the same
-    /// verdict. A process without a regular timer counts as stuck while it is idle.
+    /// Returns the reason why the node can't currently vote, if it can tell without contacting another node. `/ready`
+    /// starts with the same check. A process that has no periodic timer counts as stuck while it is idle.
     #[must_use]
     pub fn obstacle(&self) -> Option<Obstacle> {
         self.monitor.reported_readiness(false).obstacle
     }
 
-    /// The longest time for which a follower waits for its leader.
+    /// Returns the maximum election timeout, which is the longest that a follower waits for its leader.
     #[must_use]
     pub const fn election_timeout(&self) -> Duration {
         self.election_timeout
     }
 
-    /// The history that the operator wants. If there is one, the process does not compact, and leaves this to the
-    /// server.
+    /// Returns the operator's retention policy. If one is set, the process leaves compaction to the server.
     #[must_use]
     pub const fn retention(&self) -> Option<Retention> {
         self.retention
     }
 
-    /// How often the node has got a leader: the first one, another one, or the same after a time without one.
+    /// Returns the number of leader changes that this node has seen. This counts the first leader, each different
+    /// leader, and the same leader returning after a period without one.
     #[must_use]
     pub fn leader_changes(&self) -> u64 {
-        self.leaders.lock().expect("a panic ends the node").1
+        self.leader_stats.lock().expect("a panic ends the node").1
     }
 
-    /// Calls `look` on the thread of the node. Returns `None` if its state is not an `S`, or if it is busy or has
-    /// stopped.
-    pub async fn look<S: 'static, T: Send + 'static>(&self, look: fn(&S) -> T) -> Option<T> {
-        let (sender, seen) = oneshot::channel();
-        self.node.visit(Box::new(move |state| drop(sender.send(state.downcast_ref().map(look))))).ok()?;
-        seen.await.ok()?
+    /// Inspects the node's state by calling `inspect` on the node's thread. Returns `None` if the state isn't of type
+    /// `S`, or if the node is busy or has stopped.
+    pub async fn look<S: 'static, T: Send + 'static>(&self, inspect: fn(&S) -> T) -> Option<T> {
+        let (sender, receiver) = oneshot::channel();
+        self.node.visit(Box::new(move |state| drop(sender.send(state.downcast_ref().map(inspect))))).ok()?;
+        receiver.await.ok()?
     }
 
-    /// Adds the result of `text` to the metrics that the node serves at `--metrics`.
-    pub fn add_metrics(&self, text: impl Fn() -> String + Send + 'static) {
-        *self.metrics.lock().expect("a panic ends the node") = Some(Box::new(text));
+    /// Appends the text returned by `render` to the metrics that the node serves at `--metrics`.
+    pub fn add_metrics(&self, render: impl Fn() -> String + Send + 'static) {
+        *self.metrics_provider.lock().expect("a panic ends the node") = Some(Box::new(render));
     }
 
-    /// Receives the first request to stop the node, so that the server can still use the node for its last writes. A
-    /// second request stops the node at once.
+    /// Intercepts the first request to stop the node, so that the server can finish its last writes. A second request
+    /// stops the node immediately.
     #[must_use]
     pub fn before_stop(&self) -> oneshot::Receiver<Stop> {
         let (sender, receiver) = oneshot::channel();
-        *self.warning.lock().expect("a panic ends the node") = Some(sender);
+        *self.stop_sender.lock().expect("a panic ends the node") = Some(sender);
         receiver
     }
 }
 
-/// A [`Start`] that also gets the [`Port`].
-pub(crate) type StartAt = Box<dyn Fn(Running, Port) -> anyhow::Result<Box<dyn Any>> + Send + Sync>;
+/// A [`Start`] function that also receives the [`Port`].
+pub(crate) type StartWithPort = Box<dyn Fn(Running, Port) -> anyhow::Result<Box<dyn Any>> + Send + Sync>;
 
-/// How a node serves clients.
-pub(crate) struct Serve {
-    pub(crate) start: StartAt,
+/// The node's side of the client port: how to start the server, and the state that is shared with it.
+pub(crate) struct ClientServer {
+    pub(crate) start: StartWithPort,
     pub(crate) tls: Option<HttpTls>,
-    pub(crate) metrics: Metrics,
-    pub(crate) warning: Warning,
-    pub(crate) leaders: Leaders,
+    pub(crate) metrics_provider: MetricsProvider,
+    pub(crate) stop_sender: StopSender,
+    pub(crate) leader_stats: LeaderStats,
     pub(crate) retention: Option<Retention>,
     pub(crate) listen: SocketAddr,
-    pub(crate) advertised: String,
+    pub(crate) advertised_url: String,
 }
 
-impl Serve {
-    /// Counts the changes of the leader.
-    pub(crate) fn told(&self, output: &Output) {
+impl ClientServer {
+    /// Updates the leader statistics from one of the store's outputs.
+    pub(crate) fn on_output(&self, output: &Output) {
         let leader = match output {
             Output::Leads { ballot } => Some(ballot.node),
             Output::Follows { leader } => *leader,
             Output::Applied { .. } | Output::Restored { .. } | Output::Answer { .. } => return,
         };
-        let (last, changes) = &mut *self.leaders.lock().expect("a panic ends the node");
-        *changes += u64::from(leader.is_some() && leader != *last);
-        *last = leader;
+
+        let (last_leader, changes) = &mut *self.leader_stats.lock().expect("a panic ends the node");
+        if leader.is_some() && leader != *last_leader {
+            *changes += 1;
+        }
+        *last_leader = leader;
     }
 
-    /// Calls `stop` when the server allows it, or at once if the server does not wait for it.
+    /// Calls `stop` once the server allows it, or immediately if the server isn't intercepting stop requests.
     pub(crate) fn before_stop(&self, stop: Box<dyn FnOnce() + Send>) {
         let stop = Stop(Some(stop));
-        let server = self.warning.lock().expect("a panic ends the node").take();
-        if let Some(server) = server {
-            let _ = server.send(stop); // the server may have ended
+        let sender = self.stop_sender.lock().expect("a panic ends the node").take();
+        if let Some(sender) = sender {
+            let _ = sender.send(stop); // the server may already have stopped
         }
     }
 
-    /// Starts the server of this node.
+    /// Starts the server for a running node.
     pub(crate) fn start(
         &self,
         settings: &Settings,
@@ -182,36 +187,38 @@ impl Serve {
         let (nodes, config) = settings.for_bound_client();
         if let Some(tls) = &self.tls {
             tls.is_reached_at(&self.listen.to_string());
-            tls.is_reached_at(self.advertised.split_once("://").map_or(&self.advertised, |(_, address)| address));
+            tls.is_reached_at(
+                self.advertised_url.split_once("://").map_or(&self.advertised_url, |(_, address)| address),
+            );
         }
-        let metrics = Arc::clone(&self.metrics);
-        let warning = Arc::clone(&self.warning);
-        let leaders = Arc::clone(&self.leaders);
+
         let port = Port {
             tls: self.tls.clone(),
             node: Arc::clone(&node),
             monitor,
-            metrics,
-            warning,
-            leaders,
+            metrics_provider: Arc::clone(&self.metrics_provider),
+            stop_sender: Arc::clone(&self.stop_sender),
+            leader_stats: Arc::clone(&self.leader_stats),
             retention: self.retention,
             election_timeout: *settings.config.election.end(),
         };
+
         let running = Running {
             id: settings.id,
             cluster: settings.cluster.clone(),
             listen: self.listen,
-            advertised: self.advertised.clone(),
-            ask: Box::new(move |ask| match &ask {
-                // The process divides a call that is too long for a frame.
+            advertised: self.advertised_url.clone(),
+            ask: Box::new(move |request| match &request {
+                // This call may exceed one frame, in which case the process splits it.
                 Ask::ReadStale(Query::Custom { query }) => {
                     let bytes = query.len();
-                    node.submit_sized(ask.into(), bytes)
+                    node.submit_sized(request.into(), bytes)
                 }
-                _ => node.submit(ask.into()),
+                _ => node.submit(request.into()),
             }),
             client: Client::at(nodes, config),
         };
+
         (self.start)(running, port)
     }
 }

@@ -1,20 +1,21 @@
-//! The value that the nodes of `paxos node basic` decide: a text of limited size.
+//! The value that `paxos node basic` nodes agree on: a string of limited length.
 
 use std::{fmt, str::FromStr};
 
 use serde::{Deserialize, Serialize};
 
-/// A text of 1 to [`Decree::LIMIT`] bytes. The limit is checked for values from arguments, frames and logs.
+/// A value for single-decree Paxos: a string of 1 to [`Decree::LIMIT`] bytes. The limit is enforced whether the value
+/// comes from an argument, a network frame or the log.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 pub struct Decree(String);
 
 impl Decree {
-    /// Maximum length of the text, in bytes. It is well below the maximum size of a frame, so every message that
-    /// contains the text fits into one frame.
+    /// The maximum length in bytes. It is well below the maximum frame size, so any message that contains a decree fits
+    /// in one frame.
     pub const LIMIT: usize = 64 * 1024;
 
-    /// Returns the whole text. `Display` can show less.
+    /// Returns the full string, which `Display` may truncate.
     pub fn as_str(&self) -> &str {
         &self.0
     }
@@ -26,7 +27,7 @@ impl TryFrom<String> for Decree {
     fn try_from(text: String) -> Result<Self, String> {
         match text.len() {
             0 => Err("the value is empty: expected at least one byte".into()),
-            length if Self::LIMIT < length => {
+            length if length > Self::LIMIT => {
                 Err(format!("the value is too long: expected at most {} bytes", Self::LIMIT))
             }
             _ => Ok(Self(text)),
@@ -48,36 +49,40 @@ impl From<Decree> for String {
     }
 }
 
-/// Shows only the beginning, without characters that could break a line of a log or a terminal.
+/// Truncates long values and replaces control characters, which could garble a log line or a terminal.
 impl fmt::Display for Decree {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let mut shown: String =
-            self.0.chars().take(SHOWN).map(|c| if c.is_control() { char::REPLACEMENT_CHARACTER } else { c }).collect();
-        if self.0.chars().nth(SHOWN).is_some() {
-            shown.push('…');
+        let mut preview: String = self
+            .0
+            .chars()
+            .take(MAX_DISPLAYED_CHARS)
+            .map(|c| if c.is_control() { char::REPLACEMENT_CHARACTER } else { c })
+            .collect();
+        if self.0.chars().nth(MAX_DISPLAYED_CHARS).is_some() {
+            preview.push('…');
         }
-        f.pad(&shown)
+        f.pad(&preview)
     }
 }
 
-/// The number of characters that are shown.
-const SHOWN: usize = 40;
+const MAX_DISPLAYED_CHARS: usize = 40;
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[test]
-    fn a_decree_has_limits() {
-        let fits = |length: usize| "x".repeat(length).parse::<Decree>().is_ok();
-        assert_eq!([0, 1, Decree::LIMIT, Decree::LIMIT + 1].map(fits), [false, true, true, false]);
+    fn empty_and_oversized_decrees_are_rejected() {
+        let is_valid_length = |length: usize| "x".repeat(length).parse::<Decree>().is_ok();
+        assert_eq!([0, 1, Decree::LIMIT, Decree::LIMIT + 1].map(is_valid_length), [false, true, true, false]);
     }
 
     #[test]
-    fn a_decree_takes_one_line() {
-        let check = |text: &str, shown: &str| assert_eq!(text.parse::<Decree>().unwrap().to_string(), shown);
-        check("blue", "blue");
-        check("a\nb\x1b[31m", "a\u{fffd}b\u{fffd}[31m");
-        check(&"ä".repeat(41), &format!("{}…", "ä".repeat(40)));
+    fn display_truncates_and_replaces_control_characters() {
+        let assert_display =
+            |text: &str, expected: &str| assert_eq!(text.parse::<Decree>().unwrap().to_string(), expected);
+        assert_display("blue", "blue");
+        assert_display("a\nb\x1b[31m", "a\u{fffd}b\u{fffd}[31m");
+        assert_display(&"ä".repeat(41), &format!("{}…", "ä".repeat(40)));
     }
 }

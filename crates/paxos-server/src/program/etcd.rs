@@ -1,5 +1,7 @@
-//! The options and the start of a node that serves the API of etcd. `paxos-etcd` has its process and its gRPC server.
-//! The options are here, so that `cargo paxos etcd` can check and explain them before it builds that crate.
+//! Options and startup for a node that serves the etcd API.
+//!
+//! The node's process and gRPC server are in `paxos-etcd`. The options are defined here so that `cargo paxos etcd` can
+//! validate them and print their help before it builds that crate.
 
 use std::{
     any::Any,
@@ -28,12 +30,12 @@ use crate::{
     node::settings::Settings,
     options::{
         args,
-        problem::{Problem, resolved},
+        options_error::{OptionsError, resolve_address},
     },
     program::{
-        client_port::Serve,
-        flags::{Flags, Given, file},
-        tools::backup::{Restore, SAVE, Save},
+        client_port::ClientServer,
+        flags::{Flags, MergedOptions, file},
+        tools::backup::{Restore, SAVE_HELP, Save},
     },
 };
 
@@ -47,11 +49,11 @@ pub enum Commands {
     ///
     /// Nodes connect to each other at the addresses in --peers, and clients connect to this node at --listen-clients.
     /// Without --trusted-ca-file, any program that can reach that address can read and modify every key.
-    #[command(after_help = NODE)]
+    #[command(after_help = NODE_HELP)]
     Node(Box<Node>),
     #[expect(missing_docs, reason = "clap takes the help from `Save`")]
-    #[command(after_help = SAVE.replace("paxos backup", "paxos etcd backup").replace("cluster/n3", "etcd/n3   "))]
-    #[command(mut_arg("cluster", |it| it.help("Cluster directory, or its cluster.toml [default: paxos-etcd]")))]
+    #[command(after_help = SAVE_HELP.replace("paxos backup", "paxos etcd backup").replace("cluster/n3", "etcd/n3   "))]
+    #[command(mut_arg("cluster", |arg| arg.help("Cluster directory, or its cluster.toml [default: paxos-etcd]")))]
     Backup(Box<Save>),
     /// Create a new cluster's data from a backup, before starting its nodes
     ///
@@ -59,8 +61,9 @@ pub enum Commands {
     /// compacted. With --cluster and --new-cluster, this creates a whole cluster on this machine. For a cluster on
     /// several machines, run the command on each machine with its own --id and --data, and with the same file, --peers
     /// and --name. If the command is interrupted, run it again.
-    #[command(after_help = RESTORE)]
-    #[command(mut_arg("port", |it| it.long("peer-port").alias("port")))] // --port is always where clients connect
+    #[command(after_help = RESTORE_HELP)]
+    #[command(mut_arg("port", |arg| arg.long("peer-port").alias("port")))]
+    // --port is always where clients connect
     Restore(Box<Restore>),
 }
 
@@ -79,7 +82,7 @@ pub enum Command {
     },
 }
 
-const NODE: &str = "Examples:
+const NODE_HELP: &str = "Examples:
   To restart a stopped node of `cargo paxos etcd`, use the cluster's configuration file:
     cargo paxos etcd node --config paxos-etcd/cluster.toml --id 2
   To start the first of three machines for the first time:
@@ -97,7 +100,7 @@ const NODE: &str = "Examples:
 Exit code: 0 stopped on request, or removed from the cluster; 2 invalid arguments; 4 the node failed,
 or a key, certificate or host in its options is not available yet.";
 
-const RESTORE: &str = "Examples:
+const RESTORE_HELP: &str = "Examples:
   cargo paxos etcd restore backup --cluster new --new-cluster
   cargo paxos etcd --cluster new                   start these three nodes on this machine
   cargo paxos etcd restore backup --cluster empty  into a new cluster that is already running
@@ -111,18 +114,18 @@ Exit code: 0 restored; 2 invalid arguments, or a damaged file for a running clus
 /// The options of a node.
 #[derive(clap::Args)]
 #[group(id = "etcd-node")]
-#[command(mut_arg("protocol", |it| it.hide(true)), mut_arg("record", |it| it.hide(true)))]
-#[command(mut_arg("cert_file", |it| it.help("Serve clients only over TLS, using this PEM certificate")))]
-#[command(mut_arg("trusted_ca_file", |it| it.help("Accept only clients with a certificate from one of these CAs")))]
-#[command(mut_arg("client_cert_auth", |it| it.value_parser(["true", "false"]).help("Refuse to start without --trusted-ca-file")))]
-#[command(mut_arg("peer_cert_file", |it| it.help("Use TLS between nodes with this certificate")))]
-#[command(mut_arg("peer_key_file", |it| it.help("Private key for the peer certificate")))]
-#[command(mut_arg("peer_trusted_ca_file", |it| it.help("CAs trusted to sign other nodes' certificates")))]
+#[command(mut_arg("protocol", |arg| arg.hide(true)), mut_arg("record", |arg| arg.hide(true)))]
+#[command(mut_arg("cert_file", |arg| arg.help("Serve clients only over TLS, using this PEM certificate")))]
+#[command(mut_arg("trusted_ca_file", |arg| arg.help("Accept only clients with a certificate from one of these CAs")))]
+#[command(mut_arg("client_cert_auth", |arg| arg.value_parser(["true", "false"]).help("Refuse to start without --trusted-ca-file")))]
+#[command(mut_arg("peer_cert_file", |arg| arg.help("Use TLS between nodes with this certificate")))]
+#[command(mut_arg("peer_key_file", |arg| arg.help("Private key for the peer certificate")))]
+#[command(mut_arg("peer_trusted_ca_file", |arg| arg.help("CAs trusted to sign other nodes' certificates")))]
 pub struct Node {
     /// Serve clients at this address. With HOST:PORT+, node 2 uses the next port, and so on [default: port 2379 on
     /// 127.0.0.1; if the peers are on this machine, node 2 uses 22379, node 3 uses 32379, …]
     #[arg(long = "listen-clients", alias = "clients", env = "PAXOS_CLIENTS", value_name = "ADDR")]
-    clients: Option<NamedClients>,
+    clients: Option<UnresolvedClients>,
     /// Address or URL to advertise to clients, such as that of a proxy [default: the --listen-clients address, with
     /// 0.0.0.0 replaced by the host in --peers]
     #[arg(long, env = "PAXOS_ADVERTISE", value_name = "URL")]
@@ -138,96 +141,117 @@ pub struct Node {
     flags: Flags,
 }
 
-/// Where nodes serve clients.
+/// The addresses on which a cluster's nodes serve clients.
 #[derive(Clone, Copy, Debug, Default)]
 pub enum Clients {
-    /// At the ports of etcd's examples for one machine.
+    /// The ports that etcd's examples use for a cluster on one machine: 2379, 22379, 32379 and so on.
     #[default]
     Examples,
-    /// At this address.
+    /// This address, whatever the node's ID.
     At(SocketAddr),
-    /// Node 1 at this address, and the other nodes at the next ports.
+    /// This address for node 1, and consecutive ports for the other nodes.
     From(SocketAddr),
 }
 
-/// [`Clients`] before its host name is resolved.
+/// A [`Clients`] value whose host name hasn't been resolved yet.
 #[derive(Clone)]
-struct NamedClients {
+struct UnresolvedClients {
     address: Address,
-    is_first: bool,
+    /// Whether the address ended in `+`, which selects [`Clients::From`].
+    has_consecutive_ports: bool,
 }
 
 impl Node {
-    /// Runs the node like [`Node::run`](crate::Node::run). `make` creates its process, and gets the option
-    /// `keep-history`.
+    /// Runs the node like [`Node::run`](crate::Node::run). `make_process` creates the node's process, and its last
+    /// argument is the `keep-history` option.
     ///
     /// # Errors
     ///
-    /// The same as for [`Node::run`](crate::Node::run), and if `start` fails.
+    /// Fails in the same cases as [`Node::run`](crate::Node::run), or if `start_server` fails.
     pub fn run<R: StoreNode>(
         self,
-        make: fn(NodeId, Quorums, &Options, bool) -> R,
-        start: Start,
+        make_process: fn(NodeId, Quorums, &Options, bool) -> R,
+        start_server: Start,
     ) -> anyhow::Result<ExitCode> {
-        let start = move |running, port: Port| {
+        let check_and_start = move |running, port: Port| {
             anyhow::ensure!(
                 port.tls.is_none(),
                 "this program doesn't support TLS for clients\nhelp: remove --cert-file"
             );
-            let has_limit = port.retention().is_some_and(|retention| retention != Retention::All);
-            anyhow::ensure!(!has_limit, "this program doesn't support --auto-compaction-retention");
-            start(running)
+            let limits_history = port.retention().is_some_and(|retention| retention != Retention::All);
+            anyhow::ensure!(!limits_history, "this program doesn't support --auto-compaction-retention");
+
+            start_server(running)
         };
-        self.run_with(move |id, quorums, options, keep_history, _| make(id, quorums, options, keep_history), start)
+
+        self.run_with(
+            move |id, quorums, options, keep_history, _| make_process(id, quorums, options, keep_history),
+            check_and_start,
+        )
     }
 
-    /// Like [`run`](Self::run), but `make` also gets the option [`Progress`], or zero, and `start` gets the [`Port`].
+    /// Like [`run`](Self::run), but `make_process` also receives the [`Progress`] interval (zero if it isn't set), and
+    /// `start_server` also receives the [`Port`].
     ///
     /// # Errors
     ///
-    /// The same as for [`run`](Self::run).
+    /// Fails in the same cases as [`run`](Self::run).
     pub fn run_with<R: StoreNode>(
         self,
-        make: impl Fn(NodeId, Quorums, &Options, bool, Duration) -> R + Copy + Send + Sync + 'static,
-        start: impl Fn(Running, Port) -> anyhow::Result<Box<dyn Any>> + Send + Sync + 'static,
+        make_process: impl Fn(NodeId, Quorums, &Options, bool, Duration) -> R + Copy + Send + Sync + 'static,
+        start_server: impl Fn(Running, Port) -> anyhow::Result<Box<dyn Any>> + Send + Sync + 'static,
     ) -> anyhow::Result<ExitCode> {
         let Self { clients, advertise, keep_history, compaction, progress, flags } = self;
-        let retention = |given: &Given| {
-            compaction.clone().or(given.compaction.clone()).retention(keep_history || given.keep_history)
+        let retention = |merged: &MergedOptions| {
+            compaction.clone().or(merged.compaction.clone()).retention(keep_history || merged.keep_history)
         };
-        let prepare = |settings: &Settings, given: &Given| {
-            let listen = settings.client_address(clients, given.clients.as_deref())?;
-            let tls = given.client_tls.clone();
+
+        let prepare = |settings: &Settings, merged: &MergedOptions| {
+            let listen = settings.client_listen_address(clients, merged.clients.as_deref())?;
+            let tls = merged.client_tls.clone();
             let scheme = if tls.is_some() { "https" } else { "http" };
-            let advertised = settings.client_url(advertise.or_else(|| given.advertise.clone()), scheme, listen)?;
-            Ok(Some(Serve {
-                start: Box::new(start),
+            let advertised_url =
+                settings.advertised_client_url(advertise.or_else(|| merged.advertise.clone()), scheme, listen)?;
+            Ok(Some(ClientServer {
+                start: Box::new(start_server),
                 tls,
-                metrics: Arc::default(),
-                warning: Arc::default(),
-                leaders: Arc::default(),
-                retention: retention(given)?,
+                metrics_provider: Arc::default(),
+                stop_sender: Arc::default(),
+                leader_stats: Arc::default(),
+                retention: retention(merged)?,
                 listen,
-                advertised,
+                advertised_url,
             }))
         };
-        flags.run(Some(MACHINE), prepare, |host, given| {
+
+        flags.run(Some(MACHINE), prepare, |host, merged| {
             let options = host.settings.process_options();
-            // With a retention, the server compacts as a client does.
-            let keep_history = retention(given).map_err(crate::NodeError::Config)?.is_some();
-            let progress = progress.watch_progress_notify_interval.or(given.progress).unwrap_or_default();
-            host.run(move |id, quorums| make(id, quorums, &options, keep_history, progress))
+            // If a retention policy is set, the process keeps its history and the server requests compaction like a
+            // client.
+            let keep_history = retention(merged).map_err(crate::NodeError::Config)?.is_some();
+            let progress_interval =
+                progress.watch_progress_notify_interval.or(merged.progress_interval).unwrap_or_default();
+            host.run(move |id, quorums| make_process(id, quorums, &options, keep_history, progress_interval))
         })
     }
 }
 
 impl Settings {
-    /// The URL at which clients reach this node. The error is for the user.
-    fn client_url(&self, given: Option<String>, scheme: &str, listen: SocketAddr) -> Result<String, String> {
-        let own = self.own_address.to_string();
-        let host = own.rsplit_once(':').filter(|_| listen.ip().is_unspecified());
-        let default = host.map_or_else(|| listen.to_string(), |(host, _)| format!("{host}:{}", listen.port()));
-        let url = given.unwrap_or(default);
+    /// Returns the URL to advertise to clients. It defaults to the `listen` address, with an unspecified IP replaced by
+    /// the node's host in `--peers`. The error message is meant for the user.
+    fn advertised_client_url(
+        &self,
+        advertise: Option<String>,
+        scheme: &str,
+        listen: SocketAddr,
+    ) -> Result<String, String> {
+        let peer_address = self.own_address.to_string();
+        let default = match peer_address.rsplit_once(':') {
+            Some((host, _)) if listen.ip().is_unspecified() => format!("{host}:{}", listen.port()),
+            _ => listen.to_string(),
+        };
+        let url = advertise.unwrap_or(default);
+
         let (scheme, address) = url.split_once("://").unwrap_or((scheme, &url));
         match address.parse::<Address>() {
             Ok(address) if ["http", "https"].contains(&scheme) => Ok(format!("{scheme}://{address}")),
@@ -237,8 +261,12 @@ impl Settings {
         }
     }
 
-    /// Checks the options that only such a node has. The error is for the user.
-    fn client_address(&self, given: Option<NamedClients>, written: Option<&str>) -> Result<SocketAddr, Problem> {
+    /// Checks the etcd API's extra requirements on the options, and returns the address on which to listen for clients.
+    fn client_listen_address(
+        &self,
+        from_flags: Option<UnresolvedClients>,
+        from_file: Option<&str>,
+    ) -> Result<SocketAddr, OptionsError> {
         if self.protocol != Protocol::Multi {
             return Err("the etcd API requires Multi-Paxos\nhelp: remove --protocol".into());
         }
@@ -247,43 +275,49 @@ impl Settings {
                         help: number the nodes from 1"
                 .into());
         }
-        let written = written.map(str::parse).transpose();
-        let written = written.map_err(|error| format!("invalid `clients` in the --config file: {error}"))?;
-        let is_local = args::address(&self.own_address.to_string()).is_ok_and(|own| own.ip().is_loopback());
+
+        let from_file = from_file.map(str::parse).transpose();
+        let from_file = from_file.map_err(|error| format!("invalid `clients` in the --config file: {error}"))?;
+
+        let is_local = args::address(&self.own_address.to_string()).is_ok_and(|address| address.ip().is_loopback());
         let default = if is_local { Clients::Examples } else { Clients::At(Clients::Examples.of(NodeId(1))) };
-        Ok(given.or(written).map_or(Ok(default), |named| named.resolved())?.of(self.id))
+        let clients = match from_flags.or(from_file) {
+            Some(unresolved) => unresolved.resolve()?,
+            None => default,
+        };
+        Ok(clients.of(self.id))
     }
 }
 
-/// Where the cluster in `directory` has served clients at its last start, and whether it has kept its history.
+/// Returns the client addresses and the `keep-history` option that the cluster in `directory` was last started with.
 ///
 /// # Errors
 ///
-/// If there is a cluster whose files are invalid. The error is for the user.
+/// Fails if the directory contains a cluster whose files are invalid. The error message is meant for the user.
 pub fn stored_options(directory: &Path) -> Result<(Clients, bool), String> {
     let file = directory.join(DESCRIPTION);
-    let written = if file.exists() { file::read(&file)? } else { file::Written::default() };
-    let clients = written.clients.map_or(Ok(Clients::Examples), |text| text.parse());
-    Ok((
-        clients.map_err(|error| format!("invalid `clients` in {}: {error}", directory.display()))?,
-        written.keep_history,
-    ))
+    let file_options = if file.exists() { file::read(&file)? } else { file::Written::default() };
+    let clients = file_options.clients.map_or(Ok(Clients::Examples), |text| text.parse());
+    let clients = clients.map_err(|error| format!("invalid `clients` in {}: {error}", directory.display()))?;
+    Ok((clients, file_options.keep_history))
 }
 
-/// Whether `directory` has a cluster with another state machine.
+/// Whether `directory` contains a cluster that runs a state machine other than the coordination service.
 pub fn is_other_cluster(directory: &Path) -> bool {
-    file::read(&directory.join(DESCRIPTION)).is_ok_and(|written| written.machine.as_deref() != Some(MACHINE))
+    file::read(&directory.join(DESCRIPTION)).is_ok_and(|options| options.machine.as_deref() != Some(MACHINE))
 }
 
 impl Clients {
-    /// The address of this node.
+    /// Returns the address on which `node` serves clients.
     #[must_use]
     pub fn of(self, node: NodeId) -> SocketAddr {
         let number = u16::from(node.0);
         match self {
-            Self::Examples if (2..=6).contains(&number) => (Ipv4Addr::LOCALHOST, 10_000 * number + PORT).into(),
-            Self::Examples if number < 2 => (Ipv4Addr::LOCALHOST, PORT).into(),
-            Self::Examples => (Ipv4Addr::LOCALHOST, 60_000 + PORT + number - 6).into(),
+            Self::Examples if (2..=6).contains(&number) => {
+                (Ipv4Addr::LOCALHOST, 10_000 * number + ETCD_CLIENT_PORT).into()
+            }
+            Self::Examples if number < 2 => (Ipv4Addr::LOCALHOST, ETCD_CLIENT_PORT).into(),
+            Self::Examples => (Ipv4Addr::LOCALHOST, 60_000 + ETCD_CLIENT_PORT + number - 6).into(),
             Self::At(address) => address,
             Self::From(first) => (first.ip(), first.port().saturating_add(number.saturating_sub(1))).into(),
         }
@@ -294,17 +328,20 @@ impl FromStr for Clients {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        text.parse::<NamedClients>()?.resolved().map_err(|(Problem::Invalid(why) | Problem::NotYet(why))| why)
+        text.parse::<UnresolvedClients>()?
+            .resolve()
+            .map_err(|(OptionsError::Invalid(message) | OptionsError::NotYetAvailable(message))| message)
     }
 }
 
-impl NamedClients {
-    fn resolved(&self) -> Result<Clients, Problem> {
-        resolved("--listen-clients", &self.address).map(if self.is_first { Clients::From } else { Clients::At })
+impl UnresolvedClients {
+    fn resolve(&self) -> Result<Clients, OptionsError> {
+        let address = resolve_address("--listen-clients", &self.address)?;
+        Ok(if self.has_consecutive_ports { Clients::From(address) } else { Clients::At(address) })
     }
 }
 
-impl FromStr for NamedClients {
+impl FromStr for UnresolvedClients {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
@@ -312,11 +349,11 @@ impl FromStr for NamedClients {
         if address.port() == 0 {
             return Err("the port can't be 0, because clients need to know it".into());
         }
-        Ok(Self { address, is_first: text.ends_with('+') })
+        Ok(Self { address, has_consecutive_ports: text.ends_with('+') })
     }
 }
 
-/// The text that [`from_str`](Self::from_str) reads. It is empty for the default.
+/// Uses the format that [`from_str`](Self::from_str) parses. The default is written as an empty string.
 impl fmt::Display for Clients {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
@@ -327,7 +364,7 @@ impl fmt::Display for Clients {
     }
 }
 
-/// The name of the state machine, in `cluster.toml` and in the identity of the data.
-pub const MACHINE: &str = crate::options::identity::COORDINATION;
-/// The port that IANA has assigned to the clients of etcd.
-const PORT: u16 = 2379;
+/// The state machine's name, as it appears in `cluster.toml` and in the identity stored with the data.
+pub const MACHINE: &str = crate::options::identity::COORDINATION_MACHINE;
+/// The client port that IANA has assigned to etcd.
+const ETCD_CLIENT_PORT: u16 = 2379;

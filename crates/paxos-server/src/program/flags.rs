@@ -1,5 +1,5 @@
-//! The options of a node. They come from the command line, from environment variables, and from a file. If several of
-//! them set an option, the first one in this order counts.
+//! A node's command-line flags, and how they are merged with environment variables and the configuration file. The
+//! command line overrides the environment, which overrides the file.
 
 use std::{
     env,
@@ -19,21 +19,21 @@ use crate::{
     data::members_file::as_toml,
     options::{
         args::{self, Member},
-        problem::{Problem, resolved},
+        options_error::{OptionsError, resolve_address},
         tls::NodeFlags,
     },
     os::lines,
-    program::tools::command_line::{adapted_option, any_case, needs_leader},
+    program::tools::command_line::{adapt_option, any_case, needs_leader},
 };
 
 pub(crate) mod compaction;
 pub(crate) mod file;
 
-use file::{Written, WrittenId, in_file, members, or_written, read};
+use file::{Written, WrittenId, flag_or_file, invalid_file_option, members_from_flag_or_file, read};
 
 /// The options of a store. What is not given here is looked up in the file.
 #[derive(Default, clap::Args)]
-#[command(mut_args(adapted_option))]
+#[command(mut_args(adapt_option))]
 pub(crate) struct Flags {
     /// Configuration file, in TOML
     #[arg(long, env = "PAXOS_CONFIG", value_name = "FILE")]
@@ -42,7 +42,7 @@ pub(crate) struct Flags {
     #[arg(long, env = "PAXOS_PROTOCOL", value_enum, value_name = "PROTOCOL")]
     protocol: Option<Protocol>,
     #[command(flatten)]
-    pub(crate) common: Common,
+    pub(crate) common: CommonFlags,
     /// Start this node as a member of a new cluster. Use this option only for the first start. Without it, a node with
     /// an empty directory assumes that it has lost its data. With Multi-Paxos, such a node resumes voting once all
     /// other nodes have reported what it may have promised. With any other protocol, it refuses to start
@@ -96,7 +96,7 @@ pub(crate) struct Flags {
 
 /// The options of every node: of a store, and of a single decision.
 #[derive(Default, clap::Args)]
-pub(crate) struct Common {
+pub(crate) struct CommonFlags {
     /// Numeric ID of this node, which must appear in --peers
     #[arg(long, env = "PAXOS_ID", value_parser = args::node_id)]
     id: Option<NodeId>,
@@ -148,24 +148,24 @@ pub(crate) struct Common {
     tls: NodeFlags,
 }
 
-/// What the flags, the environment and the file say together.
-pub(crate) struct Given {
+/// The result of merging the flags, the environment and the configuration file.
+pub(crate) struct MergedOptions {
     pub(crate) config: Config,
     pub(crate) log_format: LogFormat,
-    /// The certificates for the clients of etcd.
+    /// The certificates for the etcd client port.
     pub(crate) client_tls: Option<HttpTls>,
-    /// Only for `etcd.rs`: options of the file.
+    /// This field and the ones below it come from the configuration file, and only `etcd.rs` uses them.
     pub(crate) clients: Option<String>,
     pub(crate) advertise: Option<String>,
     pub(crate) keep_history: bool,
     pub(crate) compaction: compaction::Compaction,
-    pub(crate) progress: Option<Duration>,
+    pub(crate) progress_interval: Option<Duration>,
 }
 
 impl Flags {
-    /// Whether the command line names a key or a certificate, and not only the environment.
+    /// Whether a key or certificate was given on the command line, as opposed to only in the environment.
     pub(crate) fn has_credentials(&self) -> bool {
-        let Common { key, tls, .. } = &self.common;
+        let CommonFlags { key, tls, .. } = &self.common;
         let files = [
             (key, "PAXOS_KEY"),
             (&tls.clients.cert_file, "PAXOS_CERT_FILE"),
@@ -174,67 +174,91 @@ impl Flags {
         files.into_iter().any(|(file, variable)| file.is_some() && *file != env::var_os(variable).map(PathBuf::from))
     }
 
-    /// Reads missing options from the file. `machine` is the name of the state machine of this program, if it is not
-    /// the key-value store. The error is for the user.
-    pub(crate) fn complete(mut self, machine: Option<&str>) -> Result<Given, Problem> {
+    /// Fills in missing options from the configuration file. `machine` is the name of this program's state machine, or
+    /// `None` for the key-value store.
+    pub(crate) fn merge(mut self, machine: Option<&str>) -> Result<MergedOptions, OptionsError> {
         let common = &self.common;
-        lines::set_json(common.log_format() == Ok(Some(LogFormat::Json))); // for errors in the file
-        let written = self.config.as_deref().map(read).transpose()?.unwrap_or_default();
-        if self.config.is_some() && written.machine.as_deref() != machine {
-            let name = |machine: Option<&str>| machine.unwrap_or("the key-value store").to_owned();
-            let written = name(written.machine.as_deref());
-            let own = name(machine);
-            let add = machine.map(|machine| {
+        lines::set_json(common.log_format() == Ok(Some(LogFormat::Json))); // applies to errors in the file
+        let file_options = self.config.as_deref().map(read).transpose()?.unwrap_or_default();
+
+        if self.config.is_some() && file_options.machine.as_deref() != machine {
+            let describe = |machine: Option<&str>| machine.unwrap_or("the key-value store").to_owned();
+            let file_machine = describe(file_options.machine.as_deref());
+            let program_machine = describe(machine);
+            let new_cluster_help = machine.map(|machine| {
                 format!(
                     "\nhelp: if you wrote this file for a new cluster, add the line `machine = {}`",
                     as_toml(machine)
                 )
             });
-            let add = add.or((written == "etcd/1").then(|| format!("\nhelp: use `{} etcd node`", args::called())));
+            let etcd_help = (file_machine == "etcd/1").then(|| format!("\nhelp: use `{} etcd node`", args::called()));
             return Err(format!(
-                "the --config file describes a cluster for {written}, but this program runs {own}{}",
-                add.unwrap_or_default()
+                "the --config file describes a cluster for {file_machine}, but this program runs {program_machine}{}",
+                new_cluster_help.or(etcd_help).unwrap_or_default()
             )
             .into());
         }
-        let log_format = common.log_format()?.or(written.log_format).unwrap_or(LogFormat::Text);
-        lines::set_json(log_format == LogFormat::Json); // also for errors in the other options
+
+        let log_format = common.log_format()?.or(file_options.log_format).unwrap_or(LogFormat::Text);
+        lines::set_json(log_format == LogFormat::Json); // applies to errors in the remaining options
+
         let mut client_tls = None;
         if machine == Some("etcd/1") {
-            let files = written.tls_for_clients(self.config.as_deref().and_then(Path::parent).unwrap_or(Path::new("")));
-            client_tls = self.common.tls.take_for_etcd(files, written.client_cert_auth)?;
+            let config_directory = self.config.as_deref().and_then(Path::parent).unwrap_or(Path::new(""));
+            let files = file_options.client_tls_options(config_directory);
+            client_tls = self.common.tls.take_etcd_client_tls(files, file_options.client_cert_auth)?;
         }
-        let config = self.with_file(&written)?;
-        let progress = written.progress()?;
-        let compaction = compaction::Compaction::of_file(&written);
-        let Written { clients, advertise, keep_history, .. } = written;
-        Ok(Given { config, log_format, client_tls, clients, advertise, keep_history, compaction, progress })
+
+        let config = self.into_config(&file_options)?;
+        let progress_interval = file_options.progress_interval()?;
+        let compaction = compaction::Compaction::from_file(&file_options);
+        let Written { clients, advertise, keep_history, .. } = file_options;
+        Ok(MergedOptions {
+            config,
+            log_format,
+            client_tls,
+            clients,
+            advertise,
+            keep_history,
+            compaction,
+            progress_interval,
+        })
     }
 
-    fn with_file(self, written: &Written) -> Result<Config, Problem> {
+    /// Builds the node's `Config`, using `file_options` for anything that the flags leave unset.
+    fn into_config(self, file_options: &Written) -> Result<Config, OptionsError> {
         let common = self.common;
-        let id = match (common.id, &written.id) {
+        let id = match (common.id, &file_options.id) {
             (Some(id), _) => id,
             (None, Some(WrittenId::Number(number))) => {
-                NodeId::try_from(*number).map_err(|error| in_file("id", error))?
+                NodeId::try_from(*number).map_err(|error| invalid_file_option("id", error))?
             }
-            (None, Some(WrittenId::Name(name))) => args::node_id(name).map_err(|error| in_file("id", error))?,
+            (None, Some(WrittenId::Name(name))) => {
+                args::node_id(name).map_err(|error| invalid_file_option("id", error))?
+            }
             (None, None) => {
                 return Err("no node ID specified\nhelp: use --id, PAXOS_ID, or `id` in the --config file".into());
             }
         };
-        let peers = members(common.peers.into_iter().flatten().collect(), &written.peers)?;
-        let beside = self.config.as_deref().and_then(Path::parent).unwrap_or(Path::new(""));
+        let peers = members_from_flag_or_file(common.peers.into_iter().flatten().collect(), &file_options.peers)?;
+
+        // Paths in the file are relative to the file's directory.
+        let config_directory = self.config.as_deref().and_then(Path::parent).unwrap_or(Path::new(""));
         let default_data = self.config.is_some().then(|| PathBuf::from(id.to_string()));
-        let data = common.data.or_else(|| written.data.clone().or(default_data).map(|data| beside.join(data)));
-        let key = common.key.or_else(|| written.key.as_ref().map(|key| beside.join(key)));
-        let tls = common.tls.read(written.tls.as_ref()).map_err(|error| Problem::of_tls(&error))?;
-        let secret = key.as_ref().map(|file| Key::read(file).map_err(|why| Problem::of_file(file, why.to_string())));
-        let listen = or_written(common.listen, "listen", written.listen.as_deref(), str::parse)?;
-        let metrics = or_written(self.metrics, "metrics", written.metrics.as_deref(), str::parse)?;
-        let heartbeat = or_written(self.heartbeat, "heartbeat", written.heartbeat.as_deref(), args::duration)?;
-        let election = or_written(self.election, "election", written.election.as_deref(), args::milliseconds)?;
-        let default = Config::new(id, data.unwrap_or_default(), peers.into_iter().map(|peer| (peer.id, peer.address)));
+        let data =
+            common.data.or_else(|| file_options.data.clone().or(default_data).map(|data| config_directory.join(data)));
+        let key_file = common.key.or_else(|| file_options.key.as_ref().map(|key_file| config_directory.join(key_file)));
+        let tls = common.tls.read(file_options.tls.as_ref()).map_err(|error| OptionsError::from_tls(&error))?;
+        let key = key_file
+            .as_ref()
+            .map(|file| Key::read(file).map_err(|error| OptionsError::from_file(file, error.to_string())));
+
+        let listen = flag_or_file(common.listen, "listen", file_options.listen.as_deref(), str::parse)?;
+        let metrics = flag_or_file(self.metrics, "metrics", file_options.metrics.as_deref(), str::parse)?;
+        let heartbeat = flag_or_file(self.heartbeat, "heartbeat", file_options.heartbeat.as_deref(), args::duration)?;
+        let election = flag_or_file(self.election, "election", file_options.election.as_deref(), args::milliseconds)?;
+
+        let defaults = Config::new(id, data.unwrap_or_default(), peers.into_iter().map(|peer| (peer.id, peer.address)));
         Ok(Config {
             start: if self.new_cluster {
                 Start::NewCluster
@@ -243,44 +267,48 @@ impl Flags {
             } else {
                 Start::Member
             },
-            key_file: key,
-            expect_data: common.expect_data || written.expect_data,
-            cluster: common.cluster.or_else(|| written.cluster.clone()).unwrap_or(default.cluster),
-            protocol: self.protocol.or(written.protocol).unwrap_or_default(),
-            quorums: or_written(common.quorums, "quorums", written.quorums.as_deref(), str::parse)?,
-            listen: listen.map(|address| resolved("--listen", &address)).transpose()?,
-            key: Key::combine(secret.transpose()?, tls),
-            metrics: metrics.map(|address| resolved("--metrics", &address)).transpose()?,
-            heartbeat: heartbeat.unwrap_or(default.heartbeat),
-            election: election.unwrap_or(default.election),
-            leases: self.leases || written.leases,
-            thrifty: self.thrifty || written.thrifty,
-            checkpoint_past: self.checkpoint_past << 20,
+            key_file,
+            expect_data: common.expect_data || file_options.expect_data,
+            cluster: common.cluster.or_else(|| file_options.cluster.clone()).unwrap_or(defaults.cluster),
+            protocol: self.protocol.or(file_options.protocol).unwrap_or_default(),
+            quorums: flag_or_file(common.quorums, "quorums", file_options.quorums.as_deref(), str::parse)?,
+            listen: listen.map(|address| resolve_address("--listen", &address)).transpose()?,
+            key: Key::combine(key.transpose()?, tls),
+            metrics: metrics.map(|address| resolve_address("--metrics", &address)).transpose()?,
+            heartbeat: heartbeat.unwrap_or(defaults.heartbeat),
+            election: election.unwrap_or(defaults.election),
+            leases: self.leases || file_options.leases,
+            thrifty: self.thrifty || file_options.thrifty,
+            checkpoint_past: self.checkpoint_past << 20, // MiB to bytes
             file: self.config,
             pipeline: self.pipeline,
             record: common.record,
             delay: common.delay,
             disk_faults: self.disk_faults,
             is_single_decree: self.is_single_decree,
-            ..default
+            ..defaults
         })
     }
 }
 
-impl Common {
-    /// The log format of the command line or the environment.
+impl CommonFlags {
+    /// Returns the log format set on the command line or, failing that, in the environment.
     fn log_format(&self) -> Result<Option<LogFormat>, String> {
-        let json = self.json.then_some(LogFormat::Json);
-        json.or(self.log_format).map_or_else(exported_format, |format| Ok(Some(format)))
+        if self.json {
+            return Ok(Some(LogFormat::Json));
+        }
+        match self.log_format {
+            Some(format) => Ok(Some(format)),
+            None => log_format_from_env(),
+        }
     }
 }
 
-/// The log format in `PAXOS_LOG_FORMAT`. It is read here and not by clap. With this variable and `--json`, clap would
-/// report a conflict.
-fn exported_format() -> Result<Option<LogFormat>, String> {
-    let exported = env::var("PAXOS_LOG_FORMAT").ok().filter(|format| !format.is_empty());
-    let read = |format: String| LogFormat::from_str(&format, true);
-    exported.map(read).transpose().map_err(|_| "invalid PAXOS_LOG_FORMAT: expected text or json".into())
+/// Reads `PAXOS_LOG_FORMAT`. This isn't left to clap, which would report a conflict between the variable and `--json`.
+fn log_format_from_env() -> Result<Option<LogFormat>, String> {
+    let value = env::var("PAXOS_LOG_FORMAT").ok().filter(|format| !format.is_empty());
+    let parse = |format: String| LogFormat::from_str(&format, true);
+    value.map(parse).transpose().map_err(|_| "invalid PAXOS_LOG_FORMAT: expected text or json".into())
 }
 
 #[cfg(test)]
@@ -297,34 +325,43 @@ mod tests {
     }
 
     #[test]
-    fn a_node_that_is_started_by_hand_uses_the_options_of_its_cluster() {
-        let place = tempfile::tempdir().unwrap();
+    fn a_manually_started_node_uses_its_clusters_options() {
+        let directory = tempfile::tempdir().unwrap();
         let protocol = Protocol::Multi;
-        let mut cluster = LocalCluster::create(place.path(), protocol, protocol.quorums(), 3, None).unwrap();
-        let used = |cluster: &LocalCluster| {
+        let mut cluster = LocalCluster::create(directory.path(), protocol, protocol.quorums(), 3, None).unwrap();
+        let effective_options = |cluster: &LocalCluster| {
             let arguments = ["node", "--id=2", "--config", cluster.description().to_str().unwrap()].map(str::to_owned);
-            let config = Program::parse_from(arguments).flags.complete(None).unwrap().config;
+            let config = Program::parse_from(arguments).flags.merge(None).unwrap().config;
             (config.leases, config.thrifty, config.metrics)
         };
-        assert_eq!(used(&cluster), (false, false, None), "a cluster of an earlier version has no such file");
+
+        assert_eq!(
+            effective_options(&cluster),
+            (false, false, None),
+            "a cluster of an earlier version has no such file"
+        );
+
         cluster.options = ["--leases", "--thrifty", "--metrics=127.0.0.1:0"].map(str::to_owned).into();
         cluster.store_options().unwrap();
-        assert_eq!(used(&cluster), (true, true, Some(([127, 0, 0, 1], 0).into())));
+        assert_eq!(effective_options(&cluster), (true, true, Some(([127, 0, 0, 1], 0).into())));
+
         cluster.options.clear();
         cluster.store_options().unwrap();
-        assert_eq!(used(&cluster), (false, false, None), "only the last `paxos cluster` counts");
+        assert_eq!(effective_options(&cluster), (false, false, None), "only the last `paxos cluster` counts");
     }
 
     #[test]
-    fn a_node_of_a_single_decision_does_not_get_the_advice_of_multi_paxos() {
-        let place = tempfile::tempdir().unwrap();
-        let data = place.path().to_str().unwrap();
+    fn a_single_decree_node_does_not_get_multi_paxos_advice() {
+        let directory = tempfile::tempdir().unwrap();
+        let data = directory.path().to_str().unwrap();
         for is_single_decree in [false, true] {
-            let words = ["node", "--id=1", "--peers=1=127.0.0.1:1,2=127.0.0.1:2", "--expect-data", "--data", data];
-            let flags = Flags { is_single_decree, ..Program::parse_from(words).flags };
-            let settings = Settings::from_config(flags.complete(None).unwrap().config, None).unwrap();
+            let arguments = ["node", "--id=1", "--peers=1=127.0.0.1:1,2=127.0.0.1:2", "--expect-data", "--data", data];
+            let flags = Flags { is_single_decree, ..Program::parse_from(arguments).flags };
+            let settings = Settings::from_config(flags.merge(None).unwrap().config, None).unwrap();
+
             let error = settings.expect_data().unwrap_err().to_string();
             assert_eq!(error.contains("if the data is lost, don't start"), is_single_decree, "{error}");
+
             let advice = settings.disagreement_guard().with_advice("Agreement: two values");
             assert_eq!(advice.contains("`paxos "), !is_single_decree, "{advice}");
         }

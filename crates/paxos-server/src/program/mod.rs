@@ -1,10 +1,10 @@
-//! A node as a whole program, and the commands that the programs share.
+//! Runs a node as a standalone program, and implements the commands that the binaries share.
 
 pub(crate) mod basic;
 pub(crate) mod client_port;
 pub(crate) mod decree;
 pub mod etcd;
 pub(crate) mod flags;
-pub(crate) mod process;
+pub(crate) mod standalone;
 #[doc(hidden)]
 pub mod tools;

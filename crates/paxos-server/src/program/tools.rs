@@ -1,5 +1,5 @@
-//! What the programs `paxos` and `paxos-etcd` share: the commands `backup` and `restore`, and the options and the
-//! output of a client. This module is not a part of the library's interface, and can change in any release.
+//! Code shared by the `paxos` and `paxos-etcd` binaries: the `backup` and `restore` commands, and the options and
+//! output of client commands. This module isn't part of the library's public API and can change in any release.
 
 pub mod backup;
 pub mod command_line;

@@ -49,10 +49,11 @@ impl BackgroundTasks {
         responder.attach_stats(handle.stats());
 
         if let Some(membership) = &responder.membership {
-            membership.reachability.start(handle.stats()).map_err(NodeError::system)?;
+            membership.reachability.start(handle.stats()).map_err(NodeError::from_thread_spawn)?;
         }
         if let Some(survey) = survey {
-            let survey_thread = survey.start(roster.clone(), Arc::clone(&handle)).map_err(NodeError::system)?;
+            let survey_thread =
+                survey.start(roster.clone(), Arc::clone(&handle)).map_err(NodeError::from_thread_spawn)?;
             self.guards.push(Box::new(survey_thread));
         }
         if let Some(roster) = roster {
@@ -60,18 +61,18 @@ impl BackgroundTasks {
             let known_nodes = responder.membership.as_ref().and_then(|membership| membership.known_nodes.clone());
             let watch_thread =
                 PeerDiscovery::new(settings).spawn_watch(watch, Arc::clone(&handle), roster, known_nodes);
-            self.watch_thread = Some(watch_thread.map_err(NodeError::system)?);
+            self.watch_thread = Some(watch_thread.map_err(NodeError::from_thread_spawn)?);
         }
 
         register_stop_handler(host, responder.monitor.clone(), Arc::clone(&handle));
         self.guards.push(owner.attach(settings, Arc::clone(&handle), &responder.monitor)?);
 
         let (comparisons, comparison_guard) =
-            comparison::start(settings, responder, Arc::clone(&handle)).map_err(NodeError::system)?;
+            comparison::start(settings, responder, Arc::clone(&handle)).map_err(NodeError::from_thread_spawn)?;
         self.guards.push(Box::new(comparison_guard));
         let serve_metrics =
             |address| metrics::serve_at(address, settings, handle, responder, comparisons, Arc::clone(owner));
-        settings.config.metrics.map(serve_metrics).transpose().map_err(NodeError::of_server)
+        settings.config.metrics.map(serve_metrics).transpose().map_err(NodeError::from_server)
     }
 
     /// Stops the tasks. If the watch thread stopped the node, returns the peer's reply that caused it.

@@ -23,7 +23,7 @@ use tracing::warn;
 use crate::{
     node::{owner::StoreHandle, settings::Settings},
     operator::inspect::Operator,
-    options::{advice::OLD_PEERS, identity::words_with},
+    options::{advice::STALE_PEERS_ADVICE, identity::protocol_id},
     os::threads::spawn,
 };
 
@@ -55,7 +55,7 @@ impl WatchThread {
 impl PeerDiscovery {
     pub(super) fn new(settings: &Settings) -> Self {
         let (nodes, client_config) = settings.for_client();
-        let protocol = words_with(settings.protocol, settings.machine.as_deref());
+        let protocol = protocol_id(settings.protocol, settings.machine.as_deref());
         Self {
             node: settings.id,
             addresses: nodes.into_values().collect(),
@@ -189,7 +189,7 @@ impl PeerDiscovery {
             Warning::Peers { rejections, are_silent } => {
                 let start_hint =
                     if *are_silent && knows_peers { "Start the other nodes, or wait for them. " } else { "" };
-                rejections.iter().map(describe_rejection).collect::<String>() + start_hint + OLD_PEERS
+                rejections.iter().map(describe_rejection).collect::<String>() + start_hint + STALE_PEERS_ADVICE
             }
         }
     }

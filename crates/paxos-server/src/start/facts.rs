@@ -7,7 +7,7 @@ use crate::{
     NodeError, cluster,
     data::{markers, members_file::MembersFile},
     node::settings::Settings,
-    options::identity::words_with,
+    options::identity::protocol_id,
 };
 
 /// Returns the options that affect how the node starts.
@@ -19,7 +19,7 @@ pub(super) fn start_options(settings: &Settings) -> Options {
         first: settings.quorums,
         intent: settings.config.intent(),
         expects_data: settings.config.expect_data,
-        protocol: words_with(settings.protocol, settings.machine.as_deref()),
+        protocol: protocol_id(settings.protocol, settings.machine.as_deref()),
         has_leader: settings.protocol.has_leader(),
         recovers: settings.protocol.recalls(),
     }

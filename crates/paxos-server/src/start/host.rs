@@ -135,7 +135,7 @@ impl Host {
             Err(_) => handle.stop(), // free the port and the directory before the error is reported
         }
 
-        node.join().map_err(|error| match NodeError::of_driver(error) {
+        node.join().map_err(|error| match NodeError::from_driver(error) {
             NodeError::Panicked(message) => NodeError::Panicked(settings.disagreement_guard().handle_panic(&message)),
             error => error,
         })?;

@@ -16,7 +16,7 @@ use tracing::info;
 use crate::{
     NodeError,
     node::{settings::Settings, target::target_options},
-    options::advice::OLD_PEERS,
+    options::advice::STALE_PEERS_ADVICE,
     start::host::Host,
 };
 
@@ -42,7 +42,7 @@ impl LeaderClient {
         nodes.remove(&settings.id);
 
         Ok(Self {
-            runtime: Builder::new_current_thread().enable_all().build().map_err(NodeError::system)?,
+            runtime: Builder::new_current_thread().enable_all().build().map_err(NodeError::from_thread_spawn)?,
             client: Client::at(nodes, Config { deadline: ANSWER_TIMEOUT, ..config }),
             add_command: format!(
                 "paxos members add {}={} {}",
@@ -65,7 +65,7 @@ impl LeaderClient {
 
     /// Waits before the next attempt, and logs the reason if it hasn't been logged before.
     pub(super) fn wait_to_retry(&mut self, host: &Host, reason: &Wait) -> Result<(), NodeError> {
-        let no_leader_message = |error: &str| format!("no leader is responding: {error}. {OLD_PEERS}");
+        let no_leader_message = |error: &str| format!("no leader is responding: {error}. {STALE_PEERS_ADVICE}");
         let message = match reason {
             Wait::NotAMember => format!("it isn't a member yet. Add it with `{}`", self.add_command),
             Wait::NoLeader(error) => no_leader_message(error),

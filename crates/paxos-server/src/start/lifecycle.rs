@@ -21,7 +21,7 @@ use crate::{
     data::{markers, members_file::MembersFile},
     node::target::advice_for,
     node::{recording, settings::Settings},
-    options::advice::if_old_copy,
+    options::advice::with_old_copy_advice,
     start::{
         discovery::PeerDiscovery, facts, host::Host, leader::LeaderClient, log::OpenLog, refusal::refusal_error,
         restore::restore_from_backup, run::start_recovery,
@@ -230,6 +230,6 @@ impl Lifecycle {
         if matches!(error, NodeError::Listen(..)) && is_replaced(&self.options, query_peers) {
             return NodeError::Removed;
         }
-        if_old_copy(error, &advice_for(settings, None).without_data())
+        with_old_copy_advice(error, &advice_for(settings, None).data_loss_advice())
     }
 }

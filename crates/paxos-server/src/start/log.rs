@@ -26,7 +26,7 @@ impl<R: StoreNode> OpenLog<R> {
 
         let last_write = last_write(&settings.data_dir);
         let mut data = NodeData::open_with(&settings.data_dir, settings.identity(), beginning, Self::starts_recovery)
-            .map_err(|error| advice_for(settings, None).added_to(error))
+            .map_err(|error| advice_for(settings, None).explain(error))
             .inspect_err(|error| {
                 if let NodeError::DamagedData(_) = error {
                     host.report_data_loss();

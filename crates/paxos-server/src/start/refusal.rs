@@ -12,7 +12,7 @@ use crate::{
         settings::Settings,
         target::{advice_for, target_options},
     },
-    options::identity::words_with,
+    options::identity::protocol_id,
 };
 
 /// Converts `refusal` into the error that the node exits with. If the cause is lost data, also reports that to the
@@ -36,9 +36,11 @@ pub(super) fn refusal_error(host: &Host, refusal: Refusal) -> NodeError {
                 data_dir.display()
             ))
         }),
-        Refusal::NoData => LostData(advice_for(settings, None).forgotten(true)),
-        Refusal::NotNew(reason) => LostData(advice_for(settings, None).remembered(&reason)),
-        Refusal::LostVoter(configuration) => LostData(advice_for(settings, Some(&configuration)).forgotten(false)),
+        Refusal::NoData => LostData(advice_for(settings, None).no_data_message(true)),
+        Refusal::NotNew(reason) => LostData(advice_for(settings, None).not_new_message(&reason)),
+        Refusal::LostVoter(configuration) => {
+            LostData(advice_for(settings, Some(&configuration)).no_data_message(false))
+        }
         Refusal::LostLearner(configuration) => LostData(format!(
             "the learner {id} has lost its data\n\
              help: remove it with `paxos members remove {} {}`, then add it again with a new ID",
@@ -53,7 +55,7 @@ pub(super) fn refusal_error(host: &Host, refusal: Refusal) -> NodeError {
         }
         Refusal::FixedMembers => Config(format!("cannot join: {}", Objection::Fixed)),
         Refusal::OtherProtocol(cluster_protocol) => {
-            let own_protocol = words_with(protocol, settings.machine.as_deref());
+            let own_protocol = protocol_id(protocol, settings.machine.as_deref());
             Config(format!(
                 "the cluster uses the protocol {cluster_protocol:?}, but this node uses {own_protocol:?}\n\
                  help: check --protocol"
@@ -104,7 +106,7 @@ fn second_cluster_message(settings: &Settings, reason: &str) -> String {
             "move the whole directory away, add a current member to {join_instructions} and without {founding_option}"
         )
     } else {
-        advice_for(settings, None).without_data()
+        advice_for(settings, None).data_loss_advice()
     };
 
     format!(

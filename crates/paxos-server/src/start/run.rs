@@ -24,7 +24,7 @@ use crate::{
         program_survey::ProgramSurvey, recording::RecordingObserver, recovery::RecoveryTracker, responder::Responder,
         settings::Settings, slow_slots::SlowSlotDetector,
     },
-    options::advice::while_recovering,
+    options::advice::recovery_notice,
     start::{
         background::BackgroundTasks,
         host::{Host, HostedProcess},
@@ -61,7 +61,7 @@ impl Host {
 
         let recovery = RecoveryTracker::from_records::<R>(&records);
         if recovery.is_recovering() {
-            let outlook = while_recovering(settings.knows_peers());
+            let outlook = recovery_notice(settings.knows_peers());
             warn!(target: "paxos::node", node = %settings.id, "this node is still recovering lost data: {outlook}");
         }
 
@@ -110,14 +110,14 @@ impl Host {
 /// Puts `service` into recovery mode, in which it doesn't vote until all the other nodes have replied.
 pub(super) fn start_recovery<R: StoreNode>(settings: &Settings, service: R) -> R {
     let node = settings.id;
-    let outlook = while_recovering(settings.knows_peers());
+    let outlook = recovery_notice(settings.knows_peers());
     warn!(target: "paxos::node", %node, "assuming that this node has lost its data: {outlook}");
     service.without_memory(RandomState::new().hash_one(node)).expect("only a protocol with a recovery rule recovers")
 }
 
 /// Opens the file with the data IDs of this node and its peers.
 fn open_known_nodes(settings: &Settings, run: &Run) -> Result<Option<KnownNodes>, NodeError> {
-    let nodes = known_nodes(&settings.data_dir, settings.id, run.origin).map_err(NodeError::of_known_nodes)?;
+    let nodes = known_nodes(&settings.data_dir, settings.id, run.origin).map_err(NodeError::from_known_nodes)?;
     if run.founds_alone
         && let Some(nodes) = &nodes
     {

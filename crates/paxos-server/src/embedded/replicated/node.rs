@@ -88,7 +88,7 @@ impl EmbeddedNode {
     fn spawn(settings: Settings, run: fn(Host) -> Result<(), NodeError>) -> Result<Self, NodeError> {
         let (id, has_leader) = (settings.id, settings.protocol.has_leader());
         let (nodes, config) = settings.for_bound_client();
-        let runtime = Runtime::start(format!("{id} handle")).map_err(NodeError::system)?;
+        let runtime = Runtime::start(format!("{id} handle")).map_err(NodeError::from_thread_spawn)?;
         let feed = Arc::new(Feed::new());
         let stopping = Stopping::default();
         let phase = watch::channel(Phase::Starts);
@@ -103,7 +103,7 @@ impl EmbeddedNode {
             phase.0.send_replace(Phase::Ended(ended.err().map_or(NodeError::Stopped, node_error)));
             drop(runs);
         });
-        spawned.map_err(NodeError::system)?;
+        spawned.map_err(NodeError::from_thread_spawn)?;
         let own = store.1.clone();
         let client = Client::beside(nodes, &config, id, runtime.clone(), move || {
             let access = own.borrow().access.clone()?;

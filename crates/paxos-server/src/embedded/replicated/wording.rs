@@ -5,7 +5,7 @@
 
 use crate::{
     NodeError,
-    options::config::{DATA_SOURCES, EXPECT_DATA_SOURCES},
+    options::config::{DATA_SOURCES_HELP, EXPECT_DATA_SOURCES_HELP},
 };
 
 /// The error with the text of [`for_handle`]. The advice after a panic stays, because it is for the tools of an
@@ -57,7 +57,8 @@ const CONFIG: &str = "id data peers expect_data key protocol quorums listen metr
 const TLS: &str = "cert_file key_file trusted_ca_file peer_cert_file peer_key_file peer_trusted_ca_file \
     peer_cert_allowed_cn allow_plaintext";
 /// An embedded node reads neither the environment nor a file of options.
-const PHRASES: [(&str, &str); 2] = [(EXPECT_DATA_SOURCES, ""), (DATA_SOURCES, "the second argument of `Config::new`")];
+const PHRASES: [(&str, &str); 2] =
+    [(EXPECT_DATA_SOURCES_HELP, ""), (DATA_SOURCES_HELP, "the second argument of `Config::new`")];
 
 /// The beginnings of quoted commands. The first one that matches counts.
 const COMMANDS: [(&str, &str); 6] = [

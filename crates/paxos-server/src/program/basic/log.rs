@@ -1,14 +1,14 @@
-//! The log of `paxos node basic`. Each kind of event has its own target, so that `RUST_LOG` can select it.
+//! Event logging for `paxos node basic`. Each kind of event has its own target, so that `RUST_LOG` can select it.
 //!
-//! | target | level | what |
+//! | target | level | event |
 //! |---|---|---|
-//! | `paxos::message` | info | a message is sent, with one line for each receiver, and with its phase |
+//! | `paxos::message` | info | a message is sent (one line per recipient, with the message's phase) |
 //! | `paxos::output` | info | the node delivers an output to its application |
 //! | `paxos::request` | info | a client sends a request |
 //! | `paxos::timer` | info | a timer fires |
 //! | `paxos::timer` | debug | a timer is set or cancelled |
 //! | `paxos::received` | debug | a message arrives |
-//! | `paxos::record` | debug | a record is appended, or the appended records are on disk |
+//! | `paxos::record` | debug | a record is appended, or the appended records become durable |
 
 use paxos_catalogue::Decision;
 use paxos_messages::{
@@ -22,19 +22,19 @@ use tracing::{debug, info};
 use crate::{Decree, LogFormat};
 
 /// Logs the events of one node.
-pub(super) struct Log {
+pub(super) struct EventLogger {
     node: NodeId,
     format: LogFormat,
 }
 
-impl Log {
+impl EventLogger {
     pub(super) const fn new(node: NodeId, format: LogFormat) -> Self {
         Self { node, format }
     }
 
-    /// The text for the field `value` of a log line. In text format, it is only the beginning of the value. In JSON, it
-    /// is the whole value, so that programs can compare values.
-    fn shown(&self, value: &Decree) -> String {
+    /// Formats a log line's `value` field. Text logs show only the start of the value. JSON logs contain all of it, so
+    /// that programs can compare values.
+    fn format_value(&self, value: &Decree) -> String {
         match self.format {
             LogFormat::Text => value.to_string(),
             LogFormat::Json => value.as_str().to_owned(),
@@ -42,7 +42,7 @@ impl Log {
     }
 }
 
-impl<P: Decision<Decree>> Observer<P> for Log {
+impl<P: Decision<Decree>> Observer<P> for EventLogger {
     fn stepping(&mut self, event: &Event<Decree>) {
         let node = self.node;
         match event {
@@ -60,10 +60,12 @@ impl<P: Decision<Decree>> Observer<P> for Log {
         let phase = message.phase();
         let text = message.to_string();
         let kind = text.split(' ').next();
-        let (ballot, value) = content(message);
-        let value = value.map(|value| self.shown(value));
+
+        let (ballot, value) = ballot_and_value(message);
+        let value = value.map(|value| self.format_value(value));
         let ballot = ballot.map(tracing::field::display);
         let value = value.as_ref().map(tracing::field::display);
+
         for to in to {
             info!(target: "paxos::message", %node, %to, %phase, kind, ballot, value, "{text}");
         }
@@ -89,8 +91,8 @@ impl<P: Decision<Decree>> Observer<P> for Log {
     }
 }
 
-/// The ballot of a message, and its value. The vote in a `Promise` is not included.
-const fn content<V>(message: &Message<V>) -> (Option<Ballot>, Option<&V>) {
+/// Returns a message's ballot and value, ignoring the vote reported in a `Promise`.
+const fn ballot_and_value<V>(message: &Message<V>) -> (Option<Ballot>, Option<&V>) {
     match message {
         Message::Prepare { ballot } | Message::Promise { ballot, .. } | Message::Refused { ballot, .. } => {
             (Some(*ballot), None)

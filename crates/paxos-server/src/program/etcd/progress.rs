@@ -1,4 +1,4 @@
-//! The option for the time between the reports of progress of a watch.
+//! The option that sets the interval between a watch's progress notifications.
 
 use std::{path::Path, time::Duration};
 
@@ -9,20 +9,21 @@ use crate::{cluster::DESCRIPTION, program::flags::file};
 pub struct Progress {
     /// Interval between progress notifications to an idle watch that has requested them, such as 5s or 1m30s. It is
     /// rounded up to a multiple of 100ms [default, also used for 0: 10m]
-    #[arg(long, env = "PAXOS_WATCH_PROGRESS_NOTIFY_INTERVAL", value_name = "TIME", value_parser = crate::options::args::interval)]
+    #[arg(long, env = "PAXOS_WATCH_PROGRESS_NOTIFY_INTERVAL", value_name = "TIME", value_parser = crate::options::args::etcd_duration)]
     #[arg(visible_alias = "experimental-watch-progress-notify-interval")]
     pub(super) watch_progress_notify_interval: Option<Duration>,
 }
 
 impl Progress {
-    /// The option for the nodes of the cluster in `directory`: the given one, or that of its last start.
+    /// Returns the flag to pass to the nodes of the cluster in `directory`. If the option wasn't given, the value from
+    /// the cluster's last start is used.
     ///
     /// # Errors
     ///
-    /// If there is a cluster whose files are invalid. The error is for the user.
+    /// Fails if the directory contains a cluster whose files are invalid. The error message is meant for the user.
     pub fn for_nodes(self, directory: &Path) -> Result<Option<String>, String> {
         let file = directory.join(DESCRIPTION);
-        let stored = if file.exists() { file::read(&file)?.progress()? } else { None };
+        let stored = if file.exists() { file::read(&file)?.progress_interval()? } else { None };
         let interval = self.watch_progress_notify_interval.or(stored).filter(|interval| !interval.is_zero());
         Ok(interval.map(|interval| format!("--watch-progress-notify-interval={interval:?}")))
     }

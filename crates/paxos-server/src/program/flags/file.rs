@@ -1,4 +1,4 @@
-//! The options of a node in the file that --config names.
+//! Reads a node's options from the TOML file given by `--config`.
 
 use std::{
     collections::BTreeMap,
@@ -15,12 +15,12 @@ use crate::{
     LogFormat, Protocol,
     cluster::{DESCRIPTION, OPTIONS},
     options::{
-        args::{Member, interval},
-        identity::COORDINATION,
+        args::{Member, etcd_duration},
+        identity::COORDINATION_MACHINE,
     },
 };
 
-/// The options of a file. Texts have the same form as on the command line.
+/// The options as written in a configuration file. String values use the same syntax as on the command line.
 #[derive(Default, Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
 pub(crate) struct Written {
@@ -52,12 +52,13 @@ pub(crate) struct Written {
     pub(super) auto_compaction_mode: Option<String>,
     #[serde(alias = "experimental-watch-progress-notify-interval")]
     watch_progress_notify_interval: Option<String>,
-    /// `data/members_file.rs` reads this option and the next one.
+    /// This option and the next are read by `data/members_file.rs`, and are listed here only so that they are accepted.
     #[serde(rename = "first-members")]
     _first_members: Option<IgnoredAny>,
     #[serde(rename = "removed")]
     _removed: Option<IgnoredAny>,
-    /// Has the values of the following options, if there are any. With `flatten`, errors would lose their line numbers.
+    /// The TLS options below, if any are set. [`read`] fills this in, because errors would lose their line numbers with
+    /// `#[serde(flatten)]`.
     #[serde(skip)]
     pub(crate) tls: Option<TlsOptions>,
     cert_file: Option<PathBuf>,
@@ -78,20 +79,27 @@ pub(crate) struct Written {
 }
 
 impl Written {
-    /// The files for the clients of etcd. Relative paths begin at `directory`.
-    pub(super) fn tls_for_clients(&self, directory: &Path) -> TlsOptions {
+    /// Returns the TLS files for the etcd client port. Relative paths are resolved against `directory`.
+    pub(super) fn client_tls_options(&self, directory: &Path) -> TlsOptions {
+        let resolve = |file: &Option<PathBuf>| file.as_ref().map(|file| directory.join(file));
         let mut options = TlsOptions::default();
-        [options.cert_file, options.key_file, options.trusted_ca_file] =
-            [&self.cert_file, &self.key_file, &self.trusted_ca_file].map(|file| Some(directory.join(file.as_ref()?)));
+        options.cert_file = resolve(&self.cert_file);
+        options.key_file = resolve(&self.key_file);
+        options.trusted_ca_file = resolve(&self.trusted_ca_file);
         options
     }
 
-    pub(crate) fn progress(&self) -> Result<Option<Duration>, String> {
-        or_written(None, "watch-progress-notify-interval", self.watch_progress_notify_interval.as_deref(), interval)
+    pub(crate) fn progress_interval(&self) -> Result<Option<Duration>, String> {
+        flag_or_file(
+            None,
+            "watch-progress-notify-interval",
+            self.watch_progress_notify_interval.as_deref(),
+            etcd_duration,
+        )
     }
 }
 
-/// `1` or `"n1"`.
+/// A node ID in the file, written as `1` or `"n1"`.
 #[derive(Deserialize)]
 #[serde(untagged, expecting = "expected a number such as 1, or a name such as \"n1\"")]
 pub(super) enum WrittenId {
@@ -99,7 +107,7 @@ pub(super) enum WrittenId {
     Name(String),
 }
 
-/// `1` or `"30m"`.
+/// A retention value in the file, written as `1` or `"30m"`.
 #[derive(Deserialize)]
 #[serde(untagged, expecting = "expected a number such as 1, or a time such as \"30m\"")]
 pub(super) enum WrittenRetention {
@@ -107,28 +115,33 @@ pub(super) enum WrittenRetention {
     Text(String),
 }
 
-/// Returns the given option, or else the option in the file.
-pub(super) fn or_written<T, E: std::fmt::Display>(
-    given: Option<T>,
+/// Returns the flag's value if it is set, and otherwise parses the file's value for the option `name`.
+pub(super) fn flag_or_file<T, E: std::fmt::Display>(
+    from_flag: Option<T>,
     name: &str,
-    written: Option<&str>,
-    read: impl Fn(&str) -> Result<T, E>,
+    from_file: Option<&str>,
+    parse: impl Fn(&str) -> Result<T, E>,
 ) -> Result<Option<T>, String> {
-    match (given, written) {
-        (None, Some(text)) => read(text).map(Some).map_err(|error| in_file(name, error)),
-        (given, _) => Ok(given),
+    match (from_flag, from_file) {
+        (None, Some(text)) => parse(text).map(Some).map_err(|error| invalid_file_option(name, error)),
+        (from_flag, _) => Ok(from_flag),
     }
 }
 
-pub(super) fn in_file(name: &str, error: impl std::fmt::Display) -> String {
+/// Formats the error message for an invalid option in the file.
+pub(super) fn invalid_file_option(name: &str, error: impl std::fmt::Display) -> String {
     format!("invalid `{name}` in the --config file: {error}")
 }
 
-/// All members of the cluster: those in the options, or else those in the file.
-pub(super) fn members(given: Vec<Member>, written: &BTreeMap<String, String>) -> Result<Vec<Member>, String> {
-    let in_table = || written.iter().map(|(id, address)| format!("{id}={address}").parse::<Member>());
-    let members =
-        if given.is_empty() { in_table().collect() } else { Ok(given) }.map_err(|error| in_file("peers", error))?;
+/// Returns the members listed in `--peers` or, if there are none, those in the file's `[peers]` table.
+pub(super) fn members_from_flag_or_file(
+    from_flag: Vec<Member>,
+    from_file: &BTreeMap<String, String>,
+) -> Result<Vec<Member>, String> {
+    let parse_table = || from_file.iter().map(|(id, address)| format!("{id}={address}").parse::<Member>());
+    let members = if from_flag.is_empty() { parse_table().collect() } else { Ok(from_flag) };
+    let members = members.map_err(|error| invalid_file_option("peers", error))?;
+
     if members.is_empty() {
         return Err(
             "no members specified\nhelp: use --peers, PAXOS_PEERS, or a [peers] table in the --config file".into()
@@ -137,35 +150,41 @@ pub(super) fn members(given: Vec<Member>, written: &BTreeMap<String, String>) ->
     Ok(members)
 }
 
-/// Reads a configuration file. If it describes a local cluster, the options of `paxos cluster` are in a second file.
+/// Reads a configuration file. If it is a local cluster's `cluster.toml`, this also merges in the options that
+/// `paxos cluster` has stored in a second file.
 pub(crate) fn read(file: &Path) -> Result<Written, String> {
     let text = read_file(file, MAX_TEXT).map_err(|error| format!("cannot read {}: {error}", file.display()))?;
-    check_peers(&text).map_err(|why| format!("{}: {why}", file.display()))?;
-    let mut written: Written = toml::from_str(&text)
+    check_peers(&text).map_err(|error| format!("{}: {error}", file.display()))?;
+    let mut options: Written = toml::from_str(&text)
         .map_err(|error| format!("{} is not a valid configuration file: {error}", file.display()))?;
-    let of_clients = written.client_cert_auth.filter(|_| written.machine.as_deref() != Some(COORDINATION));
-    let needs_certificates = [of_clients, written.peer_client_cert_auth].contains(&Some(true));
+
+    // In the coordination service, `client-cert-auth` applies only to the etcd client port.
+    let client_cert_auth =
+        options.client_cert_auth.filter(|_| options.machine.as_deref() != Some(COORDINATION_MACHINE));
+    let needs_certificates = [client_cert_auth, options.peer_client_cert_auth].contains(&Some(true));
     let tls = tls_options(file, &text).map_err(|error| error.to_string())?;
-    written.tls = (needs_certificates || !tls.is_empty()).then_some(tls);
-    let options = file.with_file_name(OPTIONS);
-    if file.file_name() != Some(DESCRIPTION.as_ref()) || !options.exists() {
-        return Ok(written);
+    options.tls = (needs_certificates || !tls.is_empty()).then_some(tls);
+
+    let overrides_file = file.with_file_name(OPTIONS);
+    if file.file_name() != Some(DESCRIPTION.as_ref()) || !overrides_file.exists() {
+        return Ok(options);
     }
-    let options = read(&options)?;
+
+    let overrides = read(&overrides_file)?;
     Ok(Written {
-        thrifty: options.thrifty || written.thrifty,
-        leases: options.leases || written.leases,
-        keep_history: options.keep_history || written.keep_history,
-        watch_progress_notify_interval: options
+        thrifty: overrides.thrifty || options.thrifty,
+        leases: overrides.leases || options.leases,
+        keep_history: overrides.keep_history || options.keep_history,
+        watch_progress_notify_interval: overrides
             .watch_progress_notify_interval
-            .or(written.watch_progress_notify_interval),
-        auto_compaction_retention: options.auto_compaction_retention.or(written.auto_compaction_retention),
-        auto_compaction_mode: options.auto_compaction_mode.or(written.auto_compaction_mode),
-        clients: options.clients.or(written.clients),
-        metrics: options.metrics.or(written.metrics),
-        heartbeat: options.heartbeat.or(written.heartbeat),
-        election: options.election.or(written.election),
-        ..written
+            .or(options.watch_progress_notify_interval),
+        auto_compaction_retention: overrides.auto_compaction_retention.or(options.auto_compaction_retention),
+        auto_compaction_mode: overrides.auto_compaction_mode.or(options.auto_compaction_mode),
+        clients: overrides.clients.or(options.clients),
+        metrics: overrides.metrics.or(options.metrics),
+        heartbeat: overrides.heartbeat.or(options.heartbeat),
+        election: overrides.election.or(options.election),
+        ..options
     })
 }
 
@@ -177,15 +196,17 @@ mod tests {
     use crate::cluster::LocalCluster;
 
     #[test]
-    fn an_option_below_the_peers_is_named_with_its_right_place() {
+    fn an_option_misplaced_under_peers_gets_a_hint_to_move_it() {
         let directory = tempfile::tempdir().unwrap();
         let file = directory.path().join(DESCRIPTION);
         for (name, value) in [("leases", "true"), ("heartbeat", "'50ms'")] {
             fs::write(&file, format!("cluster = 'shop'\n[peers]\nn1 = '127.0.0.1:7001'\n{name} = {value}\n")).unwrap();
-            let of_node = read(&file).err().unwrap();
-            let of_client = paxos_kv::client::file::read(&file).err().unwrap().to_string();
-            let of_cluster = format!("{:#}", LocalCluster::open(directory.path()).err().unwrap());
-            for error in [of_node, of_client, of_cluster] {
+
+            let node_error = read(&file).err().unwrap();
+            let client_error = paxos_kv::client::file::read(&file).err().unwrap().to_string();
+            let cluster_error = format!("{:#}", LocalCluster::open(directory.path()).err().unwrap());
+
+            for error in [node_error, client_error, cluster_error] {
                 assert!(
                     error.contains(&format!("`{name}` is in the [peers] section")) && error.ends_with("above [peers]"),
                     "{error}"

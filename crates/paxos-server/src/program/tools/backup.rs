@@ -1,4 +1,4 @@
-//! `paxos backup` and `paxos restore`. The work is done by `paxos_server::backup`.
+//! The `paxos backup` and `paxos restore` commands. `paxos_server::backup` does the actual work.
 
 mod input;
 mod output;
@@ -31,7 +31,7 @@ use crate::{
     },
     options::{
         args::{self, Member, called, quoted},
-        identity::COORDINATION,
+        identity::COORDINATION_MACHINE,
         tls::ClientFlags,
     },
     os::lines::on_stderr,
@@ -44,7 +44,7 @@ use crate::{
 /// majority, use --node or --data. The backup then contains only what that node knows, and the command reports what may
 /// be missing.
 #[derive(clap::Args)]
-#[command(after_help = format!("{}.\n\n{SAVE}", needs_leader("Backups require a leader-based log")))]
+#[command(after_help = format!("{}.\n\n{SAVE_HELP}", needs_leader("Backups require a leader-based log")))]
 pub struct Save {
     /// Backup file or pipe. An existing file is never overwritten. With -, the backup goes to standard output and the
     /// report to standard error, and --check reads from standard input
@@ -64,7 +64,7 @@ pub struct Save {
     pub target: Target,
 }
 
-pub(crate) const SAVE: &str = "Examples:
+pub(crate) const SAVE_HELP: &str = "Examples:
   cargo paxos backup shop.backup                           from a running cluster
   cargo paxos backup copy.backup --to 10.0.0.1:7001,10.0.0.2:7001,10.0.0.3:7001 --key key
   cargo paxos backup node.backup --node 3                  from a node without a quorum
@@ -82,7 +82,7 @@ arguments; 4 the command failed.";
 /// and --name. The new cluster rejects the old cluster's nodes and clients. If the command is interrupted, run it
 /// again.
 #[derive(clap::Args)]
-#[command(after_help = RESTORE, group = clap::ArgGroup::new("into").args(["cluster", "data"]).required(true))]
+#[command(after_help = RESTORE_HELP, group = clap::ArgGroup::new("into").args(["cluster", "data"]).required(true))]
 #[group(skip)] // the variant that contains these options has a group with the same name
 pub struct Restore {
     /// File written by `cargo paxos backup`, or by `etcdctl snapshot save` from the coordination service; - reads from
@@ -130,7 +130,7 @@ pub struct Restore {
     pub tls: ClientFlags,
 }
 
-const RESTORE: &str = "Examples:
+const RESTORE_HELP: &str = "Examples:
   cargo paxos restore shop.backup --cluster new  three nodes on this machine. To start them:
   cargo paxos cluster --cluster new
   On the first of three machines:
@@ -141,46 +141,50 @@ const RESTORE: &str = "Examples:
 Exit code: 0 restored; 2 invalid arguments; 4 the command failed.";
 
 impl Save {
-    /// Whether only `paxos-etcd` can run this command.
+    /// Whether this command has to be run by `paxos-etcd`, because it checks a backup of the coordination service.
     pub fn needs_etcd(&self) -> bool {
         self.check && self.input.is_for_coordination(&self.file)
     }
 
-    /// What [`needs_etcd`](Self::needs_etcd) has taken out of a pipe.
+    /// Takes any bytes that [`needs_etcd`](Self::needs_etcd) has read from a pipe, so that they can be passed on.
     pub fn consumed(&mut self) -> Option<Vec<u8>> {
-        self.input.consumed(&self.file)
+        self.input.take_if_piped(&self.file)
     }
 
-    pub fn run(mut self, open: Open) -> anyhow::Result<ExitCode> {
-        let checked = self.check.then(|| self.input.take(&self.file).and_then(open));
-        let refused = |error| self.refused(&error);
-        let stream = if self.check { None } else { Stream::open(&self.file).map_err(refused)? };
+    /// Takes a backup and saves it, or with `--check` verifies an existing one by decoding it with `decode`.
+    pub fn run(mut self, decode: Open) -> anyhow::Result<ExitCode> {
+        let checked = self.check.then(|| self.input.take(&self.file).and_then(decode));
+        let report = |error| self.report_error(&error);
+        let stream = if self.check { None } else { Stream::open(&self.file).map_err(report)? };
+
         let opened = match (checked, &self.data, self.node) {
             (Some(checked), ..) => checked,
-            (None, Some(directory), _) => Backup::of_directory(directory).and_then(described),
-            (None, None, Some(node)) => Backup::of_node(&self.target.config()?, node).and_then(described),
-            (None, None, None) => Backup::of_cluster(&self.target.config()?).and_then(described),
+            (None, Some(directory), _) => Backup::of_directory(directory).and_then(with_description),
+            (None, None, Some(node)) => Backup::of_node(&self.target.config()?, node).and_then(with_description),
+            (None, None, None) => Backup::of_cluster(&self.target.config()?).and_then(with_description),
         };
-        let (backup, Description { mut fields, mut text, .. }) = opened.map_err(refused)?;
-        if let Some((knows, age)) = self.age() {
-            (fields["knows"], text) = (knows, format!("{text}\n{age}"));
+        let (backup, Description { mut fields, mut text, .. }) = opened.map_err(report)?;
+        if let Some((knowledge, age_text)) = self.describe_staleness() {
+            fields["knows"] = knowledge;
+            text = format!("{text}\n{age_text}");
         }
-        let verdict = if self.check {
-            format!("{} is valid", input::name(&self.file).display())
+
+        let headline = if self.check {
+            format!("{} is valid", input::display_name(&self.file).display())
         } else if let Some(stream) = stream {
-            stream.write(&backup).map_err(refused)?;
+            stream.write(&backup).map_err(report)?;
             format!("The backup was written to {}", stream.name.display())
         } else {
-            finish_despite_ctrl_c()?;
-            backup.save(&self.file).map_err(refused)?;
+            ignore_first_ctrl_c()?;
+            backup.save(&self.file).map_err(report)?;
             format!("The backup was saved to {}", self.file.display())
         };
-        tell(self.target.json(), &fields, format_args!("{verdict}.\n{text}"));
+        tell(self.target.json(), &fields, format_args!("{headline}.\n{text}"));
         Ok(ExitCode::SUCCESS)
     }
 
-    /// How old the data of a single node may be, as JSON and as text.
-    fn age(&self) -> Option<(Value, String)> {
+    /// Describes how out of date a single node's backup may be, as JSON and as text.
+    fn describe_staleness(&self) -> Option<(Value, String)> {
         if let Some(directory) = &self.data {
             let age = last_write(directory)?.elapsed().ok()?;
             let text =
@@ -190,13 +194,18 @@ impl Save {
                 text,
             ));
         }
+
         let node = self.node?;
         let config = self.target.find().ok()?.config;
-        let knows = config.nodes.contains_key(&node).then(|| readiness(&config, node, self.target.deadline()))?.ok()?;
-        Some((knowledge::to_json(&knows), knows.to_string()))
+        if !config.nodes.contains_key(&node) {
+            return None;
+        }
+        let node_state = readiness(&config, node, self.target.deadline()).ok()?;
+        Some((knowledge::to_json(&node_state), node_state.to_string()))
     }
 
-    fn refused(&self, error: &BackupError) -> Reported {
+    /// Prints `error` and picks the exit code. A file that fails `--check` gets exit code 1.
+    fn report_error(&self, error: &BackupError) -> Reported {
         let purpose = Purpose::Backup(self.node);
         match error {
             BackupError::NoLeader(_) | BackupError::NoMember(_) => self.target.unavailable(purpose, error, None),
@@ -218,10 +227,12 @@ impl Save {
 }
 
 impl Restore {
-    /// The running cluster of the coordination service that gets the keys. `None` if the command creates a cluster. The
-    /// options decide this, and not the directory: a mistyped name must not create a cluster.
+    /// Returns the directory of the running coordination service cluster to load the keys into, or `None` if the
+    /// command creates a new cluster. This depends on the options rather than on the directory's contents, so that a
+    /// mistyped directory name can't create a cluster.
     pub fn running(&self) -> Result<Option<PathBuf>, Reported> {
         let Some(directory) = self.cluster.as_deref().filter(|_| !self.new_cluster) else { return Ok(None) };
+
         if (self.nodes, self.port, self.protocol, self.quorums) != (None, None, None, Rule::Majority) {
             return Err(invalid("--nodes, --port, --protocol and --quorums require --new-cluster"));
         }
@@ -232,110 +243,121 @@ impl Restore {
                 directory.display()
             )));
         }
+
         Ok(Some(directory.to_owned()))
     }
 
-    /// Whether only `paxos-etcd` can run this command.
+    /// Whether this command has to be run by `paxos-etcd`, because it restores a backup of the coordination service.
     pub fn needs_etcd(&self) -> bool {
         self.input.is_for_coordination(&self.file)
     }
 
-    /// What [`needs_etcd`](Self::needs_etcd) has taken out of a pipe.
+    /// Takes any bytes that [`needs_etcd`](Self::needs_etcd) has read from a pipe, so that they can be passed on.
     pub fn consumed(&mut self) -> Option<Vec<u8>> {
-        self.input.consumed(&self.file)
+        self.input.take_if_piped(&self.file)
     }
 
-    /// The bytes of the backup. Call this only once.
+    /// Reads the backup's bytes. Call this only once.
     pub fn bytes(&mut self) -> Result<Vec<u8>, BackupError> {
         self.input.take(&self.file)
     }
 
-    /// How messages name the backup.
+    /// Returns the backup's name for use in messages.
     pub fn source(&self) -> &Path {
-        input::name(&self.file)
+        input::display_name(&self.file)
     }
 
-    pub fn run(mut self, open: Open) -> anyhow::Result<ExitCode> {
+    /// Restores the backup as a new node or a new local cluster, and prints how to start it.
+    pub fn run(mut self, decode: Open) -> anyhow::Result<ExitCode> {
         let path = self.cluster.as_ref().or(self.data.as_ref()).ok_or_else(|| invalid("--cluster is required"))?;
         let nodes = self.nodes.unwrap_or(3);
-        let refused = |error| match error {
+        let report = |error| match error {
             BackupError::SameName(_) | BackupError::NoMember(_) => invalid(error),
             BackupError::Protocol => {
                 invalid(format!("`restore` works only with --protocol {}", protocols(Protocol::has_leader)))
             }
             error => failed(error, false, self.json),
         };
+
         let rule = self.quorums;
         let peers = self.peers.iter().map(|peer| peer.id).collect::<NodeSet>();
         if peers.len() < self.peers.len() {
             return Err(invalid("--peers lists a node twice").into());
         }
         let members = if self.id.is_some() { peers } else { NodeSet::first(nodes) };
-        let quorums = rule.of(members).map_err(|problem| invalid(format_args!("--quorums {rule}: {problem}")))?;
-        let (backup, Description { fields, text, .. }) = self.input.take(&self.file).and_then(open).map_err(refused)?;
+        let quorums = rule.of(members).map_err(|error| invalid(format_args!("--quorums {rule}: {error}")))?;
+
+        let (backup, Description { fields, text, .. }) =
+            self.input.take(&self.file).and_then(decode).map_err(report)?;
         let protocol = self.protocol.unwrap_or(backup.summary().protocol);
         protocol.entry().allows(rule).map_err(invalid)?;
         let machine = backup.summary().machine.as_deref();
-        if machine == Some(COORDINATION) && (protocol != Protocol::Multi || members.contains(NodeId(0))) {
+        if machine == Some(COORDINATION_MACHINE) && (protocol != Protocol::Multi || members.contains(NodeId(0))) {
             return Err(
                 invalid("the coordination service requires --protocol multi and node IDs of 1 or higher").into()
             );
         }
-        finish_despite_ctrl_c()?;
+
+        ignore_first_ctrl_c()?;
         let directory = path.display().to_string();
-        let data = quoted(&directory);
+        let quoted_dir = quoted(&directory);
         let program = program_of(machine);
-        let (name, start) = if let Some((id, name)) = self.id.zip(self.name.clone()) {
-            backup.restore(path, id, &name, protocol, &quorums).map_err(refused)?;
+        let (name, instructions) = if let Some((id, name)) = self.id.zip(self.name.clone()) {
+            backup.restore(path, id, &name, protocol, &quorums).map_err(report)?;
             let peers: Vec<_> = self.peers.iter().map(|peer| format!("{}={}", peer.id.0, peer.address)).collect();
-            let others = if peers.len() == 1 { "" } else { "Restore the other nodes from the same file. " };
-            let start = format!(
-                "{others}Start this node with this command, adding your --key and certificate options:\n  {program} \
-                 node --data {data} --id {} --peers {} --name {} --protocol {} --quorums {rule}",
+            let other_nodes_hint = if peers.len() == 1 { "" } else { "Restore the other nodes from the same file. " };
+            let instructions = format!(
+                "{other_nodes_hint}Start this node with this command, adding your --key and certificate options:\n  \
+                 {program} node --data {quoted_dir} --id {} --peers {} --name {} --protocol {} --quorums {rule}",
                 id.0,
                 quoted(&peers.join(",")),
                 quoted(&name),
                 protocol.name()
             );
-            (name, start)
+            (name, instructions)
         } else {
-            let cluster = backup.restore_local(path, protocol, rule, nodes, self.port).map_err(refused)?;
-            let each = format!("Start each node with: {program} node --config {data}/cluster.toml --id ID");
-            let start = match machine {
-                None => format!("Start it with: {program} cluster --cluster {data}"),
-                Some(COORDINATION) => format!("{each}\nOr start them all with: {} etcd --cluster {data}", called()),
-                Some(_) => each,
+            let cluster = backup.restore_local(path, protocol, rule, nodes, self.port).map_err(report)?;
+            let start_each_node =
+                format!("Start each node with: {program} node --config {quoted_dir}/cluster.toml --id ID");
+            let instructions = match machine {
+                None => format!("Start it with: {program} cluster --cluster {quoted_dir}"),
+                Some(COORDINATION_MACHINE) => {
+                    format!("{start_each_node}\nOr start them all with: {} etcd --cluster {quoted_dir}", called())
+                }
+                Some(_) => start_each_node,
             };
-            (cluster.name, start)
+            (cluster.name, instructions)
         };
-        let own = machine.filter(|name| *name != COORDINATION);
-        let start = start
-            + &own.map(|name| format!("\nReplace {program} with the program that runs {name}.")).unwrap_or_default();
+
+        let custom_machine = machine.filter(|name| *name != COORDINATION_MACHINE);
+        let program_hint = custom_machine.map(|name| format!("\nReplace {program} with the program that runs {name}."));
+        let instructions = instructions + &program_hint.unwrap_or_default();
+
         let fields = json!({ "directory": directory, "cluster": name, "protocol": protocol.name(), "backup": fields });
         tell(
             self.json,
             &fields,
-            format_args!("{text}\nRestored the backup into {directory}, for the new cluster {name:?}.\n{start}"),
+            format_args!("{text}\nRestored the backup into {directory}, for the new cluster {name:?}.\n{instructions}"),
         );
         Ok(ExitCode::SUCCESS)
     }
 }
 
-/// How a program decodes the bytes of a backup.
+/// A function that decodes a backup's bytes. Each binary supplies its own.
 pub type Open = fn(Vec<u8>) -> Result<Opened, BackupError>;
-/// A backup that can be restored, and the description of its file.
+/// A backup that is ready to restore, together with a description of its file.
 pub type Opened = (Backup, Description);
 
-/// Decodes a backup that is restored without changes.
+/// Decodes a backup that can be restored as it is.
 pub fn open(bytes: Vec<u8>) -> Result<Opened, BackupError> {
-    Backup::from_bytes(bytes).and_then(described)
+    Backup::from_bytes(bytes).and_then(with_description)
 }
 
-fn described(backup: Backup) -> Result<Opened, BackupError> {
+fn with_description(backup: Backup) -> Result<Opened, BackupError> {
     Description::of(&backup).map(|description| (backup, description))
 }
 
-/// What a file contains, as JSON and as text.
+/// A summary of a backup file's contents, as JSON and as text.
 pub struct Description {
     pub fields: Value,
     text: String,
@@ -343,6 +365,7 @@ pub struct Description {
 }
 
 impl Description {
+    /// Describes `backup`.
     pub fn of(backup: &Backup) -> Result<Self, BackupError> {
         let summary = backup.summary();
         let keys = backup.keys()?;
@@ -353,32 +376,35 @@ impl Description {
             "complete": summary.is_complete, "unconfirmed": summary.unconfirmed, "left_out": summary.left_out,
             "behind": summary.is_behind,
         });
-        let keys = keys.map(|keys| format!("Keys: {}. ", grouped(keys))).unwrap_or_default();
-        Ok(Self { fields, text: format!("{summary}\n{keys}Checksum: {checksum}"), checksum })
+
+        let keys_text = keys.map(|keys_text| format!("Keys: {}. ", grouped(keys_text))).unwrap_or_default();
+        Ok(Self { fields, text: format!("{summary}\n{keys_text}Checksum: {checksum}"), checksum })
     }
 
-    /// A file of `etcdctl snapshot save` does not say where it comes from.
+    /// Describes a file written by `etcdctl snapshot save`, which doesn't record where it came from.
     pub fn of_etcdctl(checksum: String) -> Self {
         let text = format!(
             "The backup contains the coordination service and was taken with `etcdctl snapshot save`.\nWrites may be \
              missing if the node that sent it had no leader.\nChecksum: {checksum}"
         );
-        Self { fields: json!({ "machine": COORDINATION, "checksum": checksum }), text, checksum }
+        Self { fields: json!({ "machine": COORDINATION_MACHINE, "checksum": checksum }), text, checksum }
     }
 
-    /// Adds what a backup of the coordination service has.
+    /// Adds the key count, lease count and revision of a coordination service backup.
     #[must_use]
     pub fn with_counts(mut self, keys: usize, leases: usize, revision: i64) -> Self {
-        [self.fields["keys"], self.fields["leases"], self.fields["revision"]] =
-            [keys.into(), leases.into(), revision.into()];
+        self.fields["keys"] = keys.into();
+        self.fields["leases"] = leases.into();
+        self.fields["revision"] = revision.into();
+
         let text =
             format!("{}\nKeys: {}. Leases: {}. Revision: {revision}.", self.text, grouped(keys), grouped(leases));
         Self { text, ..self }
     }
 }
 
-/// From now on, only a second Ctrl-C ends the program, so that the first one leaves no unfinished files.
-fn finish_despite_ctrl_c() -> Result<(), ctrlc::Error> {
+/// Makes the program exit only on the second Ctrl-C, so that a single press doesn't leave incomplete files behind.
+fn ignore_first_ctrl_c() -> Result<(), ctrlc::Error> {
     let mut was_pressed = false;
     ctrlc::set_handler(move || {
         if mem::replace(&mut was_pressed, true) {

@@ -1,4 +1,5 @@
-//! Rules for all commands: names can have any letter case, and help texts name the program as the user starts it.
+//! Command-line conventions shared by all commands: names are case-insensitive, and help texts refer to the program by
+//! the name that the user runs it with.
 
 use std::{
     env,
@@ -19,68 +20,69 @@ use crate::{
     options::args::{called, without_empty_variable},
 };
 
-/// Applies the rules to a command and to all its subcommands.
+/// Applies the conventions to a command and all its subcommands.
 pub fn adapted(mut command: Command) -> Command {
     if let Some(text) = command.get_after_help().map(help_as_called) {
         command = command.after_help(text);
     }
-    command.mut_subcommands(adapted).mut_args(adapted_option)
+    command.mut_subcommands(adapted).mut_args(adapt_option)
 }
 
-/// Applies the rules to one option. An empty environment variable counts as not set.
-pub(crate) fn adapted_option(mut option: Arg) -> Arg {
+/// Applies the conventions to one option, and makes it treat an empty environment variable as unset.
+pub(crate) fn adapt_option(mut option: Arg) -> Arg {
     if let Some(text) = option.get_help().map(help_as_called) {
         option = option.help(text);
     }
-    let has_value = option.get_action().takes_values();
-    without_empty_variable(option).ignore_case(has_value)
+    let takes_value = option.get_action().takes_values();
+    without_empty_variable(option).ignore_case(takes_value)
 }
 
-/// The text with `paxos` instead of `cargo paxos`, if this program is installed.
+/// Replaces `cargo paxos` with `paxos` in `text` if this is the installed program.
 pub fn as_called(text: &(impl ToString + ?Sized)) -> String {
     text.to_string().replace("cargo paxos", called())
 }
 
-/// Reads the text with `ansi`, because `Display` removes escape codes. Without optimisation, this would take most of
-/// the time of a short command.
+/// Applies [`as_called`] to a help text. This uses `ansi` because `Display` strips escape codes, which in an
+/// unoptimised build would take up most of a short command's running time.
 fn help_as_called(text: &StyledStr) -> String {
     as_called(&text.ansi())
 }
 
-/// Parses the command line of this process with these rules. Ends the process if it is invalid.
+/// Parses this process's command line using the shared conventions, and exits if it is invalid.
 pub fn parse<P: clap::Parser>() -> P {
     let command = adapted(P::command());
-    let mut words = env::args_os().collect::<Vec<_>>();
-    lower_subcommands(&command, &mut words);
-    let parsed = command.try_get_matches_from(words).and_then(|matches| P::from_arg_matches(&matches));
+    let mut arguments = env::args_os().collect::<Vec<_>>();
+    lower_subcommands(&command, &mut arguments);
+    let parsed = command.try_get_matches_from(arguments).and_then(|matches| P::from_arg_matches(&matches));
     parsed.unwrap_or_else(|error| crate::os::logging::refuse(&error))
 }
 
-/// Writes the subcommands after the name of the program in lower case, because clap ignores only the case of values.
-pub fn lower_subcommands(mut command: &Command, words: &mut [OsString]) {
-    for word in words.iter_mut().skip(1) {
-        match command.find_subcommand(word.to_ascii_lowercase()) {
+/// Converts the subcommand names that follow the program name to lower case, because clap can ignore case only in
+/// values.
+pub fn lower_subcommands(mut command: &Command, arguments: &mut [OsString]) {
+    for argument in arguments.iter_mut().skip(1) {
+        match command.find_subcommand(argument.to_ascii_lowercase()) {
             Some(subcommand) => command = subcommand,
-            None if command.has_subcommands() && word.eq_ignore_ascii_case("help") => {}
+            None if command.has_subcommands() && argument.eq_ignore_ascii_case("help") => {}
             None => return,
         }
-        word.make_ascii_lowercase();
+        argument.make_ascii_lowercase();
     }
 }
 
-/// Parses a value whose type knows its names only in lower case.
+/// Parses a value case-insensitively, for types that recognise only lower-case names.
 pub fn any_case<T: FromStr>(text: &str) -> Result<T, T::Err> {
     text.to_ascii_lowercase().parse()
 }
 
-/// Parses one of these names, each of which has a description. clap alone would return the name as the user has typed
-/// it.
+/// Returns a parser that accepts any of the given names, each paired with its description. It returns the name in lower
+/// case, whereas clap alone would return it as the user typed it.
 pub fn one_of(names: Vec<(&'static str, String)>) -> impl TypedValueParser<Value = String> {
     let values = names.into_iter().map(|(name, about)| PossibleValue::new(name).help(about));
     PossibleValuesParser::new(values).map(|name| name.to_ascii_lowercase())
 }
 
-/// Parses the value of --cluster. The file `cluster.toml` stands for its directory.
+/// Returns the parser for `--cluster`, which maps a path to `cluster.toml` to the directory that contains it.
 pub fn cluster_directory() -> impl TypedValueParser<Value = PathBuf> {
     PathBufValueParser::new().map(|path| match path.parent().filter(|_| path.ends_with(DESCRIPTION)) {
         Some(parent) if parent == Path::new("") => ".".into(),
@@ -89,17 +91,18 @@ pub fn cluster_directory() -> impl TypedValueParser<Value = PathBuf> {
     })
 }
 
-/// The protocols of the store that have a property, such as `multi or raft`.
-pub fn protocols(property: fn(Protocol) -> bool) -> String {
-    either(&Protocol::ALL.into_iter().filter(|protocol| property(*protocol)).map(Protocol::name).collect::<Vec<_>>())
+/// Lists the store protocols that satisfy `predicate`, such as `multi or raft`.
+pub fn protocols(predicate: fn(Protocol) -> bool) -> String {
+    let matching = Protocol::ALL.into_iter().filter(|protocol| predicate(*protocol));
+    either(&matching.map(Protocol::name).collect::<Vec<_>>())
 }
 
-/// The text of a help, and a sentence that names the protocols with a leader.
+/// Appends a sentence to a help text, saying that the feature is available only with the leader-based protocols.
 pub fn needs_leader(text: &str) -> String {
     format!("{text}. Available only with {}", protocols(Protocol::has_leader))
 }
 
-/// A text such as `a, b or c`.
+/// Joins names into a list of alternatives, such as `a, b or c`.
 pub fn either(names: &[&str]) -> String {
     match names {
         [others @ .., last] if !others.is_empty() => format!("{} or {last}", others.join(", ")),
@@ -107,7 +110,7 @@ pub fn either(names: &[&str]) -> String {
     }
 }
 
-/// The default directory of `paxos cluster`.
+/// The default directory for `paxos cluster`.
 pub const STORE_DIRECTORY: &str = "paxos-cluster";
-/// The default directory of `paxos etcd`.
+/// The default directory for `paxos etcd`.
 pub const ETCD_DIRECTORY: &str = "paxos-etcd";

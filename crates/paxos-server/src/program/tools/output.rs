@@ -1,4 +1,4 @@
-//! Printing, and exit codes.
+//! Output, error reporting and exit codes for the command-line tools.
 
 use std::{
     error::Error,
@@ -15,85 +15,90 @@ use serde_json::{Value, json};
 
 use crate::{options::args::usage, os::lines::on_stderr};
 
-/// The exit code of a command without a verdict: a search reached a limit, or the outcome of a write is unknown.
+/// The exit code for an inconclusive result: a search hit a limit, or the outcome of a write is unknown.
 pub const UNDECIDED: u8 = 3;
-/// The exit code of a command that could not finish, for example because it cannot write a file or too few nodes run.
-/// It differs from 1, the exit code for the answer "no", so that other programs can distinguish the two.
+/// The exit code for a command that couldn't finish, for example because it can't write a file or too few nodes are
+/// running. It differs from exit code 1, which means that the answer is "no", so that other programs can tell the two
+/// apart.
 pub const FAILED: u8 = 4;
 
-/// Prints a line. If the reader has closed the pipe, as `| head` does, the line is lost, and the exit code is still the
-/// verdict. Any other error ends the program with the exit code `FAILED`, or `UNDECIDED` after [`may_change_cluster`].
+/// Prints a line to standard output.
+///
+/// If the reader has closed the pipe, as `| head` does, the line is discarded and the exit code still reflects the
+/// command's result. On any other error, the program exits with `FAILED`, or with `UNDECIDED` if [`may_change_cluster`]
+/// has been called.
 pub fn say(line: impl Display) {
     say_bytes(format!("{line}\n").as_bytes());
 }
 
-/// The same for bytes, without a newline after them.
+/// Like [`say`], but prints raw bytes without a trailing newline.
 pub fn say_bytes(bytes: &[u8]) {
     if let Err(error) = write(bytes) {
-        let (rest, code) = if MAY_CHANGE.load(Relaxed) {
+        let (note, code) = if MAY_HAVE_CHANGED_CLUSTER.load(Relaxed) {
             ("\nnote: the command may still have taken effect", UNDECIDED)
         } else {
             ("", FAILED)
         };
-        on_stderr(format_args!("error: cannot write to standard output: {error}{rest}"));
+        on_stderr(format_args!("error: cannot write to standard output: {error}{note}"));
         exit(code.into());
     }
 }
 
-/// Call this before a command sends a write to a cluster. From then on, a line that cannot be printed must not end the
-/// program with `FAILED`, because this code promises that nothing was written.
+/// Records that the command may modify a cluster. Call this before sending a write. From then on, a failure to print
+/// must not exit with `FAILED`, because that code guarantees that nothing was written.
 pub fn may_change_cluster() {
-    MAY_CHANGE.store(true, Relaxed);
+    MAY_HAVE_CHANGED_CLUSTER.store(true, Relaxed);
 }
 
-static MAY_CHANGE: AtomicBool = AtomicBool::new(false);
+static MAY_HAVE_CHANGED_CLUSTER: AtomicBool = AtomicBool::new(false);
 
-/// Where the lines of a command go if standard output carries its data.
-pub(super) enum Lines {
+/// Where a command's messages go when standard output is being used for its data.
+pub(super) enum MessageDestination {
     Stderr,
-    /// After `2>&1`, they would damage the data.
-    Nowhere,
+    /// Discard the messages, because after `2>&1` they would corrupt the data.
+    Discard,
 }
 
-/// Keeps all later lines out of standard output.
-pub(super) fn print_lines(lines: Lines) {
-    let _ = LINES.set(lines); // a command has only one output
+/// Redirects all later messages away from standard output.
+pub(super) fn redirect_messages(destination: MessageDestination) {
+    let _ = MESSAGE_DESTINATION.set(destination); // a command has only one output
 }
 
-static LINES: OnceLock<Lines> = OnceLock::new();
+static MESSAGE_DESTINATION: OnceLock<MessageDestination> = OnceLock::new();
 
-/// Prints `fields` if the user wants JSON, or else `text`.
+/// Prints `fields` if the user has requested JSON, and `text` otherwise.
 pub fn tell(json: bool, fields: &Value, text: impl Display) {
     if json { say(fields) } else { say(text) }
 }
 
-/// Prints a line like [`say`], but returns errors to the caller, which can then clean up.
+/// Like [`say`], but returns errors so that the caller can clean up.
 ///
 /// # Errors
 ///
-/// If standard output cannot be written, except when its reader has closed the pipe.
+/// Fails if standard output can't be written to, unless the reader has closed the pipe.
 pub fn try_say(line: impl Display) -> io::Result<()> {
     write(format!("{line}\n").as_bytes())
 }
 
-/// Prints bytes without changes.
+/// Prints bytes unchanged, and returns any error to the caller.
 ///
 /// # Errors
 ///
-/// The same as for [`try_say`].
+/// Fails in the same cases as [`try_say`].
 pub fn write(bytes: &[u8]) -> io::Result<()> {
-    let out: &mut dyn Write = match LINES.get() {
+    let writer: &mut dyn Write = match MESSAGE_DESTINATION.get() {
         None => &mut io::stdout().lock(),
-        Some(Lines::Stderr) => &mut io::stderr().lock(),
-        Some(Lines::Nowhere) => &mut io::sink(),
+        Some(MessageDestination::Stderr) => &mut io::stderr().lock(),
+        Some(MessageDestination::Discard) => &mut io::sink(),
     };
-    match out.write_all(bytes).and_then(|()| out.flush()) {
+
+    match writer.write_all(bytes).and_then(|()| writer.flush()) {
         Err(error) if error.kind() == io::ErrorKind::BrokenPipe => Ok(()),
-        written => written,
+        result => result,
     }
 }
 
-/// The error of a command that has already printed its problem, and must end with this exit code.
+/// An error that has already been printed. The program only has to exit with this code.
 #[derive(Debug)]
 pub struct Reported(pub ExitCode);
 
@@ -105,23 +110,26 @@ impl Display for Reported {
 
 impl Error for Reported {}
 
-/// The exit code of a command. Prints its error, unless the command has done so.
+/// Converts a command's result to an exit code, printing the error unless it has already been reported.
 #[must_use]
-pub fn exit_code(ended: anyhow::Result<ExitCode>) -> ExitCode {
-    ended.unwrap_or_else(|error| {
-        error.downcast().unwrap_or_else(|error| failed(format_args!("{error:#}"), false, false)).0
+pub fn exit_code(result: anyhow::Result<ExitCode>) -> ExitCode {
+    result.unwrap_or_else(|error| match error.downcast() {
+        Ok(Reported(code)) => code,
+        Err(error) => failed(format_args!("{error:#}"), false, false).0,
     })
 }
 
-/// Reports that the arguments, or a file that the user has named, are invalid.
+/// Reports an invalid argument, or an invalid file that the user has specified.
 pub fn invalid(problem: impl Display) -> Reported {
     Reported(usage(problem))
 }
 
-/// Reports an error on stderr, and with `json` also on stdout. With `is_unknown`, the operation may have been executed,
-/// and the exit code is [`UNDECIDED`]. Otherwise, it was not executed, and the exit code is [`FAILED`].
-pub fn failed(error: impl Display, is_unknown: bool, json: bool) -> Reported {
-    let (outcome, code) = if is_unknown { ("unknown", UNDECIDED) } else { ("not done", FAILED) };
+/// Reports an error on stderr, and also on stdout if `json` is set.
+///
+/// If `is_outcome_unknown` is set, the operation may have been executed and the exit code is [`UNDECIDED`]. Otherwise
+/// it wasn't executed, and the exit code is [`FAILED`].
+pub fn failed(error: impl Display, is_outcome_unknown: bool, json: bool) -> Reported {
+    let (outcome, code) = if is_outcome_unknown { ("unknown", UNDECIDED) } else { ("not done", FAILED) };
     let error = error.to_string();
     on_stderr(format_args!("error: {error}"));
     if json {
@@ -130,7 +138,7 @@ pub fn failed(error: impl Display, is_unknown: bool, json: bool) -> Reported {
     Reported(ExitCode::from(code))
 }
 
-/// Writes `1234567` as `1,234,567`.
+/// Formats a number with thousands separators, such as `1,234,567`.
 #[must_use]
 pub fn grouped(number: usize) -> String {
     let digits = number.to_string();
@@ -149,7 +157,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn thousands_are_grouped() {
+    fn numbers_get_thousands_separators() {
         for (number, text) in [(0, "0"), (999, "999"), (1_000, "1,000"), (16_498_949, "16,498,949")] {
             assert_eq!(grouped(number), text);
         }

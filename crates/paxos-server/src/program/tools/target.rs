@@ -1,5 +1,5 @@
-//! The options of a client that name the cluster and limit the time for an operation. `diagnosis.rs` explains
-//! why a command got no result from the cluster.
+//! The flags that select the cluster for a client command and set its timeout, and the code that finds that cluster's
+//! nodes. `diagnosis.rs` explains to the user why a command got no result.
 
 mod diagnosis;
 
@@ -23,7 +23,7 @@ use paxos_kv::{
 use paxos_node::{Address, ClientError, Key, Mismatch};
 
 pub use self::diagnosis::Purpose;
-use self::diagnosis::is_silence;
+use self::diagnosis::is_no_response;
 use super::{
     command_line::{ETCD_DIRECTORY, STORE_DIRECTORY, cluster_directory},
     output::{self, Reported},
@@ -41,16 +41,16 @@ use crate::{
     },
 };
 
-/// The options that name a cluster.
+/// The flags that select the cluster to which a command is sent.
 ///
-/// A cluster is given by its directory or by the addresses of its nodes, but not by both. The environment can contain
-/// either of them, and the command line has priority. So the result depends on where each option comes from. The parser
-/// that clap derives does not check this, so this type does.
+/// A cluster is specified either by its directory or by its nodes' addresses, but not both. Either can also come from
+/// the environment, which the command line overrides, so the result depends on where each option came from. clap's
+/// derived parser doesn't check that, which is why this type wraps it.
 #[derive(Clone)]
-pub struct Target(Options);
+pub struct Target(TargetFlags);
 
 #[derive(Clone, clap::Args)]
-struct Options {
+struct TargetFlags {
     /// Addresses of the nodes: HOST:PORT,HOST:PORT,...
     #[arg(long, env = "PAXOS_TO", value_name = "ADDR,ADDR", value_delimiter = ',')]
     #[arg(value_parser = args::listed(str::parse::<Address>))]
@@ -73,7 +73,7 @@ struct Options {
     #[arg(skip)]
     has_default_cluster: bool,
     #[arg(skip)]
-    context: Box<Context>,
+    context: Box<AdviceContext>,
     /// Print JSON
     #[arg(long)]
     json: bool,
@@ -81,24 +81,25 @@ struct Options {
     tls: ClientFlags,
 }
 
-/// What the advice after an error depends on.
+/// The facts that determine which advice accompanies an error.
 #[derive(Clone, Default)]
-struct Context {
-    /// The environment variables that have supplied an option.
-    variables: Vec<&'static str>,
-    /// Whether the command line has an option that works only with --to.
+struct AdviceContext {
+    /// The environment variables that supplied an option.
+    env_variables: Vec<&'static str>,
+    /// Whether the command line includes an option that works only with `--to`.
     needs_addresses: bool,
-    /// Whether the command is only for the coordination service.
+    /// Whether the command applies only to the coordination service.
     is_for_etcd: bool,
-    found: OnceLock<Found>,
+    /// The result of the first attempt to find the cluster.
+    discovery: OnceLock<Discovery>,
 }
 
-/// The result of the search for the cluster.
+/// The result of contacting the cluster's nodes.
 #[derive(Clone)]
-struct Found {
-    named: Named,
+struct Discovery {
+    cluster: Named,
     mismatch: Option<Mismatch>,
-    /// Whether a program has responded at one of the silent addresses, but not as a node that this client can use.
+    /// Whether something responded at one of the `silent` addresses, but wasn't a node that this client can use.
     was_rejected: bool,
 }
 
@@ -109,36 +110,46 @@ impl FromArgMatches for Target {
 
     fn from_arg_matches_mut(matches: &mut ArgMatches) -> Result<Self, clap::Error> {
         let is_from = |source, option: &str| matches.value_source(option) == Some(source);
-        let typed = |option| is_from(ValueSource::CommandLine, option);
-        let by_address = typed("to") || typed("key_file");
-        let by_directory = typed("cluster");
-        let by_name = typed("name"); // a name is needed only with addresses
-        let both_exported = ["to", "cluster"].into_iter().all(|option| is_from(ValueSource::EnvVariable, option));
-        // A name or a key in the environment belongs to another cluster than the default one.
-        let is_described = ["name", "key_file"].into_iter().any(|option| is_from(ValueSource::EnvVariable, option));
+        let is_on_command_line = |option| is_from(ValueSource::CommandLine, option);
+        let by_address = is_on_command_line("to") || is_on_command_line("key_file");
+        let by_directory = is_on_command_line("cluster");
+        let by_name = is_on_command_line("name"); // a name is needed only with `--to`
+        let are_both_in_env = ["to", "cluster"].into_iter().all(|option| is_from(ValueSource::EnvVariable, option));
+        // A name or key in the environment implies some cluster other than the default one.
+        let has_name_or_key_in_env =
+            ["name", "key_file"].into_iter().any(|option| is_from(ValueSource::EnvVariable, option));
         let has_default_deadline = is_from(ValueSource::DefaultValue, "deadline");
-        let variables = VARIABLES.into_iter().filter(|(option, _)| is_from(ValueSource::EnvVariable, option));
-        let variables = variables.map(|(_, variable)| variable).collect();
-        let context = Box::new(Context { variables, needs_addresses: by_address || by_name, ..Context::default() });
-        let mut options = Options { has_default_deadline, context, ..Options::from_arg_matches_mut(matches)? };
+
+        let env_variables = ENV_VARIABLES.into_iter().filter(|(option, _)| is_from(ValueSource::EnvVariable, option));
+        let env_variables = env_variables.map(|(_, variable)| variable).collect();
+        let context = Box::new(AdviceContext {
+            env_variables,
+            needs_addresses: by_address || by_name,
+            ..AdviceContext::default()
+        });
+        let mut options = TargetFlags { has_default_deadline, context, ..TargetFlags::from_arg_matches_mut(matches)? };
+
         match (by_address, by_directory) {
             (true, true) => {
-                return Err(conflict(
+                return Err(conflict_error(
                     "--cluster cannot be used with --to or --key\n\
                      help: --cluster takes a directory; to specify the cluster's name, use --name",
                 ));
             }
-            (false, false) if both_exported && by_name => options.cluster = None,
-            (false, false) if both_exported => {
-                return Err(conflict("PAXOS_DIR and PAXOS_TO are both set\nhelp: choose one with --cluster or --to"));
+            (false, false) if are_both_in_env && by_name => options.cluster = None,
+            (false, false) if are_both_in_env => {
+                return Err(conflict_error(
+                    "PAXOS_DIR and PAXOS_TO are both set\nhelp: choose one with --cluster or --to",
+                ));
             }
             (true, false) => options.cluster = None,
             (false, true) => options.to.clear(),
             (false, false) => {
                 options.has_default_cluster =
-                    !by_name && !is_described && options.cluster.is_none() && options.to.is_empty();
+                    !by_name && !has_name_or_key_in_env && options.cluster.is_none() && options.to.is_empty();
             }
         }
+
         let mut target = Self(options);
         target.default_to(&[STORE_DIRECTORY, ETCD_DIRECTORY]);
         Ok(target)
@@ -152,44 +163,45 @@ impl FromArgMatches for Target {
 
 impl clap::Args for Target {
     fn augment_args(command: clap::Command) -> clap::Command {
-        Options::augment_args(command)
+        TargetFlags::augment_args(command)
     }
 
     fn augment_args_for_update(command: clap::Command) -> clap::Command {
-        Options::augment_args_for_update(command)
+        TargetFlags::augment_args_for_update(command)
     }
 }
 
-/// A client of the nodes that a tool has found. It resolves their host names again for each connection.
+/// Creates a client for the nodes that a tool has found. It resolves their host names again for each connection.
 ///
 /// # Panics
 ///
-/// If `config` contains no nodes.
+/// Panics if `config` contains no nodes.
 pub fn client(config: Config) -> Client {
-    Client::at(config.nodes.iter().map(|(node, found)| (*node, Address::behind(*found))).collect(), config)
+    Client::at(config.nodes.iter().map(|(node, address)| (*node, Address::behind(*address))).collect(), config)
 }
 
-fn conflict(problem: &str) -> clap::Error {
-    clap::Error::raw(ErrorKind::ArgumentConflict, format!("{problem}\n"))
+fn conflict_error(message: &str) -> clap::Error {
+    clap::Error::raw(ErrorKind::ArgumentConflict, format!("{message}\n"))
 }
 
-/// A cluster, as far as it is known.
+/// The selected cluster, and what is known about its nodes.
 #[derive(Clone)]
 pub struct Named {
-    /// The name, the key and the known nodes of the cluster. A node at --to or at a host name is known if it has
-    /// reported its number.
+    /// The cluster's name, key and known nodes. A node that is given by `--to` or by host name is known only once it
+    /// has reported its ID.
     pub config: Config,
-    /// The addresses whose nodes have not reported their numbers, each with the reason. They come from --to, or are
-    /// host names in `cluster.toml`.
+    /// The addresses at which no node has reported its ID, each with the reason. They come from `--to` or are host
+    /// names in `cluster.toml`.
     pub silent: BTreeMap<String, String>,
-    /// Whether the cluster is given by --to.
+    /// Whether the cluster was specified with `--to`.
     pub by_address: bool,
-    /// The directory of the cluster. `None` if the cluster is given by --to, or if `cluster.toml` contains host names.
+    /// The cluster's local directory. `None` if the cluster was specified with `--to`, or if `cluster.toml` contains
+    /// host names.
     pub local: Option<LocalCluster>,
 }
 
 impl Target {
-    /// If the user has named no cluster, takes the first of these directories that has one.
+    /// If the user hasn't specified a cluster, selects the first of these directories that contains one.
     pub fn default_to(&mut self, directories: &[&str]) {
         self.0.context.is_for_etcd = directories == [ETCD_DIRECTORY];
         if self.0.has_default_cluster {
@@ -197,111 +209,120 @@ impl Target {
         }
     }
 
+    /// Whether the user has requested JSON output.
     pub const fn json(&self) -> bool {
         self.0.json
     }
 
+    /// Returns the deadline for an operation that starts now.
     pub fn deadline(&self) -> Instant {
         Instant::now() + self.0.deadline
     }
 
-    /// The value of --cluster.
+    /// Returns the value of `--cluster`.
     pub fn directory(&self) -> Option<&Path> {
         self.0.cluster.as_deref()
     }
 
-    /// The file that describes the cluster, unless the cluster is given by --to.
+    /// Returns the path of the cluster's configuration file, or `None` if the cluster was specified with `--to`.
     pub fn description(&self) -> Option<PathBuf> {
         self.directory().map(description_at)
     }
 
-    /// The value of --key.
+    /// Returns the value of `--key`.
     pub fn key(&self) -> Option<&Path> {
         self.0.key.as_deref()
     }
 
-    /// The options that name this cluster in a printed command.
+    /// Returns the flags that select this cluster, for use in a suggested command.
     pub fn flags(&self) -> String {
-        let path = |path: &Path| quoted(&path.display().to_string());
+        let quote_path = |path: &Path| quoted(&path.display().to_string());
         if let Some(directory) = self.directory() {
-            return format!("--cluster {}{}", path(directory), self.tls_flags());
+            return format!("--cluster {}{}", quote_path(directory), self.tls_flags());
         }
+
         let to = self.0.to.iter().flatten().map(Address::to_string).collect::<Vec<_>>().join(",");
         let name = if self.0.name == "paxos" { String::new() } else { format!(" --name {}", quoted(&self.0.name)) };
-        let key = self.key().map(|key| format!(" --key {}", path(key))).unwrap_or_default() + &self.tls_flags();
-        format!("--to {}{name}{key}", if to.contains('[') { quoted(&to) } else { to })
+        let credentials =
+            self.key().map(|key| format!(" --key {}", quote_path(key))).unwrap_or_default() + &self.tls_flags();
+        format!("--to {}{name}{credentials}", if to.contains('[') { quoted(&to) } else { to })
     }
 
-    /// Completes each command in backquotes that begins with `paxos`, so that it works for this cluster as it is
-    /// printed.
+    /// Completes every backquoted `paxos` command in `text`, so that the user can run it against this cluster exactly
+    /// as printed.
     pub fn advice(&self, text: impl Display) -> String {
-        let with_flags = |part: &str| match part.strip_prefix("paxos ") {
+        let complete_command = |part: &str| match part.strip_prefix("paxos ") {
             Some(rest) if ["members", "kv", "backup"].iter().any(|tool| rest.starts_with(tool)) => {
                 format!("{} {rest} {}", called(), self.flags())
             }
             Some(rest) => format!("{} {rest}", called()),
             None => part.to_owned(),
         };
-        text.to_string().split('`').map(with_flags).collect::<Vec<_>>().join("`")
+        text.to_string().split('`').map(complete_command).collect::<Vec<_>>().join("`")
     }
 
-    /// The flags for TLS, each after a space, for a printed command of a client.
+    /// Returns the TLS flags for a suggested client command, each preceded by a space.
     pub fn tls_flags(&self) -> String {
         let flag = |(name, file): (_, &Path)| format!(" --{name} {}", quoted(&file.display().to_string()));
         self.0.tls.options().files().map(flag).collect()
     }
 
-    /// Finds the cluster. Asks the nodes at --to, and at host names in `cluster.toml`, for their numbers.
+    /// Finds the cluster, asking the nodes given by `--to` or by host name in `cluster.toml` for their IDs.
     ///
     /// # Errors
     ///
-    /// If no cluster is given, or its description cannot be read.
+    /// Fails if no cluster is specified or its configuration file can't be read.
     pub fn find(&self) -> Result<Named, Reported> {
         Ok(self.find_with_mismatch()?.0)
     }
 
-    /// The same, with the cause if one of the silent nodes has refused this client.
+    /// Like [`find`](Self::find), but also returns the mismatch if one of the `silent` nodes has rejected this client.
     ///
     /// # Errors
     ///
-    /// The same as for [`find`](Self::find).
+    /// Fails in the same cases as [`find`](Self::find).
     pub fn find_with_mismatch(&self) -> Result<(Named, Option<Mismatch>), Reported> {
         if self.0.to.iter().flatten().next().is_none() && self.0.cluster.is_none() {
-            return Err(self.no_cluster());
+            return Err(self.report_no_cluster());
         }
-        let mut found = self.search().map_err(|error| self.failed(format_args!("{error:#}"), false))?;
-        // A request can need a handshake with each node until it has found the leader.
-        let needed = if self.0.has_default_deadline { 3 * found.named.config.attempt } else { Duration::ZERO };
-        found.named.config.deadline = self.0.deadline.max(needed);
-        let _ = self.0.context.found.set(found.clone()); // the first search is enough for a diagnosis
-        Ok((found.named, found.mismatch))
+
+        let mut discovery = self.discover().map_err(|error| self.failed(format_args!("{error:#}"), false))?;
+        // A request may need a handshake with each node before it finds the leader.
+        let min_deadline =
+            if self.0.has_default_deadline { 3 * discovery.cluster.config.attempt } else { Duration::ZERO };
+        discovery.cluster.config.deadline = self.0.deadline.max(min_deadline);
+
+        let _ = self.0.context.discovery.set(discovery.clone()); // a diagnosis needs only the first result
+        Ok((discovery.cluster, discovery.mismatch))
     }
 
-    fn search(&self) -> anyhow::Result<Found> {
+    /// Loads the cluster's settings from its directory or from the flags, and identifies its nodes.
+    fn discover(&self) -> anyhow::Result<Discovery> {
         if let Some(directory) = &self.0.cluster {
-            let (mut config, names) = LocalCluster::contact(directory)?;
+            let (mut config, host_names) = LocalCluster::contact(directory)?;
             config.key = self.0.tls.added_to(config.key)?;
-            let mut found = self.identify(&names, config)?;
-            // `LocalCluster::open` resolves all host names, which can take longer than the client wants to wait. So it
-            // is called only if the cluster has no host names.
-            found.named.local =
-                (names.is_empty() && directory.is_dir()).then(|| LocalCluster::open(directory)).transpose()?;
-            return Ok(found);
+            let mut discovery = self.identify_nodes(&host_names, config)?;
+            // `LocalCluster::open` resolves all host names, which can take longer than the client is willing to wait,
+            // so call it only if there are none.
+            discovery.cluster.local =
+                (host_names.is_empty() && directory.is_dir()).then(|| LocalCluster::open(directory)).transpose()?;
+            return Ok(discovery);
         }
+
         let key = self.0.tls.added_to(self.0.key.as_ref().map(Key::read).transpose()?)?;
         let config = Config { key, ..Config::new(BTreeMap::new(), self.0.name.clone()) };
-        self.identify(&self.0.to.iter().flatten().cloned().collect::<Vec<_>>(), config)
+        self.identify_nodes(&self.0.to.iter().flatten().cloned().collect::<Vec<_>>(), config)
     }
 
-    /// The configuration for a client, with at least one known node.
+    /// Returns a client configuration with at least one known node.
     ///
     /// # Errors
     ///
-    /// The same as for [`find`](Self::find), and if no node is known.
+    /// Fails in the same cases as [`find`](Self::find), or if no node is known.
     pub fn config(&self) -> Result<Config, Reported> {
         let (Named { config, .. }, mismatch) = self.find_with_mismatch()?;
         if config.nodes.is_empty() {
-            let problem = if self.0.context.found.get().is_some_and(|found| found.was_rejected) {
+            let problem = if self.0.context.discovery.get().is_some_and(|discovery| discovery.was_rejected) {
                 "the request was not sent, because the handshake failed"
             } else {
                 "the request was not sent, because no node accepted a connection"
@@ -311,28 +332,28 @@ impl Target {
         Ok(config)
     }
 
-    /// The same for a client that may change to a restored cluster, as a client of the library does.
+    /// Like [`config`](Self::config), but lets the client switch to a restored cluster, as library clients do.
     ///
     /// # Errors
     ///
-    /// The same as for [`config`](Self::config).
+    /// Fails in the same cases as [`config`](Self::config).
     pub fn unbound_config(&self) -> Result<Config, Reported> {
         self.config().map(|config| Config { key: config.key.map(Key::unbound), ..config })
     }
 
-    /// Reports an error in the format that the user wants.
-    pub fn failed(&self, error: impl Display, is_unknown: bool) -> Reported {
-        output::failed(error, is_unknown, self.json())
+    /// Reports an error in the output format that the user has requested.
+    pub fn failed(&self, error: impl Display, is_outcome_unknown: bool) -> Reported {
+        output::failed(error, is_outcome_unknown, self.json())
     }
 
-    /// The same for an operation that was not executed, with advice if a node has refused this client.
+    /// Reports an operation that wasn't executed, with advice if a node has rejected this client.
     pub fn not_done(&self, error: impl Display, mismatch: Option<Mismatch>) -> Reported {
         self.failed(format_args!("{error}{}", self.mismatch_help(mismatch)), false)
     }
 
-    /// Reports the `problem` of a restore into the running cluster in `directory`, with advice.
+    /// Reports a failed restore into the running cluster in `directory`, with advice.
     pub fn unrestored(directory: &Path, tls: &ClientFlags, json: bool, problem: impl Display) -> Reported {
-        let target = Self(Options {
+        let target = Self(TargetFlags {
             to: Vec::new(),
             cluster: Some(directory.to_owned()),
             name: String::new(),
@@ -344,71 +365,83 @@ impl Target {
             json,
             tls: tls.clone(),
         });
-        if let Ok(found) = target.search() {
-            let _ = target.0.context.found.set(found); // it is still empty
+
+        if let Ok(discovery) = target.discover() {
+            let _ = target.0.context.discovery.set(discovery); // always succeeds, because the cell is still empty
         }
         target.unavailable(Purpose::Restore, problem, None)
     }
 
-    /// Adds the nodes at `names` to `config`, and binds it to their cluster. Notes the reason for each name without
-    /// such a node.
-    fn identify(&self, names: &[Address], mut config: Config) -> anyhow::Result<Found> {
-        let named = |config, silent| Named { config, silent, by_address: self.0.cluster.is_none(), local: None };
-        if names.is_empty() {
-            // The client or the tool finds its cluster when it connects.
-            return Ok(Found { named: named(config, BTreeMap::new()), mismatch: None, was_rejected: false });
+    /// Asks the node at each of `addresses` for its ID, adds the nodes to `config`, and binds `config` to their
+    /// cluster. Each address without a usable node is recorded with the reason.
+    fn identify_nodes(&self, addresses: &[Address], mut config: Config) -> anyhow::Result<Discovery> {
+        let to_cluster = |config, silent| Named { config, silent, by_address: self.0.cluster.is_none(), local: None };
+        if addresses.is_empty() {
+            // The client or tool identifies its cluster later, when it connects.
+            return Ok(Discovery { cluster: to_cluster(config, BTreeMap::new()), mismatch: None, was_rejected: false });
         }
-        // The nodes whose numbers are known have a vote too.
-        let all: Vec<_> = names.iter().cloned().chain(config.nodes.values().copied().map(Address::from)).collect();
-        let handshakes = Handshakes::run(Survey::roll_call(0..all.len(), self.0.deadline), &all, &config);
-        let unbound = config.clone();
-        let _ = handshakes.bind(&mut config); // without a cluster, the roll rejects each node with the same reason
+
+        // Nodes whose IDs are already known also count towards deciding which cluster is meant.
+        let all_addresses: Vec<_> =
+            addresses.iter().cloned().chain(config.nodes.values().copied().map(Address::from)).collect();
+        let handshakes =
+            Handshakes::run(Survey::roll_call(0..all_addresses.len(), self.0.deadline), &all_addresses, &config);
+        let unbound_config = config.clone();
+        let _ = handshakes.bind(&mut config); // on failure, `roll` rejects every node for the same reason
+
         let mut roll = Roll::new(&handshakes.survey);
-        let (mut silent, mut was_rejected) = (BTreeMap::new(), false);
+        let mut silent = BTreeMap::new();
+        let mut was_rejected = false;
         let mismatch = handshakes.results.iter().find_map(|result| result.as_ref().err()?.mismatch());
-        for (name, result) in names.iter().zip(handshakes.results) {
-            let has_responded = !result.as_ref().is_err_and(is_silence);
-            let why = match result {
-                Err(error) => unreached(&error),
-                Ok(it) => match roll.admit(it.node, &it.address, &it.fingerprint.claim(), it.fingerprint.run()) {
-                    Ok(()) => {
-                        config.nodes.insert(it.node, it.address);
-                        continue;
+        for (address, result) in addresses.iter().zip(handshakes.results) {
+            let has_responded = !result.as_ref().is_err_and(is_no_response);
+            let reason = match result {
+                Err(error) => describe_handshake_error(&error),
+                Ok(peer) => {
+                    match roll.admit(peer.node, &peer.address, &peer.fingerprint.claim(), peer.fingerprint.run()) {
+                        Ok(()) => {
+                            config.nodes.insert(peer.node, peer.address);
+                            continue;
+                        }
+                        Err(Rejection::Stranger(reason)) => {
+                            format!("{reason}. {}", describe_foreign_node(&peer, &unbound_config))
+                        }
+                        Err(Rejection::Copy(problem)) => anyhow::bail!(problem),
                     }
-                    Err(Rejection::Stranger(why)) => format!("{why}. {}", introduction(&it, &unbound)),
-                    Err(Rejection::Copy(problem)) => anyhow::bail!(problem),
-                },
+                }
             };
-            silent.insert(name.to_string(), why);
+            silent.insert(address.to_string(), reason);
             was_rejected |= has_responded;
         }
-        Ok(Found { named: named(config, silent), mismatch, was_rejected })
+
+        Ok(Discovery { cluster: to_cluster(config, silent), mismatch, was_rejected })
     }
 
-    /// Reports why a client has no answer, without advice.
+    /// Reports why a client got no response, without advice.
     #[deprecated = "use `unanswered_at`, which also gives advice"]
     pub fn unanswered(&self, error: &Error) -> Reported {
         self.failed(error, matches!(error, Error::Unknown(_)))
     }
 
-    /// Reports why a client has no answer.
+    /// Reports why a client got no response, with advice.
     pub fn unanswered_at(&self, client: &Client, error: &Error) -> Reported {
         self.unanswered_for(Purpose::Other, error, client.mismatch())
     }
 }
 
-fn unreached(error: &ClientError) -> String {
+/// Explains to the user why the handshake with a node failed.
+fn describe_handshake_error(error: &ClientError) -> String {
     match error {
-        ClientError::Lost(_) | ClientError::Misunderstood(_) => format!("{error}. {OTHER_PORT}"),
+        ClientError::Lost(_) | ClientError::Misunderstood(_) => format!("{error}. {WRONG_PORT_ADVICE}"),
         ClientError::TimedOut => "did not respond in time".into(),
         _ => error.to_string(),
     }
 }
 
-/// A sentence that helps the user to recognise a node of another cluster.
-fn introduction(&Contact { node, address, .. }: &Contact, config: &Config) -> String {
-    let one = Config { nodes: [(node, address)].into(), ..config.clone() };
-    let members = match ask(&one, node, &Ask::Members, Instant::now() + NEAR_NODE) {
+/// Describes a node of another cluster, to help the user recognise it.
+fn describe_foreign_node(&Contact { node, address, .. }: &Contact, config: &Config) -> String {
+    let single_node_config = Config { nodes: [(node, address)].into(), ..config.clone() };
+    let members = match ask(&single_node_config, node, &Ask::Members, Instant::now() + NEAR_NODE) {
         Ok(Reply::Members(report)) => {
             format!(", whose cluster has the members {}", names(report.configuration.nodes()))
         }
@@ -417,8 +450,9 @@ fn introduction(&Contact { node, address, .. }: &Contact, config: &Config) -> St
     format!("This is {node}{members}")
 }
 
-/// The advice if a program accepts the connection, but does not complete the handshake.
-const OTHER_PORT: &str = "If this is the node's etcd client port or metrics port, use its address from --peers instead";
-/// The options that specify a cluster, and their environment variables.
-const VARIABLES: [(&str, &str); 4] =
+/// Advice for when something accepts the connection but doesn't complete the handshake.
+const WRONG_PORT_ADVICE: &str =
+    "If this is the node's etcd client port or metrics port, use its address from --peers instead";
+/// The options that select a cluster, each with its environment variable.
+const ENV_VARIABLES: [(&str, &str); 4] =
     [("to", "PAXOS_TO"), ("cluster", "PAXOS_DIR"), ("name", "PAXOS_CLUSTER"), ("key_file", "PAXOS_KEY")];

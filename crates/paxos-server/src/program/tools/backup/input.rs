@@ -1,4 +1,4 @@
-//! Where a backup is read from: a file, a pipe, or standard input.
+//! Reads a backup from a file, a pipe or standard input.
 
 use std::{
     env,
@@ -10,41 +10,42 @@ use std::{
 
 use crate::backup::{Backup, BackupError};
 
-/// The bytes of a backup. They decide which program runs the command, and a pipe cannot be read twice. So they are
-/// kept.
+/// Caches a backup's bytes. They have to be read early, because they determine which binary runs the command, and a
+/// pipe can't be read twice.
 #[derive(Default)]
 pub(super) struct Input(OnceLock<Result<Vec<u8>, BackupError>>);
 
-/// A program that has read a pipe sets this variable for `paxos-etcd`, and passes the bytes on as its standard input.
+/// The environment variable that tells `paxos-etcd` to read the backup from standard input. A program sets it when it
+/// has already consumed the pipe and is forwarding the bytes.
 pub const PASSED_ON: &str = "PAXOS_BACKUP_ON_STDIN";
 
 impl Input {
-    /// Whether `path` has a backup of the coordination service.
+    /// Whether `path` contains a backup of the coordination service.
     pub(super) fn is_for_coordination(&self, path: &Path) -> bool {
         self.0.get_or_init(|| read(path)).as_deref().is_ok_and(Backup::is_for_coordination)
     }
 
-    /// Reads `path`, unless this was done before.
+    /// Takes the cached bytes, or reads `path` if there are none.
     pub(super) fn take(&mut self, path: &Path) -> Result<Vec<u8>, BackupError> {
         self.0.take().unwrap_or_else(|| read(path))
     }
 
-    /// The bytes that were read, if another program would not find them at `path`.
-    pub(super) fn consumed(&mut self, path: &Path) -> Option<Vec<u8>> {
-        let is_file = path.is_file() && !is_stdin(path) && !super::output::is_descriptor(path);
-        self.0.take()?.ok().filter(|_| !is_file)
+    /// Takes the cached bytes, unless another program could read them again from `path`.
+    pub(super) fn take_if_piped(&mut self, path: &Path) -> Option<Vec<u8>> {
+        let is_regular_file = path.is_file() && !is_stdin(path) && !super::output::is_descriptor(path);
+        self.0.take()?.ok().filter(|_| !is_regular_file)
     }
 }
 
-/// How messages name `path`.
-pub(super) fn name(path: &Path) -> &Path {
+/// Returns the name to use for `path` in messages.
+pub(super) fn display_name(path: &Path) -> &Path {
     if path == "-" { Path::new("standard input") } else { path }
 }
 
 fn read(path: &Path) -> Result<Vec<u8>, BackupError> {
     let bytes = if is_stdin(path) { read_from(io::stdin()) } else { File::open(path).and_then(read_from) };
-    let bytes = bytes.map_err(|error| BackupError::Read(name(path).to_owned(), error))?;
-    if bytes.is_empty() { Err(BackupError::NoBytes(name(path).to_owned())) } else { Ok(bytes) }
+    let bytes = bytes.map_err(|error| BackupError::Read(display_name(path).to_owned(), error))?;
+    if bytes.is_empty() { Err(BackupError::NoBytes(display_name(path).to_owned())) } else { Ok(bytes) }
 }
 
 fn read_from(source: impl Read + IsTerminal) -> io::Result<Vec<u8>> {
@@ -54,7 +55,8 @@ fn read_from(source: impl Read + IsTerminal) -> io::Result<Vec<u8>> {
     Backup::bytes_of(source)
 }
 
-/// `/dev/stdin` is not opened, because this fails for a socket, or for the pipe of another user.
+/// Whether to read from standard input instead of opening `path`. Opening `/dev/stdin` would fail for a socket or for
+/// another user's pipe.
 fn is_stdin(path: &Path) -> bool {
     path == "-" || path == "/dev/stdin" || env::var_os(PASSED_ON).is_some()
 }

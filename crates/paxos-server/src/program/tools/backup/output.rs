@@ -1,4 +1,5 @@
-//! Where a backup is written to: a new file, a pipe, or standard output.
+//! Decides whether a backup goes to a new file or to a stream such as a pipe or standard output, and writes it to the
+//! stream.
 
 use std::{
     fs::{self, File},
@@ -8,77 +9,90 @@ use std::{
 
 use crate::{
     backup::{Backup, BackupError},
-    program::tools::output::{Lines, print_lines},
+    program::tools::output::{MessageDestination, redirect_messages},
 };
 
-/// A pipe, a device, or a file that the shell has opened.
+/// A backup destination that already exists: a pipe, a device, or a file that the shell has opened.
 pub(super) struct Stream {
     file: File,
-    /// How messages name it.
+    /// The stream's name in messages.
     pub(super) name: PathBuf,
 }
 
 impl Stream {
-    /// Opens `path`, and keeps the lines of this program out of it. `None` if `path` is free for a new file.
+    /// Opens `path` as a stream, redirecting this program's own output if it would end up there too. Returns `None` if
+    /// `path` doesn't exist, in which case the backup should be saved as a new file.
     ///
-    /// Call this before all that can fail: the reader of a named pipe waits until a writer has opened and closed it.
+    /// Call this before anything else that can fail, because the reader of a named pipe blocks until a writer has
+    /// opened and closed it.
     pub(super) fn open(path: &Path) -> Result<Option<Self>, BackupError> {
         let name = if path == "-" { Path::new("standard output") } else { path };
-        let failed = |error| BackupError::Write(name.to_owned(), error);
-        let refused = |why: &str| Err(failed(io::Error::other(why)));
-        // `/dev/stdout` is not opened, because this fails for a socket, or for the pipe of another user.
+        let write_error = |error| BackupError::Write(name.to_owned(), error);
+        let reject = |reason: &str| Err(write_error(io::Error::other(reason)));
+
+        // Opening `/dev/stdout` would fail for a socket or for another user's pipe.
         let is_stdout = path == "-" || path == "/dev/stdout";
         let opened = match fs::metadata(path) {
             _ if is_stdout => duplicate(&io::stdout()),
-            Ok(found) if found.is_dir() => return refused("it is a directory\nhelp: specify a new file inside it"),
-            Ok(found) if has_data(&found) && !(is_descriptor(path) && found.is_file()) => {
+            Ok(metadata) if metadata.is_dir() => {
+                return reject("it is a directory\nhelp: specify a new file inside it");
+            }
+            Ok(metadata) if stores_data(&metadata) && !(is_descriptor(path) && metadata.is_file()) => {
                 return Err(BackupError::Exists(path.to_owned()));
             }
             Ok(_) => File::options().append(true).open(path),
             Err(_) if path.is_symlink() => {
-                return refused("it is a broken symbolic link\nhelp: specify the new file directly");
+                return reject("it is a broken symbolic link\nhelp: specify the new file directly");
             }
             Err(_) => return Ok(None),
         };
-        let file = opened.map_err(failed)?;
+
+        let file = opened.map_err(write_error)?;
         if file.is_terminal() {
-            return refused("it is a terminal, and a backup is binary data\nhelp: specify a file, or use a pipe");
+            return reject("it is a terminal, and a backup is binary data\nhelp: specify a file, or use a pipe");
         }
-        if is_stdout || is_same(&file, duplicate(&io::stdout())) {
-            print_lines(if is_same(&file, duplicate(&io::stderr())) { Lines::Nowhere } else { Lines::Stderr });
+
+        if is_stdout || is_same_file(&file, duplicate(&io::stdout())) {
+            let is_also_stderr = is_same_file(&file, duplicate(&io::stderr()));
+            redirect_messages(if is_also_stderr { MessageDestination::Discard } else { MessageDestination::Stderr });
         }
         Ok(Some(Self { file, name: name.to_owned() }))
     }
 
-    /// Fails unless all bytes were taken.
+    /// Writes the backup, and fails unless the stream accepts all of it.
     pub(super) fn write(&self, backup: &Backup) -> Result<(), BackupError> {
-        let written = backup.write_to(&self.file).and_then(|()| match self.file.metadata() {
-            Ok(found) if found.is_file() && cfg!(unix) => self.file.sync_all(), // a full disk may show only now
+        let result = backup.write_to(&self.file).and_then(|()| match self.file.metadata() {
+            // A full disk may not be reported until the sync.
+            Ok(metadata) if metadata.is_file() && cfg!(unix) => self.file.sync_all(),
             _ => Ok(()),
         });
-        written.map_err(|error| {
-            let why = if error.kind() == ErrorKind::BrokenPipe {
+
+        result.map_err(|error| {
+            let reason = if error.kind() == ErrorKind::BrokenPipe {
                 "the reader closed the pipe".into()
             } else {
                 error.to_string()
             };
-            BackupError::Write(self.name.clone(), io::Error::other(format!("{why}, so the backup there is incomplete")))
+            BackupError::Write(
+                self.name.clone(),
+                io::Error::other(format!("{reason}, so the backup there is incomplete")),
+            )
         })
     }
 }
 
-/// Whether `path` names a file that this process has open.
+/// Whether `path` refers to one of this process's open file descriptors.
 pub(super) fn is_descriptor(path: &Path) -> bool {
     path.starts_with("/dev/fd") || path.starts_with("/proc/self/fd")
 }
 
-/// Whether a write would change what is stored there.
-fn has_data(found: &fs::Metadata) -> bool {
+/// Whether this is a regular file or a block device, where a write would modify stored data.
+fn stores_data(metadata: &fs::Metadata) -> bool {
     #[cfg(unix)]
-    if std::os::unix::fs::FileTypeExt::is_block_device(&found.file_type()) {
+    if std::os::unix::fs::FileTypeExt::is_block_device(&metadata.file_type()) {
         return true;
     }
-    found.is_file()
+    metadata.is_file()
 }
 
 #[cfg(unix)]
@@ -91,12 +105,13 @@ fn duplicate(stream: &impl std::os::windows::io::AsHandle) -> io::Result<File> {
     stream.as_handle().try_clone_to_owned().map(File::from)
 }
 
-/// Only Unix can tell.
-fn is_same(file: &File, other: io::Result<File>) -> bool {
+/// Whether both handles refer to the same file. Always false on platforms other than Unix, where this can't be
+/// determined.
+fn is_same_file(file: &File, other: io::Result<File>) -> bool {
     #[cfg(unix)]
     let id = |file: &File| {
         use std::os::unix::fs::MetadataExt as _;
-        file.metadata().ok().map(|found| (found.dev(), found.ino()))
+        file.metadata().ok().map(|metadata| (metadata.dev(), metadata.ino()))
     };
     #[cfg(not(unix))]
     let id = |_: &File| None::<()>;

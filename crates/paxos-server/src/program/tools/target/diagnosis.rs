@@ -1,7 +1,7 @@
 //! Explains why a command got no result from its cluster, and what the user can do about it.
 //!
-//! The command's error says what happened at each node, and whether the request may have been executed. The advice
-//! depends on the state that the nodes are in now, so it comes from one more inspection after the failure.
+//! The command's own error says what happened at each node and whether the request may have been executed. The advice
+//! depends on the nodes' current state, so they are inspected once more after the failure.
 
 use std::{
     fmt::Display,
@@ -17,7 +17,7 @@ use paxos_kv::{
 use paxos_node::{ClientError, Mismatch};
 use paxos_process::{NodeId, NodeSet};
 
-use super::{Found, Target};
+use super::{Discovery, Target};
 use crate::{
     Inspection,
     backup::BackupError,
@@ -29,7 +29,7 @@ use crate::{
     },
     options::{
         args::{called, quoted},
-        identity::{COORDINATION, program_of},
+        identity::{COORDINATION_MACHINE, program_of},
     },
     program::tools::{
         command_line::{ETCD_DIRECTORY, STORE_DIRECTORY},
@@ -37,32 +37,32 @@ use crate::{
     },
 };
 
-/// What a command wanted from the cluster. This decides which alternatives it has.
+/// The kind of operation that a command attempted, which determines the alternatives that can be suggested.
 #[derive(Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Purpose {
-    /// A read by a command that has the option --stale.
+    /// A read by a command that supports `--stale`.
     Read,
-    /// A read with --stale, which needs only one node if the store has a log.
+    /// A read with `--stale`, which needs only one node if the store has a log.
     StaleRead,
-    /// A write, which a second run of the command would execute again.
+    /// A write, which would be executed again if the command were repeated.
     Write,
-    /// A backup of the cluster, or of this node.
+    /// A backup of the whole cluster (`None`) or of a single node.
     Backup(Option<NodeId>),
     /// A leadership transfer to this node.
     Transfer(NodeId),
     /// A membership change.
     Change,
-    /// The list of members, which itself explains how to recover from a lost quorum.
+    /// Listing the members. That command itself explains how to recover from a lost quorum.
     Members,
-    /// A restore into a running cluster. This command has no --deadline.
+    /// A restore into a running cluster. This command has no `--deadline`.
     Restore,
     /// Anything else.
     Other,
 }
 
 impl Target {
-    /// Reports the error of a client's request, with advice.
+    /// Reports a failed client request, with advice.
     pub fn unanswered_for(&self, purpose: Purpose, error: &Error, mismatch: Option<Mismatch>) -> Reported {
         let (outcome, help) = match purpose {
             Purpose::Write => (
@@ -74,44 +74,48 @@ impl Target {
             }
             _ => ("the request may have been executed", ""),
         };
+
         match error {
             Error::Failed(_) => self.failed(error, false),
-            Error::NotDone(why) if purpose == Purpose::Change => {
-                self.unavailable(purpose, format_args!("the membership was not changed: {why}"), mismatch)
+            Error::NotDone(reason) if purpose == Purpose::Change => {
+                self.unavailable(purpose, format_args!("the membership was not changed: {reason}"), mismatch)
             }
             Error::NotDone(_) => self.unavailable(purpose, error, mismatch),
-            Error::Unknown(why) => {
-                let lines = self.diagnose(purpose, |it| [it.silent_addresses(), it.remedies()].concat());
-                let problem = self.advice(why);
+            Error::Unknown(reason) => {
+                let lines = self
+                    .diagnose(purpose, |diagnosis| [diagnosis.silent_address_notes(), diagnosis.remedies()].concat());
+                let problem = self.advice(reason);
                 self.failed(
-                    format_args!("the outcome is unknown: {problem}\nnote: {outcome}{}{help}", below(&lines)),
+                    format_args!("the outcome is unknown: {problem}\nnote: {outcome}{}{help}", trailing_lines(&lines)),
                     true,
                 )
             }
         }
     }
 
-    /// Reports the `problem` of a request that was certainly not executed, with advice.
+    /// Reports a request that definitely wasn't executed, with advice.
     pub fn unavailable(&self, purpose: Purpose, problem: impl Display, mismatch: Option<Mismatch>) -> Reported {
-        let lines = self.diagnose(purpose, |it| {
-            let retry = it.retry().filter(|_| mismatch.is_none());
-            [it.silent_addresses(), it.remedies(), retry.into_iter().collect()].concat()
+        let lines = self.diagnose(purpose, |diagnosis| {
+            let retry = diagnosis.retry_advice().filter(|_| mismatch.is_none());
+            [diagnosis.silent_address_notes(), diagnosis.remedies(), retry.into_iter().collect()].concat()
         });
-        self.not_done(format_args!("{problem}{}", below(&lines)), mismatch)
+        self.not_done(format_args!("{problem}{}", trailing_lines(&lines)), mismatch)
     }
 
-    /// The state of each node and advice, for a command that has counted its failed requests instead of reporting each
-    /// one. There are no lines if the cluster is available.
+    /// Describes the state of each node and gives advice, for a command that counts its failed requests instead of
+    /// reporting each one. Returns no lines if the cluster is available.
     pub fn trouble(&self) -> Vec<String> {
-        self.diagnose(Purpose::Other, |it| match it.remedies() {
-            remedies if remedies.is_empty() => remedies,
-            remedies => {
-                [vec![format!("note: {}", each_inspected(it.inspected))], it.silent_addresses(), remedies].concat()
+        self.diagnose(Purpose::Other, |diagnosis| {
+            let remedies = diagnosis.remedies();
+            if remedies.is_empty() {
+                return remedies;
             }
+            let node_states = format!("note: {}", each_inspected(diagnosis.inspected));
+            [vec![node_states], diagnosis.silent_address_notes(), remedies].concat()
         })
     }
 
-    /// The lines of advice for a command that has inspected the nodes itself, and has found no leader.
+    /// Returns lines of advice for a command that has inspected the nodes itself and found no leader.
     pub fn remedies(
         &self,
         purpose: Purpose,
@@ -119,8 +123,9 @@ impl Target {
         inspected: &Inspected,
         members: Option<&Configuration>,
     ) -> Vec<String> {
-        let Some(found) = self.0.context.found.get() else { return Vec::new() };
-        let diagnosis = Diagnosis { target: self, found, purpose, config, inspected, members };
+        let Some(discovery) = self.0.context.discovery.get() else { return Vec::new() };
+        let diagnosis = Diagnosis { target: self, discovery, purpose, config, inspected, members };
+
         let mut lines = diagnosis.remedies();
         if purpose != Purpose::Members && diagnosis.has_quorum() && !diagnosis.is_leaderless() {
             lines.push("help: if the leader has just failed, try again in a moment".into());
@@ -128,15 +133,18 @@ impl Target {
         lines
     }
 
-    fn diagnose(&self, purpose: Purpose, lines: impl FnOnce(&Diagnosis<'_>) -> Vec<String>) -> Vec<String> {
-        let Some(found) = self.0.context.found.get() else { return Vec::new() };
-        let mut config = found.named.config.clone();
-        // The command's own deadline has usually passed, so nodes that hang may delay it only a little more.
-        let deadline = Instant::now() + (config.deadline / 10).clamp(SHORTEST_INSPECTION, 2 * patience(&config));
+    /// Inspects the nodes and passes the result to `advise`. Returns no lines if the cluster was never found.
+    fn diagnose(&self, purpose: Purpose, advise: impl FnOnce(&Diagnosis<'_>) -> Vec<String>) -> Vec<String> {
+        let Some(discovery) = self.0.context.discovery.get() else { return Vec::new() };
+        let mut config = discovery.cluster.config.clone();
+
+        // The command's own deadline has usually passed by now, so don't wait long for nodes that hang.
+        let deadline = Instant::now() + (config.deadline / 10).clamp(MIN_INSPECTION_TIMEOUT, 2 * patience(&config));
         let (inspected, members) = inspect_members(&mut config, deadline);
-        lines(&Diagnosis {
+
+        advise(&Diagnosis {
             target: self,
-            found,
+            discovery,
             purpose,
             config: &config,
             inspected: &inspected,
@@ -144,8 +152,8 @@ impl Target {
         })
     }
 
-    /// Reports that the user has specified no cluster, and that the default one is missing or does not apply.
-    pub(super) fn no_cluster(&self) -> Reported {
+    /// Reports that the user hasn't specified a cluster, and that the default one is missing or doesn't apply.
+    pub(super) fn report_no_cluster(&self) -> Reported {
         let context = &self.0.context;
         let help = if self.0.has_default_cluster {
             let command = if context.is_for_etcd { "etcd" } else { "cluster" };
@@ -155,12 +163,12 @@ impl Target {
         } else {
             let note =
                 |variable| format!("\nnote: the default cluster directory is not used because {variable} is set");
-            format!("pass `--cluster DIR` or `--to ADDR`{}", context.variables.iter().map(note).collect::<String>())
+            format!("pass `--cluster DIR` or `--to ADDR`{}", context.env_variables.iter().map(note).collect::<String>())
         };
         invalid(format_args!("no cluster specified\nhelp: {help}"))
     }
 
-    /// A line to append to an error, if a node belongs to a cluster with another name.
+    /// Returns a help line to append to an error if a node belongs to a cluster with a different name.
     pub(super) fn mismatch_help(&self, mismatch: Option<Mismatch>) -> String {
         match (mismatch, self.description()) {
             (Some(Mismatch::Name), None) => {
@@ -177,7 +185,7 @@ impl Target {
 /// The state of a cluster after a command has failed.
 struct Diagnosis<'a> {
     target: &'a Target,
-    found: &'a Found,
+    discovery: &'a Discovery,
     purpose: Purpose,
     config: &'a Config,
     inspected: &'a Inspected,
@@ -185,12 +193,13 @@ struct Diagnosis<'a> {
 }
 
 impl Diagnosis<'_> {
-    /// The addresses whose nodes the command has never known, and so has not mentioned.
-    fn silent_addresses(&self) -> Vec<String> {
-        self.found.named.silent.iter().map(|(address, why)| format!("note: {address}: {why}")).collect()
+    /// Returns a note for each address at which no node was identified. The command's own error doesn't mention these
+    /// addresses.
+    fn silent_address_notes(&self) -> Vec<String> {
+        self.discovery.cluster.silent.iter().map(|(address, reason)| format!("note: {address}: {reason}")).collect()
     }
 
-    /// What the cluster lacks, how to repair it, and what works in the meantime.
+    /// Explains what is wrong with the cluster, how to fix it, and what works in the meantime.
     fn remedies(&self) -> Vec<String> {
         if self.is_unsupported() {
             return vec![match self.purpose {
@@ -198,15 +207,18 @@ impl Diagnosis<'_> {
                 _ => "note: this command works only with Multi-Paxos and Raft, and this store has no leader".into(),
             }];
         }
+
         let running = running(self.inspected);
         if running.is_empty() {
-            return self.without_nodes();
+            return self.no_nodes_advice();
         }
+
         let has_quorum = self.has_quorum();
         if has_quorum && leader(self.inspected).is_some() {
             let (Purpose::Backup(Some(node)) | Purpose::Transfer(node)) = self.purpose else { return Vec::new() };
-            return self.start(self.down().intersection(NodeSet::only(node)));
+            return self.restart_advice(self.down_nodes().intersection(NodeSet::only(node)));
         }
+
         let mut lines = Vec::new();
         if !has_quorum {
             let recovering = self.stuck_in_recovery();
@@ -223,25 +235,27 @@ impl Diagnosis<'_> {
                 )
             });
         }
-        lines.extend(self.start(self.down()));
+
+        lines.extend(self.restart_advice(self.down_nodes()));
         if !has_quorum && self.members.is_some() && self.purpose != Purpose::Members {
             lines.push(
                 self.target
                     .advice("help: if the other nodes are gone permanently, `paxos members` shows how to recover"),
             );
         }
-        lines.extend(self.alternative());
+        lines.extend(self.single_node_advice());
         lines
     }
 
-    /// The advice to wait, if enough nodes are running to serve the request.
-    fn retry(&self) -> Option<String> {
-        let may_work = match self.purpose {
+    /// Suggests retrying if enough nodes are running to serve the request.
+    fn retry_advice(&self) -> Option<String> {
+        let may_succeed = match self.purpose {
             Purpose::Backup(Some(_)) | Purpose::Transfer(_) | Purpose::Restore => false,
             Purpose::StaleRead if !self.is_leaderless() => !running(self.inspected).is_empty(),
             _ => self.has_quorum() && !self.is_unsupported(),
         };
-        may_work.then(|| {
+
+        may_succeed.then(|| {
             self.target.advice(
                 "help: try again in a moment or with a longer --deadline; `paxos kv status` shows the state of each \
                  node",
@@ -249,35 +263,39 @@ impl Diagnosis<'_> {
         })
     }
 
-    fn without_nodes(&self) -> Vec<String> {
-        let errors = || self.inspected.values().filter_map(|found| found.as_ref().err());
-        if self.found.was_rejected || !errors().all(is_silence) {
-            return self.after_rejection();
+    /// Returns the advice for when no node could be inspected.
+    fn no_nodes_advice(&self) -> Vec<String> {
+        let errors = || self.inspected.values().filter_map(|result| result.as_ref().err());
+        if self.discovery.was_rejected || !errors().all(is_no_response) {
+            return self.rejection_advice();
         }
-        let is_closed = errors().all(|error| matches!(error, ClientError::Unreachable(_)));
-        let mut lines = match self.local() {
-            Some(local) => match start_command(local).filter(|_| is_closed && !local.is_running()) {
+
+        let are_all_unreachable = errors().all(|error| matches!(error, ClientError::Unreachable(_)));
+        let mut lines = match self.local_cluster() {
+            Some(local) => match start_command(local).filter(|_| are_all_unreachable && !local.is_running()) {
                 Some(command) => vec![format!("help: the cluster is not running; start it with `{command}`")],
-                None => self.start(self.down()),
+                None => self.restart_advice(self.down_nodes()),
             },
             None => {
-                let place = self.target.description().map_or("--to".into(), |file| file.display().to_string());
+                let source = self.target.description().map_or("--to".into(), |file| file.display().to_string());
                 vec![
                     "help: check that the nodes are running and that you can reach them".into(),
-                    format!("help: if they have moved or been replaced, put a current member's address in {place}"),
+                    format!("help: if they have moved or been replaced, put a current member's address in {source}"),
                 ]
             }
         };
-        let variable = if self.found.named.by_address { "PAXOS_TO" } else { "PAXOS_DIR" };
-        if self.target.0.context.variables.contains(&variable) {
+
+        let variable = if self.discovery.cluster.by_address { "PAXOS_TO" } else { "PAXOS_DIR" };
+        if self.target.0.context.env_variables.contains(&variable) {
             lines.push(format!("note: this cluster was selected by {variable}"));
         }
-        // A node that hangs still locks its directory.
-        if matches!(self.purpose, Purpose::Backup(_)) && (is_closed || self.local().is_none()) {
-            let data = self
-                .local()
-                .and_then(|local| local.members.keys().map(|node| local.data(*node)).find(|it| it.is_dir()));
-            let data = data.map_or("DIR".into(), |data| argument(&data));
+
+        // A node that hangs still holds the lock on its data directory.
+        if matches!(self.purpose, Purpose::Backup(_)) && (are_all_unreachable || self.local_cluster().is_none()) {
+            let data = self.local_cluster().and_then(|local| {
+                local.members.keys().map(|node| local.data(*node)).find(|directory| directory.is_dir())
+            });
+            let data = data.map_or("DIR".into(), |data| quoted_path(&data));
             lines.push(format!(
                 "help: to back up a stopped node, which may lack acknowledged writes, pass `--data {data}`"
             ));
@@ -285,19 +303,21 @@ impl Diagnosis<'_> {
         lines
     }
 
-    /// The advice if a program is running at one of the addresses, but does not accept this command.
-    fn after_rejection(&self) -> Vec<String> {
+    /// Returns the advice for when something is running at one of the addresses but rejects this command.
+    fn rejection_advice(&self) -> Vec<String> {
         let reasons = || {
-            self.inspected.values().filter_map(|found| match found {
+            self.inspected.values().filter_map(|result| match result {
                 Err(ClientError::Refused(reason)) => Some(reason),
                 _ => None,
             })
         };
+
         let mut lines = Vec::new();
         if self.purpose == Purpose::Backup(None) && reasons().next().is_some() {
-            lines.push(format!("note: {}", each_inspected(self.inspected))); // its error names only one node
+            // The backup's own error mentions only one node.
+            lines.push(format!("note: {}", each_inspected(self.inspected)));
         }
-        if reasons().chain(self.found.named.silent.values()).any(|reason| reason.contains(CLUSTER_KEY)) {
+        if reasons().chain(self.discovery.cluster.silent.values()).any(|reason| reason.contains(KEY_REJECTION_TEXT)) {
             lines.push(match self.target.description() {
                 Some(file) => format!("help: check the `key` setting and the addresses in {}", file.display()),
                 None if self.target.key().is_none() => "help: pass --key with the key file that the nodes use".into(),
@@ -309,8 +329,8 @@ impl Diagnosis<'_> {
 
     /// Whether the store's protocol is known to have no leader.
     fn is_leaderless(&self) -> bool {
-        self.found.named.local.as_ref().is_some_and(|local| !local.protocol.has_leader())
-            || self.inspected.values().flatten().any(|found| found.status.leaderless)
+        self.discovery.cluster.local.as_ref().is_some_and(|local| !local.protocol.has_leader())
+            || self.inspected.values().flatten().any(|inspection| inspection.status.leaderless)
     }
 
     /// Whether the command would fail even if all nodes were running.
@@ -319,42 +339,46 @@ impl Diagnosis<'_> {
             && self.is_leaderless()
     }
 
-    /// How to get these nodes back.
-    fn start(&self, nodes: NodeSet) -> Vec<String> {
-        let (mut lines, mut others) = (Vec::new(), NodeSet::EMPTY);
+    /// Explains how to bring these nodes back.
+    fn restart_advice(&self, nodes: NodeSet) -> Vec<String> {
+        let mut lines = Vec::new();
+        let mut nodes_to_check = NodeSet::EMPTY;
         for node in nodes {
-            let is_closed = matches!(self.inspected.get(&node), Some(Err(ClientError::Unreachable(_))));
-            match self.local().filter(|local| is_closed && local.data(node).is_dir()) {
-                None => _ = others.insert(node),
+            let is_unreachable = matches!(self.inspected.get(&node), Some(Err(ClientError::Unreachable(_))));
+            match self.local_cluster().filter(|local| is_unreachable && local.data(node).is_dir()) {
+                None => _ = nodes_to_check.insert(node),
                 Some(local)
                     if matches!(local.cause(node), Cause::OldCopy | Cause::Disagreement | Cause::NoRecovery) =>
                 {
                     lines.push(format!("note: {node} cannot be restarted; {} says why", local.log(node).display()));
                 }
                 Some(local) => {
-                    let (program, file) = (program_of(local.machine.as_deref()), argument(&local.description()));
+                    let program = program_of(local.machine.as_deref());
+                    let file = quoted_path(&local.description());
                     lines.push(format!("help: start {node} with `{program} node --config {file} --id {}`", node.0));
                 }
             }
         }
-        if !others.is_empty() {
-            lines.push(format!("help: check that {} running and reachable", clause(others, "is", "are")));
+
+        if !nodes_to_check.is_empty() {
+            lines.push(format!("help: check that {} running and reachable", clause(nodes_to_check, "is", "are")));
         }
         lines
     }
 
-    /// How a single node can serve the command. Without a log, even a stale read needs a quorum.
-    fn alternative(&self) -> Option<String> {
-        let with_log = self.inspected.iter().filter_map(|(node, found)| {
-            let status = found.as_ref().ok()?.status;
+    /// Suggests how a single node could serve the command. Without a log, even a stale read needs a quorum.
+    fn single_node_advice(&self) -> Option<String> {
+        let applied_by_node = self.inspected.iter().filter_map(|(node, result)| {
+            let status = result.as_ref().ok()?.status;
             (!status.leaderless).then_some((status.applied, *node))
         });
-        let (applied, node) = with_log.max()?;
+        let (applied, node) = applied_by_node.max()?;
+
         match self.purpose {
-            Purpose::Read if self.has_keys(node) => {
+            Purpose::Read if self.runs_key_value_store(node) => {
                 Some("help: pass --stale to read from a single node, whose data may be out of date".into())
             }
-            Purpose::Backup(failed) if 0 < applied.0 && failed != Some(node) => Some(format!(
+            Purpose::Backup(failed_node) if applied.0 > 0 && failed_node != Some(node) => Some(format!(
                 "help: to back up only {node}, which may lack acknowledged writes, pass `--node {}`",
                 node.0
             )),
@@ -362,18 +386,19 @@ impl Diagnosis<'_> {
         }
     }
 
-    /// Whether `node` runs the key-value store. Any other state machine adds its name to that of the protocol.
-    fn has_keys(&self, node: NodeId) -> bool {
+    /// Whether `node` runs the key-value store. Any other state machine appends its own name to the protocol name.
+    fn runs_key_value_store(&self, node: NodeId) -> bool {
         let founding = ask(self.config, node, &Ask::Founding, Instant::now() + patience(self.config));
         !matches!(founding, Ok(Reply::Founding { protocol, .. }) if protocol.contains(' '))
     }
 
-    /// The nodes that have lost their data, if there is no leader and their recovery has to wait for a node that is
-    /// down.
+    /// Returns the nodes that have lost their data and whose recovery is blocked: there is no leader, and they have to
+    /// wait for a node that is down.
     fn stuck_in_recovery(&self) -> NodeSet {
-        if self.is_leaderless() || leader(self.inspected).is_some() || self.down().is_empty() {
+        if self.is_leaderless() || leader(self.inspected).is_some() || self.down_nodes().is_empty() {
             return NodeSet::EMPTY;
         }
+
         let deadline = Instant::now() + patience(self.config);
         let is_recovering = |node: &NodeId| {
             matches!(ask(self.config, *node, &Ask::Recovery, deadline), Ok(Reply::Recovery { goes_on: true }))
@@ -381,77 +406,87 @@ impl Diagnosis<'_> {
         running(self.inspected).iter().filter(is_recovering).collect()
     }
 
-    /// Whether enough nodes can vote. A node that this command cannot reach counts if another node can.
+    /// Whether enough nodes can vote. A node that this command can't reach still counts if another node can reach it.
     fn has_quorum(&self) -> bool {
-        let found = self.inspected.values().flatten();
-        let alive = found.fold(running(self.inspected), |alive, found| alive.union(self.reached_by(found)));
+        let mut alive = running(self.inspected);
+        for inspection in self.inspected.values().flatten() {
+            alive = alive.union(self.peers_reached_by(inspection));
+        }
         let alive = alive.difference(self.stuck_in_recovery());
+
         match self.members {
-            Some(now) => tolerated(now, alive).is_some(),
-            None => self.nodes().len() < 2 * alive.len(),
+            Some(members) => tolerated(members, alive).is_some(),
+            None => 2 * alive.len() > self.all_nodes().len(),
         }
     }
 
-    /// The peers that a node can reach. A node that hangs keeps its connections open, so these prove that it works only
-    /// while there is a leader to follow.
-    fn reached_by(&self, found: &Inspection) -> NodeSet {
-        let follows = found.status.leader.is_some() && !found.status.leads;
-        let hangs = |node: NodeId| matches!(self.inspected.get(&node), Some(Err(ClientError::TimedOut)));
-        let peers = found.peers.iter().filter(|peer| peer.connected && (follows || !hangs(peer.node)));
+    /// Returns the peers that the inspected node can reach. A peer that hangs keeps its connections open, so if the
+    /// peer timed out for this command, its connection counts only while the inspected node is following a leader.
+    fn peers_reached_by(&self, inspection: &Inspection) -> NodeSet {
+        let is_following = inspection.status.leader.is_some() && !inspection.status.leads;
+        let is_hanging = |node: NodeId| matches!(self.inspected.get(&node), Some(Err(ClientError::TimedOut)));
+        let peers = inspection.peers.iter().filter(|peer| peer.connected && (is_following || !is_hanging(peer.node)));
         peers.map(|peer| peer.node).collect()
     }
 
-    /// All nodes of the cluster. A store without a log reports no members, but each node knows its peers.
-    fn nodes(&self) -> NodeSet {
-        let peers = self.inspected.values().flatten().flat_map(|found| &found.peers).map(|peer| peer.node);
+    /// Returns all of the cluster's nodes. A store without a log doesn't report its members, but each node knows its
+    /// peers.
+    fn all_nodes(&self) -> NodeSet {
+        let peers = self.inspected.values().flatten().flat_map(|inspection| &inspection.peers).map(|peer| peer.node);
         self.members.map_or_else(|| peers.chain(self.inspected.keys().copied()).collect(), Configuration::nodes)
     }
 
-    /// The nodes that have not responded at all. One that rejects this command is running.
-    fn down(&self) -> NodeSet {
+    /// Returns the nodes that haven't responded at all. A node that rejects this command is running, so it isn't
+    /// included.
+    fn down_nodes(&self) -> NodeSet {
         let is_down =
-            |node: &NodeId| self.inspected.get(node).is_none_or(|found| found.as_ref().is_err_and(is_silence));
-        self.nodes().iter().filter(is_down).collect()
+            |node: &NodeId| self.inspected.get(node).is_none_or(|result| result.as_ref().is_err_and(is_no_response));
+        self.all_nodes().iter().filter(is_down).collect()
     }
 
-    /// The cluster, if its nodes and their data are on this machine. A copy of `cluster.toml` alone is not enough,
-    /// because its nodes would start without their data.
-    fn local(&self) -> Option<&LocalCluster> {
-        self.found.named.local.as_ref().filter(|local| {
+    /// Returns the cluster if its nodes and their data are on this machine. A copy of `cluster.toml` isn't enough,
+    /// because the nodes would start without their data.
+    fn local_cluster(&self) -> Option<&LocalCluster> {
+        self.discovery.cluster.local.as_ref().filter(|local| {
             local.members.values().all(|address| address.ip().is_loopback())
                 && local.members.keys().any(|node| local.data(*node).is_dir())
         })
     }
 }
 
-/// Whether nothing has responded at the node's address.
-pub(super) fn is_silence(error: &ClientError) -> bool {
+/// Whether the error means that nothing responded at the node's address.
+pub(super) fn is_no_response(error: &ClientError) -> bool {
     matches!(error, ClientError::Unreachable(_) | ClientError::TimedOut)
 }
 
-/// The command that starts all nodes. `None` if they run a state machine of the user's.
+/// Returns the command that starts all nodes, or `None` if they run a custom state machine.
 fn start_command(local: &LocalCluster) -> Option<String> {
-    let (command, default) = match local.machine.as_deref() {
+    let (command, default_directory) = match local.machine.as_deref() {
         None => ("cluster", STORE_DIRECTORY),
-        Some(COORDINATION) => ("etcd", ETCD_DIRECTORY),
+        Some(COORDINATION_MACHINE) => ("etcd", ETCD_DIRECTORY),
         Some(_) => return None,
     };
+
     let directory = &local.directory;
-    let option =
-        if directory == Path::new(default) { String::new() } else { format!(" --cluster {}", argument(directory)) };
+    let option = if directory == Path::new(default_directory) {
+        String::new()
+    } else {
+        format!(" --cluster {}", quoted_path(directory))
+    };
     Some(format!("{} {command}{option}", called()))
 }
 
-fn argument(path: &Path) -> String {
+fn quoted_path(path: &Path) -> String {
     quoted(&path.display().to_string())
 }
 
-/// The `lines`, to be appended to an error.
-fn below(lines: &[String]) -> String {
+/// Joins `lines` for appending to an error message, with a newline before each one.
+fn trailing_lines(lines: &[String]) -> String {
     lines.iter().flat_map(|line| ["\n", line.as_str()]).collect()
 }
 
-/// The time for the inspection, unless a tenth of the command's deadline is longer.
-const SHORTEST_INSPECTION: Duration = Duration::from_millis(500);
-/// All versions use these words in each rejection that is about the key. The handshake carries the reason only as text.
-const CLUSTER_KEY: &str = "cluster key";
+/// How long the inspection may take, unless a tenth of the command's deadline is longer.
+const MIN_INSPECTION_TIMEOUT: Duration = Duration::from_millis(500);
+/// The phrase that every version includes in a rejection concerning the key. The handshake carries the reason only as
+/// text.
+const KEY_REJECTION_TEXT: &str = "cluster key";

@@ -1,0 +1,198 @@
+//! Runs a node as a standalone program, adding flags, logging, signal handling and exit codes. The node's own startup
+//! sequence is in `start/`.
+
+use std::{
+    any::Any,
+    fs::File,
+    io::{ErrorKind, Write as _},
+    path::Path,
+    process::ExitCode,
+    sync::Arc,
+};
+
+use paxos_kv::{Output, members::Configuration};
+use paxos_process::NodeId;
+use serde_json::json;
+
+use crate::{
+    LogFormat, NodeError,
+    cluster::Cause,
+    data::{disagreement::is_disagreement, members_file::MEMBERS_FILE},
+    node::{
+        monitor::Monitor,
+        owner::{Owner, ReadyInfo, StoreHandle},
+        settings::Settings,
+    },
+    options::{args, options_error::OptionsError},
+    os::{
+        ending::{self, Stopping},
+        lines, logging,
+    },
+    program::{
+        client_port::ClientServer,
+        flags::{Flags, MergedOptions},
+    },
+    start::host::Host,
+};
+
+impl Flags {
+    /// Runs a node until it stops, and returns the exit code.
+    ///
+    /// `machine` is the state machine's name, or `None` for the key-value store. `prepare` validates the options that
+    /// are specific to this kind of node and returns its client server, if it has one.
+    pub(crate) fn run(
+        self,
+        machine: Option<&str>,
+        prepare: impl FnOnce(&Settings, &MergedOptions) -> Result<Option<ClientServer>, OptionsError>,
+        run_node: impl FnOnce(Host, &MergedOptions) -> Result<(), NodeError>,
+    ) -> anyhow::Result<ExitCode> {
+        ending::only_with_a_terminal();
+        let _flush_on_exit = FlushLogOnDrop;
+        let stop_with_stdin = self.common.stop_with_stdin;
+
+        let options = match self.merge(machine) {
+            Ok(options) => options,
+            Err(error) => return reject_options(error),
+        };
+
+        let id = options.config.id;
+        let format = options.log_format;
+        let result = match Settings::from_config(options.config.clone(), machine) {
+            Ok(settings) => {
+                let prepared =
+                    logging::start(format).map_err(OptionsError::from).and_then(|()| prepare(&settings, &options));
+                let client_server = match prepared {
+                    Ok(client_server) => client_server,
+                    Err(error) => return reject_options(error),
+                };
+
+                let stopping = Stopping::listen(stop_with_stdin)?;
+                let owner = Arc::new(StandaloneOwner { id, format, client_server });
+                let evidence = settings.disagreement_guard();
+                ending::at_a_panic_with(Box::new(move |message| {
+                    record_panic_cause(message);
+                    evidence.handle_panic(message)
+                }));
+
+                run_node(Host { settings, stopping, owner }, &options)
+            }
+            // These errors aren't caused by invalid arguments, so they don't get a usage message.
+            Err(error @ (NodeError::Removed | NodeError::Panicked(_) | NodeError::Disk(_))) => Err(error),
+            Err(error @ NodeError::DamagedData(_)) if is_unreadable(&options.config.data.join(MEMBERS_FILE)) => {
+                Err(error)
+            }
+            Err(error) => return Ok(args::usage(error)),
+        };
+
+        match result {
+            Ok(()) | Err(NodeError::Stopped) => {}
+            Err(NodeError::Removed) => logging::say_removed(id, format),
+            Err(error) => {
+                match &error {
+                    NodeError::OldCopy(_) => lines::set_cause(Cause::OldCopy),
+                    NodeError::Panicked(message) => record_panic_cause(message),
+                    _ => {}
+                }
+                return Err(error.into());
+            }
+        }
+        Ok(ExitCode::SUCCESS)
+    }
+}
+
+/// Records the cause of the failure if the panic reports a disagreement between nodes.
+fn record_panic_cause(message: &str) {
+    if is_disagreement(message) {
+        lines::set_cause(Cause::Disagreement);
+    }
+}
+
+/// Prints a usage message for a permanent error, and returns a temporary one as `Err`.
+fn reject_options(error: OptionsError) -> anyhow::Result<ExitCode> {
+    match error {
+        OptionsError::Invalid(message) => Ok(args::usage(message)),
+        OptionsError::NotYetAvailable(message) => Err(anyhow::Error::msg(message)),
+    }
+}
+
+/// Whether a disk or permission error prevents opening a file that may exist. Either condition may be temporary.
+fn is_unreadable(file: &Path) -> bool {
+    File::open(file).is_err_and(|error| !matches!(error.kind(), ErrorKind::NotFound | ErrorKind::NotADirectory))
+}
+
+/// The owner of a standalone node. It reports the node's state on stdout, for the user or a supervisor.
+struct StandaloneOwner {
+    id: NodeId,
+    format: LogFormat,
+    client_server: Option<ClientServer>,
+}
+
+impl Owner for StandaloneOwner {
+    fn is_standalone(&self) -> bool {
+        true
+    }
+
+    fn attach(
+        &self,
+        settings: &Settings,
+        node: Arc<dyn StoreHandle>,
+        monitor: &Monitor,
+    ) -> Result<Box<dyn Any>, NodeError> {
+        let Some(server) = &self.client_server else { return Ok(Box::new(())) };
+        server.start(settings, node, monitor.clone()).map_err(NodeError::from_server)
+    }
+
+    fn on_ready(&self, ReadyInfo { address, metrics, log, records }: &ReadyInfo<'_>) {
+        let id = self.id.to_string();
+        lines::on_stdout(match self.format {
+            LogFormat::Text => {
+                let clients = self
+                    .client_server
+                    .as_ref()
+                    .map(|server| format!(" for nodes and at {} for clients", server.listen));
+                let clients = clients.unwrap_or_default();
+                let log = log.display();
+                format!("{id} is ready at {address}{clients}, with its write-ahead log in {log}")
+            }
+            LogFormat::Json => {
+                json!({ "ready": id, "address": address, "records": records, "metrics": metrics }).to_string()
+            }
+        });
+    }
+
+    fn before_stop(&self, stop: Box<dyn FnOnce() + Send>) {
+        match &self.client_server {
+            Some(server) => server.before_stop(stop),
+            None => stop(),
+        }
+    }
+
+    fn on_failure(&self, cause: Cause) {
+        lines::set_cause(cause);
+    }
+
+    fn extra_metrics(&self) -> Option<String> {
+        self.client_server.as_ref()?.metrics_provider.lock().ok()?.as_ref().map(|render| render())
+    }
+
+    fn on_output(&self, output: &Output) {
+        if let Some(server) = &self.client_server {
+            server.on_output(output);
+        }
+    }
+
+    fn on_membership_change(&self, configuration: &Configuration) {
+        if self.format == LogFormat::Json {
+            lines::on_stdout(json!({ "members": configuration.to_string() }));
+        }
+    }
+}
+
+/// Flushes the remaining log lines when dropped.
+struct FlushLogOnDrop;
+
+impl Drop for FlushLogOnDrop {
+    fn drop(&mut self) {
+        let _ = lines::Log.flush(); // this never fails
+    }
+}
