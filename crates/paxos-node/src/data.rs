@@ -1,7 +1,8 @@
-//! Opens the data of a node at its start. [`paxos_host::start::data`] decides whether they are new, complete or lost.
+//! Opens a node's data directory at startup. [`paxos_host::start::data`] decides whether the data is new, intact or
+//! lost.
 //!
-//! A node that has lost its data must not start like a new member: it could vote twice in the same ballot, and an
-//! acknowledged write could be lost.
+//! A node that has lost its data must not start as a new member. It could vote twice in the same ballot, and the
+//! cluster could lose an acknowledged write.
 
 use std::{
     fs, io,
@@ -20,10 +21,10 @@ use crate::{
     store::{Identity, KnownNodes, Origin, Store, StoreError},
 };
 
-/// The data of a node, as it was found at its start.
+/// The data that a node found in its data directory at startup.
 ///
-/// This is the safe way to start a node of your own. With [`Store::open`] alone, a node that has lost its disk votes as
-/// if it were new, and an acknowledged write can be lost:
+/// This is the safe way to start your own node. If you use only [`Store::open`], a node that has lost its disk votes as
+/// if it were new, which can lose an acknowledged write. The following loop restarts such a node in recovery mode:
 ///
 /// ```no_run
 /// # use std::hash::{BuildHasher, RandomState};
@@ -43,7 +44,7 @@ use crate::{
 ///             .tuned(Tuning::SHIPPED),
 ///     };
 ///     let (node, known) = data.start(Peers::default(), config(), log, ())?;
-///     node.join()?; // until the node is stopped, or a peer shows that it has lost its data
+///     node.join()?; // returns when the node is stopped or learns from a peer that its data is lost
 ///     match known.and_then(|known| known.lost()) {
 ///         Some(why) => eprintln!("{why}"),
 ///         None => return Ok(()),
@@ -53,96 +54,105 @@ use crate::{
 /// # }
 /// ```
 ///
-/// Only Multi-Paxos has a rule for a node that has lost its data. A node of another protocol must then stay down.
+/// Only Multi-Paxos can recover a node that has lost its data. With any other protocol, such a node must stay down.
 pub struct NodeData<R> {
-    /// The log on disk.
+    /// The on-disk log.
     pub store: Store<R>,
-    /// The records in the log.
+    /// The records that were read from the log.
     pub records: Vec<R>,
-    /// Whether the data are complete.
+    /// Whether the data is new, left by an earlier run, or lost.
     pub origin: Origin,
     directory: PathBuf,
     node: NodeId,
 }
 
 impl<R: Serialize + DeserializeOwned> NodeData<R> {
-    /// Opens the data of a node in `directory`, or creates them.
+    /// Opens the node's data in `directory`, creating it if necessary. `beginning` says whether the cluster is new, has
+    /// run before, or has reported this node's data as lost.
     ///
     /// # Errors
     ///
-    /// If the log cannot be opened, or if the directory cannot be written.
+    /// If the log cannot be opened or the directory cannot be written to.
     pub fn open(directory: impl AsRef<Path>, identity: Identity, beginning: Beginning) -> Result<Self, StoreError> {
         Self::open_with(directory, identity, beginning, |_| false)
     }
 
-    /// The same as [`open`](Self::open), but a node that has only begun to recover can still become a member of a new
-    /// cluster. `recovers` returns whether a record belongs to the beginning of a recovery. If the operator has
-    /// forgotten [`Beginning::NewCluster`] at the first start, a second start with it repairs this.
+    /// Like [`open`](Self::open), but lets a node that has only just started to recover become a member of a new
+    /// cluster instead. An operator who forgot [`Beginning::NewCluster`] on the first start can then fix this by
+    /// restarting the node with it. `is_recovery_record` returns whether a record was written at the start of a
+    /// recovery.
     ///
     /// # Errors
     ///
-    /// The same as for [`open`](Self::open).
+    /// Same as [`open`](Self::open).
     pub fn open_with(
         directory: impl AsRef<Path>,
         identity: Identity,
         beginning: Beginning,
-        recovers: impl Fn(&R) -> bool,
+        is_recovery_record: impl Fn(&R) -> bool,
     ) -> Result<Self, StoreError> {
         let directory = directory.as_ref().to_owned();
         let node = identity.node;
-        let mark = directory.join(FOUNDING);
-        let failed = |error| WalError::Io { action: "write", path: mark.clone(), error };
-        if before_log(mark.exists(), directory.join("wal").exists()) == Some(Change::RemoveMark) {
-            remove(&directory, FOUNDING).map_err(failed)?;
+        let marker_file = directory.join(FOUNDING_MARKER_FILE);
+        let write_error = |error| WalError::Io { action: "write", path: marker_file.clone(), error };
+
+        if before_log(marker_file.exists(), directory.join("wal").exists()) == Some(Change::RemoveMark) {
+            remove_durably(&directory, FOUNDING_MARKER_FILE).map_err(write_error)?;
         }
         let (mut store, mut records) = Store::open(&directory, identity)?;
-        let files =
-            Files { records: Records::of(&records, recovers), has_mark: mark.exists(), known: known_file(&directory) };
+
+        let files = Files {
+            records: Records::of(&records, is_recovery_record),
+            has_mark: marker_file.exists(),
+            known: known_nodes_file_status(&directory),
+        };
         let (changes, origin) = open(beginning, files);
         for change in changes {
             match change {
-                Change::RemoveKnownFile => remove(&directory, KNOWN_NODES).map_err(failed)?,
+                Change::RemoveKnownFile => remove_durably(&directory, KNOWN_NODES_FILE).map_err(write_error)?,
                 Change::ClearLog => {
                     store.checkpoint(Vec::new())?;
                     records.clear();
                 }
-                Change::RemoveMark => remove(&directory, FOUNDING).map_err(failed)?,
-                Change::WriteMark => found(&directory).map_err(failed)?,
+                Change::RemoveMark => remove_durably(&directory, FOUNDING_MARKER_FILE).map_err(write_error)?,
+                Change::WriteMark => found(&directory).map_err(write_error)?,
             }
         }
+
         Ok(Self { store, records, origin, directory, node })
     }
 
-    /// Removes these data if the node has at most begun to recover, and returns whether it has done so. Such a log has
-    /// no promise and no vote, so the node can start again with another identity, as one without data.
+    /// Deletes the data if the log is empty or contains only the start of a recovery, and returns whether it was
+    /// deleted. Such a log holds no promises or votes, so the node can safely start afresh with a different identity.
     ///
     /// # Errors
     ///
     /// If a file cannot be removed.
-    pub fn remove_if_unused(self, recovers: impl Fn(&R) -> bool) -> io::Result<bool> {
-        if !Records::of(&self.records, recovers).are_unused() {
+    pub fn remove_if_unused(self, is_recovery_record: impl Fn(&R) -> bool) -> io::Result<bool> {
+        if !Records::of(&self.records, is_recovery_record).are_unused() {
             return Ok(false);
         }
-        // The log is the last one, so that the next start repeats this after a crash.
-        for file in [FOUNDING, KNOWN_NODES, "cluster-id", "lock", "wal"] {
-            remove(&self.directory, file)?;
+
+        // Remove the log last, so that after a crash the next start repeats the removal.
+        for file in [FOUNDING_MARKER_FILE, KNOWN_NODES_FILE, "cluster-id", "lock", "wal"] {
+            remove_durably(&self.directory, file)?;
         }
         Ok(true)
     }
 
-    /// Whether the node has lost its data. Then it may have promised and voted before, and must not vote as if it were
-    /// new.
+    /// Returns whether the node has lost its data. Such a node may have made promises and cast votes that it no longer
+    /// remembers, so it must not vote as if it were new.
     #[must_use]
     pub fn is_lost(&self) -> bool {
         self.origin == Origin::Lost
     }
 
-    /// Starts a node with these data, as [`Node::start_among`] does. Also returns the data IDs of the nodes. When the
-    /// node has ended, they show whether it has lost its data.
+    /// Starts a node from this data with [`Node::start_among`]. Also returns the [`KnownNodes`], which you can query
+    /// after the node has stopped to find out whether it has lost its data.
     ///
     /// # Errors
     ///
-    /// If the file with the data IDs is damaged, or if the node cannot listen.
+    /// If the file that holds the data IDs is damaged, or if the node cannot listen on its address.
     pub fn start<P, A>(
         self,
         peers: Peers,
@@ -164,42 +174,45 @@ impl<R: Serialize + DeserializeOwned> NodeData<R> {
     }
 }
 
-/// Checks that the node in `directory` has data. Call this before anything is written there, if the node must have
-/// data: the operating system shows an empty directory in the place of a disk that is not mounted.
+/// Checks that `directory` contains a log. If the node is expected to have data, call this before writing anything to
+/// the directory, because the mount point of an unmounted disk looks like an empty directory.
 ///
 /// # Errors
 ///
-/// If there is no log. The text says what to do.
+/// If there is no log. The error message tells the operator what to do.
 pub fn expect_data(directory: impl AsRef<Path>, node: NodeId) -> Result<(), String> {
     let directory = directory.as_ref();
     if directory.join("wal").exists() {
         return Ok(());
     }
-    let mount = dangling_link(directory).unwrap_or_else(|| "If the data is on another disk, mount that disk".into());
-    // The protocol is unknown here, so the advice must be true for all of them.
+
+    let mount_advice =
+        dangling_link(directory).unwrap_or_else(|| "If the data is on another disk, mount that disk".into());
+    // The protocol isn't known here, so the advice has to be valid for every protocol.
     Err(format!(
-        "{node} was started with --expect-data, but found no data in {}. {mount}. If the node is new, start it once \
+        "{node} was started with --expect-data, but found no data in {}. {mount_advice}. If the node is new, start it once \
          without --expect-data. If the data is lost, do that only if the protocol can recover the node's votes from \
          its peers, as Multi-Paxos can. Otherwise, as with Raft, never start this node again",
         directory.display()
     ))
 }
 
-/// Marks `directory` as the data directory of a founding member of a cluster. Call it only for a directory without
-/// data.
+/// Marks `directory` as the data directory of one of a cluster's founding members. Call this only on a directory that
+/// has no data.
 ///
 /// # Errors
 ///
-/// If the mark cannot be written.
+/// If the marker file cannot be written.
 pub fn found(directory: impl AsRef<Path>) -> io::Result<()> {
     let directory = directory.as_ref();
     create_directory(directory)?;
-    private_file().write(true).create(true).truncate(true).open(directory.join(FOUNDING))?.sync_all()?;
+    private_file().write(true).create(true).truncate(true).open(directory.join(FOUNDING_MARKER_FILE))?.sync_all()?;
     sync_directory(directory)
 }
 
-/// Opens the file with the data IDs of the nodes. If the file cannot be read or written, for example because the disk
-/// is full, the node starts without data IDs, and cannot detect a wrong data directory.
+/// Opens the file that holds the nodes' data IDs. Returns `None` if the file cannot be read or written, for example
+/// because the disk is full. The node then runs without data IDs and cannot detect that it has the wrong data
+/// directory.
 ///
 /// # Errors
 ///
@@ -219,25 +232,26 @@ pub fn known_nodes(directory: impl AsRef<Path>, node: NodeId, origin: Origin) ->
     }
 }
 
-fn known_file(directory: &Path) -> KnownFile {
+fn known_nodes_file_status(directory: &Path) -> KnownFile {
     match KnownNodes::exist_in(directory) {
         false => KnownFile::Absent,
-        true if KnownNodes::lack_proof_in(directory) => KnownFile::WithoutProof,
+        true if KnownNodes::is_loss_unproved_in(directory) => KnownFile::WithoutProof,
         true => KnownFile::Present,
     }
 }
 
-fn remove(directory: &Path, file: &str) -> io::Result<()> {
+/// Removes `file` if it exists, and syncs the directory to make the removal durable.
+fn remove_durably(directory: &Path, file: &str) -> io::Result<()> {
     match fs::remove_file(directory.join(file)) {
         Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
         _ => sync_directory(directory),
     }
 }
 
-/// The file that marks the data of a founding member.
-const FOUNDING: &str = "founding-member";
-/// The file of [`KnownNodes`].
-const KNOWN_NODES: &str = "known-nodes";
+/// The marker file that identifies a founding member's data directory.
+const FOUNDING_MARKER_FILE: &str = "founding-member";
+/// The file in which [`KnownNodes`] is stored.
+const KNOWN_NODES_FILE: &str = "known-nodes";
 
 #[cfg(test)]
 mod tests {

@@ -1,11 +1,11 @@
-//! The loop that runs a process on a real machine.
+//! The event loop that runs a process on a real machine.
 //!
-//! The loop is synchronous and has its own thread. So its code can be read from top to bottom: step the process, send
-//! the messages that need no sync, write the records, send the votes whose records are stable. The loop depends on no
-//! protocol, and no process depends on the loop.
+//! The loop is synchronous and runs on its own thread, so you can read it from top to bottom. Each iteration steps the
+//! process, sends the messages that don't depend on a sync, writes the records, and then sends the votes whose records
+//! are durable. The loop works with any protocol, and processes know nothing about it.
 //!
-//! `drive/writer.rs` keeps each vote until its records are stable. `drive/job.rs` is the slow work of the disk, and
-//! `drive/thread.rs` does this work while the loop goes on.
+//! `drive/writer.rs` holds back each vote until its records are durable. `drive/job.rs` defines the slow disk
+//! operations, and `drive/thread.rs` runs them in the background while the loop continues.
 
 mod job;
 mod thread;
@@ -15,136 +15,167 @@ use paxos_host::writer::Activity;
 use paxos_process::{Effects, Event, EventOf, NodeId, NodeSet, Outgoing, Past, Process};
 
 use self::writer::Writer;
-pub(crate) use self::{job::Desk, thread::DiskThread};
+pub(crate) use self::{job::SharedDisk, thread::DiskThread};
 use crate::{Answers, Disk, Local, Observer, Outbox};
 
-/// Runs `process` on node `id` until `local` is stopped, or until the process reports a
-/// [missing past](Process::missing_past). First replays `recovered`, the records from before the restart.
+/// Runs the event loop for `process` on node `id`, after replaying the `recovered` records from before the restart.
+/// Returns when `local` is stopped or the process reports that it is [missing earlier records](Process::missing_past).
 ///
-/// If no message waits for a record, the loop syncs it later: together with other records, before it replaces the log,
-/// when it is idle for a moment, or when it ends. Messages to the process itself follow the same rules as messages to
-/// other nodes, and arrive in the next batch. Outputs do not wait for the disk, because no other node relies on them.
+/// A record that no message is waiting for is synced later: along with other records, before the log is replaced, when
+/// the loop has been idle for a moment, or when it stops. Messages that the process sends to itself follow the same
+/// rules as any others, and arrive in the next batch. Outputs don't wait for the disk, because no other node relies on
+/// them.
 ///
-/// This function starts no thread, so the process waits for each sync. A [`Node`](crate::Node) runs the same loop with
-/// a second thread for its disk.
+/// This function doesn't start any threads, so every sync blocks the process. A [`Node`](crate::Node) runs the same
+/// loop with a separate disk thread.
 ///
 /// # Errors
 ///
-/// If the disk fails. The loop then ends. It does not repeat the write, and it never sends the votes that waited for
+/// If the disk fails. The loop then stops without retrying the write, and never sends the votes that were waiting for
 /// it.
 ///
 /// # Panics
 ///
-/// If the process panics, because `recovered` contains records of another process, or because an invariant is violated.
+/// If the process panics, either because `recovered` contains another process's records or because an invariant has
+/// been violated.
 pub fn drive<P: Process, D: Disk<P::Record>, A: Answers<P>>(
     id: NodeId,
     process: &mut P,
     recovered: Vec<P::Record>,
     disk: &mut D,
-    net: &mut impl Outbox<P::Message>,
+    outbox: &mut impl Outbox<P::Message>,
     local: &mut Local<P, A>,
     observer: &mut impl Observer<P>,
 ) -> Result<(), D::Error> {
-    recovered.into_iter().for_each(|record| process.replay(record));
-    run(process, &Desk::new(disk), None, Around::new(id, net, local, observer))
+    for record in recovered {
+        process.replay(record);
+    }
+    run_event_loop(process, &SharedDisk::new(disk), None, DriverContext::new(id, outbox, local, observer))
 }
 
-/// The loop. With a `thread`, it goes on while a slow disk syncs.
-pub(crate) fn run<P: Process, D: Disk<P::Record, Error: Into<E>>, E>(
+/// Runs the event loop. Given a `disk_thread`, the loop keeps handling events while a slow disk syncs.
+pub(crate) fn run_event_loop<P: Process, D: Disk<P::Record, Error: Into<E>>, E>(
     process: &mut P,
-    desk: &Desk<'_, D, P::Record, E>,
-    thread: Option<&DiskThread>,
-    mut around: Around<'_, P, impl Outbox<P::Message>, impl Answers<P>, impl Observer<P>>,
+    disk: &SharedDisk<'_, D, P::Record, E>,
+    disk_thread: Option<&DiskThread>,
+    mut context: DriverContext<'_, P, impl Outbox<P::Message>, impl Answers<P>, impl Observer<P>>,
 ) -> Result<(), E> {
-    let (mut batch, mut out, mut writer) = (vec![Event::Start], Effects::new(), Writer::new(around.id, desk, thread));
+    let mut batch = vec![Event::Start];
+    let mut out = Effects::new();
+    let mut writer = Writer::new(context.id, disk, disk_thread);
+
     loop {
+        // Step the process. If the events will be replayed one at a time, they must be handled that way now too.
         let activity = if batch.is_empty() { Activity::Idle } else { Activity::Busy };
-        batch.iter().for_each(|event| around.observer.stepping(event));
-        if around.observer.is_replayed() {
-            batch.drain(..).for_each(|event| process.step(event, &mut out));
+        for event in &batch {
+            context.observer.stepping(event);
+        }
+        if context.observer.is_replayed() {
+            for event in batch.drain(..) {
+                process.step(event, &mut out);
+            }
         }
         process.step_all(batch.drain(..), &mut out);
-        around.send(&mut out.sends); // these messages need not wait for the disk
-        around.deliver(&mut out.outputs);
-        writer.take(&mut out.records, &mut out.sends_after_sync);
-        writer.work(activity, process, &mut around)?; // sends the votes whose records are stable
-        out.timers.iter().for_each(|operation| around.observer.timing(*operation));
-        if around.observer.stepped(process) {
-            writer.raise_version(process, &mut around)?;
-        }
-        around.local.timers(&mut out.timers, process);
 
-        if around.local.is_stopping() || process.missing_past().is_some() {
-            return writer.work(Activity::Ending, process, &mut around);
+        // Outputs and ordinary messages don't have to wait for the disk.
+        context.send_messages(&mut out.sends);
+        context.deliver_outputs(&mut out.outputs);
+
+        // Write the records, and send the votes whose records are durable.
+        writer.enqueue(&mut out.records, &mut out.sends_after_sync);
+        writer.advance(activity, process, &mut context)?;
+
+        for operation in &out.timers {
+            context.observer.timing(*operation);
         }
-        std::mem::swap(&mut batch, &mut around.next);
-        writer.advise(around.local, &mut batch);
+        let has_membership_changed = context.observer.stepped(process);
+        if has_membership_changed {
+            writer.raise_version(process, &mut context)?;
+        }
+        context.local.update_timers(&mut out.timers, process);
+
+        if context.local.is_stopping() || process.missing_past().is_some() {
+            return writer.advance(Activity::Ending, process, &mut context);
+        }
+
+        // Build the next batch, starting with the process's messages to itself. Block only if there is nothing to do.
+        std::mem::swap(&mut batch, &mut context.messages_to_self);
+        writer.apply_disk_advice(context.local, &mut batch);
         if batch.is_empty() {
-            around.local.wait(&mut batch, writer.next_work(), process);
+            context.local.wait_and_fill_batch(&mut batch, writer.time_until_next_action(), process);
         } else {
-            around.local.take(&mut batch, process);
+            context.local.fill_batch(&mut batch, process);
         }
     }
 }
 
-/// Everything around the process, except its disk.
-pub(crate) struct Around<'a, P: Process, N, A: Answers<P>, O> {
+/// Everything that the event loop needs apart from the process and its disk.
+pub(crate) struct DriverContext<'a, P: Process, N, A: Answers<P>, O> {
     id: NodeId,
-    net: &'a mut N,
+    outbox: &'a mut N,
     local: &'a mut Local<P, A>,
     observer: &'a mut O,
-    /// The messages of the process to itself. They are in the next batch.
-    next: Vec<EventOf<P>>,
+    /// Messages that the process has sent to itself. They are delivered in the next batch.
+    messages_to_self: Vec<EventOf<P>>,
 }
 
-impl<'a, P: Process, N: Outbox<P::Message>, A: Answers<P>, O: Observer<P>> Around<'a, P, N, A, O> {
-    pub(crate) const fn new(id: NodeId, net: &'a mut N, local: &'a mut Local<P, A>, observer: &'a mut O) -> Self {
-        Self { id, net, local, observer, next: Vec::new() }
+impl<'a, P: Process, N: Outbox<P::Message>, A: Answers<P>, O: Observer<P>> DriverContext<'a, P, N, A, O> {
+    pub(crate) const fn new(id: NodeId, outbox: &'a mut N, local: &'a mut Local<P, A>, observer: &'a mut O) -> Self {
+        Self { id, outbox, local, observer, messages_to_self: Vec::new() }
     }
 
-    fn send(&mut self, messages: &mut Vec<Outgoing<P::Message>>) {
-        if let Some(past) = messages.iter().map(|sent| P::past_in(&sent.message)).reduce(Past::merge) {
-            self.net.proves(past);
+    /// Drains `messages` and sends each one. A message addressed to this node is queued for the next batch.
+    fn send_messages(&mut self, messages: &mut Vec<Outgoing<P::Message>>) {
+        if let Some(past) = messages.iter().map(|outgoing| P::past_in(&outgoing.message)).reduce(Past::merge) {
+            self.outbox.proves(past);
         }
-        let mut has_sent = false;
+
+        let mut has_sent_to_peers = false;
         for Outgoing { to, message } in messages.drain(..) {
             self.observer.sending(to, &message);
-            let others = to.without(self.id);
-            if !others.is_empty() {
-                pass::<P>(others, &message, self.net);
-                has_sent = true;
+            let peers = to.without(self.id);
+            if !peers.is_empty() {
+                send_to_peers::<P>(peers, &message, self.outbox);
+                has_sent_to_peers = true;
             }
             if to.contains(self.id) {
-                self.next.push(Event::Receive { from: self.id, message });
+                self.messages_to_self.push(Event::Receive { from: self.id, message });
             }
         }
-        if has_sent {
-            self.local.write(&mut || self.net.flush());
+
+        if has_sent_to_peers {
+            self.local.write_to_network(&mut || self.outbox.flush());
         } else {
-            self.net.flush();
+            self.outbox.flush();
         }
     }
 
-    fn deliver(&mut self, outputs: &mut Vec<P::Output>) {
-        outputs.iter().for_each(|output| self.observer.telling(output));
-        self.local.outputs(outputs);
+    fn deliver_outputs(&mut self, outputs: &mut Vec<P::Output>) {
+        for output in outputs.iter() {
+            self.observer.telling(output);
+        }
+        self.local.deliver_outputs(outputs);
     }
 }
 
-/// Passes a message to the network. Nodes that cannot receive a joined message get its parts.
-fn pass<P: Process>(to: NodeSet, message: &P::Message, net: &mut impl Outbox<P::Message>) {
-    let mut whole = to;
+/// Passes a message to the outbox. If it is a joined message, which combines several others, then peers that cannot
+/// receive it are sent its parts instead.
+fn send_to_peers<P: Process>(to: NodeSet, message: &P::Message, outbox: &mut impl Outbox<P::Message>) {
+    let mut whole_recipients = to;
     if let Some(parts) = P::parts(message) {
-        whole = net.accept_joined(to, message);
-        let others = to.difference(whole);
-        if !others.is_empty() {
-            parts.for_each(|part| pass::<P>(others, &part, net));
+        whole_recipients = outbox.accept_joined(to, message);
+        let part_recipients = to.difference(whole_recipients);
+        if !part_recipients.is_empty() {
+            for part in parts {
+                send_to_peers::<P>(part_recipients, &part, outbox);
+            }
         }
     }
+
     match P::bulk(message) {
-        _ if whole.is_empty() => {}
-        Some(data) => net.send_bulk(whole, message, data),
-        None => net.send(whole, message),
+        _ if whole_recipients.is_empty() => {}
+        Some(bulk_id) => outbox.send_bulk(whole_recipients, message, bulk_id),
+        None => outbox.send(whole_recipients, message),
     }
 }
 

@@ -1,7 +1,7 @@
-//! Both ends of a connection without a socket, for fuzzing.
+//! Entry points for fuzzing both ends of a connection without a socket.
 //!
-//! The input can be any bytes. They pass through the same handshake and the same frames as on a real connection. There
-//! is no socket, and everything that this end sends is discarded. So a fuzzer can try a million inputs a minute.
+//! Arbitrary input bytes go through the same handshake and framing code as on a real connection, and anything sent in
+//! reply is discarded. Because no socket is involved, a fuzzer can try a million inputs a minute.
 
 use std::{
     io,
@@ -20,42 +20,45 @@ use crate::{
     link::{CallerHandshake, Channel, NodeContext, PeerVersions, ReadError, Role, SharedPasts},
 };
 
-/// The result of reading the bytes.
+/// What one end of a connection made of the input bytes.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Heard {
-    /// Whether the handshake was completed.
+    /// Whether the handshake succeeded.
     pub admitted: bool,
-    /// The number of values that were received after the handshake.
+    /// The number of values received after the handshake.
     pub values: usize,
-    /// Why the connection was closed, if it received invalid data.
+    /// The reason for closing the connection, if the input was invalid.
     pub wrong: Option<String>,
 }
 
-/// Reads `bytes` like a node that accepts a connection. The bytes arrive in pieces of `piece` bytes. Peers send values
-/// `M`, and clients send requests `Q`.
+/// Feeds `bytes`, in chunks of `chunk_size` bytes, to a node that is accepting a connection. `M` is the type of peer
+/// messages, and `Q` is the type of client requests.
 ///
 /// # Panics
 ///
-/// Never, for any `bytes`. Fuzzing checks this.
+/// Never, whatever `bytes` contains. The fuzzer checks this.
 #[must_use]
-pub fn heard_by_node<M, Q>(own: &Identity, key: Option<&Key>, bytes: &[u8], piece: usize) -> Heard
+pub fn heard_by_node<M, Q>(identity: &Identity, key: Option<&Key>, bytes: &[u8], chunk_size: usize) -> Heard
 where
     M: DeserializeOwned,
     Q: DeserializeOwned,
 {
-    let own = NodeContext {
-        identity: own.clone(),
+    let node_context = NodeContext {
+        identity: identity.clone(),
         key: key.cloned(),
         known_nodes: None,
         leases: Leases::default(),
         roster: None,
         versions: PeerVersions::default(),
-        pasts: SharedPasts::new(own.node, None),
+        pasts: SharedPasts::new(identity.node, None),
         stats: Stats::new([]),
     };
-    received(async |heard| {
-        let mut channel = Channel::new(join(Input { bytes, piece }, sink()));
-        let role = channel.accept_handshake(&own, |hello| hello.check_cluster(&own.identity).cloned()).await?;
+
+    run_reader(async |heard| {
+        let mut channel = Channel::new(join(ChunkedInput { bytes, chunk_size }, sink()));
+        let role = channel
+            .accept_handshake(&node_context, |hello| hello.check_cluster(&node_context.identity).cloned())
+            .await?;
         heard.admitted = true;
         match role {
             Role::Peer { .. } => count_values::<M>(&mut channel, heard).await,
@@ -64,16 +67,17 @@ where
     })
 }
 
-/// Reads `bytes` like a client that has connected to a node: first a greeting, and then answers `R`.
+/// Feeds `bytes`, in chunks of `chunk_size` bytes, to a client that has connected to a node. The client expects the
+/// node's handshake reply, followed by responses of type `R`.
 ///
 /// # Panics
 ///
-/// If the system has no random bytes. Never because of `bytes`.
+/// If the operating system cannot provide random bytes. The contents of `bytes` never cause a panic.
 #[must_use]
-pub fn heard_by_client<R: DeserializeOwned>(key: Option<&Key>, bytes: &[u8], piece: usize) -> Heard {
+pub fn heard_by_client<R: DeserializeOwned>(key: Option<&Key>, bytes: &[u8], chunk_size: usize) -> Heard {
     let caller = CallerHandshake::new("ours", key, Role::Client, None).expect("the system provides random bytes");
-    received(async |heard| {
-        let mut channel = Channel::new(join(Input { bytes, piece }, sink()));
+    run_reader(async |heard| {
+        let mut channel = Channel::new(join(ChunkedInput { bytes, chunk_size }, sink()));
         let (node, _) = channel.initiate_handshake(&caller).await?;
         assert!(node.0 < NodeId::LIMIT, "decoding must reject an invalid node ID");
         heard.admitted = true;
@@ -81,23 +85,29 @@ pub fn heard_by_client<R: DeserializeOwned>(key: Option<&Key>, bytes: &[u8], pie
     })
 }
 
-/// Reads `bytes` like the HTTP server, if a content may have `longest` bytes. Returns `None` if the request is not
-/// complete, and the status of the response if it is refused.
+/// Feeds `bytes`, in chunks of `chunk_size` bytes, to the HTTP server's request parser, allowing a body of up to
+/// `max_body_bytes`. Returns `None` if the request is incomplete, and the response status as an error if it is
+/// rejected.
 #[must_use]
-pub fn heard_by_http_server(bytes: &[u8], piece: usize, longest: usize) -> Option<Result<Request<'_>, &'static str>> {
-    Request::read(&mut Input { bytes, piece }, longest).ok()
+pub fn heard_by_http_server(
+    bytes: &[u8],
+    chunk_size: usize,
+    max_body_bytes: usize,
+) -> Option<Result<Request<'_>, &'static str>> {
+    Request::read(&mut ChunkedInput { bytes, chunk_size }, max_body_bytes).ok()
 }
 
-/// Runs a future that never waits, and returns its result.
-fn received(read: impl AsyncFnOnce(&mut Heard) -> Result<(), ReadError>) -> Heard {
+/// Runs `read` and returns what it has received. A single poll is enough, because the input never blocks.
+fn run_reader(read: impl AsyncFnOnce(&mut Heard) -> Result<(), ReadError>) -> Heard {
     let mut heard = Heard::default();
-    let ended = pin!(read(&mut heard)).poll(&mut Context::from_waker(Waker::noop()));
-    if let Poll::Ready(Err(ReadError::Protocol(reason))) = ended {
+    let result = pin!(read(&mut heard)).poll(&mut Context::from_waker(Waker::noop()));
+    if let Poll::Ready(Err(ReadError::Protocol(reason))) = result {
         heard.wrong = Some(reason);
     }
     heard
 }
 
+/// Decodes and counts values until the input is exhausted or turns out to be invalid.
 async fn count_values<T: DeserializeOwned>(
     channel: &mut Channel<impl AsyncRead + AsyncWrite + Unpin>,
     heard: &mut Heard,
@@ -108,25 +118,25 @@ async fn count_values<T: DeserializeOwned>(
     }
 }
 
-/// Bytes that arrive in pieces of this size. After the last piece, the connection is closed.
-struct Input<'a> {
+/// A stream that yields `bytes` in chunks of `chunk_size` and then behaves like a closed connection.
+struct ChunkedInput<'a> {
     bytes: &'a [u8],
-    piece: usize,
+    chunk_size: usize,
 }
 
-impl io::Read for Input<'_> {
+impl io::Read for ChunkedInput<'_> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        let length = self.piece.max(1).min(buffer.len());
+        let length = self.chunk_size.max(1).min(buffer.len());
         self.bytes.read(&mut buffer[..length])
     }
 }
 
-impl AsyncRead for Input<'_> {
+impl AsyncRead for ChunkedInput<'_> {
     fn poll_read(mut self: Pin<&mut Self>, _: &mut Context<'_>, buffer: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
-        let length = self.piece.max(1).min(buffer.remaining()).min(self.bytes.len());
-        let (now, later) = self.bytes.split_at(length);
-        buffer.put_slice(now);
-        self.bytes = later;
+        let length = self.chunk_size.max(1).min(buffer.remaining()).min(self.bytes.len());
+        let (chunk, rest) = self.bytes.split_at(length);
+        buffer.put_slice(chunk);
+        self.bytes = rest;
         Poll::Ready(Ok(()))
     }
 }

@@ -1,10 +1,10 @@
 //! Runs any protocol on a real machine, providing its thread, disk, network connections and timers.
 //!
 //! A protocol is written as a [`Process`](paxos_process::Process), a state machine that only returns the effects it
-//! wants: messages, records, timers and outputs. This crate carries out those effects and contains no protocol logic
+//! wants: messages, records, timers and outputs. This crate performs those effects and contains no protocol logic
 //! itself. Its event loop, [`drive()`], handles one batch of events at a time. Every durability guarantee rests on this
-//! loop, which sends a vote only after all earlier records are on stable storage. While a slow disk syncs (`fsync`), a
-//! [`Node`] continues with other work, following the rules in [`Syncs`](paxos_process::Syncs).
+//! loop, which sends a vote only after all earlier records are durable. While a slow disk syncs (`fsync`), a [`Node`]
+//! continues with other work, following the rules in [`Syncs`](paxos_process::Syncs).
 //!
 //! # Which types to use
 //!
@@ -111,25 +111,25 @@
 //!
 //! | used for | contents | limit | how many |
 //! |---|---|---|---|
-//! | a connection that hasn't finished its handshake | a buffer and a frame | 2 × `HANDSHAKE` = 2 KiB | 64 |
+//! | a connection that hasn't finished its handshake | a buffer and a frame | 2 × `MAX_HANDSHAKE_BYTES` = 2 KiB | 64 |
 //! | each TLS connection | TLS records and the TLS handshake, on top of the other limits | about 200 KiB | |
-//! | a client | received data: a buffer and a frame | `BUFFER` + `MAX_FRAME` = 1.25 MiB | 4096 |
-//! | | unread responses, the latest response, and rejections of the requests from one socket read | `UNREAD` + 1.75 MiB | |
-//! | | large responses, queued until the client has read the earlier ones | `CLIENT` = 16 MiB | |
-//! | | small queued responses, of at most 256 bytes each | `OPEN_REQUESTS` = 8192 responses | |
-//! | all clients | large queued responses, not counting one per client | `ALL_CLIENTS` = 256 MiB | |
+//! | a client | received data: a buffer and a frame | `MAX_READ_BYTES` + `MAX_FRAME` = 1.25 MiB | 4096 |
+//! | | unread responses, the latest response, and rejections of the requests from one socket read | `MAX_UNWRITTEN_BYTES` + 1.75 MiB | |
+//! | | large responses, queued until the client has read the earlier ones | `MAX_BYTES_PER_CLIENT` = 16 MiB | |
+//! | | small queued responses, of at most 256 bytes each | `MAX_CLIENT_REQUESTS` = 8192 responses | |
+//! | all clients | large queued responses, not counting one per client | `MAX_BYTES_FOR_ALL_CLIENTS` = 256 MiB | |
 //! | an operator | the same as a client, but with at most 4 outstanding requests | | 16 |
 //! | a peer's incoming connection | a buffer and a frame | 1.25 MiB | one per peer |
 //! | a peer's outgoing connection | queued messages (see `Backlog` in `paxos-process`) | 16 MiB, plus 66 MiB of old values | one per peer |
 //! | | messages being written | 64 messages of up to 1 MiB | |
 //! | | received data: a buffer and a frame | 1.25 MiB | |
 //! | a disconnected peer | queued messages | 2 MiB | one per peer |
-//! | the process | inputs that it hasn't handled yet | `INBOX` = 64 MiB | |
+//! | the process | inputs that it hasn't handled yet | `MAX_INBOX_BYTES` = 64 MiB | |
 //! | | records that aren't durable yet | 2 × `Syncs::MANY` = 64 MiB, plus one batch's records | |
-//! | all clients | unanswered requests | `WAITING` = 65,536 requests, and `WAITING_BYTES` = 128 MiB in total | |
+//! | all clients | unanswered requests | `MAX_PENDING_REQUESTS` = 65,536 requests, and `MAX_PENDING_BYTES` = 128 MiB in total | |
 //!
-//! The connection counts come from `Places` in `listen`. They are lower if the operating system doesn't let the node
-//! open enough files. The node raises its own open-file limit as far as the system allows.
+//! The connection counts come from `ConnectionLimits` in `listen`. They are lower if the operating system doesn't let
+//! the node open enough files. The node raises its own open-file limit as far as the system allows.
 //!
 //! An *operator* is a client that may only ask about the node itself. It can connect even when the node has stopped
 //! accepting further clients.

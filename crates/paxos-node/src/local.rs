@@ -1,4 +1,7 @@
-//! The local side of a process: its inbox, its clock, and the clients that wait for an answer.
+//! Builds the batches of events for the event loop, and routes the process's outputs back to its clients.
+//!
+//! Events come from two sources: the inbox, which holds peers' messages and clients' requests, and the process's
+//! timers.
 
 use std::{
     collections::VecDeque,
@@ -15,34 +18,35 @@ use crate::{
     network::Network,
 };
 
-/// The inbox, the timers and the waiting clients of one process.
+/// The node-local state around a process: its inbox, its timers and the clients that are waiting for a response.
 pub struct Local<P: Process, A: Answers<P>> {
     inbox: Inbox<P, A>,
-    /// Inputs that were taken from the inbox, but are not in a batch yet.
-    arrived: VecDeque<QueuedInput<P, A>>,
-    /// The events of the node itself that wait for an overdue timer, such as its messages to itself.
-    own: Vec<EventOf<P>>,
-    /// The last look at the clock, while inputs wait for the timers that were overdue then.
-    looked: Option<Instant>,
-    /// The places of the inputs in the current batch. They limit its size.
-    taken: Vec<Reservation>,
+    /// Inputs that have been taken from the inbox but not yet added to a batch.
+    queued_inputs: VecDeque<QueuedInput<P, A>>,
+    /// Events from this node, such as its messages to itself, that have to wait until an overdue timer has fired.
+    deferred_events: Vec<EventOf<P>>,
+    /// The last clock reading, kept for as long as inputs are waiting for the timers that were overdue at that time.
+    saved_clock_reading: Option<Instant>,
+    /// The inbox capacity that the current batch's inputs occupy. Holding on to it limits the size of the batch.
+    inbox_reservations: Vec<Reservation>,
     clock: Clock<P::Timer>,
     answers: A,
-    pending: PendingRequests<A::Reply>,
+    pending_requests: PendingRequests<A::Reply>,
     batch_limit: usize,
-    stopping: bool,
-    /// The nodes whose connections were closed after their last messages in the current batch.
-    closed: NodeSet,
-    /// Whether the current batch has messages of other nodes.
-    has_heard: bool,
-    /// The connections of a [`Node`](crate::Node), which the thread of the process serves.
+    is_stopping: bool,
+    /// The peers whose connections closed after their last message in the current batch.
+    disconnected_peers: NodeSet,
+    /// Whether the current batch contains messages from other nodes.
+    has_peer_messages: bool,
+    /// A [`Node`](crate::Node)'s connections, whose I/O runs on the process's thread.
     network: Option<Network>,
-    seclusion: Quarantine<P>,
+    /// Withholds messages after a restart, for as long as a lease that this node confirmed earlier may still be valid.
+    quarantine: Quarantine<P>,
 }
 
 impl<P: Process, A: Answers<P>> Local<P, A> {
-    /// Creates the local side of a process. A batch takes inputs from `inbox` in order, until it has `batch_limit`
-    /// events. `answers` decides which output answers which client.
+    /// Creates the local state for a process. Each batch takes inputs from `inbox`, in order, until it holds
+    /// `batch_limit` events. `answers` matches the process's outputs to client requests.
     ///
     /// # Panics
     ///
@@ -50,234 +54,262 @@ impl<P: Process, A: Answers<P>> Local<P, A> {
     #[must_use]
     pub fn new(inbox: Inbox<P, A>, clock: Clock<P::Timer>, answers: A, batch_limit: usize) -> Self {
         assert!(batch_limit > 0, "`batch_limit` must be at least 1");
-        let (arrived, own, taken, pending) = (VecDeque::new(), Vec::new(), Vec::new(), PendingRequests::new());
-        let (looked, stopping, closed, has_heard, network) = (None, false, NodeSet::EMPTY, false, None);
+
         Self {
             inbox,
-            arrived,
-            own,
-            looked,
-            taken,
+            queued_inputs: VecDeque::new(),
+            deferred_events: Vec::new(),
+            saved_clock_reading: None,
+            inbox_reservations: Vec::new(),
             clock,
             answers,
-            pending,
+            pending_requests: PendingRequests::new(),
             batch_limit,
-            stopping,
-            closed,
-            has_heard,
-            network,
-            seclusion: Quarantine::until(None),
+            is_stopping: false,
+            disconnected_peers: NodeSet::EMPTY,
+            has_peer_messages: false,
+            network: None,
+            quarantine: Quarantine::until(None),
         }
     }
 
-    /// Serves `network` while the process waits for inputs.
-    pub(crate) fn serving(self, network: Network) -> Self {
+    /// Attaches the node's connections, so that their I/O runs while the process waits for inputs.
+    pub(crate) fn with_network(self, network: Network) -> Self {
         Self { network: Some(network), ..self }
     }
 
-    /// Passes no message to the process before the end of `seclusion`.
-    pub(crate) fn secluded(self, seclusion: Quarantine<P>) -> Self {
-        Self { seclusion, ..self }
+    /// Withholds all messages from the process until `quarantine` is over.
+    pub(crate) fn with_quarantine(self, quarantine: Quarantine<P>) -> Self {
+        Self { quarantine, ..self }
     }
 
-    /// Lets the connections write the messages that `pass` passes to them.
-    pub(crate) fn write(&self, pass: &mut dyn FnMut()) {
-        write(self.network.as_ref(), pass);
+    /// Calls `enqueue`, which passes messages to the connections, and then lets the connections write them.
+    pub(crate) fn write_to_network(&self, enqueue: &mut dyn FnMut()) {
+        write_to_network(self.network.as_ref(), enqueue);
     }
 
-    /// Whether the process must end, because a caller has stopped it, or because no caller is left that could send an
-    /// input.
+    /// Returns whether the process must stop, either because that was requested or because no sender is left that could
+    /// supply an input.
     pub(crate) const fn is_stopping(&self) -> bool {
-        self.stopping
+        self.is_stopping
     }
 
-    /// Sets and cancels timers for the process, which has handled a batch.
-    pub(crate) fn timers(&mut self, operations: &mut Vec<TimerOp<P::Timer>>, process: &P) {
-        if operations.is_empty() && self.closed.is_empty() && !self.has_heard {
+    /// Applies the timer operations from the batch that `process` has just handled, and adapts the running timers to
+    /// the messages and disconnections in that batch.
+    pub(crate) fn update_timers(&mut self, operations: &mut Vec<TimerOp<P::Timer>>, process: &P) {
+        if operations.is_empty() && self.disconnected_peers.is_empty() && !self.has_peer_messages {
             return;
         }
-        let (now, awaited) = (Instant::now(), |timer| process.awaited(timer));
+
+        let now = Instant::now();
+        let awaited = |timer| process.awaited(timer);
         for operation in operations.drain(..) {
-            let is_late = self.seclusion.end().is_some()
+            // A timer that waits for messages must not start running until the quarantine is over.
+            let is_postponed = self.quarantine.end().is_some()
                 && matches!(operation, TimerOp::Set(timer) if process.wait(timer).is_some());
-            self.clock.apply_for(operation, process, if is_late { self.seclusion.timer_start(now) } else { now });
+            let start = if is_postponed { self.quarantine.timer_start(now) } else { now };
+            self.clock.apply_with_pacing(operation, process, start);
         }
-        if std::mem::take(&mut self.has_heard) {
+
+        if std::mem::take(&mut self.has_peer_messages) {
             self.clock.hear(awaited, now);
         }
-        std::mem::take(&mut self.closed).iter().for_each(|node| self.clock.hurry(node, awaited, now));
+        for peer in std::mem::take(&mut self.disconnected_peers).iter() {
+            self.clock.hurry(peer, awaited, now);
+        }
     }
 
-    /// Sends each output to the clients whose requests it answers.
-    pub(crate) fn outputs(&mut self, outputs: &mut Vec<P::Output>) {
-        let Self { answers, pending, network, .. } = self;
+    /// Drains `outputs` and responds to the client requests that they complete.
+    pub(crate) fn deliver_outputs(&mut self, outputs: &mut Vec<P::Output>) {
+        let Self { answers, pending_requests, network, .. } = self;
         for output in outputs.drain(..) {
-            answers.answered(output, &mut |token, reply| pending.respond(token, reply));
+            answers.answered(output, &mut |token, response| pending_requests.respond(token, response));
         }
-        if pending.has_responses() {
-            write(network.as_ref(), &mut || pending.flush());
+        if pending_requests.has_responses() {
+            write_to_network(network.as_ref(), &mut || pending_requests.flush());
         }
     }
 
-    /// Adds the request for a snapshot to `batch`, if the process can make one.
-    pub(crate) fn snapshot(&self, batch: &mut Vec<EventOf<P>>) {
+    /// Adds a snapshot request to `batch`, if the process can take snapshots.
+    pub(crate) fn request_snapshot(&self, batch: &mut Vec<EventOf<P>>) {
         batch.extend(self.answers.snapshot().map(Event::Request));
     }
 
-    /// Adds the request to hand over to `batch`, if the process leads and another node can do so.
-    pub(crate) fn hand_over(&mut self, batch: &mut Vec<EventOf<P>>) {
+    /// Adds a leadership transfer request to `batch`, if this node is the leader and another node can take over.
+    pub(crate) fn request_leadership_transfer(&mut self, batch: &mut Vec<EventOf<P>>) {
         batch.extend(self.answers.hand_over().map(Event::Request));
     }
 
-    /// Adds the waiting inputs to `batch`, up to its limit. Does not wait for more.
+    /// Adds the inputs that have already arrived to `batch`, up to the batch limit, without blocking.
     ///
-    /// Timers that are due come first, and inputs can have to wait for them: see [`Overdue`]. This includes the events
-    /// that `batch` already has.
-    pub(crate) fn take(&mut self, batch: &mut Vec<EventOf<P>>, process: &P) {
-        self.take_after(Some(Duration::ZERO), batch, process);
+    /// Overdue timers fire first, and inputs may have to wait for them (see [`Overdue`]). The same applies to the
+    /// events that are already in `batch`.
+    pub(crate) fn fill_batch(&mut self, batch: &mut Vec<EventOf<P>>, process: &P) {
+        self.fill_batch_with_timeout(Some(Duration::ZERO), batch, process);
     }
 
-    /// Waits for an input or a timer, but not longer than `limit`. Then adds events to `batch`, like `take`. If the
-    /// process is stopping, this returns at once.
-    pub(crate) fn wait(&mut self, batch: &mut Vec<EventOf<P>>, limit: Option<Duration>, process: &P) {
-        let timer = self.clock.next_deadline().map(|deadline| deadline.saturating_duration_since(Instant::now()));
-        self.take_after([timer, limit].into_iter().flatten().min(), batch, process);
+    /// Like [`fill_batch`](Self::fill_batch), but first waits up to `timeout` for an input to arrive or a timer to
+    /// expire. Returns immediately if the process is stopping.
+    pub(crate) fn wait_and_fill_batch(&mut self, batch: &mut Vec<EventOf<P>>, timeout: Option<Duration>, process: &P) {
+        let until_next_timer =
+            self.clock.next_deadline().map(|deadline| deadline.saturating_duration_since(Instant::now()));
+        self.fill_batch_with_timeout([until_next_timer, timeout].into_iter().flatten().min(), batch, process);
     }
 
-    fn take_after(&mut self, limit: Option<Duration>, batch: &mut Vec<EventOf<P>>, process: &P) {
-        if self.stopping {
+    /// Waits up to `timeout` for an input, and then fills `batch` according to the rules in [`Overdue`].
+    fn fill_batch_with_timeout(&mut self, timeout: Option<Duration>, batch: &mut Vec<EventOf<P>>, process: &P) {
+        if self.is_stopping {
             return;
         }
         if batch.is_empty() {
-            self.taken.clear();
+            self.inbox_reservations.clear();
         }
-        let limit = self.seclude(batch, limit);
-        let now = self.looked.take().unwrap_or_else(|| self.collect(limit));
-        let Overdue { first, admits_messages, admits_requests, .. } = Overdue::of(process, self.clock.overdue(now));
+
+        let timeout = self.apply_quarantine(batch, timeout);
+        let now = self.saved_clock_reading.take().unwrap_or_else(|| self.collect_inputs(timeout));
+        let Overdue { first, admits_messages, admits_requests, .. } =
+            Overdue::of(process, self.clock.overdue_timers(now));
+
+        // The earliest overdue timer goes first. The node's own events follow it, unless they must wait for more
+        // timers.
         if admits_messages {
-            batch.splice(..0, self.own.drain(..));
+            batch.splice(..0, self.deferred_events.drain(..));
         } else {
-            self.own.append(batch);
+            self.deferred_events.append(batch);
         }
         if let Some(timer) = first {
-            self.clock.fire(timer, process);
+            self.clock.mark_fired(timer, process);
             batch.insert(0, Event::Timeout(timer));
         }
-        let mut waiting = VecDeque::new();
-        while admits_messages && !self.stopping && batch.len() < self.batch_limit {
-            match self.arrived.pop_front() {
-                Some(posted)
+
+        // Add the queued inputs. Those that must wait for a timer keep their place at the front of the queue.
+        let mut deferred_inputs = VecDeque::new();
+        while admits_messages && !self.is_stopping && batch.len() < self.batch_limit {
+            match self.queued_inputs.pop_front() {
+                Some(queued)
                     if !admits_requests
-                        && !matches!(posted.input, Input::Messages { .. } | Input::PeerDisconnected { .. }) =>
+                        && !matches!(queued.input, Input::Messages { .. } | Input::PeerDisconnected { .. }) =>
                 {
-                    waiting.push_back(posted);
+                    deferred_inputs.push_back(queued);
                 }
-                Some(QueuedInput { input, reservation: place }) => {
-                    self.taken.push(place);
-                    self.admit(input, batch, process);
+                Some(QueuedInput { input, reservation }) => {
+                    self.inbox_reservations.push(reservation);
+                    self.handle_input(input, batch, process);
                 }
                 None => break,
             }
         }
-        waiting.append(&mut self.arrived);
-        self.arrived = waiting;
-        // Inputs also wait if the timer has taken their place in the batch.
-        self.looked = Some(now).filter(|_| !admits_requests || first.is_some() && !self.arrived.is_empty());
-        let Self { pending, answers, .. } = self;
-        pending.remove_abandoned(|token| answers.forget(token));
+        deferred_inputs.append(&mut self.queued_inputs);
+        self.queued_inputs = deferred_inputs;
+
+        // Keep this clock reading while inputs are waiting, so that newly expired timers cannot starve them. Inputs
+        // also wait if the timer has taken their place in the batch.
+        let are_inputs_waiting = !admits_requests || (first.is_some() && !self.queued_inputs.is_empty());
+        self.saved_clock_reading = are_inputs_waiting.then_some(now);
+
+        // Forget the requests whose clients have stopped waiting.
+        let Self { pending_requests, answers, .. } = self;
+        pending_requests.remove_abandoned(|token| answers.forget(token));
     }
 
-    /// Applies the seclusion to the events of the node itself. Returns how long the node may wait for further inputs.
-    fn seclude(&mut self, batch: &mut Vec<EventOf<P>>, limit: Option<Duration>) -> Option<Duration> {
-        let Some(end) = self.seclusion.end() else { return limit };
+    /// Withholds the node's messages to itself during the quarantine, and releases them afterwards. Returns `timeout`,
+    /// capped so that the event loop wakes up when the quarantine ends.
+    fn apply_quarantine(&mut self, batch: &mut Vec<EventOf<P>>, timeout: Option<Duration>) -> Option<Duration> {
+        let Some(end) = self.quarantine.end() else { return timeout };
         let now = Instant::now();
-        self.seclusion.filter(batch, now);
-        limit.into_iter().chain([end.saturating_duration_since(now)]).min()
+        self.quarantine.filter(batch, now);
+        timeout.into_iter().chain([end.saturating_duration_since(now)]).min()
     }
 
-    /// Takes inputs from the inbox, and then returns the time. Waits for the first one, but not longer than `limit`.
-    fn collect(&mut self, limit: Option<Duration>) -> Instant {
-        if self.arrived.is_empty() {
-            match self.receive(limit) {
-                Ok(posted) => self.arrived.push_back(posted),
+    /// Moves inputs from the inbox to `queued_inputs`, waiting up to `timeout` if there are none. Returns the time
+    /// after doing so, because [`Overdue`] requires the clock to be read after the inputs have been collected.
+    fn collect_inputs(&mut self, timeout: Option<Duration>) -> Instant {
+        if self.queued_inputs.is_empty() {
+            match self.receive_input(timeout) {
+                Ok(input) => self.queued_inputs.push_back(input),
                 Err(RecvTimeoutError::Timeout) => {}
-                Err(RecvTimeoutError::Disconnected) => self.stopping = true,
+                Err(RecvTimeoutError::Disconnected) => self.is_stopping = true,
             }
-        } else {
-            self.network.iter().for_each(Network::read_incoming);
+        } else if let Some(network) = &self.network {
+            network.read_incoming();
         }
-        let room = self.batch_limit.saturating_sub(self.arrived.len());
-        self.arrived.extend(self.inbox.0.try_iter().take(room));
+
+        let free_capacity = self.batch_limit.saturating_sub(self.queued_inputs.len());
+        self.queued_inputs.extend(self.inbox.0.try_iter().take(free_capacity));
         Instant::now()
     }
 
-    /// Waits for the next input, but not longer than `limit`.
-    fn receive(&self, limit: Option<Duration>) -> Result<QueuedInput<P, A>, RecvTimeoutError> {
+    /// Waits up to `timeout` for the next input, running the connections' I/O in the meantime.
+    fn receive_input(&self, timeout: Option<Duration>) -> Result<QueuedInput<P, A>, RecvTimeoutError> {
         let inbox = &self.inbox;
-        match (&self.network, limit) {
+        match (&self.network, timeout) {
             (None, None) => Ok(inbox.0.recv()?),
-            (None, Some(limit)) => inbox.0.recv_timeout(limit),
+            (None, Some(timeout)) => inbox.0.recv_timeout(timeout),
             (Some(network), Some(Duration::ZERO)) => {
                 network.read_incoming();
                 inbox.0.try_recv().map_err(|_| RecvTimeoutError::Timeout)
             }
-            // Inputs of this program can arrive without a pause, and the connections must be read nevertheless.
-            (Some(network), _) if let Ok(posted) = inbox.0.try_recv() => {
+            // Local callers can keep the inbox permanently non-empty, but the connections still have to be read.
+            (Some(network), _) if let Ok(input) = inbox.0.try_recv() => {
                 network.read_incoming();
-                Ok(posted)
+                Ok(input)
             }
             (Some(network), None) => Ok(network.serve_until(inbox.next())),
-            (Some(network), Some(limit)) => network.serve_for(limit, inbox.next()).ok_or(RecvTimeoutError::Timeout),
+            (Some(network), Some(timeout)) => network.serve_for(timeout, inbox.next()).ok_or(RecvTimeoutError::Timeout),
         }
     }
 
-    fn admit(&mut self, input: Input<P, A>, batch: &mut Vec<EventOf<P>>, process: &P) {
+    /// Handles one input, adding any resulting events to `batch`.
+    fn handle_input(&mut self, input: Input<P, A>, batch: &mut Vec<EventOf<P>>, process: &P) {
         match input {
-            Input::PeerDisconnected { from } => _ = self.closed.insert(from),
+            Input::PeerDisconnected { from } => _ = self.disconnected_peers.insert(from),
             Input::Messages { from, messages } => {
-                (self.closed, self.has_heard) = (self.closed.without(from), true);
+                self.disconnected_peers = self.disconnected_peers.without(from);
+                self.has_peer_messages = true;
                 batch.extend(messages.into_iter().map(|message| Event::Receive { from, message }));
             }
             Input::Requests { connection, requests } => {
                 for ClientRequest { id, request, bytes } in requests {
-                    if self.pending.is_operator(connection) && !self.answers.concerns_node(&request) {
-                        self.pending.reject_operator_request(connection, id);
-                    } else if let Some(token) = self.pending.add(connection, id, bytes) {
-                        self.request(token, request, batch, process);
+                    if self.pending_requests.is_operator(connection) && !self.answers.concerns_node(&request) {
+                        self.pending_requests.reject_operator_request(connection, id);
+                    } else if let Some(token) = self.pending_requests.add(connection, id, bytes) {
+                        self.handle_request(token, request, batch, process);
                     }
                 }
             }
+            // The caller has stopped waiting, so the request is dropped.
             Input::Local { request, reply } if reply.is_closed() && self.answers.ends_with_caller(&request) => {}
             Input::Local { request, reply } => {
-                if let Some(token) = self.pending.add_local(reply) {
-                    self.request(token, request, batch, process);
+                if let Some(token) = self.pending_requests.add_local(reply) {
+                    self.handle_request(token, request, batch, process);
                 }
             }
-            Input::Connected { connection, is_operator, responses: answers } => {
-                self.pending.add_client(connection, is_operator, answers);
+            Input::Connected { connection, is_operator, responses } => {
+                self.pending_requests.add_client(connection, is_operator, responses);
             }
-            Input::Disconnected { connection } => self.pending.remove_client(connection),
-            Input::Inspect(visit) => visit(process),
-            Input::DiskJobFinished => {} // it only ends the wait for an input
-            Input::Stop => self.stopping = true,
+            Input::Disconnected { connection } => self.pending_requests.remove_client(connection),
+            Input::Inspect(inspect) => inspect(process),
+            Input::DiskJobFinished => {} // sent only to wake the event loop
+            Input::Stop => self.is_stopping = true,
         }
     }
 
-    /// Answers a request at once, or adds it to `batch`.
-    fn request(&mut self, token: u64, ask: A::Ask, batch: &mut Vec<EventOf<P>>, process: &P) {
-        match self.answers.at_once(&ask, process) {
-            Some(reply) => {
-                self.pending.respond(token, reply);
-                write(self.network.as_ref(), &mut || self.pending.flush());
+    /// Responds to a request immediately if that is possible without a step, and otherwise adds it to `batch`.
+    fn handle_request(&mut self, token: u64, request: A::Ask, batch: &mut Vec<EventOf<P>>, process: &P) {
+        match self.answers.at_once(&request, process) {
+            Some(response) => {
+                self.pending_requests.respond(token, response);
+                write_to_network(self.network.as_ref(), &mut || self.pending_requests.flush());
             }
-            None => batch.push(Event::Request(self.answers.ask(token, ask))),
+            None => batch.push(Event::Request(self.answers.ask(token, request))),
         }
     }
 }
 
-fn write(network: Option<&Network>, pass: &mut dyn FnMut()) {
+/// Calls `enqueue` and lets the connections, if there are any, write what it has passed to them.
+fn write_to_network(network: Option<&Network>, enqueue: &mut dyn FnMut()) {
     match network {
-        Some(network) => network.write_outgoing(pass),
-        None => pass(),
+        Some(network) => network.write_outgoing(enqueue),
+        None => enqueue(),
     }
 }

@@ -1,4 +1,5 @@
-//! A node: a thread for its process and its connections, a thread for its disk, and a handle for it.
+//! Starts and controls a node. One thread runs the process and its connections, and another runs slow disk operations.
+//! Other threads talk to the node through a [`Handle`].
 
 use std::{
     any::Any,
@@ -19,83 +20,84 @@ use crate::{
     Address, Answers, AskError, Clock, Disk, Durations, Identity, Key, KnownNodes, Leases, Local, Observer, OldCopy,
     Postbox, Roster, Stats,
     clients::{self, Input},
-    drive::{self, Around, Desk, DiskThread},
+    drive::{self, DiskThread, DriverContext, SharedDisk},
     mailbox,
     pacing::Pacing,
 };
 
 mod connections;
 
-use connections::{Connections, Endpoint};
+use connections::{Connections, NetworkConfig};
 
-/// The settings of a node.
+/// A node's configuration.
 pub struct Config<P: Process, A: Answers<P>> {
-    /// The identity of this node, the same as in its store. The node rejects connections from other clusters, and from
-    /// nodes with other members, quorums or protocols.
+    /// The node's identity, which must match the one in its store. The node rejects connections from other clusters,
+    /// and from nodes with different members, quorums or protocols.
     pub identity: Identity,
-    /// The address at which the node listens. Port 0 selects any free port, and [`Node::address`] returns it.
+    /// The address to listen on. Use port 0 to pick any free port, and call [`Node::address`] to find out which one.
     pub listen: SocketAddr,
-    /// The other nodes of the cluster, and their addresses.
+    /// The addresses of the other nodes in the cluster.
     pub peers: BTreeMap<NodeId, SocketAddr>,
-    /// The length of each timer, as a range for a random choice.
+    /// The range from which each timer's duration is picked at random.
     pub durations: Durations<P::Timer>,
-    /// Translates between clients and the process.
+    /// Translates client requests into the process's requests, and its outputs into responses.
     pub answers: A,
-    /// The key of the cluster. Only programs with this key can be peers or clients. Without a key, the node accepts
-    /// every program that can reach the port and knows the name of the cluster. It then logs a warning, unless it
-    /// listens on a loopback address.
+    /// The cluster key. Only programs that hold it can connect as peers or clients. Without a key, the node accepts any
+    /// program that can reach its port and knows the cluster's name, and logs a warning unless it is listening on a
+    /// loopback address.
     pub key: Option<Key>,
-    /// The seed for the random durations of timers, and of the delay before a new connection.
+    /// The seed for randomising timer durations and reconnection delays.
     pub seed: u64,
-    /// The time by which each message to a peer is delayed. Use zero, or simulate a slow network.
+    /// An artificial delay for every message to a peer. Set this to zero unless you want to simulate a slow network.
     pub delay: Duration,
 }
 
-/// How a node finds and recognizes its peers, in addition to [`Config::peers`].
+/// Options that control how a node finds and recognises its peers, in addition to [`Config::peers`].
 #[derive(Default)]
 pub struct Peers {
     addresses: BTreeMap<NodeId, Address>,
-    known: Option<KnownNodes>,
+    known_nodes: Option<KnownNodes>,
     leases: Option<Leases>,
     roster: Option<Roster>,
     keeps_file_limit: bool,
 }
 
 impl Peers {
-    /// The addresses of peers, which can be host names. An address in [`Config::peers`] is not used if there is one for
-    /// the same peer here.
+    /// Creates options with the given peer addresses, which may be host names. They take precedence over the addresses
+    /// for the same peers in [`Config::peers`].
     #[must_use]
     pub const fn at(addresses: BTreeMap<NodeId, Address>) -> Self {
-        Self { addresses, known: None, leases: None, roster: None, keeps_file_limit: false }
+        Self { addresses, known_nodes: None, leases: None, roster: None, keeps_file_limit: false }
     }
 
-    /// The peers of a cluster whose members can change. [`Config::peers`] is not used. The node accepts all nodes of
-    /// its cluster that were not removed. It stops when it [was removed](Roster::is_removed) itself.
+    /// Creates options for a cluster whose membership can change. The peers come from `roster`, and [`Config::peers`]
+    /// is ignored. The node accepts any node of its cluster that hasn't been removed, and stops if it
+    /// [is removed](Roster::is_removed) itself.
     #[must_use]
     pub fn changing(roster: Roster) -> Self {
         Self { roster: Some(roster), ..Self::default() }
     }
 
-    /// Refuses a peer that has the data of another cluster. `known` stores the cluster ID, and the data ID of each
-    /// node. If a peer shows that this node has lost its own data, the node stops, and [`KnownNodes::lost`] explains
-    /// why.
+    /// Makes the node reject peers whose data belongs to another cluster. `known` stores the cluster ID and each node's
+    /// data ID. If a peer proves that this node has lost its own data, the node stops and [`KnownNodes::lost`] gives
+    /// the reason.
     #[must_use]
     pub fn known(self, known: impl Into<Option<KnownNodes>>) -> Self {
-        Self { known: known.into(), ..self }
+        Self { known_nodes: known.into(), ..self }
     }
 
-    /// Lets nodes with different leases and election timeouts work together. `leases` must also limit the timers of the
-    /// leases in [`Config::durations`].
+    /// Allows nodes with different lease and election timeout settings to work together. You must also use `leases` to
+    /// limit the lease timers in [`Config::durations`].
     #[must_use]
     pub fn leases(self, leases: Leases) -> Self {
         Self { leases: Some(leases), ..self }
     }
 
-    /// A node raises the process's limit of open files if it is too low for 4,096 clients. With `keeps`, the node
-    /// accepts fewer clients instead.
+    /// Sets whether to leave the operating system's open-file limit unchanged. By default, a node raises the limit if
+    /// it is too low for 4,096 clients. If `keep` is true, the node accepts fewer clients instead.
     #[must_use]
-    pub fn keep_file_limit(self, keeps: bool) -> Self {
-        Self { keeps_file_limit: keeps, ..self }
+    pub fn keep_file_limit(self, keep: bool) -> Self {
+        Self { keeps_file_limit: keep, ..self }
     }
 }
 
@@ -103,11 +105,12 @@ impl Peers {
 pub struct Node<P: Process, A: Answers<P>> {
     address: SocketAddr,
     handle: Handle<P, A>,
-    driving: JoinHandle<Driven>,
-    relief: JoinHandle<()>,
+    event_loop_thread: JoinHandle<EventLoopResult>,
+    /// The thread that runs the connections' I/O while the event loop is busy.
+    relief_thread: JoinHandle<()>,
 }
 
-/// A handle for the process of a running node. You can use it from any thread.
+/// A handle for sending requests to a running node. It can be used from any thread.
 pub struct Handle<P: Process, A: Answers<P>> {
     postbox: Postbox<P, A>,
     stats: Stats,
@@ -120,12 +123,12 @@ where
         + 'static,
     A: Answers<P> + Send + 'static,
 {
-    /// Starts `process`, and connects it to its peers. `recovered` contains the records that `disk` had at the start.
-    /// Returns as soon as the node listens.
+    /// Starts `process` and connects it to its peers. `recovered` holds the records that were read from `disk` at
+    /// startup. Returns as soon as the node is listening.
     ///
     /// # Errors
     ///
-    /// If the node cannot listen, usually because the address is in use, or if threads cannot be started.
+    /// If the node cannot listen, usually because the address is in use, or if a thread cannot be spawned.
     pub fn start<D>(
         config: Config<P, A>,
         process: P,
@@ -139,12 +142,12 @@ where
         Self::start_among(Peers::default(), config, process, recovered, disk, observer)
     }
 
-    /// The same as [`start`](Self::start), but peers can have host names, and the node can recognize them by their data
-    /// IDs: see [`Peers`].
+    /// Like [`start`](Self::start), but with the additional options in [`Peers`], such as addressing peers by host name
+    /// and recognising them by their data IDs.
     ///
     /// # Errors
     ///
-    /// The same as for [`start`](Self::start).
+    /// Same as [`start`](Self::start).
     pub fn start_among<D>(
         peers: Peers,
         config: Config<P, A>,
@@ -157,118 +160,139 @@ where
         D: Disk<P::Record, Error: Into<Box<dyn Error + Send + Sync>>> + Send + 'static,
     {
         let Config { identity, listen, peers: addresses, durations, answers, key, seed, delay } = config;
-        let ((postbox, inbox), id) = (mailbox(INBOX), identity.node);
-        let seclusion = peers.leases.clone().unwrap_or_default().quarantine();
-        let endpoint = Endpoint { identity, listen, peers: addresses, key, seed, delay };
-        let Connections { address, net, receivers, pasts, stats, network, relief } =
-            endpoint.connect(peers, Arc::new(postbox.clone()))?;
+        let (postbox, inbox) = mailbox(MAX_INBOX_BYTES);
+        let id = identity.node;
+        let quarantine = peers.leases.clone().unwrap_or_default().quarantine();
+
+        let network_config = NetworkConfig { identity, listen, peers: addresses, key, seed, delay };
+        let Connections { address, outbox, recipients, pasts, stats, network, relief_thread } =
+            network_config.start_connections(peers, Arc::new(postbox.clone()))?;
 
         stats.lock().log_bytes = disk.len_bytes();
-        let measured = stats.measure(disk);
-        let clock = Clock::new(seed, durations).paced(Pacing::new(id, stats.clone()));
-        let local = Local::new(inbox, clock, answers, BATCH).serving(network).secluded(seclusion);
-        let own = postbox.clone();
-        let run = move || {
-            // Also a panic drops `local`, which closes the connections.
-            let (mut local, mut disk, mut net) = (local, measured, net.with_pasts(pasts.clone()));
-            recovered.into_iter().for_each(|record| process.replay(record));
-            pasts.finish_replay(&|node| process.past(node), receivers);
-            let desk = Desk::new(&mut disk);
-            with_disk_thread(id, &|| desk.work(), &|| own.force_push(Input::DiskJobFinished), &mut |thread| {
-                drive::run(&mut process, &desk, Some(thread), Around::new(id, &mut net, &mut local, &mut observer))
+        let measured_disk = stats.measure(disk);
+        let clock = Clock::new(seed, durations).with_pacing(Pacing::new(id, stats.clone()));
+        let local =
+            Local::new(inbox, clock, answers, MAX_BATCH_EVENTS).with_network(network).with_quarantine(quarantine);
+        let disk_postbox = postbox.clone();
+
+        let event_loop = move || {
+            // The closure owns `local`, so the connections are closed even if it panics.
+            let mut local = local;
+            let mut disk = measured_disk;
+            let mut outbox = outbox.with_pasts(pasts.clone());
+
+            for record in recovered {
+                process.replay(record);
+            }
+            pasts.finish_replay(&|node| process.past(node), recipients);
+
+            let shared_disk = SharedDisk::new(&mut disk);
+            let run_job = || shared_disk.run_pending_job();
+            let wake_loop = || disk_postbox.force_push(Input::DiskJobFinished);
+            with_disk_thread(id, &run_job, &wake_loop, &mut |disk_thread| {
+                let context = DriverContext::new(id, &mut outbox, &mut local, &mut observer);
+                drive::run_event_loop(&mut process, &shared_disk, Some(disk_thread), context)
             })?;
-            process.missing_past().into_iter().for_each(|missing| pasts.report_missing(missing));
-            pasts.old_copy().map_or(Ok(()), |old_copy| Err(old_copy.into()))
+
+            // The loop also stops if the node turns out to be running on an old copy of its data.
+            if let Some(missing) = process.missing_past() {
+                pasts.report_missing(missing);
+            }
+            match pasts.old_copy() {
+                Some(old_copy) => Err(old_copy.into()),
+                None => Ok(()),
+            }
         };
-        let driving = spawn(id, Box::new(run))?;
-        Ok(Self { address, handle: Handle { postbox, stats }, driving, relief })
+
+        let event_loop_thread = spawn_event_loop(id, Box::new(event_loop))?;
+        Ok(Self { address, handle: Handle { postbox, stats }, event_loop_thread, relief_thread })
     }
 }
 
 impl<P: Process, A: Answers<P>> Node<P, A> {
-    /// The address at which the node listens.
+    /// Returns the address that the node is listening on.
     #[must_use]
     pub const fn address(&self) -> SocketAddr {
         self.address
     }
 
-    /// A handle to send requests to the node, and to stop it.
+    /// Returns a handle for sending requests to the node and stopping it.
     #[must_use]
     pub fn handle(&self) -> Handle<P, A> {
         self.handle.clone()
     }
 
-    /// Waits until the node has ended, because it was stopped or has failed. Its connections are then closed, and its
-    /// disk is unlocked.
+    /// Blocks until the node has been stopped or has failed. When this returns, the node's connections are closed and
+    /// its disk is unlocked.
     ///
     /// # Errors
     ///
-    /// If the disk has failed or has an [`OldCopy`] of the data, or if the process has panicked.
+    /// If the disk failed or holds an [`OldCopy`] of the data, or if the process panicked.
     pub fn join(self) -> Result<(), NodeError> {
         drop(self.handle);
-        match (self.driving.join(), self.relief.join()) {
+        match (self.event_loop_thread.join(), self.relief_thread.join()) {
             (Ok(Ok(())), Ok(())) => Ok(()),
             (Ok(Err(error)), _) => Err(NodeError::Disk(error)),
-            (Err(panic), _) | (_, Err(panic)) => Err(NodeError::Panicked(message_of(&*panic))),
+            (Err(panic), _) | (_, Err(panic)) => Err(NodeError::Panicked(panic_message(&*panic))),
         }
     }
 }
 
 impl<P: Process, A: Answers<P>> Handle<P, A> {
-    /// Sends a request to the process. The receiver gets the answer. It gets an error if the node ends before there is
-    /// an answer, or if too many requests are waiting.
+    /// Sends a request to the process and returns a receiver for the response. The receiver yields an error if the node
+    /// stops before responding, or if too many requests are already pending.
     ///
     /// # Errors
     ///
-    /// If the request is longer than [`MAX_REQUEST`](crate::MAX_REQUEST) or cannot be encoded, or if the inbox of the
-    /// process is full. The process then does not receive the request.
-    pub fn ask(&self, ask: A::Ask) -> Result<oneshot::Receiver<A::Reply>, AskError>
+    /// If the request is longer than [`MAX_REQUEST`](crate::MAX_REQUEST) or cannot be encoded, or if the process's
+    /// inbox is full. In these cases the process never receives the request.
+    pub fn ask(&self, request: A::Ask) -> Result<oneshot::Receiver<A::Reply>, AskError>
     where
         A::Ask: Serialize,
     {
-        let bytes = clients::check_request_size(&ask)?;
-        self.postbox.ask(ask, bytes)
+        let bytes = clients::check_request_size(&request)?;
+        self.postbox.ask(request, bytes)
     }
 
-    /// Like [`ask`](Self::ask), for a request of `bytes` bytes, which can be longer than a frame. The process must
-    /// divide or refuse such a request, because a record that is too long ends the node.
+    /// Like [`Handle::ask`], but the caller supplies the request's size in `bytes`, which may exceed a frame. The
+    /// process must split or reject such a request, because an oversized record stops the node.
     ///
     /// # Errors
     ///
-    /// [`AskError::Busy`] if the inbox of the process is full.
-    pub fn ask_sized(&self, ask: A::Ask, bytes: usize) -> Result<oneshot::Receiver<A::Reply>, AskError> {
-        self.postbox.ask(ask, bytes)
+    /// Returns [`AskError::Busy`] if the process's inbox is full.
+    pub fn ask_sized(&self, request: A::Ask, bytes: usize) -> Result<oneshot::Receiver<A::Reply>, AskError> {
+        self.postbox.ask(request, bytes)
     }
 
-    /// Calls `visit` on the thread of the process, between two steps. The node does nothing else meanwhile, and a panic
-    /// ends it. If the node ends first, `visit` is dropped.
+    /// Inspects the process by calling `visit` on its thread, between two steps. The node does nothing else during the
+    /// call, and stops if `visit` panics. If the node stops first, `visit` is dropped without being called.
     ///
     /// # Errors
     ///
-    /// [`AskError::Busy`] if the inbox of the process is full.
+    /// Returns [`AskError::Busy`] if the process's inbox is full.
     pub fn visit(&self, visit: impl FnOnce(&P) + Send + 'static) -> Result<(), AskError> {
         if self.postbox.inspect(Box::new(visit)) { Ok(()) } else { Err(AskError::Busy) }
     }
 
-    /// Stops the node after it has handled all earlier requests. Its records are synced, and its connections are
-    /// closed.
+    /// Asks the node to stop once it has handled all earlier requests. The node syncs its records and closes its
+    /// connections.
     pub fn stop(&self) {
         self.postbox.stop();
     }
 
-    /// The counters of this node.
+    /// Returns the node's statistics.
     #[must_use]
     pub const fn stats(&self) -> &Stats {
         &self.stats
     }
 
-    /// The number of messages and requests that wait for the process.
+    /// Returns the number of messages and requests that are queued for the process.
     #[must_use]
     pub fn waiting(&self) -> usize {
         self.postbox.waiting()
     }
 
-    /// The number of incoming and outgoing messages that were dropped, usually because a queue was full.
+    /// Returns the number of incoming and outgoing messages that have been dropped, usually because a queue was full.
     #[must_use]
     pub fn dropped(&self) -> u64 {
         self.stats.counts().dropped
@@ -281,14 +305,14 @@ impl<P: Process, A: Answers<P>> Clone for Handle<P, A> {
     }
 }
 
-/// Why a node has ended without being stopped.
+/// A failure that caused a node to stop.
 #[derive(Debug)]
 pub enum NodeError {
-    /// The disk has failed, and no vote that waited for it was sent. Or the error is an [`OldCopy`]: the disk lacks
-    /// records that it has synced.
+    /// The disk failed, and none of the votes that were waiting for it were sent. The error can also be an [`OldCopy`],
+    /// which means that the disk is missing records that it had already synced.
     Disk(Box<dyn Error + Send + Sync>),
-    /// The process has panicked: an invariant is violated, or the recovered records belong to another process. The text
-    /// is the message of the panic.
+    /// The process panicked with this message. Either an invariant was violated, or the recovered records belong to
+    /// another process.
     Panicked(String),
 }
 
@@ -297,41 +321,46 @@ impl fmt::Display for NodeError {
         match self {
             Self::Disk(error) if error.is::<OldCopy>() => error.fmt(f),
             Self::Disk(error) => write!(f, "the node stopped because its storage failed: {error}"),
-            Self::Panicked(what) => write!(f, "the node stopped because continuing could do more harm: {what}"),
+            Self::Panicked(message) => write!(f, "the node stopped because continuing could do more harm: {message}"),
         }
     }
 }
 
 impl Error for NodeError {}
 
-/// Starts the thread of the process. The box lets all protocols share the code that starts a thread.
-fn spawn(id: NodeId, drive: Box<dyn FnOnce() -> Driven + Send>) -> io::Result<JoinHandle<Driven>> {
-    thread::Builder::new().name(format!("{id} drive")).spawn(drive)
+/// Spawns the event loop's thread. The closure is boxed so that all protocols share one copy of the spawning code.
+fn spawn_event_loop(
+    id: NodeId,
+    event_loop: Box<dyn FnOnce() -> EventLoopResult + Send>,
+) -> io::Result<JoinHandle<EventLoopResult>> {
+    thread::Builder::new().name(format!("{id} drive")).spawn(event_loop)
 }
 
-/// Calls `run` with a thread for the disk: see [`DiskThread::start`]. That thread has ended when this returns.
+/// Starts a disk thread (see [`DiskThread::start`]) and passes it to `run_loop`. The thread has exited by the time this
+/// function returns.
 fn with_disk_thread(
     id: NodeId,
-    work: &(dyn Fn() + Sync),
-    wake: &(dyn Fn() + Sync),
-    run: &mut dyn FnMut(&DiskThread) -> Driven,
-) -> Driven {
+    run_job: &(dyn Fn() + Sync),
+    wake_loop: &(dyn Fn() + Sync),
+    run_loop: &mut dyn FnMut(&DiskThread) -> EventLoopResult,
+) -> EventLoopResult {
     thread::scope(|scope| {
-        let thread = DiskThread::start(id, scope, work, wake);
-        run(&thread.map_err(|error| format!("cannot start the disk thread: {error}"))?)
+        let disk_thread = DiskThread::start(id, scope, run_job, wake_loop)
+            .map_err(|error| format!("cannot start the disk thread: {error}"))?;
+        run_loop(&disk_thread)
     })
 }
 
-type Driven = Result<(), Box<dyn Error + Send + Sync>>;
+type EventLoopResult = Result<(), Box<dyn Error + Send + Sync>>;
 
-/// The message of a panic.
-fn message_of(panic: &(dyn Any + Send)) -> String {
+/// Extracts the message from a panic's payload.
+fn panic_message(panic: &(dyn Any + Send)) -> String {
     let text = panic.downcast_ref::<String>().map(String::as_str).or_else(|| panic.downcast_ref::<&str>().copied());
     text.unwrap_or("a panic without a message").to_owned()
 }
 
-/// Maximum size of the inputs that wait for the process, in bytes.
-const INBOX: usize = 64 << 20;
-/// A batch with this many events takes no further input. It can have more events, because all events of one input stay
-/// in the same batch.
-const BATCH: usize = 4096;
+/// The maximum total size of the inputs that are queued for the process.
+const MAX_INBOX_BYTES: usize = 64 << 20;
+/// A batch takes no more inputs once it holds this many events. It can still exceed the limit, because the events from
+/// one input are never split across batches.
+const MAX_BATCH_EVENTS: usize = 4096;

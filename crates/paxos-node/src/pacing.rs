@@ -1,4 +1,5 @@
-//! Applies the measured delays of a node to its timers, and logs them.
+//! Extends a node's timers to suit its measured network and disk latency, and warns the operator when this is
+//! necessary.
 
 use std::{
     ops::RangeInclusive,
@@ -10,64 +11,85 @@ use tracing::{info, warn};
 
 use crate::Stats;
 
-/// The [`Pace`](paxos_process::Pace) of a node, as its clock uses it.
+/// Connects a node's clock to the [`Pace`](paxos_process::Pace) that holds its latency measurements.
 pub(crate) struct Pacing {
     node: NodeId,
     stats: Stats,
-    /// The time of the last warning, and the timeout in it.
-    warned: Option<(Instant, Duration)>,
-    /// Whether the last line of the log says that the timers are too short.
-    is_slow: bool,
+    /// When the last warning was logged, and the timeout that was needed then.
+    last_warning: Option<(Instant, Duration)>,
+    /// Whether the most recent log message said that the timeouts are too short.
+    is_warning_active: bool,
 }
 
 impl Pacing {
     pub(crate) const fn new(node: NodeId, stats: Stats) -> Self {
-        Self { node, stats, warned: None, is_slow: false }
+        Self { node, stats, last_warning: None, is_warning_active: false }
     }
 
-    pub(crate) fn fired(&self, wait: Wait) {
+    /// Records that a timer expired while waiting for `wait`.
+    pub(crate) fn record_timeout(&self, wait: Wait) {
         self.stats.pace().fired(wait);
     }
 
-    /// The length of a timer that is set at `now`, and whose setting is `usual`.
-    pub(crate) fn length(
+    /// Returns the range of durations for a timer that is set at `now`, extending `configured_range` if necessary.
+    pub(crate) fn timer_range(
         &mut self,
         wait: Wait,
         is_quorum: &dyn Fn(NodeSet) -> bool,
-        usual: RangeInclusive<Duration>,
+        configured_range: RangeInclusive<Duration>,
         now: Instant,
     ) -> RangeInclusive<Duration> {
         let mut pace = self.stats.pace();
-        let length = pace.length(self.node, wait, is_quorum, usual.clone());
-        let cause = (length != usual).then(|| (pace.of_quorum(self.node, is_quorum), pace.failed_ballots()));
+        let range = pace.length(self.node, wait, is_quorum, configured_range.clone());
+        let slowdown =
+            (range != configured_range).then(|| (pace.of_quorum(self.node, is_quorum), pace.failed_ballots()));
         drop(pace);
-        if let Some((delay, failed_ballots)) = cause {
-            let needed = if 1 < failed_ballots { *length.start() } else { delay.timeout() };
-            self.warn(wait, delay, failed_ballots, needed, now);
-        } else if std::mem::take(&mut self.is_slow) {
+
+        if let Some((delay, failed_ballots)) = slowdown {
+            let needed_timeout = if failed_ballots > 1 { *range.start() } else { delay.timeout() };
+            self.warn_about_short_timeouts(wait, delay, failed_ballots, needed_timeout, now);
+        } else if std::mem::take(&mut self.is_warning_active) {
             info!(target: "paxos::timer", node = %self.node, "this node no longer needs to increase its timeouts");
         }
-        length
+        range
     }
 
-    /// Warns when a slow period begins, at most once a minute, and whenever it gets twice as slow.
-    fn warn(&mut self, wait: Wait, delay: Delay, failed_ballots: u32, needed: Duration, now: Instant) {
-        if self.warned.is_some_and(|(at, told)| needed < 2 * told && (self.is_slow || now < at + MINUTE)) {
+    /// Warns that the configured timeouts are too short. The start of a slow period is reported at most once a minute,
+    /// and the warning is repeated whenever the needed timeout doubles.
+    fn warn_about_short_timeouts(
+        &mut self,
+        wait: Wait,
+        delay: Delay,
+        failed_ballots: u32,
+        needed_timeout: Duration,
+        now: Instant,
+    ) {
+        if let Some((warned_at, reported_timeout)) = self.last_warning
+            && needed_timeout < 2 * reported_timeout
+            && (self.is_warning_active || now < warned_at + MIN_WARNING_INTERVAL)
+        {
             return;
         }
-        (self.warned, self.is_slow) = (Some((now, needed)), true);
-        let ms = (needed.as_millis() * 5 / 4).next_multiple_of(100);
-        let (timeout, option) = match wait {
-            Wait::Decision => ("request timeout", format!("--heartbeat {ms}ms --election {}ms..{}ms", 5 * ms, 10 * ms)),
-            _ => ("election timeout", format!("--election {ms}ms..{}ms", 2 * ms)),
+        self.last_warning = Some((now, needed_timeout));
+        self.is_warning_active = true;
+
+        // Suggest 25% more than is needed, rounded up to a multiple of 100 ms.
+        let millis = (needed_timeout.as_millis() * 5 / 4).next_multiple_of(100);
+        let (timeout, suggested_flags) = match wait {
+            Wait::Decision => {
+                ("request timeout", format!("--heartbeat {millis}ms --election {}ms..{}ms", 5 * millis, 10 * millis))
+            }
+            _ => ("election timeout", format!("--election {millis}ms..{}ms", 2 * millis)),
         };
-        let (round_trip_ms, sync_ms) = (delay.round_trip.as_millis() as u64, delay.sync.as_millis() as u64);
+
+        let round_trip_ms = delay.round_trip.as_millis() as u64;
+        let sync_ms = delay.sync.as_millis() as u64;
         warn!(
             target: "paxos::timer", node = %self.node, round_trip_ms, sync_ms, failed_ballots,
             "the {timeout} is too short for the current network and disk latency, so this node has increased it for \
-             now. If this keeps happening, use {option} on all nodes"
+             now. If this keeps happening, use {suggested_flags} on all nodes"
         );
     }
 }
 
-const MINUTE: Duration = Duration::from_secs(60);
+const MIN_WARNING_INTERVAL: Duration = Duration::from_secs(60);

@@ -1,7 +1,8 @@
-//! The data directory of a founding member whose log is not empty, for example after a restore.
+//! Creates the data directory for a founding member that starts with a non-empty log, for example after a restore.
 //!
-//! The directory can be the root of a disk, so it cannot be renamed. Instead, the files are written in a subdirectory,
-//! and the log is the last one that moves up. So a node never finds a part of the records.
+//! The directory may be the root of a disk, so it cannot be prepared elsewhere and renamed into place. Instead, the
+//! files are written to a staging subdirectory and then moved up one at a time. The log is moved last, which ensures
+//! that a node never finds only some of the records.
 
 use std::{
     fs::{self, File, TryLockError},
@@ -16,24 +17,26 @@ use serde::{Serialize, de::DeserializeOwned};
 
 use crate::{Disk as _, Identity, KnownNodes, Origin, Store, StoreError, found, store::cluster_file};
 
-/// A hash of the records with which all first members of a cluster begin. It becomes their cluster ID. So nodes with
-/// another seed, or with none, are refused, although the nodes have never met.
+/// A hash of the records that all of a cluster's founding members start with. It becomes their cluster ID, so they
+/// reject nodes with a different seed, or with none, even if they have never been in contact before.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Seed([u8; 8]);
 
 impl Seed {
-    /// Creates the seed with this hash.
+    /// Creates a seed from the given hash.
     #[must_use]
     pub const fn new(hash: [u8; 8]) -> Self {
         Self(hash)
     }
 
-    /// Creates the data of one of the first `members` in `directory`. If this is interrupted, call it again.
+    /// Creates the data for one of the founding `members` in `directory`, with `records` as its log. If the call is
+    /// interrupted, it can be retried.
     ///
     /// # Errors
     ///
-    /// If the directory is in use or cannot be written, or with [`ErrorKind::DirectoryNotEmpty`] if it has other files.
+    /// If the directory is in use or cannot be written to. If it contains other files, the error kind is
+    /// [`ErrorKind::DirectoryNotEmpty`].
     pub fn create<R: Serialize + DeserializeOwned>(
         self,
         directory: &Path,
@@ -41,69 +44,85 @@ impl Seed {
         members: NodeSet,
         records: Vec<R>,
     ) -> Result<(), StoreError> {
-        let failed = |error| WalError::Io { action: "write to", path: directory.to_owned(), error };
-        create_directory(directory).and_then(|()| check_unused(directory)).map_err(failed)?;
-        let lock =
-            private_file().write(true).create(true).truncate(false).open(directory.join("lock")).map_err(failed)?;
+        let write_error = |error| WalError::Io { action: "write to", path: directory.to_owned(), error };
+        create_directory(directory).and_then(|()| check_unused(directory)).map_err(write_error)?;
+
+        let lock = private_file()
+            .write(true)
+            .create(true)
+            .truncate(false)
+            .open(directory.join("lock"))
+            .map_err(write_error)?;
         lock.try_lock().map_err(|error| match error {
             TryLockError::WouldBlock => WalError::InUse { directory: directory.to_owned() },
-            TryLockError::Error(error) => failed(error),
+            TryLockError::Error(error) => write_error(error),
         })?;
-        check_unused(directory).map_err(failed)?; // another process may have had the lock meanwhile
-        let (unfinished, node) = (directory.join(UNFINISHED), identity.node);
-        clear(directory).map_err(failed)?;
-        let written = Store::open(&unfinished, identity).and_then(|(mut store, _)| {
+        check_unused(directory).map_err(write_error)?; // another process may have held the lock since the first check
+
+        let staging = directory.join(STAGING_DIRECTORY);
+        let node = identity.node;
+        remove_leftovers(directory).map_err(write_error)?;
+        let result = Store::open(&staging, identity).and_then(|(mut store, _)| {
             store.checkpoint(records)?;
-            // As a new member, the node learns from its peers if it has had other data in this cluster before.
-            KnownNodes::open(&unfinished, node, Origin::NewCluster).map_err(failed)?;
-            cluster_file::store(&ClusterId::common(members, self.0), &unfinished).map_err(failed)?;
-            Ok(found(&unfinished).map_err(failed)?)
+            // Register the node as a new member, so that its peers will tell it if it had other data in this cluster
+            // before.
+            KnownNodes::open(&staging, node, Origin::NewCluster).map_err(write_error)?;
+            cluster_file::write(&ClusterId::common(members, self.0), &staging).map_err(write_error)?;
+            Ok(found(&staging).map_err(write_error)?)
         });
-        written.inspect_err(|_| drop(clear(directory)))?; // a full disk gets its space back
-        Ok(move_up(directory, &lock).map_err(failed)?)
+
+        result.inspect_err(|_| drop(remove_leftovers(directory)))?; // frees the space again if the disk is full
+        Ok(install_staged_files(directory, &lock).map_err(write_error)?)
     }
 
-    /// Whether the data in `directory` certainly belong to a cluster that has not begun with this seed.
+    /// Returns whether the data in `directory` definitely belongs to a cluster that wasn't created from this seed.
     #[must_use]
     pub fn contradicts(self, directory: &Path) -> bool {
-        let stored = cluster_file::read(directory).ok().flatten();
-        stored.is_some_and(|id| id.contradicts(&ClusterId::common(id.nodes(), self.0)))
+        let stored_id = cluster_file::read(directory).ok().flatten();
+        stored_id.is_some_and(|id| id.contradicts(&ClusterId::common(id.nodes(), self.0)))
     }
 }
 
-/// Checks that `directory` contains at most what an interrupted call has left.
+/// Checks that `directory` is empty, apart from anything that an interrupted [`Seed::create`] has left behind.
 fn check_unused(directory: &Path) -> io::Result<()> {
-    let was_interrupted = directory.join(UNFINISHED).exists();
+    let was_interrupted = directory.join(STAGING_DIRECTORY).exists();
     for entry in fs::read_dir(directory)? {
         let entry = entry?;
         let name = entry.file_name();
-        let is_left = was_interrupted && (name == UNFINISHED || BESIDE_LOG.iter().any(|file| name == *file));
-        if !(is_left || name == "lost+found" || name == "lock" && entry.metadata()?.len() == 0) {
+        let is_leftover =
+            was_interrupted && (name == STAGING_DIRECTORY || METADATA_FILES.iter().any(|file| name == *file));
+        if !(is_leftover || name == "lost+found" || (name == "lock" && entry.metadata()?.len() == 0)) {
             return Err(ErrorKind::DirectoryNotEmpty.into());
         }
     }
     Ok(())
 }
 
-/// Removes what an interrupted call has left.
-fn clear(directory: &Path) -> io::Result<()> {
-    let is_gone = |error: io::Error| if error.kind() == ErrorKind::NotFound { Ok(()) } else { Err(error) };
-    BESIDE_LOG.iter().try_for_each(|file| fs::remove_file(directory.join(file)).or_else(is_gone))?;
-    fs::remove_dir_all(directory.join(UNFINISHED)).or_else(is_gone)
+/// Removes the files that an interrupted [`Seed::create`] has left behind.
+fn remove_leftovers(directory: &Path) -> io::Result<()> {
+    let ignore_not_found = |error: io::Error| if error.kind() == ErrorKind::NotFound { Ok(()) } else { Err(error) };
+    for file in METADATA_FILES {
+        fs::remove_file(directory.join(file)).or_else(ignore_not_found)?;
+    }
+    fs::remove_dir_all(directory.join(STAGING_DIRECTORY)).or_else(ignore_not_found)
 }
 
-fn move_up(directory: &Path, mut lock: &File) -> io::Result<()> {
-    let unfinished = directory.join(UNFINISHED);
-    for file in BESIDE_LOG.into_iter().chain(["wal"]) {
-        fs::rename(unfinished.join(file), directory.join(file))?;
+/// Moves the staged files up into `directory`, the log last, and then releases `lock`.
+fn install_staged_files(directory: &Path, mut lock: &File) -> io::Result<()> {
+    let staging = directory.join(STAGING_DIRECTORY);
+    for file in METADATA_FILES.into_iter().chain(["wal"]) {
+        fs::rename(staging.join(file), directory.join(file))?;
         sync_directory(directory)?;
     }
-    // This file notes the length of the log, so that an incomplete copy of the directory is refused.
-    lock.write_all(&fs::read(unfinished.join("lock"))?)?;
+
+    // The lock file also records the log's length, which lets the node reject an incomplete copy of the directory.
+    lock.write_all(&fs::read(staging.join("lock"))?)?;
     lock.sync_all()?;
-    fs::remove_dir_all(unfinished)?;
+
+    fs::remove_dir_all(staging)?;
     lock.unlock()
 }
 
-const UNFINISHED: &str = "unfinished-restore";
-const BESIDE_LOG: [&str; 3] = ["known-nodes", "cluster-id", "founding-member"];
+const STAGING_DIRECTORY: &str = "unfinished-restore";
+/// The files that accompany the log in a data directory.
+const METADATA_FILES: [&str; 3] = ["known-nodes", "cluster-id", "founding-member"];

@@ -1,8 +1,8 @@
-//! Tests of the loop with a scripted process and a disk that can fail. One list records all calls to the disk and the
-//! network.
+//! Tests the event loop with a scripted process and a disk that can fail. All calls to the disk and the network are
+//! recorded in one list, so that the tests can check their order.
 //!
-//! The inbox is filled before the loop starts. So the events of each batch depend only on the batch limit, and not on
-//! time.
+//! The inbox is filled before the loop starts, so the contents of each batch depend only on the batch limit and not on
+//! timing.
 
 use std::{
     cell::RefCell,
@@ -13,18 +13,18 @@ use super::*;
 use crate::{Clock, Matching, Postbox, mailbox};
 use paxos_process::{Awaited, EffectsOf, NodeSet};
 
-mod beside;
-mod callers;
-mod seclusion;
+mod abandoned_requests;
+mod disk_thread;
+mod quarantine;
 
-const ME: NodeId = NodeId(1);
+const THIS_NODE: NodeId = NodeId(1);
 const PEER: NodeSet = NodeSet::only(NodeId(2));
 /// The only timer that waits for messages.
-const AWAITS: u8 = 9;
-/// The timers from this one on set themselves again, up to a limit.
-const AGAIN: u8 = 20;
+const AWAITING_TIMER: u8 = 9;
+/// Timers with this number or a higher one restart themselves when they fire, until the process has recorded 20 events.
+const FIRST_PERIODIC_TIMER: u8 = 20;
 
-/// An instruction for the scripted process.
+/// An instruction for the scripted process. A request is a list of these.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, serde::Serialize, serde::Deserialize)]
 enum Do {
     Send(NodeSet, u8),
@@ -35,15 +35,15 @@ enum Do {
     Output(u8),
 }
 
-/// A process that follows instructions and records its events. If one of its timers fires, it cancels the timer with
-/// the next number.
+/// A process that executes the instructions in each request and records all other events. When timer `n` fires, it
+/// cancels timer `n + 1`.
 #[derive(Default)]
-struct Scripted {
+struct ScriptedProcess {
     events: Vec<String>,
     records: Vec<u8>,
 }
 
-impl Process for Scripted {
+impl Process for ScriptedProcess {
     type Message = u8;
     type Record = u8;
     type Timer = u8;
@@ -57,21 +57,25 @@ impl Process for Scripted {
             Event::Timeout(timer) => {
                 self.events.push(format!("timeout {timer}"));
                 out.cancel_timer(timer + 1);
-                if AGAIN <= timer && self.events.len() < 20 {
+                if timer >= FIRST_PERIODIC_TIMER && self.events.len() < 20 {
                     out.set_timer(timer);
                 }
             }
-            Event::Request(instructions) => instructions.into_iter().for_each(|instruction| match instruction {
-                Do::Send(to, message) => out.send(to, message),
-                Do::Record(record) => {
-                    self.records.push(record);
-                    out.persist(record);
+            Event::Request(instructions) => {
+                for instruction in instructions {
+                    match instruction {
+                        Do::Send(to, message) => out.send(to, message),
+                        Do::Record(record) => {
+                            self.records.push(record);
+                            out.persist(record);
+                        }
+                        Do::Vote(to, message) => out.send_after_sync(to, message),
+                        Do::SetTimer(timer) => out.set_timer(timer),
+                        Do::CancelTimer(timer) => out.cancel_timer(timer),
+                        Do::Output(output) => out.emit(output),
+                    }
                 }
-                Do::Vote(to, message) => out.send_after_sync(to, message),
-                Do::SetTimer(timer) => out.set_timer(timer),
-                Do::CancelTimer(timer) => out.cancel_timer(timer),
-                Do::Output(output) => out.emit(output),
-            }),
+            }
         }
     }
 
@@ -84,12 +88,12 @@ impl Process for Scripted {
     }
 
     fn awaited(&self, timer: u8) -> Option<Awaited> {
-        (timer == AWAITS).then_some(Awaited::Others)
+        (timer == AWAITING_TIMER).then_some(Awaited::Others)
     }
 
-    /// 134 joins 3 and 4.
+    /// A three-digit number is a joined message whose parts are its last two digits. For example, 134 joins 3 and 4.
     fn parts(message: &u8) -> Option<impl Iterator<Item = u8>> {
-        (100 <= *message).then(|| [message / 10 % 10, message % 10].into_iter())
+        (*message >= 100).then(|| [message / 10 % 10, message % 10].into_iter())
     }
 
     fn record_parts(record: &u8) -> Option<impl Iterator<Item = u8>> {
@@ -98,18 +102,19 @@ impl Process for Scripted {
 }
 
 /// All calls to the disk and the network, in order.
-type Calls = RefCell<Vec<String>>;
+type CallLog = RefCell<Vec<String>>;
 
+/// A disk that only records the calls made to it. It accepts joined records below 200.
 struct TestDisk<'a> {
-    calls: &'a Calls,
-    setting: Setting,
+    calls: &'a CallLog,
+    config: DiskConfig,
 }
 
 impl Disk<u8> for TestDisk<'_> {
     type Error = &'static str;
 
     fn append(&mut self, record: &u8) -> Result<(), &'static str> {
-        self.setting.room = self.setting.room.saturating_sub(1);
+        self.config.appends_until_long = self.config.appends_until_long.saturating_sub(1);
         self.calls.borrow_mut().push(format!("append {record}"));
         Ok(())
     }
@@ -120,26 +125,26 @@ impl Disk<u8> for TestDisk<'_> {
 
     fn sync(&mut self) -> Result<(), &'static str> {
         self.calls.borrow_mut().push("sync".into());
-        if self.setting.sync_fails { Err("input/output error") } else { Ok(()) }
+        if self.config.sync_fails { Err("input/output error") } else { Ok(()) }
     }
 
     fn is_long(&self) -> bool {
-        self.setting.room == 0
+        self.config.appends_until_long == 0
     }
 
     fn wants_snapshot(&mut self) -> bool {
-        std::mem::take(&mut self.setting.wants_snapshot)
+        std::mem::take(&mut self.config.wants_snapshot)
     }
 
     fn checkpoint(&mut self, records: Vec<u8>) -> Result<(), &'static str> {
-        self.setting.room = usize::MAX;
+        self.config.appends_until_long = usize::MAX;
         self.calls.borrow_mut().push(format!("checkpoint {records:?}"));
         Ok(())
     }
 }
 
-impl Outbox<u8> for &Calls {
-    /// Only n2 knows joined messages.
+impl Outbox<u8> for &CallLog {
+    /// Only n2 understands joined messages.
     fn accept_joined(&mut self, to: NodeSet, _: &u8) -> NodeSet {
         to.intersection(PEER)
     }
@@ -149,13 +154,14 @@ impl Outbox<u8> for &Calls {
     }
 }
 
-/// The size of the mailbox in bytes. It is large enough for every test.
-const MAILBOX: usize = 1 << 20;
+/// Large enough for every test.
+const MAILBOX_BYTES: usize = 1 << 20;
 
-/// Answers like [`Matching`]. The process makes a snapshot by sending 99.
-struct WithSnapshot(Matching<Scripted>);
+/// Matches outputs to requests like [`Matching`], and also supports snapshots. The process "takes a snapshot" by
+/// sending message 99.
+struct MatchingWithSnapshots(Matching<ScriptedProcess>);
 
-impl Answers<Scripted> for WithSnapshot {
+impl Answers<ScriptedProcess> for MatchingWithSnapshots {
     type Ask = Vec<Do>;
     type Reply = u8;
 
@@ -167,190 +173,227 @@ impl Answers<Scripted> for WithSnapshot {
         Some(vec![Do::Send(PEER, 99)])
     }
 
-    fn answered(&mut self, output: u8, tell: &mut dyn FnMut(u64, u8)) {
-        self.0.answered(output, tell);
+    fn answered(&mut self, output: u8, respond: &mut dyn FnMut(u64, u8)) {
+        self.0.answered(output, respond);
     }
 }
 
-/// The records and the behaviour of the disk.
+/// The test disk's initial records and behaviour.
 #[derive(Clone, Copy)]
-struct Setting {
+struct DiskConfig {
     recovered: &'static [u8],
     sync_fails: bool,
-    /// The number of appends until the log is long.
-    room: usize,
+    /// The number of appends left before the log counts as long.
+    appends_until_long: usize,
     wants_snapshot: bool,
 }
 
-const WORKS: Setting = Setting { recovered: &[], sync_fails: false, room: usize::MAX, wants_snapshot: false };
-const FAILS: Setting = Setting { sync_fails: true, ..WORKS };
+const HEALTHY_DISK: DiskConfig =
+    DiskConfig { recovered: &[], sync_fails: false, appends_until_long: usize::MAX, wants_snapshot: false };
+const FAILING_DISK: DiskConfig = DiskConfig { sync_fails: true, ..HEALTHY_DISK };
 
-/// What happens until the process has handled all requests.
+/// What happened during one run of the event loop.
 struct Run {
     result: Result<(), &'static str>,
     calls: Vec<String>,
     events: Vec<String>,
-    answers: Vec<Option<u8>>,
+    /// The response to each request, if it got one.
+    responses: Vec<Option<u8>>,
 }
 
-impl Setting {
-    /// An odd output answers requests with an odd number of instructions, and an even output answers requests with an
-    /// even number of instructions.
+impl DiskConfig {
+    /// Runs the event loop on this disk until it has handled `requests`. Odd outputs are responses to requests with an
+    /// odd number of instructions, and even outputs are responses to the other requests.
     fn run(self, batch_limit: usize, requests: &[&[Do]]) -> Run {
-        let (postbox, inbox) = mailbox(MAILBOX);
-        let answers: Vec<_> = requests.iter().map(|request| postbox.ask(request.to_vec(), 0).unwrap()).collect();
+        let (postbox, inbox) = mailbox(MAILBOX_BYTES);
+        let receivers: Vec<_> = requests.iter().map(|request| postbox.ask(request.to_vec(), 0).unwrap()).collect();
         postbox.stop();
+
         let clock = Clock::new(0, Box::new(|_| Duration::ZERO..=Duration::ZERO));
-        let answering = Matching::<Scripted>::new(|request, output| request.len() % 2 == usize::from(output % 2));
-        let mut local = Local::new(inbox, clock, WithSnapshot(answering), batch_limit);
-        let (calls, mut process) = (Calls::default(), Scripted::default());
-        let mut disk = TestDisk { calls: &calls, setting: self };
-        let result = drive(ME, &mut process, self.recovered.to_vec(), &mut disk, &mut &calls, &mut local, &mut ());
-        drop(local); // so a caller without an answer gets an error and does not wait
-        let answers = answers.into_iter().map(|answer| answer.blocking_recv().ok()).collect();
-        Run { result, calls: calls.take(), events: process.events, answers }
+        let matching = Matching::<ScriptedProcess>::new(|request, output| request.len() % 2 == usize::from(output % 2));
+        let mut local = Local::new(inbox, clock, MatchingWithSnapshots(matching), batch_limit);
+        let calls = CallLog::default();
+        let mut process = ScriptedProcess::default();
+        let mut disk = TestDisk { calls: &calls, config: self };
+
+        let result =
+            drive(THIS_NODE, &mut process, self.recovered.to_vec(), &mut disk, &mut &calls, &mut local, &mut ());
+        drop(local); // unanswered requests now fail instead of blocking below
+
+        let responses = receivers.into_iter().map(|receiver| receiver.blocking_recv().ok()).collect();
+        Run { result, calls: calls.take(), events: process.events, responses }
     }
 }
 
 #[test]
-fn proposals_leave_before_the_write_and_votes_after_the_sync() {
-    let run = WORKS.run(10, &[&[Do::Vote(PEER, 7), Do::Record(1), Do::Send(PEER, 8)]]);
+fn proposals_are_sent_before_the_write_and_votes_after_the_sync() {
+    let run = HEALTHY_DISK.run(10, &[&[Do::Vote(PEER, 7), Do::Record(1), Do::Send(PEER, 8)]]);
     assert_eq!(run.result, Ok(()));
     assert_eq!(run.calls, ["send 8 to {n2}", "append 1", "sync", "send 7 to {n2}"]);
 }
 
 #[test]
-fn joined_messages_and_records_are_divided_where_this_is_necessary() {
-    let others = PEER.with(NodeId(3));
-    let run = WORKS.run(10, &[&[Do::Vote(others, 134), Do::Send(others, 7), Do::Record(112), Do::Record(212)]]);
-    let sent = ["send 7 to {n2,n3}", "append 112", "append 1", "append 2", "sync"];
-    assert_eq!(run.calls, [&sent[..], &["send 3 to {n3}", "send 4 to {n3}", "send 134 to {n2}"]].concat());
+fn joined_messages_and_records_are_split_only_when_necessary() {
+    let peers = PEER.with(NodeId(3));
+    let run = HEALTHY_DISK.run(10, &[&[Do::Vote(peers, 134), Do::Send(peers, 7), Do::Record(112), Do::Record(212)]]);
+    let until_sync = ["send 7 to {n2,n3}", "append 112", "append 1", "append 2", "sync"];
+    assert_eq!(run.calls, [&until_sync[..], &["send 3 to {n3}", "send 4 to {n3}", "send 134 to {n2}"]].concat());
 }
 
 #[test]
-fn one_sync_serves_a_whole_batch() {
+fn one_sync_covers_a_whole_batch() {
     let requests = [1, 2].map(|n| [Do::Record(n), Do::Vote(PEER, n)]);
     let requests = requests.each_ref().map(|request| &request[..]);
-    assert_eq!(WORKS.run(10, &requests).calls, ["append 1", "append 2", "sync", "send 1 to {n2}", "send 2 to {n2}"]);
+
+    assert_eq!(
+        HEALTHY_DISK.run(10, &requests).calls,
+        ["append 1", "append 2", "sync", "send 1 to {n2}", "send 2 to {n2}"]
+    );
+
     let one_by_one = ["append 1", "sync", "send 1 to {n2}", "append 2", "sync", "send 2 to {n2}"];
-    assert_eq!(WORKS.run(1, &requests).calls, one_by_one);
+    assert_eq!(HEALTHY_DISK.run(1, &requests).calls, one_by_one);
 }
 
 #[test]
 fn a_vote_waits_for_the_records_of_earlier_batches() {
-    // The record was appended in an earlier batch and is not stable yet. The vote has no record of its own.
-    let run_1 = WORKS.run(1, &[&[Do::Record(1)], &[Do::Vote(PEER, 7)]]);
-    assert_eq!(run_1.calls, ["append 1", "sync", "send 7 to {n2}"]);
-    // Once everything is stable, a further vote needs no sync.
-    let run_2 = WORKS.run(1, &[&[Do::Record(1), Do::Vote(PEER, 7)], &[Do::Vote(PEER, 7)]]);
-    assert_eq!(run_2.calls, ["append 1", "sync", "send 7 to {n2}", "send 7 to {n2}"]);
+    // The vote has no record of its own, but a record from an earlier batch is still unsynced.
+    let run = HEALTHY_DISK.run(1, &[&[Do::Record(1)], &[Do::Vote(PEER, 7)]]);
+    assert_eq!(run.calls, ["append 1", "sync", "send 7 to {n2}"]);
+
+    // Once all records are durable, another vote doesn't need a sync.
+    let run = HEALTHY_DISK.run(1, &[&[Do::Record(1), Do::Vote(PEER, 7)], &[Do::Vote(PEER, 7)]]);
+    assert_eq!(run.calls, ["append 1", "sync", "send 7 to {n2}", "send 7 to {n2}"]);
 }
 
 #[test]
-fn a_failed_sync_ends_the_loop_and_the_vote_is_never_sent() {
+fn a_failed_sync_stops_the_loop_without_sending_the_vote() {
     let requests: [&[Do]; 2] = [&[Do::Record(1), Do::Vote(PEER, 7)], &[Do::Record(2), Do::Vote(PEER, 8)]];
-    let run = FAILS.run(1, &requests);
+    let run = FAILING_DISK.run(1, &requests);
+
     assert_eq!(run.result, Err("input/output error"));
     assert_eq!(run.calls, ["append 1", "sync"], "no vote, no retry, no further step");
 }
 
 #[test]
-fn records_that_no_vote_waits_for_are_stable_at_the_end() {
-    let run = WORKS.run(10, &[&[Do::Record(1)]]);
+fn records_without_votes_are_synced_at_shutdown() {
+    let run = HEALTHY_DISK.run(10, &[&[Do::Record(1)]]);
     assert_eq!((run.result, run.calls), (Ok(()), vec!["append 1".into(), "sync".into()]));
-    let run = FAILS.run(10, &[&[Do::Record(1)]]);
+
+    let run = FAILING_DISK.run(10, &[&[Do::Record(1)]]);
     assert_eq!(run.result, Err("input/output error"), "also the last sync may fail");
 }
 
 #[test]
-fn records_are_replayed_in_order_before_the_start() {
-    let run = Setting { recovered: &[3, 1, 2], ..WORKS }.run(10, &[]);
+fn records_are_replayed_in_order_before_the_start_event() {
+    let run = DiskConfig { recovered: &[3, 1, 2], ..HEALTHY_DISK }.run(10, &[]);
     assert_eq!(run.events, ["replay 3", "replay 1", "replay 2", "start"]);
     assert!(run.calls.is_empty(), "replaying writes nothing");
 }
 
 #[test]
-fn messages_of_a_process_to_itself_follow_the_same_rules() {
-    let request = [Do::Vote(PEER.with(ME), 7), Do::Record(1), Do::Send(NodeSet::only(ME), 8)];
+fn messages_to_self_follow_the_same_durability_rules() {
+    let request = [Do::Vote(PEER.with(THIS_NODE), 7), Do::Record(1), Do::Send(NodeSet::only(THIS_NODE), 8)];
     let requests: [&[Do]; 3] = [&request, &[], &[]];
-    let run = WORKS.run(1, &requests);
+
+    let run = HEALTHY_DISK.run(1, &requests);
     assert_eq!(run.events, ["start", "8 from n1", "7 from n1"]);
     assert_eq!(run.calls, ["append 1", "sync", "send 7 to {n2}"], "no message to itself uses the network");
-    let run = FAILS.run(1, &requests);
+
+    let run = FAILING_DISK.run(1, &requests);
     assert_eq!(run.events, ["start"], "no message comes back when the disk has failed");
 }
 
 #[test]
-fn a_long_log_is_replaced_when_all_of_it_is_stable() {
+fn a_long_log_is_replaced_once_it_is_fully_synced() {
     let requests: [&[Do]; 2] = [&[Do::Record(1), Do::Send(PEER, 5)], &[Do::Record(2), Do::Vote(PEER, 7)]];
-    let run = Setting { room: 2, ..WORKS }.run(1, &requests);
+
+    let run = DiskConfig { appends_until_long: 2, ..HEALTHY_DISK }.run(1, &requests);
     let expected = ["send 5 to {n2}", "append 1", "append 2", "sync", "send 7 to {n2}", "checkpoint [1, 2]"];
     assert_eq!(run.calls, expected);
-    let run = Setting { room: 1, ..WORKS }.run(1, &requests);
+
+    let run = DiskConfig { appends_until_long: 1, ..HEALTHY_DISK }.run(1, &requests);
     assert_eq!(run.calls[..4], ["send 5 to {n2}", "append 1", "sync", "checkpoint [1]"], "also without a vote");
 }
 
 #[test]
-fn a_disk_that_is_nearly_full_asks_the_process_once_for_a_snapshot() {
-    let run = Setting { wants_snapshot: true, ..WORKS }.run(1, &[&[], &[Do::Record(1)]]);
+fn a_nearly_full_disk_requests_a_snapshot_once() {
+    let run = DiskConfig { wants_snapshot: true, ..HEALTHY_DISK }.run(1, &[&[], &[Do::Record(1)]]);
     assert_eq!(run.calls, ["send 99 to {n2}", "append 1", "sync"]);
 }
 
-/// All timers here are due immediately. The empty requests cause further batches, in which another timer could fire.
+/// All timers expire immediately. The empty requests trigger extra batches, which give another timer the chance to
+/// fire.
 #[test]
 fn a_timer_fires_once_unless_it_is_cancelled() {
     let set_twice = [Do::SetTimer(1), Do::SetTimer(2), Do::CancelTimer(1), Do::SetTimer(2)];
-    assert_eq!(WORKS.run(1, &[&set_twice, &[], &[]]).events, ["start", "timeout 2"]);
+    assert_eq!(HEALTHY_DISK.run(1, &[&set_twice, &[], &[]]).events, ["start", "timeout 2"]);
+
     for batch_limit in [1, 2] {
-        let run = WORKS.run(batch_limit, &[&[Do::SetTimer(1), Do::SetTimer(2)], &[], &[], &[]]);
+        let run = HEALTHY_DISK.run(batch_limit, &[&[Do::SetTimer(1), Do::SetTimer(2)], &[], &[], &[]]);
         assert_eq!(run.events, ["start", "timeout 1"], "the first timer cancels the second one");
     }
 }
 
-/// A leader must not answer a read when its lease has ended, so requests wait until all timers that are due have fired.
+/// A leader must not serve a read after its lease has expired, so requests wait until all overdue timers have fired.
 #[test]
-fn requests_wait_for_all_timers_that_are_due() {
-    let run = WORKS.run(2, &[&[Do::SetTimer(1), Do::SetTimer(3)], &[], &[Do::CancelTimer(3)]]);
+fn requests_wait_for_all_overdue_timers() {
+    let run = HEALTHY_DISK.run(2, &[&[Do::SetTimer(1), Do::SetTimer(3)], &[], &[Do::CancelTimer(3)]]);
     assert_eq!(run.events, ["start", "timeout 1", "timeout 3"], "the last request comes too late to cancel the timer");
 }
 
-/// A message can ask for a read too. The first request sets three timers, and sends message 7 to the process itself.
+/// Messages must wait as well, because they can also carry a read. The only request sets three timers and makes the
+/// process send message 7 to itself.
 #[test]
-fn messages_wait_for_timers_that_are_due_unless_these_wait_for_messages() {
+fn messages_wait_for_overdue_timers_except_those_awaiting_messages() {
     for (timers, expected) in [
-        ([1, 3, AWAITS], ["start", "timeout 1", "timeout 3", "7 from n1", "8 from n2", "timeout 9"]),
+        ([1, 3, AWAITING_TIMER], ["start", "timeout 1", "timeout 3", "7 from n1", "8 from n2", "timeout 9"]),
         ([1, 3, 5], ["start", "timeout 1", "timeout 3", "timeout 5", "7 from n1", "8 from n2"]),
     ] {
-        let (postbox, inbox) = mailbox(MAILBOX);
-        let first = timers.map(Do::SetTimer).into_iter().chain([Do::Send(NodeSet::only(ME), 7)]);
-        let _answer = postbox.ask(first.collect(), 0).unwrap();
+        let (postbox, inbox) = mailbox(MAILBOX_BYTES);
+        let instructions = timers.map(Do::SetTimer).into_iter().chain([Do::Send(NodeSet::only(THIS_NODE), 7)]);
+        let _response = postbox.ask(instructions.collect(), 0).unwrap();
+
         let mut local = Local::new(
             inbox,
             Clock::new(0, Box::new(|_| Duration::ZERO..=Duration::ZERO)),
             Matching::new(|_, _| true),
             10,
         );
-        let (calls, mut process) = (Calls::default(), Scripted::default());
-        let mut disk = TestDisk { calls: &calls, setting: WORKS };
-        drive(ME, &mut process, vec![], &mut disk, &mut &calls, &mut local, &mut Meanwhile(Some(postbox))).unwrap();
+        let calls = CallLog::default();
+        let mut process = ScriptedProcess::default();
+        let mut disk = TestDisk { calls: &calls, config: HEALTHY_DISK };
+
+        drive(
+            THIS_NODE,
+            &mut process,
+            vec![],
+            &mut disk,
+            &mut &calls,
+            &mut local,
+            &mut PostMessageAndStop(Some(postbox)),
+        )
+        .unwrap();
         assert_eq!(process.events, expected);
     }
 }
 
-/// On a slow machine, a timer is overdue again before the next one has fired. Here each of two timers sets itself
-/// again.
+/// On a slow machine, one timer can expire again before the next has fired. This test simulates that with two timers
+/// that keep restarting themselves.
 #[test]
-fn new_timers_do_not_keep_waiting_inputs_out() {
-    let run = WORKS.run(1, &[&[Do::SetTimer(AGAIN), Do::SetTimer(AGAIN + 2)], &[Do::Output(1)]]);
-    assert!(run.answers[1].is_some() && run.events.len() < 20, "{:?}", run.events);
+fn periodic_timers_do_not_starve_queued_inputs() {
+    let run = HEALTHY_DISK
+        .run(1, &[&[Do::SetTimer(FIRST_PERIODIC_TIMER), Do::SetTimer(FIRST_PERIODIC_TIMER + 2)], &[Do::Output(1)]]);
+    assert!(run.responses[1].is_some() && run.events.len() < 20, "{:?}", run.events);
 }
 
-/// While the process handles its first request, message 8 arrives, and then the request to stop.
-struct Meanwhile(Option<Postbox<Scripted, Matching<Scripted>>>);
+/// An observer that posts message 8 from n2, followed by a stop request, while the process is handling its request.
+struct PostMessageAndStop(Option<Postbox<ScriptedProcess, Matching<ScriptedProcess>>>);
 
-impl Observer<Scripted> for Meanwhile {
-    fn stepping(&mut self, event: &EventOf<Scripted>) {
-        if let Some(postbox) = self.0.as_ref().filter(|_| matches!(event, Event::Request(_))) {
+impl Observer<ScriptedProcess> for PostMessageAndStop {
+    fn stepping(&mut self, event: &EventOf<ScriptedProcess>) {
+        if let Some(postbox) = &self.0
+            && matches!(event, Event::Request(_))
+        {
             postbox.messages(NodeId(2), vec![8], 0);
             postbox.stop();
         }
@@ -358,42 +401,56 @@ impl Observer<Scripted> for Meanwhile {
 }
 
 #[test]
-fn an_output_answers_its_callers_and_does_not_wait_for_the_disk() {
-    let run = WORKS.run(10, &[&[Do::Output(1)], &[Do::Output(2), Do::Send(PEER, 1)], &[]]);
-    assert_eq!(run.answers, [Some(1), Some(2), Some(2)]);
+fn outputs_reach_their_callers_without_waiting_for_the_disk() {
+    let run = HEALTHY_DISK.run(10, &[&[Do::Output(1)], &[Do::Output(2), Do::Send(PEER, 1)], &[]]);
+    assert_eq!(run.responses, [Some(1), Some(2), Some(2)]);
+
     let request = [Do::Output(5), Do::Record(1), Do::Vote(PEER, 1)];
-    let run = FAILS.run(10, &[&request]);
-    assert_eq!((run.result, run.answers), (Err("input/output error"), vec![Some(5)]));
+    let run = FAILING_DISK.run(10, &[&request]);
+    assert_eq!((run.result, run.responses), (Err("input/output error"), vec![Some(5)]));
 }
 
-/// Ends the loop by dropping the only postbox: when timer 1 fires, or at the first sync.
-struct HangUp(Option<Postbox<Scripted, Matching<Scripted>>>);
+/// An observer that stops the loop by dropping the only postbox, either when timer 1 fires or after the first sync.
+struct StopOnTimeoutOrSync(Option<Postbox<ScriptedProcess, Matching<ScriptedProcess>>>);
 
-impl Observer<Scripted> for HangUp {
-    fn stepping(&mut self, event: &EventOf<Scripted>) {
+impl Observer<ScriptedProcess> for StopOnTimeoutOrSync {
+    fn stepping(&mut self, event: &EventOf<ScriptedProcess>) {
         self.0.take_if(|_| matches!(event, Event::Timeout(1)));
     }
+
     fn synced(&mut self) {
         self.0 = None;
     }
 }
 
 #[test]
-fn an_idle_loop_waits_for_its_timer_and_syncs_when_it_is_quiet() {
-    // In the second case, the loop ends at the sync, long before the timer would fire.
-    for (record, timer, expected_calls, expected_events) in [
+fn an_idle_loop_fires_its_timer_and_syncs_its_records() {
+    // In the second case, the sync stops the loop long before the timer would fire.
+    for (record, timeout, expected_calls, expected_events) in [
         (None, Duration::from_millis(1), &[][..], &["start", "timeout 1"][..]),
         (Some(Do::Record(1)), Duration::from_secs(20), &["append 1", "sync"], &["start"]),
     ] {
-        let (postbox, inbox) = mailbox(MAILBOX);
+        let (postbox, inbox) = mailbox(MAILBOX_BYTES);
         let request = record.into_iter().chain([Do::SetTimer(1), Do::Output(5)]).collect();
-        let answer = postbox.ask(request, 0).unwrap();
-        let clock = Clock::new(0, Box::new(move |_| timer..=timer));
+        let response = postbox.ask(request, 0).unwrap();
+
+        let clock = Clock::new(0, Box::new(move |_| timeout..=timeout));
         let mut local = Local::new(inbox, clock, Matching::new(|_, _| true), 10);
-        let (calls, mut process) = (Calls::default(), Scripted::default());
-        let mut disk = TestDisk { calls: &calls, setting: WORKS };
-        drive(ME, &mut process, vec![], &mut disk, &mut &calls, &mut local, &mut HangUp(Some(postbox))).unwrap();
+        let calls = CallLog::default();
+        let mut process = ScriptedProcess::default();
+        let mut disk = TestDisk { calls: &calls, config: HEALTHY_DISK };
+
+        drive(
+            THIS_NODE,
+            &mut process,
+            vec![],
+            &mut disk,
+            &mut &calls,
+            &mut local,
+            &mut StopOnTimeoutOrSync(Some(postbox)),
+        )
+        .unwrap();
         assert!(calls.take() == expected_calls && process.events == expected_events, "{:?}", process.events);
-        assert_eq!(answer.blocking_recv(), Ok(5));
+        assert_eq!(response.blocking_recv(), Ok(5));
     }
 }

@@ -1,4 +1,4 @@
-//! The second thread of a node, which waits for the disk in place of the first one.
+//! A node's disk thread, which blocks on slow disk operations so that the event loop doesn't have to.
 
 use std::{
     io, mem,
@@ -10,89 +10,106 @@ use std::{
 
 use paxos_process::NodeId;
 
-/// A thread that runs one function whenever it is asked to. It ends when this value is dropped.
+/// A handle to a thread that runs a disk job on request. Dropping the handle stops the thread.
 pub(crate) struct DiskThread(Arc<Shared>);
 
+/// The state that the event loop shares with the disk thread.
 #[derive(Default)]
 struct Shared {
     state: Mutex<State>,
-    has_changed: Condvar,
+    state_changed: Condvar,
 }
 
 #[derive(Default)]
 struct State {
-    is_asked: bool,
-    /// How the function has ended, until the first thread has seen this.
-    end: Option<thread::Result<()>>,
-    /// Whether the first thread waits for the end. If not, it may wait for an input instead.
-    is_awaited: bool,
-    is_dropped: bool,
+    is_job_requested: bool,
+    /// Whether the last job returned or panicked. The event loop takes this value when it finds that the job has
+    /// finished.
+    outcome: Option<thread::Result<()>>,
+    /// Whether the event loop is blocked waiting for the job. If not, it may be blocked waiting for an input instead.
+    is_loop_waiting: bool,
+    should_stop: bool,
 }
 
 impl DiskThread {
-    /// Starts the thread of node `id`. It calls `wake` if `work` has ended while the node did something else.
+    /// Starts the disk thread for node `id`. The thread calls `run_job` once per request. If the job finishes while the
+    /// event loop isn't waiting for it, the thread then calls `wake_loop`.
     pub(crate) fn start<'scope>(
         id: NodeId,
         scope: &'scope Scope<'scope, '_>,
-        work: &'scope (dyn Fn() + Sync),
-        wake: &'scope (dyn Fn() + Sync),
+        run_job: &'scope (dyn Fn() + Sync),
+        wake_loop: &'scope (dyn Fn() + Sync),
     ) -> io::Result<Self> {
         let shared = Arc::<Shared>::default();
-        let theirs = Arc::clone(&shared);
+        let thread_shared = Arc::clone(&shared);
+
         thread::Builder::new().name(format!("{id} disk")).spawn_scoped(scope, move || {
-            while theirs.next_request() {
-                let end = catch_unwind(AssertUnwindSafe(work));
-                let mut state = theirs.lock();
-                state.end = Some(end);
-                let is_awaited = state.is_awaited;
+            while thread_shared.wait_for_request() {
+                let outcome = catch_unwind(AssertUnwindSafe(run_job));
+
+                let mut state = thread_shared.lock();
+                state.outcome = Some(outcome);
+                let is_loop_waiting = state.is_loop_waiting;
                 drop(state);
-                if is_awaited { theirs.has_changed.notify_one() } else { wake() }
+
+                if is_loop_waiting { thread_shared.state_changed.notify_one() } else { wake_loop() }
             }
         })?;
         Ok(Self(shared))
     }
 
-    /// Lets the thread run its function.
-    pub(super) fn ask(&self) {
-        self.0.lock().is_asked = true;
-        self.0.has_changed.notify_one();
+    /// Asks the thread to run a job, without waiting for it to finish.
+    pub(super) fn start_job(&self) {
+        self.0.lock().is_job_requested = true;
+        self.0.state_changed.notify_one();
     }
 
-    /// Whether the function has ended. Waits for this as long as `patience`, or without a limit. If the function has
-    /// panicked, this thread panics too.
-    pub(super) fn has_ended(&self, patience: Option<Duration>) -> bool {
-        let (mut state, has_changed) = (self.0.lock(), &self.0.has_changed);
-        let works = |state: &mut State| state.end.is_none();
-        state.is_awaited = true;
-        state = match patience {
+    /// Waits up to `timeout` for the job to finish, or indefinitely if it is `None`, and returns whether the job has
+    /// finished. If the job panicked, the panic resumes on the calling thread.
+    pub(super) fn wait_for_job(&self, timeout: Option<Duration>) -> bool {
+        let mut state = self.0.lock();
+        let state_changed = &self.0.state_changed;
+        let is_running = |state: &mut State| state.outcome.is_none();
+
+        state.is_loop_waiting = true;
+        state = match timeout {
             Some(Duration::ZERO) => state,
-            Some(patience) => has_changed.wait_timeout_while(state, patience, works).expect(UNPOISONED).0,
-            None => has_changed.wait_while(state, works).expect(UNPOISONED),
+            Some(timeout) => {
+                state_changed.wait_timeout_while(state, timeout, is_running).expect(NOT_POISONED_MESSAGE).0
+            }
+            None => state_changed.wait_while(state, is_running).expect(NOT_POISONED_MESSAGE),
         };
-        state.is_awaited = false;
-        let end = state.end.take();
+        state.is_loop_waiting = false;
+
+        let outcome = state.outcome.take();
         drop(state);
-        end.map(|end| end.unwrap_or_else(|panic| resume_unwind(panic))).is_some()
+
+        match outcome {
+            Some(Ok(())) => true,
+            Some(Err(panic)) => resume_unwind(panic),
+            None => false,
+        }
     }
 }
 
 impl Drop for DiskThread {
     fn drop(&mut self) {
-        self.0.lock().is_dropped = true;
-        self.0.has_changed.notify_one();
+        self.0.lock().should_stop = true;
+        self.0.state_changed.notify_one();
     }
 }
 
 impl Shared {
-    /// Waits until the thread is asked to work. Returns false if it must end instead.
-    fn next_request(&self) -> bool {
-        let is_idle = |state: &mut State| !state.is_asked && !state.is_dropped;
-        mem::take(&mut self.has_changed.wait_while(self.lock(), is_idle).expect(UNPOISONED).is_asked)
+    /// Blocks until a job is requested. Returns false if the thread should stop instead.
+    fn wait_for_request(&self) -> bool {
+        let is_idle = |state: &mut State| !state.is_job_requested && !state.should_stop;
+        let mut state = self.state_changed.wait_while(self.lock(), is_idle).expect(NOT_POISONED_MESSAGE);
+        mem::take(&mut state.is_job_requested)
     }
 
     fn lock(&self) -> MutexGuard<'_, State> {
-        self.state.lock().expect(UNPOISONED)
+        self.state.lock().expect(NOT_POISONED_MESSAGE)
     }
 }
 
-const UNPOISONED: &str = "the lock is never poisoned";
+const NOT_POISONED_MESSAGE: &str = "the lock is never poisoned";

@@ -1,4 +1,7 @@
-//! Takes the records of a process to its disk, and sends its votes. [`paxos_host::writer`] decides when.
+//! Writes a process's records to disk and sends its votes once the records are durable.
+//!
+//! The state machine in [`paxos_host::writer`] decides when to append, sync and send. This file executes its
+//! instructions.
 
 use std::time::{Duration, Instant};
 
@@ -8,202 +11,236 @@ use paxos_process::{EventOf, NodeId, NodeSet, Outgoing, Process};
 use tracing::warn;
 
 use super::{
-    Around, Desk, DiskThread,
-    job::{Done, Job},
+    DiskThread, DriverContext, SharedDisk,
+    job::{Job, JobOutcome},
 };
 use crate::{Answers, Disk, Local, Observer, Outbox};
 
-/// The records and the votes of a process that wait for its disk.
+/// Holds the records and votes that are waiting for the disk.
 pub(super) struct Writer<'a, 'd, P: Process, D, E> {
     id: NodeId,
-    desk: &'a Desk<'d, D, P::Record, E>,
-    thread: Option<&'a DiskThread>,
-    rules: writer::Writer,
-    /// The origin of the times in `rules`.
-    started: Instant,
-    /// The records that are not appended yet.
-    records: Vec<P::Record>,
-    /// The oldest one is first.
-    votes: Vec<Outgoing<P::Message>>,
-    /// The beginning of a new log, until its first piece is written.
+    shared_disk: &'a SharedDisk<'d, D, P::Record, E>,
+    disk_thread: Option<&'a DiskThread>,
+    /// The state machine that decides what to do next.
+    scheduler: writer::Writer,
+    /// The instant that the times passed to `scheduler` are measured from.
+    epoch: Instant,
+    /// Records that haven't been appended to the log yet.
+    pending_records: Vec<P::Record>,
+    /// Votes waiting for a sync, oldest first.
+    pending_votes: Vec<Outgoing<P::Message>>,
+    /// The records that a new log will start with. They are held here until the job for its first chunk starts.
     checkpoint: Option<Vec<P::Record>>,
-    /// The fields of the next [`Job::Replace`].
-    new_log: Option<(usize, Option<Vec<P::Record>>)>,
-    /// The last [`Process::times_shrunk`] that the disk knows of.
+    /// The arguments for the next [`Job::ReplaceLog`], once the new log is complete.
+    completed_log: Option<(usize, Option<Vec<P::Record>>)>,
+    /// The value of [`Process::times_shrunk`] when the disk was last told to expect a shorter checkpoint.
     times_shrunk: u64,
 }
 
 impl<'a, 'd, P: Process, D: Disk<P::Record, Error: Into<E>>, E> Writer<'a, 'd, P, D, E> {
-    pub(super) fn new(id: NodeId, desk: &'a Desk<'d, D, P::Record, E>, thread: Option<&'a DiskThread>) -> Self {
+    pub(super) fn new(
+        id: NodeId,
+        shared_disk: &'a SharedDisk<'d, D, P::Record, E>,
+        disk_thread: Option<&'a DiskThread>,
+    ) -> Self {
         Self {
             id,
-            desk,
-            thread,
-            rules: writer::Writer::new(id, thread.is_some()),
-            started: Instant::now(),
-            records: Vec::new(),
-            votes: Vec::new(),
+            shared_disk,
+            disk_thread,
+            scheduler: writer::Writer::new(id, disk_thread.is_some()),
+            epoch: Instant::now(),
+            pending_records: Vec::new(),
+            pending_votes: Vec::new(),
             checkpoint: None,
-            new_log: None,
+            completed_log: None,
             times_shrunk: 0,
         }
     }
 
-    /// Takes the records and the votes of a batch.
-    pub(super) fn take(&mut self, records: &mut Vec<P::Record>, votes: &mut Vec<Outgoing<P::Message>>) {
+    /// Queues the records and votes that a batch has produced, leaving both vectors empty.
+    pub(super) fn enqueue(&mut self, records: &mut Vec<P::Record>, votes: &mut Vec<Outgoing<P::Message>>) {
         let now = self.now();
         if !records.is_empty() {
-            self.rules.add_records(now, records.iter().map(bytes_of::<P, D>).sum());
+            self.scheduler.add_records(now, records.iter().map(record_size::<P, D>).sum());
         }
-        votes.iter().for_each(|vote| self.rules.add_vote(now, vote.to));
-        self.records.append(records);
-        self.votes.append(votes);
+        for vote in votes.iter() {
+            self.scheduler.add_vote(now, vote.to);
+        }
+
+        self.pending_records.append(records);
+        self.pending_votes.append(votes);
     }
 
-    /// Lets the disk go on, and sends the votes whose records are stable. After an error, no vote may leave any more.
-    pub(super) fn work(
+    /// Advances the pending disk work and sends the votes whose records are durable. After an error, no more votes may
+    /// be sent.
+    pub(super) fn advance(
         &mut self,
         activity: Activity,
         process: &P,
-        around: &mut Around<'_, P, impl Outbox<P::Message>, impl Answers<P>, impl Observer<P>>,
+        context: &mut DriverContext<'_, P, impl Outbox<P::Message>, impl Answers<P>, impl Observer<P>>,
     ) -> Result<(), E> {
-        self.rules.end_batch(activity);
-        if let Some(thread) = self.thread.filter(|_| self.rules.has_job()) {
-            let patience = if self.rules.must_wait(self.now()) { None } else { Some(Duration::ZERO) };
-            if thread.has_ended(patience) {
-                self.end_job(around.observer)?;
+        self.scheduler.end_batch(activity);
+
+        if let Some(disk_thread) = self.disk_thread
+            && self.scheduler.has_job()
+        {
+            let timeout = if self.scheduler.must_wait(self.now()) { None } else { Some(Duration::ZERO) };
+            if disk_thread.wait_for_job(timeout) {
+                self.finish_job(context.observer)?;
             }
         }
-        self.carry_out_orders(process, around)
+
+        self.execute_instructions(process, context)
     }
 
-    /// See [`Disk::raise_version`]. If a round runs, this happens after it.
+    /// Raises the log's format version (see [`Disk::raise_version`]). If a round of disk jobs is in progress, the
+    /// version is raised after that round.
     pub(super) fn raise_version(
         &mut self,
         process: &P,
-        around: &mut Around<'_, P, impl Outbox<P::Message>, impl Answers<P>, impl Observer<P>>,
+        context: &mut DriverContext<'_, P, impl Outbox<P::Message>, impl Answers<P>, impl Observer<P>>,
     ) -> Result<(), E> {
-        self.rules.raise_format();
-        self.carry_out_orders(process, around)
+        self.scheduler.raise_format();
+        self.execute_instructions(process, context)
     }
 
-    fn carry_out_orders(
+    /// Executes the scheduler's instructions until it has none left.
+    fn execute_instructions(
         &mut self,
         process: &P,
-        around: &mut Around<'_, P, impl Outbox<P::Message>, impl Answers<P>, impl Observer<P>>,
+        context: &mut DriverContext<'_, P, impl Outbox<P::Message>, impl Answers<P>, impl Observer<P>>,
     ) -> Result<(), E> {
-        while let Some(order) = self.rules.next(self.now()) {
-            match order {
+        while let Some(instruction) = self.scheduler.next(self.now()) {
+            match instruction {
                 Order::Send(count) => {
-                    let mut later = self.votes.split_off(count);
-                    around.send(&mut self.votes);
-                    self.votes.append(&mut later);
+                    let mut still_waiting = self.pending_votes.split_off(count);
+                    context.send_messages(&mut self.pending_votes);
+                    self.pending_votes.append(&mut still_waiting);
                 }
-                Order::RaiseFormat => self.desk.lock().disk.raise_version().map_err(Into::into)?,
-                Order::Append => self.append(process, around.observer).map_err(Into::into)?,
+                Order::RaiseFormat => self.shared_disk.lock().disk.raise_version().map_err(Into::into)?,
+                Order::Append => self.append_pending_records(process, context.observer).map_err(Into::into)?,
                 Order::TakeCheckpoint => self.checkpoint = Some(process.checkpoint()),
-                Order::Run(job, patience) => self.run(job, patience, around.observer)?,
+                Order::Run(job, timeout) => self.run_job(job, timeout, context.observer)?,
             }
         }
         Ok(())
     }
 
-    fn append(&mut self, process: &P, observer: &mut impl Observer<P>) -> Result<(), D::Error> {
-        let mut desk = self.desk.lock();
-        let disk = &mut *desk.disk;
-        self.records.drain(..).try_for_each(|record| append(&record, disk, observer))?;
+    /// Appends the pending records and reports the state of the log to the scheduler.
+    fn append_pending_records(&mut self, process: &P, observer: &mut impl Observer<P>) -> Result<(), D::Error> {
+        let mut disk_state = self.shared_disk.lock();
+        let disk = &mut *disk_state.disk;
+        for record in self.pending_records.drain(..) {
+            append_record(&record, disk, observer)?;
+        }
+
         if self.times_shrunk != process.times_shrunk() {
             self.times_shrunk = process.times_shrunk();
             disk.expect_shorter_checkpoint();
         }
-        let log = Appended {
+
+        let log_status = Appended {
             is_long: disk.is_long(),
             has_given_up: !disk.has_checkpoint(),
             decides_alone: process.is_quorum(NodeSet::only(self.id)),
         };
-        self.rules.appended(self.now(), log);
+        self.scheduler.appended(self.now(), log_status);
         Ok(())
     }
 
-    /// Begins a job, and waits for it as long as `patience`. Without a limit, this saves the time to wake the other
-    /// thread.
-    fn run(&mut self, job: writer::Job, patience: Option<Duration>, observer: &mut impl Observer<P>) -> Result<(), E> {
-        self.desk.lock().job = Some(match job {
+    /// Starts a job and waits up to `timeout` for it to finish. Without a timeout, the job runs on the current thread,
+    /// which avoids the cost of waking the disk thread.
+    fn run_job(
+        &mut self,
+        job: writer::Job,
+        timeout: Option<Duration>,
+        observer: &mut impl Observer<P>,
+    ) -> Result<(), E> {
+        self.shared_disk.lock().pending_job = Some(match job {
             writer::Job::Sync => Job::Sync,
-            writer::Job::Copy => Job::Copy(self.checkpoint.take()),
+            writer::Job::Copy => Job::WriteChunk(self.checkpoint.take()),
             writer::Job::Replace => {
-                let (count, records) = self.new_log.take().expect("the new log is complete");
-                Job::Replace(count, records)
+                let (count, records) = self.completed_log.take().expect("the new log is complete");
+                Job::ReplaceLog(count, records)
             }
         });
-        if let Some(thread) = self.thread.filter(|_| patience.is_some()) {
-            thread.ask();
-            if !thread.has_ended(patience) {
+
+        if let Some(disk_thread) = self.disk_thread
+            && timeout.is_some()
+        {
+            disk_thread.start_job();
+            if !disk_thread.wait_for_job(timeout) {
                 if job == writer::Job::Sync {
                     observer.syncing();
                 }
                 return Ok(());
             }
         } else {
-            self.desk.work();
+            self.shared_disk.run_pending_job();
         }
-        self.end_job(observer)
+        self.finish_job(observer)
     }
 
-    /// Takes the result of a job.
-    fn end_job(&mut self, observer: &mut impl Observer<P>) -> Result<(), E> {
-        let done = self.desk.lock().result.take().expect("a job has ended")?;
-        let done = match done {
-            Done::Synced(time) => {
+    /// Collects the result of a finished job and reports it to the observer and the scheduler.
+    fn finish_job(&mut self, observer: &mut impl Observer<P>) -> Result<(), E> {
+        let outcome = self.shared_disk.lock().result.take().expect("a job has ended")?;
+        let report = match outcome {
+            JobOutcome::Synced(duration) => {
                 observer.synced();
-                writer::Done::Synced(time)
+                writer::Done::Synced(duration)
             }
-            Done::Copied(new_log) => {
-                self.new_log = new_log.inspect(|(count, _)| observer.checkpointing(*count));
-                let wants_snapshot = self.desk.lock().disk.wants_snapshot();
-                writer::Done::Copied { is_complete: self.new_log.is_some(), wants_snapshot }
+            JobOutcome::ChunkWritten(completed_log) => {
+                self.completed_log = completed_log.inspect(|(count, _)| observer.checkpointing(*count));
+                let wants_snapshot = self.shared_disk.lock().disk.wants_snapshot();
+                writer::Done::Copied { is_complete: self.completed_log.is_some(), wants_snapshot }
             }
-            Done::Replaced(count) => {
+            JobOutcome::LogReplaced(count) => {
                 observer.checkpointed(count);
                 writer::Done::Replaced
             }
         };
-        self.rules.ended(self.now(), done);
+
+        self.scheduler.ended(self.now(), report);
         Ok(())
     }
 
-    /// Adds the requests to `batch` with which the process can help its disk: it makes a snapshot, or hands over.
-    pub(super) fn advise(&mut self, local: &mut Local<P, impl Answers<P>>, batch: &mut Vec<EventOf<P>>) {
-        let advice = self.rules.advice(self.now());
-        if advice.snapshot || !self.rules.has_job() && self.desk.lock().disk.wants_snapshot() {
-            local.snapshot(batch);
+    /// Acts on the scheduler's advice about a full or slow disk. This can add a request for a snapshot or a leadership
+    /// transfer to `batch`, and log a warning.
+    pub(super) fn apply_disk_advice(&mut self, local: &mut Local<P, impl Answers<P>>, batch: &mut Vec<EventOf<P>>) {
+        let advice = self.scheduler.advice(self.now());
+        if advice.snapshot || (!self.scheduler.has_job() && self.shared_disk.lock().disk.wants_snapshot()) {
+            local.request_snapshot(batch);
         }
-        if let Some(time) = advice.warning {
+
+        if let Some(job_duration) = advice.warning {
             warn!(
-                target: "paxos::node", node = %self.id, sync_ms = time.as_millis() as u64, unsynced_bytes = self.rules.unstable_bytes(),
+                target: "paxos::node", node = %self.id, sync_ms = job_duration.as_millis() as u64, unsynced_bytes = self.scheduler.unstable_bytes(),
                 "the disk is very slow or has hung. If this continues, the node will stop responding until the sync \
                  completes"
             );
         }
+
         if advice.hand_over {
-            local.hand_over(batch);
+            local.request_leadership_transfer(batch);
         }
     }
 
-    /// The time until [`work`](Self::work) or [`advise`](Self::advise) has something to do. The end of a job is an
-    /// input.
-    pub(super) fn next_work(&self) -> Option<Duration> {
+    /// Returns how long the event loop may sleep before [`advance`](Self::advance) or
+    /// [`apply_disk_advice`](Self::apply_disk_advice) has something to do. A job that finishes in the meantime wakes
+    /// the loop by sending it an input.
+    pub(super) fn time_until_next_action(&self) -> Option<Duration> {
         let now = self.now();
-        self.rules.next_turn(now).map(|at| at.saturating_sub(now))
+        self.scheduler.next_turn(now).map(|deadline| deadline.saturating_sub(now))
     }
 
     fn now(&self) -> Duration {
-        self.started.elapsed()
+        self.epoch.elapsed()
     }
 }
 
-/// Appends a record. If the record joins others and is too long for the disk, appends its parts instead.
-fn append<P: Process, D: Disk<P::Record>>(
+/// Appends a record. A joined record, which combines several others, is split into its parts if it is too long for the
+/// disk.
+fn append_record<P: Process, D: Disk<P::Record>>(
     record: &P::Record,
     disk: &mut D,
     observer: &mut impl Observer<P>,
@@ -211,16 +248,22 @@ fn append<P: Process, D: Disk<P::Record>>(
     if let Some(mut parts) = P::record_parts(record)
         && !disk.accepts_joined(record)
     {
-        return parts.try_for_each(|part| append(&part, disk, observer));
+        return parts.try_for_each(|part| append_record(&part, disk, observer));
     }
+
     disk.append(record)?;
     observer.appended(record);
     Ok(())
 }
 
-/// A disk may not know the size of a joined record that is longer than a payload.
-fn bytes_of<P: Process, D: Disk<P::Record>>(record: &P::Record) -> u64 {
+/// Returns the size of `record` in bytes. The disk may be unable to measure a joined record that exceeds the maximum
+/// payload, so in that case the sizes of its parts are added up.
+fn record_size<P: Process, D: Disk<P::Record>>(record: &P::Record) -> u64 {
     let bytes = D::bytes_of(record);
-    let parts = (MAX_PAYLOAD as u64 <= bytes).then(|| P::record_parts(record)).flatten();
-    parts.map_or(bytes, |parts| parts.map(|part| D::bytes_of(&part)).sum())
+    if bytes >= MAX_PAYLOAD as u64
+        && let Some(parts) = P::record_parts(record)
+    {
+        return parts.map(|part| D::bytes_of(&part)).sum();
+    }
+    bytes
 }

@@ -86,14 +86,14 @@ impl NodeContext {
             let mut pasts = self.pasts.lock();
             let run_step = |roster: Option<&mut _>| {
                 let mut handshake = Handshake {
-                    identity: self.identity.borrowed(),
+                    identity: self.identity.as_borrowed(),
                     known: known_nodes.as_deref_mut(),
                     roster,
                     pasts: &mut pasts,
                     uptime: self
                         .known_nodes
                         .as_ref()
-                        .map(|known_nodes| known_nodes.opened.elapsed())
+                        .map(|known_nodes| known_nodes.opened_at.elapsed())
                         .unwrap_or_default(),
                     notices: Vec::new(),
                 };

@@ -283,8 +283,8 @@ impl Hello {
     /// the caller is escaped, because errors are logged.
     pub(crate) fn check_cluster(&self, identity: &Identity) -> Result<&Role, ReadError> {
         let result = match self.peer_identity() {
-            Some((caller, to)) => identity.borrowed().check_peer(caller, to),
-            None => identity.borrowed().check_cluster(&self.cluster),
+            Some((caller, to)) => identity.as_borrowed().check_peer(caller, to),
+            None => identity.as_borrowed().check_cluster(&self.cluster),
         };
         result.map(|()| &self.role).map_err(ReadError::Protocol)
     }

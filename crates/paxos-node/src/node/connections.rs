@@ -1,6 +1,6 @@
-//! Starts the connections of a node: its listener, and a link to each peer.
+//! Starts a node's networking: its listener and a link to each peer.
 //!
-//! Nothing here depends on the type of the process, so a program with many protocols compiles this code only once.
+//! Nothing here is generic over the process type, so a program with many protocols compiles this code only once.
 
 use std::{
     collections::BTreeMap,
@@ -23,8 +23,8 @@ use crate::{
     network::Network,
 };
 
-/// The fields of [`Config`](crate::Config) that the connections need.
-pub(super) struct Endpoint {
+/// The parts of [`Config`](crate::Config) that the connections need.
+pub(super) struct NetworkConfig {
     pub(super) identity: Identity,
     pub(super) listen: SocketAddr,
     pub(super) peers: BTreeMap<NodeId, SocketAddr>,
@@ -33,109 +33,128 @@ pub(super) struct Endpoint {
     pub(super) delay: Duration,
 }
 
-/// The running connections of a node.
+/// A node's running connections, and the state that they share with the event loop.
 pub(super) struct Connections {
     pub(super) address: SocketAddr,
-    pub(super) net: PeerQueues,
-    /// The nodes for which `net` has a queue.
-    pub(super) receivers: NodeSet,
+    pub(super) outbox: PeerQueues,
+    /// The nodes for which `outbox` has a queue.
+    pub(super) recipients: NodeSet,
+    /// Tracks what each node has proved to have stored, in order to detect an old copy of a node's data.
     pub(super) pasts: SharedPasts,
     pub(super) stats: Stats,
     pub(super) network: Network,
-    pub(super) relief: JoinHandle<()>,
+    /// The thread that runs the connections' I/O while the event loop is busy.
+    pub(super) relief_thread: JoinHandle<()>,
 }
 
-impl Endpoint {
-    /// Listens at once. The handshakes begin when the process has [replayed](SharedPasts::replayed) its records.
-    pub(super) fn connect(self, peers: Peers, process: Arc<dyn Recipient>) -> io::Result<Connections> {
+impl NetworkConfig {
+    /// Binds the listener and starts the network tasks. Handshakes don't start until the process has
+    /// [replayed](SharedPasts::finish_replay) its records.
+    pub(super) fn start_connections(self, peer_options: Peers, process: Arc<dyn Recipient>) -> io::Result<Connections> {
         let listener = TcpListener::bind(self.listen)?;
         listener.set_nonblocking(true)?;
         let address = listener.local_addr()?;
-        let (Peers { addresses, known, leases, roster: changing, keeps_file_limit }, id) = (peers, self.identity.node);
-        let places = self.peers.into_iter().map(|(id, at)| (id, at.into())).chain(addresses);
-        let roster = changing.clone().unwrap_or_else(|| Roster::new(id, places.collect()));
-        let (peers, stats) = (roster.peers(), Stats::new(roster.peers()));
-        // The first messages to a new member can wait in its queue before the roster has its address.
-        let receivers = if changing.is_some() { (0..NodeId::LIMIT).map(NodeId).collect() } else { peers };
-        let ((net, queues), pasts) = (PeerQueues::new(receivers, stats.clone()), SharedPasts::new(id, known.clone()));
-        warn_if_open(id, address, self.key.as_ref());
-        let watching = self
-            .key
-            .as_ref()
-            .and_then(Key::tls)
-            .map(|tls| tls.clone().watch(id, own_hosts(id, roster.clone()), stats.clone()));
+
+        let Peers { addresses, known_nodes, leases, roster: dynamic_roster, keeps_file_limit } = peer_options;
+        let id = self.identity.node;
+        let addresses = self.peers.into_iter().map(|(peer, address)| (peer, address.into())).chain(addresses);
+        let roster = dynamic_roster.clone().unwrap_or_else(|| Roster::new(id, addresses.collect()));
+        let peers = roster.peers();
+        let stats = Stats::new(roster.peers());
+
+        // If the membership can change, every possible node ID gets a queue. The first messages to a new member can
+        // then wait there until the roster has its address.
+        let recipients = if dynamic_roster.is_some() { (0..NodeId::LIMIT).map(NodeId).collect() } else { peers };
+        let (outbox, queues) = PeerQueues::new(recipients, stats.clone());
+        let pasts = SharedPasts::new(id, known_nodes.clone());
+
+        warn_if_unauthenticated(id, address, self.key.as_ref());
+        let tls = self.key.as_ref().and_then(Key::tls);
+        let certificate_watcher = tls.map(|tls| tls.clone().watch(id, host_lookup(id, roster.clone()), stats.clone()));
 
         let leases = leases.unwrap_or_default();
-        let own = NodeContext {
+        let node_context = NodeContext {
             identity: leases.append_duration_to(self.identity),
             key: self.key,
-            known_nodes: known.clone(),
+            known_nodes: known_nodes.clone(),
             leases: leases.clone(),
-            roster: changing,
+            roster: dynamic_roster,
             versions: PeerVersions::default(),
             pasts: pasts.clone(),
             stats: stats.clone(),
         };
-        let incoming = Arc::new(
-            Listener::new(own.clone(), peers, Arc::clone(&process), keeps_file_limit).with_message_delay(self.delay),
+        let connection_acceptor = Arc::new(
+            Listener::new(node_context.clone(), peers, Arc::clone(&process), keeps_file_limit)
+                .with_message_delay(self.delay),
         );
-        let (delay, seed) = (self.delay, self.seed);
-        let link = move |peer, address| Link {
-            context: own.clone(),
+        let delay = self.delay;
+        let seed = self.seed;
+        let new_link = move |peer, address| Link {
+            context: node_context.clone(),
             peer,
             address,
             delay,
             silence_timeout: SILENCE_TIMEOUT,
             seed,
         };
-        let links = Link::run_all(roster.clone(), queues.into_iter().collect(), link);
-        let watched = pasts.clone();
-        let (network, relief) = Network::start(format!("{id} relief"), async move {
+        let links = Link::run_all(roster.clone(), queues.into_iter().collect(), new_link);
+
+        let task_pasts = pasts.clone();
+        let (network, relief_thread) = Network::start(format!("{id} relief"), async move {
             let listener = tokio::net::TcpListener::from_std(listener).expect("the runtime supports sockets");
-            tokio::spawn(stop_if_unfit(id, known, watched.clone(), roster, process));
-            watching.map(tokio::spawn);
+            tokio::spawn(stop_if_stale_or_removed(id, known_nodes, task_pasts.clone(), roster, process));
+            if let Some(watcher) = certificate_watcher {
+                tokio::spawn(watcher);
+            }
+
+            // Don't connect until any leases from before the restart have expired and the log has been replayed.
             leases.wait_for_old_leases(id).await;
-            watched.wait_until_replayed().await;
+            task_pasts.wait_until_replayed().await;
             tokio::spawn(links);
-            incoming.run(listener).await;
+            connection_acceptor.run(listener).await;
         })?;
-        Ok(Connections { address, net, receivers, pasts, stats, network, relief })
+        Ok(Connections { address, outbox, recipients, pasts, stats, network, relief_thread })
     }
 }
 
-/// The hosts at which peers and clients look for this node. They change when it moves.
-fn own_hosts(node: NodeId, roster: Roster) -> impl Fn() -> Vec<String> {
+/// Returns a function that lists the hosts at which peers and clients currently expect to find `node`. The hosts change
+/// if the node moves.
+fn host_lookup(node: NodeId, roster: Roster) -> impl Fn() -> Vec<String> {
     move || {
-        [roster.address(node), roster.published(node)].iter().flatten().map(|at| host_part(&at.to_string())).collect()
+        let addresses = [roster.address(node), roster.published(node)];
+        addresses.iter().flatten().map(|address| host_part(&address.to_string())).collect()
     }
 }
 
-fn warn_if_open(node: NodeId, address: SocketAddr, key: Option<&Key>) {
+/// Logs a warning if connections aren't authenticated, or only a debug message if the node listens on loopback.
+fn warn_if_unauthenticated(node: NodeId, address: SocketAddr, key: Option<&Key>) {
     let needs_certificate = key.and_then(Key::tls).is_some_and(|tls| !tls.options().allow_plaintext);
-    let is_open = !needs_certificate && key.and_then(Key::if_has_secret).is_none();
-    if is_open && address.ip().is_loopback() {
+    let is_unauthenticated = !needs_certificate && key.and_then(Key::if_has_secret).is_none();
+    if is_unauthenticated && address.ip().is_loopback() {
         debug!(%node, "no cluster key is set, so connections are not authenticated");
-    } else if is_open {
+    } else if is_unauthenticated {
         warn!(%node, %address, "no cluster key is set, so connections are not authenticated");
     }
 }
 
-/// Stops a node that has lost its data, has an old copy of it, or was removed.
-async fn stop_if_unfit(
+/// Stops the process as soon as the node turns out to have lost its data, to be running on an old copy of it, or to
+/// have been removed from the cluster.
+async fn stop_if_stale_or_removed(
     id: NodeId,
-    known: Option<KnownNodes>,
+    known_nodes: Option<KnownNodes>,
     pasts: SharedPasts,
     roster: Roster,
     process: Arc<dyn Recipient>,
 ) {
-    let lost = async {
-        match known {
-            Some(known) => known.found_lost().await,
+    let data_lost = async {
+        match known_nodes {
+            Some(known_nodes) => known_nodes.wait_for_data_loss().await,
             None => pending().await,
         }
     };
+
     select! {
-        () = lost => {}
+        () = data_lost => {}
         () = pasts.wait_for_old_copy() => {}
         () = roster.wait_for_removal(id) => {}
     }

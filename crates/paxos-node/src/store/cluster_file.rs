@@ -1,30 +1,36 @@
-//! Reads and writes the file with the ID of the cluster.
+//! Reads and writes the file that holds the cluster ID.
 
 use std::{fs, io, path::Path};
 
 use paxos_host::cluster_id::{ClusterId, FILE};
 use paxos_wal::replace_file;
 
-/// Reads the file in a data directory. Returns `None` if there is no file.
+/// Reads the cluster ID from a data directory. Returns `None` if the file doesn't exist.
 pub(crate) fn read(directory: &Path) -> io::Result<Option<ClusterId>> {
     let file = directory.join(FILE);
     let bytes = match fs::read(&file) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
         bytes => bytes?,
     };
-    let damaged = || format!("{} is damaged. Remove it and start the node again", file.display());
-    let id = str::from_utf8(&bytes).ok().and_then(ClusterId::parse);
-    id.map(Some).ok_or_else(|| io::Error::new(io::ErrorKind::InvalidData, damaged()))
+
+    match str::from_utf8(&bytes).ok().and_then(ClusterId::parse) {
+        Some(id) => Ok(Some(id)),
+        None => {
+            let message = format!("{} is damaged. Remove it and start the node again", file.display());
+            Err(io::Error::new(io::ErrorKind::InvalidData, message))
+        }
+    }
 }
 
-pub(crate) fn store(id: &ClusterId, directory: &Path) -> io::Result<()> {
+/// Writes the cluster ID to a data directory, replacing any existing one.
+pub(crate) fn write(id: &ClusterId, directory: &Path) -> io::Result<()> {
     replace_file(&directory.join(FILE), &id.text())
 }
 
-/// Removes the file, if there is one. The next write of a file in the directory makes this stable.
+/// Removes the file if it exists. The removal becomes durable the next time a file in the directory is written.
 pub(super) fn remove(directory: &Path) -> io::Result<()> {
     match fs::remove_file(directory.join(FILE)) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
-        removed => removed,
+        result => result,
     }
 }

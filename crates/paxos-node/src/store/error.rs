@@ -1,4 +1,4 @@
-//! Why the log of a node cannot be opened or written.
+//! The errors that can occur when opening or writing a node's log, and their messages.
 
 use std::{
     error::Error,
@@ -11,34 +11,33 @@ use paxos_wal::WalError;
 
 use super::identity::Identity;
 
-/// Why a store cannot be opened or written.
+/// An error from opening or writing a [`Store`](crate::Store).
 #[derive(Debug)]
 pub enum StoreError {
-    /// An error of the log file.
+    /// An error from the underlying write-ahead log.
     Wal(WalError),
-    /// The log belongs to another node, cluster or protocol, or this node had other members or quorums when it wrote
-    /// the log.
+    /// The log belongs to a different node, cluster or protocol, or it was written with different members or quorums.
     Foreign {
         /// The log file.
         file: PathBuf,
-        /// The owner of the log.
+        /// The identity that is stored in the log.
         found: Box<Identity>,
-        /// The identity of this node.
+        /// The identity of the node that tried to open the log.
         expected: Box<Identity>,
     },
-    /// The log was created by an old version that did not store the name of the protocol. So it is unknown whether its
-    /// records belong to this protocol.
+    /// The log was created by an old version that didn't store the protocol's name, so its records might belong to a
+    /// different protocol.
     Nameless {
         /// The log file.
         file: PathBuf,
     },
-    /// A record of the log is undamaged but cannot be decoded. Another program or version has written it.
+    /// A record is intact but cannot be decoded, which means that another program or version wrote it.
     Unreadable {
         /// The log file.
         file: PathBuf,
-        /// The number of the record, from 0.
+        /// The record's zero-based position in the log.
         position: usize,
-        /// The reason.
+        /// Why decoding failed.
         error: DecodeError,
     },
     /// A record cannot be encoded.
@@ -49,7 +48,7 @@ impl fmt::Display for StoreError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Wal(error) => error.fmt(f),
-            Self::Foreign { file, found, expected } => f.write_str(&difference(file, found, expected)),
+            Self::Foreign { file, found, expected } => f.write_str(&describe_identity_mismatch(file, found, expected)),
             Self::Nameless { file } => write!(
                 f,
                 "{} was written by an older version that didn't record its protocol, and only that version can use it. \
@@ -64,10 +63,13 @@ impl fmt::Display for StoreError {
     }
 }
 
-/// Names the part of the identity that differs, and gives the advice for it.
-fn difference(file: &Path, found: &Identity, expected: &Identity) -> String {
-    let (file, Identity { node, cluster, protocol, .. }) = (file.display(), found);
-    let own_directory = "give this node its own directory with --data. It must never start with another node's data";
+/// Builds an error message that says which part of the identity differs and how to fix it.
+fn describe_identity_mismatch(file: &Path, found: &Identity, expected: &Identity) -> String {
+    let file = file.display();
+    let Identity { node, cluster, protocol, .. } = found;
+    let own_directory_advice =
+        "give this node its own directory with --data. It must never start with another node's data";
+
     if *protocol != expected.protocol {
         return format!(
             "{file} was written with protocol {protocol:?}, but this node uses protocol {:?}\n\
@@ -75,8 +77,9 @@ fn difference(file: &Path, found: &Identity, expected: &Identity) -> String {
             expected.protocol
         );
     }
+
     match (*node == expected.node, *cluster == expected.cluster) {
-        (true, true) => format!("{file} belongs to a cluster {}", other_membership(found, expected)),
+        (true, true) => format!("{file} belongs to a cluster {}", describe_membership_mismatch(found, expected)),
         (true, false) => format!(
             "{file} belongs to the cluster named {cluster:?}, but this node was started with the name {0:?}\n\
              help: if this is the right directory, set --name to {cluster:?}, because a cluster can't be renamed\n\
@@ -86,25 +89,31 @@ fn difference(file: &Path, found: &Identity, expected: &Identity) -> String {
         (false, true) => format!(
             "{file} belongs to {node}, but this node was started as {}\n\
              help: if you meant to start {node}, set --id to {}\n\
-             help: otherwise, {own_directory}",
+             help: otherwise, {own_directory_advice}",
             expected.node, node.0
         ),
         (false, false) => format!(
             "{file} belongs to {node} of cluster {cluster:?}, but this node is {} of cluster {:?}\n\
-             help: {own_directory}",
+             help: {own_directory_advice}",
             expected.node, expected.cluster
         ),
     }
 }
 
-/// Continues the words "a cluster" for two identities that differ only in their members or quorums.
-fn other_membership(found: &Identity, expected: &Identity) -> String {
-    let (difference, option) = match (parts(&found.membership), parts(&expected.membership)) {
-        (Some((old, _)), Some((new, _))) if old != new => {
-            (format!("the members {}, but this node was started with {}", listed(old), listed(new)), "nodes in --peers")
-        }
-        (Some((_, old)), Some((_, new))) => (
-            format!("{}, but this node was started with {}", quorums(old), quorums(new)),
+/// Describes how two identities differ in their members or quorums. The text completes a sentence that ends in "belongs
+/// to a cluster".
+fn describe_membership_mismatch(found: &Identity, expected: &Identity) -> String {
+    let (difference, option) = match (split_membership(&found.membership), split_membership(&expected.membership)) {
+        (Some((stored, _)), Some((given, _))) if stored != given => (
+            format!(
+                "the members {}, but this node was started with {}",
+                format_member_list(stored),
+                format_member_list(given)
+            ),
+            "nodes in --peers",
+        ),
+        (Some((_, stored)), Some((_, given))) => (
+            format!("{}, but this node was started with {}", describe_quorums(stored), describe_quorums(given)),
             "--quorums setting (the default is a majority)",
         ),
         _ => (
@@ -112,6 +121,7 @@ fn other_membership(found: &Identity, expected: &Identity) -> String {
             "members and quorums",
         ),
     };
+
     format!(
         "that was created with {difference}\n\
          help: start the node with the original {option}\n\
@@ -120,26 +130,27 @@ fn other_membership(found: &Identity, expected: &Identity) -> String {
     )
 }
 
-/// Splits `{n1,n2,n3} 2 of 3` into the members and the quorums. A library user's text may have another form.
-fn parts(membership: &str) -> Option<(&str, &str)> {
+/// Splits a string such as `{n1,n2,n3} 2 of 3` into its members and quorums. Returns `None` for any other format, which
+/// a library user is free to choose.
+fn split_membership(membership: &str) -> Option<(&str, &str)> {
     membership.strip_prefix('{')?.split_once("} ")
 }
 
 /// Turns `n1,n2,n3` into `n1, n2 and n3`.
-fn listed(members: &str) -> String {
+fn format_member_list(members: &str) -> String {
     match members.rsplit_once(',') {
         Some((others, last)) => format!("{} and {last}", others.replace(',', ", ")),
         None => members.to_owned(),
     }
 }
 
-/// Puts the stored form of majority and flexible quorums into words, and quotes any other form.
-fn quorums(stored: &str) -> String {
-    let counts = stored.split_once(" of ").filter(|(_, all)| all.parse::<u8>().is_ok());
-    let Some((sizes, all)) = counts else { return format!("the quorums {stored:?}") };
+/// Describes stored majority or flexible quorums in plain English. Any other format is quoted as it is.
+fn describe_quorums(stored: &str) -> String {
+    let counts = stored.split_once(" of ").filter(|(_, total)| total.parse::<u8>().is_ok());
+    let Some((sizes, total)) = counts else { return format!("the quorums {stored:?}") };
     match sizes.strip_prefix("phase 1: ").and_then(|sizes| sizes.split_once(", phase 2: ")) {
-        Some((first, second)) => format!("quorums of {first} in phase 1 and {second} in phase 2"),
-        None => format!("quorums of {sizes} out of {all}"),
+        Some((phase_1, phase_2)) => format!("quorums of {phase_1} in phase 1 and {phase_2} in phase 2"),
+        None => format!("quorums of {sizes} out of {total}"),
     }
 }
 

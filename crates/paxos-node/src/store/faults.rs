@@ -1,14 +1,14 @@
-//! A disk with injected faults, for testing how a node reacts to them.
+//! A disk that injects faults, for testing how a node reacts to them.
 //!
-//! [`Faulty`] wraps a [`Store`]. Before it reports an error, it changes the file as a failing disk would. After a short
-//! write, the file contains only the beginning of the written records. After a failed fsync, it contains all of them or
-//! none: the operating system marks the pages as clean, so the data may reach the disk or not (Rebello et al., *Can
-//! Applications Recover from fsync Failures?*, USENIX ATC 2020). So after a restart, a node finds the same data as
-//! after a real fault.
+//! [`Faulty`] wraps a [`Store`]. Before it reports an error, it modifies the log file as a failing disk would, so that
+//! a restarted node finds the same data as after a real fault. A short write leaves only a prefix of the new records in
+//! the file. A failed fsync leaves either all of them or none, because the operating system marks the pages as clean
+//! whether or not they reached the disk (Rebello et al., *Can Applications Recover from fsync Failures?*, USENIX ATC
+//! 2020).
 //!
-//! One fault is different. A disk that *lies* reports a successful sync, but keeps the data in a cache that is lost
-//! when the process ends. No program can be safe on such a disk. This fault exists to test whether the checkers detect
-//! the lost data.
+//! One fault doesn't report an error. A disk that *lies* claims that a sync succeeded, but keeps the data in a cache
+//! that is lost when the process exits. No program can be safe on such a disk, and the fault exists to test whether the
+//! checkers detect the data loss.
 
 use std::{
     fs::{self, File},
@@ -27,25 +27,26 @@ use serde::{Serialize, de::DeserializeOwned};
 use super::{error::StoreError, log::Store};
 use crate::Disk;
 
-/// The faults of a disk, each as a probability for one sync or one checkpoint. Parsed from text such as
-/// `fsync:0.001,full:0.001,seed:7`. Faults without a value do not happen.
+/// The probability of each kind of disk fault, per sync or checkpoint. It can be parsed from a string such as
+/// `fsync:0.001,full:0.001,seed:7`. Faults that aren't listed never occur.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub struct DiskFaults {
-    /// A sync fails, and it is unknown whether the data is on disk.
+    /// The probability that a sync fails, in which case the data may or may not be on disk.
     pub fsync: f64,
-    /// The disk is full, and nothing is written.
+    /// The probability that the disk is full and nothing is written.
     pub full: f64,
-    /// The disk becomes full during a write, so only the first part is written.
+    /// The probability of a short write, in which the disk fills up after writing only part of the data.
     pub short: f64,
-    /// A sync takes up to half a second.
+    /// The probability that a sync is delayed by up to half a second.
     pub slow: f64,
-    /// A sync reports success without writing. The data is lost if the process ends before the next correct sync.
+    /// The probability that a sync reports success without writing anything. The data is lost if the process exits
+    /// before the next real sync.
     pub lie: f64,
-    /// The seed of the random numbers.
+    /// The seed for the random number generator.
     pub seed: u64,
 }
 
-const FORM: &str = "FAULT:PROBABILITY, such as slow:0.1, where FAULT is fsync, full, short, slow or lie";
+const FAULT_SYNTAX_HELP: &str = "FAULT:PROBABILITY, such as slow:0.1, where FAULT is fsync, full, short, slow or lie";
 
 impl FromStr for DiskFaults {
     type Err = String;
@@ -54,70 +55,79 @@ impl FromStr for DiskFaults {
         let mut faults = Self::default();
         for part in text.trim().trim_end_matches(',').split(',').map(str::trim) {
             let (name, value) =
-                part.split_once(':').ok_or_else(|| format!("invalid fault {part:?}: expected {FORM}"))?;
+                part.split_once(':').ok_or_else(|| format!("invalid fault {part:?}: expected {FAULT_SYNTAX_HELP}"))?;
             if name == "seed" {
                 faults.seed = value.parse().map_err(|_| format!("invalid seed {value:?}: expected a whole number"))?;
                 continue;
             }
-            let probability = value.parse().ok().filter(|chance| (0.0..=1.0).contains(chance));
-            let probability =
-                probability.ok_or_else(|| format!("invalid probability {value:?}: expected a number from 0 to 1"))?;
-            *match name {
-                "fsync" => &mut faults.fsync,
-                "full" => &mut faults.full,
-                "short" => &mut faults.short,
-                "slow" => &mut faults.slow,
-                "lie" => &mut faults.lie,
+
+            let Some(probability) = value.parse().ok().filter(|number| (0.0..=1.0).contains(number)) else {
+                return Err(format!("invalid probability {value:?}: expected a number from 0 to 1"));
+            };
+            match name {
+                "fsync" => faults.fsync = probability,
+                "full" => faults.full = probability,
+                "short" => faults.short = probability,
+                "slow" => faults.slow = probability,
+                "lie" => faults.lie = probability,
                 _ => return Err(format!("invalid fault {name:?}: expected fsync, full, short, slow or lie")),
-            } = probability;
+            }
         }
         Ok(faults)
     }
 }
 
-/// A store on a disk with faults.
+/// A [`Store`] that injects random disk faults.
 pub struct Faulty<R> {
     store: Store<R>,
     faults: DiskFaults,
     rng: ChaCha8Rng,
-    /// The length of the log after its last real sync.
-    stable: u64,
+    /// The log's length in bytes after the last real sync.
+    durable_len: u64,
 }
 
 impl<R: Serialize + DeserializeOwned> Faulty<R> {
-    /// Adds `faults` to the disk of `store`.
+    /// Wraps `store` so that its operations fail with the probabilities in `faults`.
     #[must_use]
     pub fn new(store: Store<R>, faults: DiskFaults) -> Self {
-        let (rng, stable) = (ChaCha8Rng::seed_from_u64(faults.seed), store.len_bytes());
-        Self { store, faults, rng, stable }
+        let rng = ChaCha8Rng::seed_from_u64(faults.seed);
+        let durable_len = store.len_bytes();
+        Self { store, faults, rng, durable_len }
     }
 
-    /// Writes only a part of the appended records, like a disk that fails during the write. `part` returns the number
-    /// of bytes that are written.
-    fn write_in_part(&mut self, part: impl FnOnce(u64, &mut ChaCha8Rng) -> u64) -> Result<(), StoreError> {
-        // A sync can note the new length of the log in this file. One that fails never does.
-        let lock = self.store.path().with_file_name("lock");
-        let note = fs::read(&lock);
+    /// Writes only a prefix of the unsynced records, like a disk that fails in the middle of a write. `pick_len` is
+    /// given the number of unsynced bytes and returns how many of them reach the disk.
+    fn write_partially(&mut self, pick_len: impl FnOnce(u64, &mut ChaCha8Rng) -> u64) -> Result<(), StoreError> {
+        // A successful sync may record the log's new length in the lock file. A failed sync never does, so restore the
+        // file's contents afterwards.
+        let lock_file = self.store.path().with_file_name("lock");
+        let lock_contents = fs::read(&lock_file);
         self.store.sync()?;
-        if let Ok(note) = note {
-            let restore = |mut file: File| file.write_all(&note).and_then(|()| file.set_len(note.len() as u64));
-            File::options().write(true).open(&lock).and_then(restore).map_err(|error| failed("write", &lock, error))?;
+        if let Ok(contents) = lock_contents {
+            let restore = |mut file: File| file.write_all(&contents).and_then(|()| file.set_len(contents.len() as u64));
+            File::options()
+                .write(true)
+                .open(&lock_file)
+                .and_then(restore)
+                .map_err(|error| io_error("write", &lock_file, error))?;
         }
-        let added = self.store.len_bytes() - self.stable;
-        let arrives = part(added, &mut self.rng);
+
+        let unsynced_bytes = self.store.len_bytes() - self.durable_len;
+        let surviving_bytes = pick_len(unsynced_bytes, &mut self.rng);
         let file = self.store.path();
-        let cut = File::options().write(true).open(file).and_then(|log| log.set_len(self.stable + arrives));
-        cut.map_err(|error| failed("truncate", file, error))
+        let truncated =
+            File::options().write(true).open(file).and_then(|log| log.set_len(self.durable_len + surviving_bytes));
+        truncated.map_err(|error| io_error("truncate", file, error))
     }
 
-    fn injected(&self, action: &'static str, kind: ErrorKind, what: &str) -> StoreError {
-        failed(action, self.store.path(), io::Error::new(kind, format!("{what} (injected by --disk-faults)")))
+    fn injected_error(&self, action: &'static str, kind: ErrorKind, description: &str) -> StoreError {
+        io_error(action, self.store.path(), io::Error::new(kind, format!("{description} (injected by --disk-faults)")))
     }
 
-    /// Leaves half of a new log beside the old one, like a checkpoint that was interrupted by a full disk.
-    fn leave_half_a_log(&self) -> io::Result<()> {
-        let new = File::options().write(true).open(self.store.path().with_extension("new"))?;
-        new.set_len(new.metadata()?.len() / 2)
+    /// Truncates the new log to half its length, as if a full disk had interrupted the checkpoint.
+    fn truncate_new_log(&self) -> io::Result<()> {
+        let new_log = File::options().write(true).open(self.store.path().with_extension("new"))?;
+        new_log.set_len(new_log.metadata()?.len() / 2)
     }
 }
 
@@ -138,24 +148,27 @@ impl<R: Serialize + DeserializeOwned> Disk<R> for Faulty<R> {
 
     fn sync(&mut self) -> Result<(), StoreError> {
         if self.rng.random_bool(self.faults.slow) {
-            thread::sleep(SLOWEST.mul_f64(self.rng.random()));
+            thread::sleep(MAX_SYNC_DELAY.mul_f64(self.rng.random()));
         }
+
         if self.rng.random_bool(self.faults.fsync) {
-            self.write_in_part(|added, rng| if rng.random() { added } else { 0 })?;
-            return Err(self.injected("sync", ErrorKind::Other, "input/output error"));
+            self.write_partially(|unsynced, rng| if rng.random() { unsynced } else { 0 })?;
+            return Err(self.injected_error("sync", ErrorKind::Other, "input/output error"));
         }
         if self.rng.random_bool(self.faults.full) {
-            return Err(self.injected("append to", ErrorKind::StorageFull, FULL));
+            return Err(self.injected_error("append to", ErrorKind::StorageFull, DISK_FULL_MESSAGE));
         }
         if self.rng.random_bool(self.faults.short) {
-            self.write_in_part(|added, rng| rng.random_range(0..=added))?;
-            return Err(self.injected("append to", ErrorKind::StorageFull, FULL));
+            self.write_partially(|unsynced, rng| rng.random_range(0..=unsynced))?;
+            return Err(self.injected_error("append to", ErrorKind::StorageFull, DISK_FULL_MESSAGE));
         }
+
         if self.rng.random_bool(self.faults.lie) {
             return Ok(());
         }
+
         self.store.sync()?;
-        self.stable = self.store.len_bytes();
+        self.durable_len = self.store.len_bytes();
         Ok(())
     }
 
@@ -181,7 +194,7 @@ impl<R: Serialize + DeserializeOwned> Disk<R> for Faulty<R> {
 
     fn checkpoint(&mut self, records: Vec<R>) -> Result<(), StoreError> {
         self.store.checkpoint(records)?;
-        self.stable = self.store.len_bytes();
+        self.durable_len = self.store.len_bytes();
         Ok(())
     }
 
@@ -199,30 +212,30 @@ impl<R: Serialize + DeserializeOwned> Disk<R> for Faulty<R> {
 
     fn end_checkpoint(&mut self) -> Result<(), StoreError> {
         if self.rng.random_bool((self.faults.full + self.faults.short).min(1.0)) {
-            let half = self.leave_half_a_log();
-            half.map_err(|error| failed("write", self.store.path(), error))?;
-            return Err(self.injected("write", ErrorKind::StorageFull, FULL));
+            self.truncate_new_log().map_err(|error| io_error("write", self.store.path(), error))?;
+            return Err(self.injected_error("write", ErrorKind::StorageFull, DISK_FULL_MESSAGE));
         }
+
         if self.rng.random_bool(self.faults.fsync) {
-            // The fault can happen before or after the new log has replaced the old one.
+            // The fault can strike either before or after the new log replaces the old one.
             if self.rng.random() {
                 self.store.end_checkpoint()?;
             }
-            return Err(self.injected("replace", ErrorKind::Other, "input/output error"));
+            return Err(self.injected_error("replace", ErrorKind::Other, "input/output error"));
         }
+
         self.store.end_checkpoint()?;
-        self.stable = self.store.len_bytes();
+        self.durable_len = self.store.len_bytes();
         Ok(())
     }
 }
 
-fn failed(action: &'static str, path: &Path, error: io::Error) -> StoreError {
+fn io_error(action: &'static str, path: &Path, error: io::Error) -> StoreError {
     WalError::Io { action, path: path.to_owned(), error }.into()
 }
 
-/// The longest duration of a slow sync.
-const SLOWEST: Duration = Duration::from_millis(500);
-const FULL: &str = "no space left on device";
+const MAX_SYNC_DELAY: Duration = Duration::from_millis(500);
+const DISK_FULL_MESSAGE: &str = "no space left on device";
 
 #[cfg(test)]
 mod tests {
@@ -231,87 +244,110 @@ mod tests {
     use super::*;
     use crate::Identity;
 
-    fn open(directory: &Path) -> (Store<String>, Vec<String>) {
-        let (cluster, membership, protocol) = ("test".into(), "{n1} 1 of 1".into(), "words/1".into());
-        Store::open(directory, Identity { node: NodeId(1), cluster, membership, protocol }).unwrap()
+    fn open_store(directory: &Path) -> (Store<String>, Vec<String>) {
+        let identity = Identity {
+            node: NodeId(1),
+            cluster: "test".into(),
+            membership: "{n1} 1 of 1".into(),
+            protocol: "words/1".into(),
+        };
+        Store::open(directory, identity).unwrap()
     }
 
-    /// A log with one synced record.
-    fn stable(directory: &Path) -> Store<String> {
-        let (mut store, _) = open(directory);
+    fn store_with_one_synced_record(directory: &Path) -> Store<String> {
+        let (mut store, _) = open_store(directory);
         store.append(&"stable".into()).unwrap();
         store.sync().unwrap();
         store
     }
 
-    /// Syncs one record correctly, and then two more records with `faults`. Returns whether the second sync reported
-    /// success, and the records that the next start finds.
-    fn after(faults: &str) -> (bool, Vec<String>) {
+    /// Syncs one record normally, and then two more with `faults`. Returns whether the second sync reported success,
+    /// and the records that are recovered after a restart.
+    fn sync_and_restart(faults: &str) -> (bool, Vec<String>) {
         let directory = tempfile::tempdir().unwrap();
-        let mut disk = Faulty::new(stable(directory.path()), faults.parse().unwrap());
+        let mut disk = Faulty::new(store_with_one_synced_record(directory.path()), faults.parse().unwrap());
         disk.append(&"b".into()).unwrap();
         disk.append(&"c".into()).unwrap();
+
         let error = disk.sync().err().map(|error| error.to_string());
         assert!(error.iter().all(|error| error.contains("injected") && error.contains("wal")), "{error:?}");
+
         drop(disk);
-        (error.is_none(), open(directory.path()).1)
+        (error.is_none(), open_store(directory.path()).1)
     }
 
     #[test]
     fn synced_records_survive_every_reported_fault() {
-        let (mut lengths, all) = (std::collections::BTreeSet::new(), ["stable", "b", "c"]);
+        let mut outcomes = std::collections::BTreeSet::new();
+        let all_records = ["stable", "b", "c"];
         for seed in 0..64 {
             for fault in ["fsync", "full", "short"] {
-                let (done, found) = after(&format!("{fault}:1,seed:{seed}"));
-                assert!(!done && found == all[..found.len()] && !found.is_empty(), "{fault} {seed}: {found:?}");
-                lengths.insert((fault, found.len()));
+                let (succeeded, recovered) = sync_and_restart(&format!("{fault}:1,seed:{seed}"));
+                assert!(
+                    !succeeded && recovered == all_records[..recovered.len()] && !recovered.is_empty(),
+                    "{fault} {seed}: {recovered:?}"
+                );
+                outcomes.insert((fault, recovered.len()));
             }
         }
-        let short = lengths.iter().filter(|(fault, _)| *fault == "short").count();
-        assert!(lengths.contains(&("full", 1)) && lengths.contains(&("fsync", 1)) && lengths.contains(&("fsync", 3)));
-        assert!(2 <= short, "a short write ends anywhere: {lengths:?}");
-        assert_eq!(after("slow:1"), (true, all.map(str::to_owned).to_vec()));
+
+        let short_write_outcomes = outcomes.iter().filter(|(fault, _)| *fault == "short").count();
+        assert!(
+            outcomes.contains(&("full", 1)) && outcomes.contains(&("fsync", 1)) && outcomes.contains(&("fsync", 3))
+        );
+        assert!(short_write_outcomes >= 2, "a short write ends anywhere: {outcomes:?}");
+
+        assert_eq!(sync_and_restart("slow:1"), (true, all_records.map(str::to_owned).to_vec()));
     }
 
-    /// Windows cannot read the locked file with the note.
+    /// Runs only on Unix, because Windows cannot read the lock file while it is locked.
     #[cfg(unix)]
     #[test]
-    fn a_long_record_that_was_not_synced_is_not_missed() {
+    fn the_log_reopens_after_a_short_write_of_large_records() {
         let directory = tempfile::tempdir().unwrap();
-        let mut disk = Faulty::new(stable(directory.path()), "short:1".parse().unwrap());
-        (0..3).for_each(|_| disk.append(&"x".repeat(500_000)).unwrap());
+        let mut disk = Faulty::new(store_with_one_synced_record(directory.path()), "short:1".parse().unwrap());
+        for _ in 0..3 {
+            disk.append(&"x".repeat(500_000)).unwrap();
+        }
+
         assert!(disk.sync().is_err());
         drop(disk);
-        assert!((1..4).contains(&open(directory.path()).1.len()));
+        assert!((1..4).contains(&open_store(directory.path()).1.len()));
     }
 
     #[test]
     fn a_disk_that_lies_reports_success_and_loses_the_records() {
-        assert_eq!(after("lie:1"), (true, vec!["stable".to_owned()]));
-        assert_eq!(after("lie:0"), (true, ["stable", "b", "c"].map(str::to_owned).to_vec()));
+        assert_eq!(sync_and_restart("lie:1"), (true, vec!["stable".to_owned()]));
+        assert_eq!(sync_and_restart("lie:0"), (true, ["stable", "b", "c"].map(str::to_owned).to_vec()));
     }
 
     #[test]
-    fn a_checkpoint_that_fails_leaves_the_old_log_or_the_new_one() {
+    fn a_failed_checkpoint_leaves_either_the_old_log_or_the_new_one() {
         for (seed, fault) in (0..16).flat_map(|seed| ["full", "short", "fsync"].map(|fault| (seed, fault))) {
             let directory = tempfile::tempdir().unwrap();
-            let store = stable(directory.path());
+            let store = store_with_one_synced_record(directory.path());
             let mut disk = Faulty::new(store.long_past(0), format!("{fault}:1,seed:{seed}").parse().unwrap());
+
             assert_eq!(disk.begin_checkpoint(vec!["new".into()]).unwrap(), None);
             assert_eq!(disk.continue_checkpoint().unwrap(), Some(1));
             assert!(disk.end_checkpoint().is_err());
+
             drop(disk);
-            let found = open(directory.path()).1;
-            assert!(found == ["stable"] || (fault == "fsync" && found == ["new"]), "{fault} {seed}: {found:?}");
+            let recovered = open_store(directory.path()).1;
+            assert!(
+                recovered == ["stable"] || (fault == "fsync" && recovered == ["new"]),
+                "{fault} {seed}: {recovered:?}"
+            );
         }
     }
 
     #[test]
-    fn faults_are_read_from_text() {
-        let read = "fsync:0.5, short:1,seed:9,".parse();
-        assert_eq!(read, Ok(DiskFaults { fsync: 0.5, short: 1.0, seed: 9, ..DiskFaults::default() }));
-        for wrong in ["", "fsync", "fsync:2", "fsync:-1", "fsync:x", "smoke:0.1", "seed:x", "lie:NaN"] {
-            assert!(wrong.parse::<DiskFaults>().is_err(), "{wrong}");
+    fn faults_are_parsed_from_text() {
+        let parsed = "fsync:0.5, short:1,seed:9,".parse();
+        assert_eq!(parsed, Ok(DiskFaults { fsync: 0.5, short: 1.0, seed: 9, ..DiskFaults::default() }));
+
+        for invalid in ["", "fsync", "fsync:2", "fsync:-1", "fsync:x", "smoke:0.1", "seed:x", "lie:NaN"] {
+            assert!(invalid.parse::<DiskFaults>().is_err(), "{invalid}");
         }
     }
 }

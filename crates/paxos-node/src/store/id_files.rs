@@ -1,6 +1,6 @@
-//! Reads and writes the files that say whose data a directory has: `known-nodes`, `cluster-id` and `old-copy`.
+//! Reads and writes the files that identify the data in a directory: `known-nodes`, `cluster-id` and `old-copy`.
 //!
-//! The targets of the warnings are the released ones, which an operator may have in `RUST_LOG`.
+//! The warnings keep the log targets that earlier releases used, because operators may have them in `RUST_LOG`.
 
 use std::{
     fs, io,
@@ -17,7 +17,7 @@ use tracing::warn;
 
 use super::{OldCopy, cluster_file};
 
-/// The files in the data directory of `node`.
+/// The ID files in `node`'s data directory.
 pub(crate) struct IdFiles {
     pub(super) node: NodeId,
     pub(super) directory: PathBuf,
@@ -27,22 +27,23 @@ impl Directory for IdFiles {
     type Error = io::Error;
 
     fn has_data_ids(&self) -> io::Result<bool> {
-        Ok(read(&known_nodes(&self.directory))?.is_some())
+        Ok(read_if_exists(&known_nodes_path(&self.directory))?.is_some())
     }
 
     fn data_ids(&self) -> io::Result<Option<DataIds>> {
-        let file = known_nodes(&self.directory);
-        let Some(bytes) = read(&file)? else { return Ok(None) };
-        str::from_utf8(&bytes).ok().and_then(DataIds::parse).map(Some).ok_or_else(|| damaged(&file))
+        let file = known_nodes_path(&self.directory);
+        let Some(bytes) = read_if_exists(&file)? else { return Ok(None) };
+        let ids = str::from_utf8(&bytes).ok().and_then(DataIds::parse).ok_or_else(|| damaged_file_error(&file))?;
+        Ok(Some(ids))
     }
 
     fn create_data_ids(&mut self, ids: &DataIds) -> io::Result<()> {
-        replace_file(&known_nodes(&self.directory), &ids.text())
+        replace_file(&known_nodes_path(&self.directory), &ids.text())
     }
 
     fn store_data_ids(&mut self, ids: &DataIds) -> bool {
         let Err(error) = self.create_data_ids(ids) else { return true };
-        let file = known_nodes(&self.directory);
+        let file = known_nodes_path(&self.directory);
         warn!(
             target: "paxos_node::store::known", node = %self.node, file = %file.display(), %error,
             "cannot store a peer's data ID"
@@ -59,7 +60,7 @@ impl Directory for IdFiles {
     }
 
     fn store_cluster_id(&mut self, id: &ClusterId) {
-        if let Err(error) = cluster_file::store(id, &self.directory) {
+        if let Err(error) = cluster_file::write(id, &self.directory) {
             warn!(
                 target: "paxos_node::store::known::meeting", node = %self.node, directory = %self.directory.display(), %error,
                 "cannot store the cluster ID"
@@ -72,11 +73,11 @@ impl Directory for IdFiles {
     }
 
     fn unmark_old_copy(&mut self) -> io::Result<()> {
-        OldCopy::remove(&self.directory)
+        OldCopy::remove_marker(&self.directory)
     }
 
-    fn mark_old_copy(&mut self, why: &str) {
-        if let Err(error) = OldCopy::new(why).store(&self.directory) {
+    fn mark_old_copy(&mut self, reason: &str) {
+        if let Err(error) = OldCopy::new(reason).write_marker(&self.directory) {
             warn!(
                 target: "paxos_node::store::known", node = %self.node, %error,
                 "cannot mark the data directory as an old copy"
@@ -85,23 +86,23 @@ impl Directory for IdFiles {
     }
 }
 
-/// The file with the data IDs.
-pub(super) fn known_nodes(directory: &Path) -> PathBuf {
+/// Returns the path of the file that holds the data IDs.
+pub(super) fn known_nodes_path(directory: &Path) -> PathBuf {
     directory.join("known-nodes")
 }
 
-fn read(file: &Path) -> io::Result<Option<Vec<u8>>> {
+fn read_if_exists(file: &Path) -> io::Result<Option<Vec<u8>>> {
     match fs::read(file) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
-        bytes => bytes.map(Some),
+        result => result.map(Some),
     }
 }
 
-fn damaged(file: &Path) -> io::Error {
-    let problem = format!(
+fn damaged_file_error(file: &Path) -> io::Error {
+    let message = format!(
         "{} is damaged. Restore it from a copy of the directory. If you have no copy, stop all nodes, remove this file \
          from every data directory, and start the nodes again",
         file.display()
     );
-    io::Error::new(io::ErrorKind::InvalidData, problem)
+    io::Error::new(io::ErrorKind::InvalidData, message)
 }

@@ -1,4 +1,4 @@
-//! The owner of a log, and the types of its entries.
+//! Defines the identity of a log's owner and the kinds of entries in a log.
 
 use std::{fmt, fs::File, io::Read as _, path::Path};
 
@@ -8,24 +8,25 @@ use paxos_process::NodeId;
 use paxos_wal::Image;
 use serde::{Deserialize, Serialize};
 
-/// The owner of a log: a node, with its cluster and protocol.
+/// Identifies the owner of a log: a node, its cluster and its protocol.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Identity {
-    /// The ID of the node.
+    /// The node's ID.
     pub node: NodeId,
-    /// The name of its cluster.
+    /// The cluster's name.
     pub cluster: String,
-    /// The first members of the cluster and their quorums, such as `{n1,n2,n3} 2 of 3`. Any text is possible, if it is
-    /// the same on all nodes and differs for other members or quorums. If a node used other quorums than before, or
-    /// than its peers, two values could be chosen. Addresses are not included, because nodes can move.
+    /// The cluster's initial members and their quorums, such as `{n1,n2,n3} 2 of 3`. You can use any format, as long as
+    /// the string is the same on all nodes and differs whenever the members or quorums do. If a node's quorums differed
+    /// from its earlier ones or from its peers', two values could be chosen. Addresses aren't included, because nodes
+    /// can move.
     pub membership: String,
-    /// The protocol and its version, such as `paxos-log/1`. Any text is possible, if it changes when the meaning of
-    /// records or messages changes. The records of one protocol can often be decoded as those of another one, with a
-    /// different meaning.
+    /// The protocol and its version, such as `paxos-log/1`. You can use any format, as long as the string changes
+    /// whenever the meaning of records or messages does. One protocol's records can often be decoded as another's, but
+    /// with a different meaning.
     pub protocol: String,
 }
 
-/// Shown as `n1 of cluster "paxos" with members {n1,n2,n3} 2 of 3 and protocol "paxos-log/1"`.
+/// Formats the identity as `n1 of cluster "paxos" with members {n1,n2,n3} 2 of 3 and protocol "paxos-log/1"`.
 impl fmt::Display for Identity {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { node, cluster, membership, protocol } = self;
@@ -34,40 +35,41 @@ impl fmt::Display for Identity {
 }
 
 impl Identity {
-    /// Reads the owner of the log in `directory`. Unlike [`Store::open`](crate::Store::open), this neither locks nor
-    /// changes the log, and reads only its beginning. Returns `None` if there is no log, or if its identity cannot be
-    /// read. To find out why, open the log.
+    /// Reads the identity that is stored in the log in `directory`. Unlike [`Store::open`](crate::Store::open), this
+    /// reads only the start of the log, and doesn't lock or modify it. Returns `None` if there is no log or its
+    /// identity cannot be read. Open the log to find out why.
     #[must_use]
     pub fn of_log(directory: impl AsRef<Path>) -> Option<Self> {
-        let mut beginning = Vec::new();
-        File::open(directory.as_ref().join("wal")).ok()?.take(BEGINNING).read_to_end(&mut beginning).ok()?;
-        let first = Image::recover(beginning).ok()?.records.into_iter().next()?;
-        match decode(&first) {
+        let mut prefix = Vec::new();
+        File::open(directory.as_ref().join("wal")).ok()?.take(IDENTITY_PREFIX_BYTES).read_to_end(&mut prefix).ok()?;
+
+        let first_entry = Image::recover(prefix).ok()?.records.into_iter().next()?;
+        match decode(&first_entry) {
             Ok(Entry::<Self, ()>::Identity(owner)) => Some(owner),
             _ => None,
         }
     }
 
-    pub(crate) fn borrowed(&self) -> peers::Identity<'_> {
+    /// Returns a borrowed view of this identity, in the form that `paxos-host` uses.
+    pub(crate) fn as_borrowed(&self) -> peers::Identity<'_> {
         let Self { node, cluster, membership, protocol } = self;
         peers::Identity { node: *node, cluster, membership, protocol }
     }
 }
 
-/// An entry of the log.
+/// An entry in the log. `I` is the identity type, and `R` is the record type.
 #[derive(Serialize, Deserialize)]
 pub(super) enum Entry<I, R> {
-    /// The first entry of every log. No other entry is an identity.
+    /// The owner's identity. It is the first entry of every log and appears nowhere else.
     Identity(I),
-    /// A record of the process.
+    /// A record that the process has persisted.
     Record(R),
-    /// The members have changed. An earlier version would count the votes of the first members. It cannot decode this
-    /// entry, so it refuses the log.
+    /// Marks a log in which the membership has changed. Earlier versions, which would still count the initial members'
+    /// votes, cannot decode this entry and therefore reject the log.
     Changed,
 }
 
-/// The identity in the log of an old version. It does not contain the protocol, so the log could belong to any
-/// protocol.
+/// The identity format of old versions. It doesn't include the protocol, so such a log could belong to any protocol.
 #[derive(Deserialize)]
 #[expect(dead_code, reason = "only used to recognize old logs")]
 pub(super) struct Nameless {
@@ -76,5 +78,5 @@ pub(super) struct Nameless {
     membership: String,
 }
 
-/// The number of bytes of a log that are read to find its identity, which is the first record.
-pub(super) const BEGINNING: u64 = 4096;
+/// How many bytes to read from the start of a log to find its identity, which is the first entry.
+pub(super) const IDENTITY_PREFIX_BYTES: u64 = 4096;

@@ -1,4 +1,7 @@
-//! Shares the data IDs and the cluster ID of a node between its threads. The rules are in `paxos_host::peers`.
+//! Gives a node's threads shared access to the data IDs and the cluster ID.
+//!
+//! A data ID is a random number that identifies one node's data directory. Nodes remember each other's data IDs in
+//! order to notice when one of them has lost its data. The rules for this are in `paxos_host::peers`.
 
 use std::{
     fs, io,
@@ -18,103 +21,111 @@ use tokio::sync::SetOnce;
 
 use super::id_files::{self, IdFiles};
 
-/// The data IDs of a node and its peers, and the ID of their cluster. They are stored in the data directory of the
-/// node. Clones share them.
+/// The data IDs of a node and its peers, along with their cluster's ID. The IDs are stored in the node's data
+/// directory, and all clones of this value share them.
 #[derive(Clone)]
 pub struct KnownNodes {
     shared: Arc<Shared>,
-    pub(crate) opened: Instant,
+    pub(crate) opened_at: Instant,
 }
 
 struct Shared {
-    known: Mutex<Known<IdFiles>>,
-    /// Is set when a peer has shown that this node has lost its data.
-    lost: SetOnce<()>,
+    ids: Mutex<Known<IdFiles>>,
+    /// Set once a peer has proved that this node has lost its data.
+    data_loss_signal: SetOnce<()>,
 }
 
 impl KnownNodes {
-    /// Reads the files in the data directory of `node`. If there is none, or if `origin` is [`Origin::Lost`], creates a
-    /// random ID and writes a new file.
+    /// Reads the ID files in `node`'s data directory. If they don't exist, or if `origin` is [`Origin::Lost`],
+    /// generates a random data ID and writes a new file.
     ///
     /// # Errors
     ///
-    /// If a file cannot be read or written, or has other content, or if the directory is marked as an
+    /// If a file cannot be read or written, if its contents are invalid, or if the directory is marked as an
     /// [`OldCopy`](super::OldCopy).
     pub fn open(directory: impl AsRef<Path>, node: NodeId, origin: Origin) -> io::Result<Self> {
-        let mut random = DataId::default();
-        getrandom::fill(&mut random).map_err(|error| io::Error::other(error.to_string()))?;
-        let known = Known::open(IdFiles { node, directory: directory.as_ref().into() }, node, origin, random)?;
-        Ok(Self { shared: Arc::new(Shared { known: Mutex::new(known), lost: SetOnce::new() }), opened: Instant::now() })
+        let mut random_id = DataId::default();
+        getrandom::fill(&mut random_id).map_err(|error| io::Error::other(error.to_string()))?;
+
+        let files = IdFiles { node, directory: directory.as_ref().into() };
+        let ids = Known::open(files, node, origin, random_id)?;
+        let shared = Arc::new(Shared { ids: Mutex::new(ids), data_loss_signal: SetOnce::new() });
+        Ok(Self { shared, opened_at: Instant::now() })
     }
 
-    /// Whether this data directory has the file with the data IDs.
+    /// Returns whether `directory` contains the data ID file.
     #[must_use]
     pub fn exist_in(directory: impl AsRef<Path>) -> bool {
-        id_files::known_nodes(directory.as_ref()).exists()
+        id_files::known_nodes_path(directory.as_ref()).exists()
     }
 
-    /// Removes the file if the node in this directory was started without data and without --new-cluster, and no peer
-    /// has shown that it had data before. Such a node may be a member of a new cluster. Returns whether the file was
+    /// Removes the data ID file if there is no proof that the node has lost any data, and returns whether it was
     /// removed.
+    ///
+    /// This is the case if the node was started without data and without `--new-cluster`, but no peer has shown that it
+    /// had data before. Such a node may in fact be a member of a new cluster.
     ///
     /// # Errors
     ///
     /// If the file cannot be removed.
     pub fn remove_without_proof(directory: impl AsRef<Path>) -> io::Result<bool> {
-        if !Self::lack_proof_in(directory.as_ref()) {
+        if !Self::is_loss_unproved_in(directory.as_ref()) {
             return Ok(false);
         }
-        fs::remove_file(id_files::known_nodes(directory.as_ref()))?;
+        fs::remove_file(id_files::known_nodes_path(directory.as_ref()))?;
         sync_directory(directory.as_ref()).map(|()| true)
     }
 
-    /// Whether [`remove_without_proof`](Self::remove_without_proof) would remove the file.
-    pub(crate) fn lack_proof_in(directory: &Path) -> bool {
-        let ids = fs::read_to_string(id_files::known_nodes(directory)).ok().and_then(|text| DataIds::parse(&text));
+    /// Returns whether [`remove_without_proof`](Self::remove_without_proof) would remove the file.
+    pub(crate) fn is_loss_unproved_in(directory: &Path) -> bool {
+        let ids = fs::read_to_string(id_files::known_nodes_path(directory)).ok().and_then(|text| DataIds::parse(&text));
         ids.is_some_and(|ids| ids.is_loss_unproved())
     }
 
-    /// Returns an explanation if a peer has shown that this node had data before, although it was started as a member
-    /// of a new cluster. The node then stops. Start it again only as a node that has lost its data.
+    /// Returns an explanation if this node was started as a member of a new cluster, but a peer has proved that it had
+    /// data before. The node stops when this happens, and must be restarted only as a node that has lost its data.
     #[must_use]
     pub fn lost(&self) -> Option<String> {
         self.lock().lost().map(String::from)
     }
 
-    /// The peers whose data IDs this node has stored.
+    /// Returns the peers whose data IDs this node has stored.
     #[doc(hidden)]
     #[must_use]
     pub fn met(&self) -> NodeSet {
         self.lock().data_ids().met()
     }
 
-    /// Call this when the log of the node has a change of members. The only member of a cluster then no longer waits
-    /// for a peer to confirm that it is new, because no node that joins can know this.
+    /// Records that the node's log contains a membership change. A cluster's sole founder then stops waiting for a peer
+    /// to confirm that it is new, because nodes that join later cannot know that.
     pub fn members_have_changed(&self) {
         self.lock().members_have_changed();
     }
 
-    /// Call this if the node creates a cluster without other members in this run. It calls no peer, so a caller that
-    /// knows earlier data of it is enough for [`lost`](Self::lost). Keep its data in this case: it may have accepted
-    /// writes.
+    /// Records that this run of the node creates a cluster with no other members.
+    ///
+    /// Such a node doesn't connect to any peer, so an incoming connection from a peer that remembers its earlier data
+    /// is enough to trigger [`lost`](Self::lost). If that happens, keep the node's data, because it may already have
+    /// accepted writes.
     pub fn founds_alone(&self) {
         self.lock().founds_alone();
     }
 
-    /// Waits until [`lost`](Self::lost) has an explanation.
-    pub(crate) async fn found_lost(&self) {
-        self.shared.lost.wait().await;
+    /// Waits until a peer has proved that this node has lost its data (see [`lost`](Self::lost)).
+    pub(crate) async fn wait_for_data_loss(&self) {
+        self.shared.data_loss_signal.wait().await;
     }
 
-    /// Call this after a handshake, which may have shown a loss.
+    /// Wakes [`wait_for_data_loss`](Self::wait_for_data_loss) if the data is known to be lost. Call this after each
+    /// handshake, which may have revealed the loss.
     pub(crate) fn wake_if_lost(&self) {
         if self.lock().lost().is_some() {
-            let _ = self.shared.lost.set(()); // once is enough
+            let _ = self.shared.data_loss_signal.set(()); // fails harmlessly if it is already set
         }
     }
 
     pub(crate) fn lock(&self) -> MutexGuard<'_, Known<IdFiles>> {
-        self.shared.known.lock().expect("the lock is never poisoned")
+        self.shared.ids.lock().expect("the lock is never poisoned")
     }
 }
 

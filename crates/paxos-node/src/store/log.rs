@@ -1,7 +1,7 @@
-//! The log of a node on disk. Its first record is the identity of the owner.
+//! A node's on-disk log, and the checkpoints that replace it when it grows too long.
 //!
-//! If a node started with the log of another node, it would take over promises that it never made, and it would lose
-//! its own promises. So the log contains the identity of its owner, and no other node can open it.
+//! A node that started with another node's log would inherit promises that it never made and forget its own. To prevent
+//! this, the log's first entry is its owner's identity, and no other node can open it.
 
 use std::{collections::VecDeque, error::Error, fmt, mem, path::Path, vec};
 
@@ -11,83 +11,98 @@ use serde::{Serialize, de::DeserializeOwned};
 use tracing::warn;
 
 use super::{
+    compaction::{CHUNK_BYTES, CompactionPolicy, Decision},
     error::StoreError,
     identity::{Entry, Identity, Nameless},
-    replacement::{Decision, PIECE, Replacement},
 };
 use crate::Disk;
 
-/// The log of one node on disk. `R` is the type of its records.
+/// A node's on-disk log. `R` is the record type.
 pub struct Store<R> {
     wal: Wal,
     identity: Identity,
-    replacement: Replacement,
-    /// Whether the application should make a snapshot, so that the next log is shorter.
+    compaction: CompactionPolicy,
+    /// Whether the application should take a snapshot, to make the next log shorter.
     wants_snapshot: bool,
-    /// The length of the log at the last warning that it cannot be replaced.
-    warned: u64,
-    /// A buffer for one encoded record at a time.
+    /// The log's length at the time of the last warning that it cannot be replaced.
+    len_at_last_warning: u64,
+    /// A reusable buffer for encoding one entry.
     buffer: Vec<u8>,
     checkpoint: Option<Checkpoint<R>>,
     /// Whether the log contains [`Entry::Changed`].
-    has_changed: bool,
+    has_membership_changed: bool,
 }
 
-/// A checkpoint that is being written.
+/// A checkpoint that is being written to a new log, one chunk at a time.
 struct Checkpoint<R> {
-    new: NewLog,
-    /// The records of the checkpoint that are not written yet.
-    left: vec::IntoIter<R>,
-    /// The encoded records that were appended since the checkpoint began.
-    since: VecDeque<Vec<u8>>,
-    /// The number of records that are written.
-    written: usize,
-    /// The size of a piece in bytes.
-    piece: u64,
-    /// The bytes that were appended since the last piece. The next piece is longer by at least twice this number.
-    /// Otherwise, the process could append records faster than the checkpoint copies them.
-    appended: u64,
-    /// Whether the state has shrunk since the checkpoint began, so that another one must follow.
+    new_log: NewLog,
+    /// The checkpoint's records that haven't been written yet.
+    remaining_records: vec::IntoIter<R>,
+    /// Encoded entries that were appended to the old log after the checkpoint started, and still have to be copied.
+    backlog: VecDeque<Vec<u8>>,
+    /// The number of records written so far.
+    records_written: usize,
+    /// The base size of a chunk.
+    chunk_bytes: u64,
+    /// The number of bytes appended since the last chunk. The next chunk grows by at least twice this amount, because
+    /// the process could otherwise append records faster than the checkpoint copies them.
+    appended_bytes: u64,
+    /// Whether the state has shrunk since the checkpoint started, in which case another checkpoint must follow.
     is_outdated: bool,
 }
 
 impl<R: Serialize + DeserializeOwned> Store<R> {
-    /// Opens the log in `directory`, or creates it. Returns the log and its records. The log is locked until the store
-    /// is dropped.
+    /// Opens the log in `directory`, creating it if necessary, and returns it along with its records. The log stays
+    /// locked until the store is dropped.
     ///
     /// # Errors
     ///
-    /// - The log is already open, or damaged, or cannot be read or written.
-    /// - It belongs to another node, cluster or protocol, or was written with other members or quorums.
-    /// - An old version wrote it without the name of the protocol, or one of its records cannot be decoded.
+    /// - The log is already open, is damaged, or cannot be read or written.
+    /// - The log belongs to another node, cluster or protocol, or was written with different members or quorums.
+    /// - The log was written by an old version that didn't store the protocol's name, or one of its records cannot be
+    ///   decoded.
     pub fn open(directory: impl AsRef<Path>, identity: Identity) -> Result<(Self, Vec<R>), StoreError> {
-        let misplaced = || DecodeError::Malformed("misplaced record".into());
-        let (mut first, mut records, mut wrong) = (None, Vec::new(), None);
-        let mut has_changed = false;
+        let misplaced_error = || DecodeError::Malformed("misplaced record".into());
+
+        let mut first_entry = None;
+        let mut records = Vec::new();
+        let mut decode_error = None;
+        let mut has_membership_changed = false;
         let (wal, _) = Wal::open_with(directory, |bytes| {
-            if first.is_none() {
-                first = Some(bytes.to_vec());
-            } else if wrong.is_none() {
+            if first_entry.is_none() {
+                first_entry = Some(bytes.to_vec());
+            } else if decode_error.is_none() {
                 match decode(bytes) {
                     Ok(Entry::<Identity, R>::Record(record)) => records.push(record),
-                    Ok(Entry::Changed) => has_changed = true,
-                    Ok(Entry::Identity(_)) => wrong = Some(misplaced()),
-                    Err(error) => wrong = Some(error),
+                    Ok(Entry::Changed) => has_membership_changed = true,
+                    Ok(Entry::Identity(_)) => decode_error = Some(misplaced_error()),
+                    Err(error) => decode_error = Some(error),
                 }
             }
         })?;
-        let (replacement, wants_snapshot, warned) = (Replacement::new(LONG), false, 0);
-        let (buffer, checkpoint) = (Vec::new(), None);
-        let mut store = Self { wal, identity, replacement, wants_snapshot, warned, buffer, checkpoint, has_changed };
-        store.look();
-        let Some(first) = first else {
-            store.push(&Entry::<_, R>::Identity(store.identity.clone()))?;
+
+        let mut store = Self {
+            wal,
+            identity,
+            compaction: CompactionPolicy::new(DEFAULT_THRESHOLD_BYTES),
+            wants_snapshot: false,
+            len_at_last_warning: 0,
+            buffer: Vec::new(),
+            checkpoint: None,
+            has_membership_changed,
+        };
+        store.refresh_free_space();
+
+        // An empty log is new, so write the owner's identity.
+        let Some(first_entry) = first_entry else {
+            store.append_entry(&Entry::<_, R>::Identity(store.identity.clone()))?;
             store.wal.sync()?;
             return Ok((store, records));
         };
-        // An invalid record is reported only if the log belongs to this node.
+
+        // Check the owner first. An undecodable record is reported only if the log belongs to this node.
         let file = store.path().to_owned();
-        match (decode(&first), wrong) {
+        match (decode(&first_entry), decode_error) {
             (Ok(Entry::<Identity, R>::Identity(owner)), _) if owner != store.identity => {
                 Err(StoreError::Foreign { file, found: owner.into(), expected: store.identity.into() })
             }
@@ -96,104 +111,115 @@ impl<R: Serialize + DeserializeOwned> Store<R> {
                 Err(StoreError::Unreadable { file, position: 1 + records.len(), error })
             }
             (Ok(Entry::Record(_) | Entry::Changed), _) => {
-                Err(StoreError::Unreadable { file, position: 0, error: misplaced() })
+                Err(StoreError::Unreadable { file, position: 0, error: misplaced_error() })
             }
-            (Err(_), _) if matches!(decode(&first), Ok(Entry::<Nameless, R>::Identity(_))) => {
+            (Err(_), _) if matches!(decode(&first_entry), Ok(Entry::<Nameless, R>::Identity(_))) => {
                 Err(StoreError::Nameless { file })
             }
             (Err(error), _) => Err(StoreError::Unreadable { file, position: 0, error }),
         }
     }
 
-    /// Sets the length in bytes above which the log should be replaced by a checkpoint. The default is 1 MiB. A
-    /// checkpoint writes the whole durable state of the process. If the disk is nearly full, the log is replaced
-    /// earlier. After the state has shrunk, an eighth of this length is enough.
+    /// Sets the compaction threshold: the length in bytes above which the log should be replaced with a checkpoint. The
+    /// default is 1 MiB.
+    ///
+    /// A checkpoint writes the process's entire durable state. The log is replaced earlier if the disk is nearly full,
+    /// and the threshold drops to an eighth after the state has shrunk.
     #[must_use]
     pub const fn long_past(mut self, bytes: u64) -> Self {
-        self.replacement.long = bytes;
+        self.compaction.threshold = bytes;
         self
     }
 
-    /// The path of the log file, for messages.
+    /// Returns the path of the log file, for use in messages.
     #[must_use]
     pub fn path(&self) -> &Path {
         self.wal.path()
     }
 
-    fn push<I: Serialize>(&mut self, entry: &Entry<I, impl Serialize>) -> Result<(), StoreError> {
+    /// Appends `entry` to the log, and queues a copy for the checkpoint if one is in progress.
+    fn append_entry<I: Serialize>(&mut self, entry: &Entry<I, impl Serialize>) -> Result<(), StoreError> {
         self.buffer.clear();
         encode(entry, &mut self.buffer)?;
         self.wal.append(&self.buffer)?;
+
         if let Some(checkpoint) = &mut self.checkpoint {
-            checkpoint.since.push_back(self.buffer.clone());
-            checkpoint.appended += self.buffer.len() as u64;
+            checkpoint.backlog.push_back(self.buffer.clone());
+            checkpoint.appended_bytes += self.buffer.len() as u64;
         }
         Ok(())
     }
 
-    /// Measures the free space from time to time.
-    fn look(&mut self) {
-        self.replacement.look(self.wal.len_bytes(), || self.wal.free_space());
+    /// Measures the free disk space again if the log's length has changed enough since the last measurement.
+    fn refresh_free_space(&mut self) {
+        self.compaction.refresh_free_space(self.wal.len_bytes(), || self.wal.free_space());
     }
 
-    /// Begins the new log, if it is much shorter than this one and the disk has enough space for it.
-    fn begin(&mut self, records: Vec<R>) -> Result<Option<Checkpoint<R>>, Box<dyn Error>> {
-        let bytes =
+    /// Starts a checkpoint if it would make the log much shorter and the disk has enough space for it.
+    fn try_start_checkpoint(&mut self, records: Vec<R>) -> Result<Option<Checkpoint<R>>, Box<dyn Error>> {
+        let record_size =
             |record| Ok::<_, EncodeError>(Image::RECORD_HEADER + encoded_len(&Entry::<Identity, _>::Record(record))?);
-        let needed = records.iter().map(bytes).sum::<Result<usize, _>>()? as u64;
-        let free = self.wal.free_space();
-        let decision = self.replacement.decide(self.wal.len_bytes(), needed, free);
-        self.wants_snapshot = matches!(decision, Decision::Snapshot | Decision::NoSpace);
+        let needed_bytes = records.iter().map(record_size).sum::<Result<usize, _>>()? as u64;
+        let free_bytes = self.wal.free_space();
+
+        let decision = self.compaction.decide(self.wal.len_bytes(), needed_bytes, free_bytes);
+        self.wants_snapshot = matches!(decision, Decision::RequestSnapshot | Decision::NoSpace);
         match decision {
-            Decision::Wait | Decision::Snapshot => Ok(None),
+            Decision::Wait | Decision::RequestSnapshot => Ok(None),
             Decision::NoSpace => {
-                let (free, needed) = (free.unwrap_or(0) >> 20, (needed + LEFT_FREE).div_ceil(1 << 20));
-                Err(format!("the disk has {free} MiB of free space, but a checkpoint needs {needed} MiB").into())
+                let free_mib = free_bytes.unwrap_or(0) >> 20;
+                let needed_mib = (needed_bytes + LEFT_FREE).div_ceil(1 << 20);
+                Err(format!("the disk has {free_mib} MiB of free space, but a checkpoint needs {needed_mib} MiB")
+                    .into())
             }
-            Decision::Write(piece) => {
-                let mut checkpoint = self.begin_now(records, piece)?;
-                if let Err(why) = checkpoint.new.reserve(needed) {
-                    self.wal.abandon(checkpoint.new);
-                    return Err(why.into());
+            Decision::Write(chunk_bytes) => {
+                let mut checkpoint = self.start_checkpoint(records, chunk_bytes)?;
+                if let Err(error) = checkpoint.new_log.reserve(needed_bytes) {
+                    self.wal.abandon(checkpoint.new_log);
+                    return Err(error.into());
                 }
                 Ok(Some(checkpoint))
             }
         }
     }
 
-    fn begin_now(&mut self, records: Vec<R>, piece: u64) -> Result<Checkpoint<R>, StoreError> {
-        let mut new = self.wal.begin_new()?;
+    /// Creates the new log and writes the entries that precede its records.
+    fn start_checkpoint(&mut self, records: Vec<R>, chunk_bytes: u64) -> Result<Checkpoint<R>, StoreError> {
+        let mut new_log = self.wal.begin_new()?;
+
         self.buffer.clear();
         encode(&Entry::<_, R>::Identity(&self.identity), &mut self.buffer)?;
-        new.push(&self.buffer)?;
-        if self.has_changed {
+        new_log.push(&self.buffer)?;
+        if self.has_membership_changed {
             self.buffer.clear();
             encode(&Entry::<Identity, R>::Changed, &mut self.buffer)?;
-            new.push(&self.buffer)?;
+            new_log.push(&self.buffer)?;
         }
+
         Ok(Checkpoint {
-            new,
-            left: records.into_iter(),
-            since: VecDeque::new(),
-            written: 0,
-            piece,
-            appended: 0,
+            new_log,
+            remaining_records: records.into_iter(),
+            backlog: VecDeque::new(),
+            records_written: 0,
+            chunk_bytes,
+            appended_bytes: 0,
             is_outdated: false,
         })
     }
 
-    /// Reports that the checkpoint is postponed, but not again before the log has grown by an eighth. The node
-    /// continues to use the old log, which contains everything.
-    fn put_off(&mut self, why: &dyn fmt::Display) {
+    /// Warns that the checkpoint has been postponed, unless the log has grown by less than an eighth since the last
+    /// warning. The node keeps using the old log, which still contains everything.
+    fn warn_checkpoint_postponed(&mut self, reason: &dyn fmt::Display) {
         let length = self.len_bytes();
-        if length < self.warned + self.warned / 8 {
+        if length < self.len_at_last_warning + self.len_at_last_warning / 8 {
             return;
         }
-        self.warned = length;
+
+        self.len_at_last_warning = length;
         let file = self.path().display();
         warn!(
             target: "paxos::node", %file, length,
-            "cannot replace the log with a shorter one for now, so it keeps growing: {why}"
+            "cannot replace the log with a shorter one for now, so it keeps growing: {reason}"
         );
     }
 }
@@ -202,7 +228,7 @@ impl<R: Serialize + DeserializeOwned> Disk<R> for Store<R> {
     type Error = StoreError;
 
     fn append(&mut self, record: &R) -> Result<(), StoreError> {
-        self.push(&Entry::<Identity, _>::Record(record))
+        self.append_entry(&Entry::<Identity, _>::Record(record))
     }
 
     fn accepts_joined(&self, record: &R) -> bool {
@@ -210,20 +236,20 @@ impl<R: Serialize + DeserializeOwned> Disk<R> for Store<R> {
     }
 
     fn bytes_of(record: &R) -> u64 {
-        // Only a joined record can be longer than a payload.
+        // Only a joined record can exceed the maximum payload.
         (Image::RECORD_HEADER + encoded_len(record).unwrap_or(MAX_PAYLOAD)) as u64
     }
 
     fn sync(&mut self) -> Result<(), StoreError> {
         self.wal.sync()?;
-        self.look();
+        self.refresh_free_space();
         Ok(())
     }
 
-    /// The result is false while a checkpoint is being written, and for a while after a checkpoint was not possible or
-    /// would not have made the log much shorter.
+    /// Returns false while a checkpoint is being written, and for a while after a checkpoint turned out to be
+    /// impossible or not worthwhile.
     fn is_long(&self) -> bool {
-        self.checkpoint.is_none() && self.replacement.is_due(self.wal.len_bytes())
+        self.checkpoint.is_none() && self.compaction.is_due(self.wal.len_bytes())
     }
 
     fn wants_snapshot(&mut self) -> bool {
@@ -233,15 +259,15 @@ impl<R: Serialize + DeserializeOwned> Disk<R> for Store<R> {
     fn expect_shorter_checkpoint(&mut self) {
         match &mut self.checkpoint {
             Some(checkpoint) => checkpoint.is_outdated = true,
-            None => self.replacement.shrunk(),
+            None => self.compaction.on_state_shrunk(),
         }
     }
 
     fn raise_version(&mut self) -> Result<(), StoreError> {
-        if mem::replace(&mut self.has_changed, true) {
+        if mem::replace(&mut self.has_membership_changed, true) {
             return Ok(());
         }
-        self.push(&Entry::<Identity, R>::Changed)?;
+        self.append_entry(&Entry::<Identity, R>::Changed)?;
         self.sync()
     }
 
@@ -250,16 +276,16 @@ impl<R: Serialize + DeserializeOwned> Disk<R> for Store<R> {
     }
 
     fn checkpoint(&mut self, records: Vec<R>) -> Result<(), StoreError> {
-        let mut checkpoint = self.begin_now(records, PIECE)?;
-        while !checkpoint.advance(&mut self.buffer)? {} // after an error, the next start removes the new log
+        let mut checkpoint = self.start_checkpoint(records, CHUNK_BYTES)?;
+        while !checkpoint.write_next_chunk(&mut self.buffer)? {} // after an error, the next startup removes the new log
         self.checkpoint = Some(checkpoint);
         self.end_checkpoint()
     }
 
     fn begin_checkpoint(&mut self, records: Vec<R>) -> Result<Option<Vec<R>>, StoreError> {
-        match self.begin(records) {
+        match self.try_start_checkpoint(records) {
             Ok(checkpoint) => self.checkpoint = checkpoint,
-            Err(why) => self.put_off(&why),
+            Err(error) => self.warn_checkpoint_postponed(&error),
         }
         Ok(None)
     }
@@ -270,13 +296,13 @@ impl<R: Serialize + DeserializeOwned> Disk<R> for Store<R> {
 
     fn continue_checkpoint(&mut self) -> Result<Option<usize>, StoreError> {
         let Some(checkpoint) = &mut self.checkpoint else { return Ok(None) };
-        match checkpoint.advance(&mut self.buffer) {
-            Ok(is_complete) => Ok(is_complete.then_some(checkpoint.written)),
-            Err(why) => {
+        match checkpoint.write_next_chunk(&mut self.buffer) {
+            Ok(is_complete) => Ok(is_complete.then_some(checkpoint.records_written)),
+            Err(error) => {
                 if let Some(checkpoint) = self.checkpoint.take() {
-                    self.wal.abandon(checkpoint.new);
+                    self.wal.abandon(checkpoint.new_log);
                 }
-                self.put_off(&why);
+                self.warn_checkpoint_postponed(&error);
                 Ok(None)
             }
         }
@@ -284,45 +310,46 @@ impl<R: Serialize + DeserializeOwned> Disk<R> for Store<R> {
 
     fn end_checkpoint(&mut self) -> Result<(), StoreError> {
         if let Some(checkpoint) = self.checkpoint.take() {
-            self.wal.replace_by(checkpoint.new)?;
-            self.replacement.replaced(self.wal.len_bytes());
+            self.wal.replace_by(checkpoint.new_log)?;
+            self.compaction.on_log_replaced(self.wal.len_bytes());
             if checkpoint.is_outdated {
-                self.replacement.shrunk();
+                self.compaction.on_state_shrunk();
             }
-            self.warned = 0;
-            self.look();
+            self.len_at_last_warning = 0;
+            self.refresh_free_space();
         }
         Ok(())
     }
 }
 
 impl<R: Serialize> Checkpoint<R> {
-    /// Writes the next piece. Returns whether everything is written and stable.
-    fn advance(&mut self, buffer: &mut Vec<u8>) -> Result<bool, StoreError> {
-        let appended = mem::take(&mut self.appended);
-        // A checkpoint keeps its snapshot and the later records in memory. So it hurries, but votes wait for each
-        // piece.
-        let haste = (6 * appended).min(16 * PIECE);
-        let end = self.new.len_bytes() + self.piece + 2 * appended + haste;
-        while self.new.len_bytes() < end {
-            if let Some(record) = self.left.next() {
+    /// Writes the next chunk. Returns whether the new log is now complete and durable.
+    fn write_next_chunk(&mut self, buffer: &mut Vec<u8>) -> Result<bool, StoreError> {
+        let appended_bytes = mem::take(&mut self.appended_bytes);
+        // An unfinished checkpoint keeps its snapshot and the later records in memory, so write extra data to finish
+        // sooner. The extra amount is capped because votes have to wait for each chunk.
+        let extra_bytes = (6 * appended_bytes).min(16 * CHUNK_BYTES);
+        let target_len = self.new_log.len_bytes() + self.chunk_bytes + 2 * appended_bytes + extra_bytes;
+
+        while self.new_log.len_bytes() < target_len {
+            if let Some(record) = self.remaining_records.next() {
                 buffer.clear();
                 encode(&Entry::<Identity, _>::Record(record), buffer)?;
-                self.new.push(buffer)?;
-            } else if let Some(record) = self.since.pop_front() {
-                self.new.push(&record)?;
+                self.new_log.push(buffer)?;
+            } else if let Some(entry) = self.backlog.pop_front() {
+                self.new_log.push(&entry)?;
             } else {
-                self.new.sync()?;
+                self.new_log.sync()?;
                 return Ok(true);
             }
-            self.written += 1;
+            self.records_written += 1;
         }
         Ok(false)
     }
 }
 
-/// The default length above which a log should be replaced by a checkpoint, in bytes.
-const LONG: u64 = 1 << 20;
+/// The default compaction threshold, above which a log should be replaced with a checkpoint.
+const DEFAULT_THRESHOLD_BYTES: u64 = 1 << 20;
 
 #[cfg(test)]
 mod tests;

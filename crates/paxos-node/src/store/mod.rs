@@ -1,13 +1,14 @@
-//! The data of a node on disk.
+//! Everything that a node stores on disk.
 //!
-//! - `log` is the log of a node. Its first entry is the `identity` of the owner. `replacement` decides when a shorter
-//!   log replaces it. `read_only` reads it for a backup.
-//! - `faults` is a disk that fails on purpose.
-//! - `known` has the IDs of the data directories of the node and its peers, and the ID of their cluster. `id_files`
-//!   reads and writes them.
-//! - `old_copy` marks a directory that a peer has shown to be an old copy.
+//! - `log` implements the node's log, whose first entry is the owner's `identity`. `compaction` decides when to replace
+//!   the log with a shorter one, and `read_only` reads it for backups.
+//! - `faults` provides a disk that injects failures.
+//! - `known` holds the IDs of the node's and its peers' data directories, and the cluster ID. `id_files` reads and
+//!   writes them.
+//! - `old_copy` marks a data directory that a peer has proved to be out of date.
 
 pub(crate) mod cluster_file;
+mod compaction;
 mod error;
 mod faults;
 mod id_files;
@@ -16,7 +17,6 @@ mod known;
 mod log;
 mod old_copy;
 mod read_only;
-mod replacement;
 
 pub use error::StoreError;
 pub use faults::{DiskFaults, Faulty};

@@ -1,51 +1,58 @@
-//! The mark of a data directory that has turned out to be an old copy.
+//! Marks a data directory that has turned out to be an old copy of the node's data.
 //!
-//! At the next start, the peer that has shown this may be down, or the node may have written new records in the place
-//! of the missing ones. So the node stores the explanation in the file [`FILE`], and does not start while it is there.
+//! The node cannot count on detecting this again after a restart. The peer that supplied the proof may be down, or the
+//! node may have written new records in place of the missing ones. It therefore saves the explanation in
+//! [`MARKER_FILE`], and won't start while that file exists.
 
 use std::{error::Error, fmt, fs, io, path::Path};
 
 use paxos_wal::{replace_file, sync_directory};
 
-/// The error of a node whose peers know that it has stored more than its data contain.
+/// The error for a node that is running on an old copy of its data. Its peers know that it once stored more than its
+/// data directory now contains.
 ///
-/// The node stops with it in [`NodeError::Disk`](crate::NodeError::Disk). With the same directory,
-/// [`KnownNodes::open`](crate::KnownNodes::open) then fails with it too. Unless you have the newer directory, treat the
-/// node like one that has lost its disk.
+/// The node stops with this error, wrapped in [`NodeError::Disk`](crate::NodeError::Disk). From then on,
+/// [`KnownNodes::open`](crate::KnownNodes::open) fails with the same error for that directory. Unless you still have
+/// the newer directory, treat the node as if it had lost its disk.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct OldCopy(String);
 
 impl OldCopy {
-    pub(crate) fn new(why: &str) -> Self {
-        Self(why.into())
+    pub(crate) fn new(reason: &str) -> Self {
+        Self(reason.into())
     }
 
     /// Checks that `directory` is not marked as an old copy.
     ///
     /// # Errors
     ///
-    /// If it has the mark, or if the mark cannot be read.
+    /// If the marker file exists or cannot be read.
     pub fn check(directory: &Path) -> io::Result<()> {
-        match fs::read(directory.join(FILE)) {
+        match fs::read(directory.join(MARKER_FILE)) {
             Ok(bytes) => {
-                let text = String::from_utf8_lossy(&bytes);
-                let text = format!("an earlier start left the file `{FILE}`, which says that {}", text.trim_end());
-                Err(io::Error::new(io::ErrorKind::InvalidData, Self(text)))
+                let reason = String::from_utf8_lossy(&bytes);
+                let message =
+                    format!("an earlier start left the file `{MARKER_FILE}`, which says that {}", reason.trim_end());
+                Err(io::Error::new(io::ErrorKind::InvalidData, Self(message)))
             }
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
-            Err(error) => Err(io::Error::new(io::ErrorKind::InvalidData, format!("cannot read `{FILE}`: {error}"))),
+            Err(error) => {
+                Err(io::Error::new(io::ErrorKind::InvalidData, format!("cannot read `{MARKER_FILE}`: {error}")))
+            }
         }
     }
 
-    pub(super) fn store(&self, directory: &Path) -> io::Result<()> {
-        replace_file(&directory.join(FILE), &format!("{self}\n"))
+    /// Marks `directory` as an old copy by saving this error's message in the marker file.
+    pub(super) fn write_marker(&self, directory: &Path) -> io::Result<()> {
+        replace_file(&directory.join(MARKER_FILE), &format!("{self}\n"))
     }
 
-    pub(super) fn remove(directory: &Path) -> io::Result<()> {
-        match fs::remove_file(directory.join(FILE)) {
+    /// Durably removes the marker file, if it exists.
+    pub(super) fn remove_marker(directory: &Path) -> io::Result<()> {
+        match fs::remove_file(directory.join(MARKER_FILE)) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
-            removed => removed.and_then(|()| sync_directory(directory)),
+            result => result.and_then(|()| sync_directory(directory)),
         }
     }
 }
@@ -58,5 +65,5 @@ impl fmt::Display for OldCopy {
 
 impl Error for OldCopy {}
 
-/// The name of the file in the data directory.
-const FILE: &str = "old-copy";
+/// The name of the marker file in the data directory.
+const MARKER_FILE: &str = "old-copy";

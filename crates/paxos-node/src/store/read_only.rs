@@ -1,4 +1,4 @@
-//! Reads the log of a stopped node without changing its directory.
+//! Reads a stopped node's log without modifying its data directory.
 
 use std::path::Path;
 
@@ -13,11 +13,12 @@ use super::{
 };
 
 impl Identity {
-    /// Reads the owner of a log like [`of_log`](Self::of_log), but explains a failure.
+    /// Reads the identity that is stored in a log. Unlike [`of_log`](Self::of_log), this reports the reason for a
+    /// failure.
     ///
     /// # Errors
     ///
-    /// If the log cannot be read, or does not begin with an identity.
+    /// If the log cannot be read or doesn't start with an identity.
     pub fn read(directory: &Path) -> Result<Self, StoreError> {
         Self::of_log(directory).ok_or_else(|| match Wal::read(directory, |_| {}) {
             Ok(()) => StoreError::Nameless { file: directory.join("wal") },
@@ -27,20 +28,24 @@ impl Identity {
 }
 
 impl<R: DeserializeOwned> Store<R> {
-    /// Returns the records of the log in `directory`, and writes nothing. Check its [owner](Identity::read) first.
+    /// Returns the records of the log in `directory` without writing anything. Check the log's [owner](Identity::read)
+    /// first.
     ///
     /// # Errors
     ///
     /// If the log is open, missing or damaged, or if a record cannot be decoded.
     pub fn read(directory: &Path) -> Result<Vec<R>, StoreError> {
-        let (mut records, mut wrong) = (Vec::new(), None::<(usize, DecodeError)>);
+        let mut records = Vec::new();
+        let mut first_error: Option<(usize, DecodeError)> = None;
         Wal::read(directory, |bytes| match decode(bytes) {
             Ok(Entry::<Identity, R>::Record(record)) => records.push(record),
             Ok(Entry::Identity(_) | Entry::Changed) => {}
-            Err(error) => _ = wrong.get_or_insert((1 + records.len(), error)),
+            Err(error) => _ = first_error.get_or_insert((1 + records.len(), error)),
         })?;
-        wrong.map_or(Ok(records), |(position, error)| {
-            Err(StoreError::Unreadable { file: directory.join("wal"), position, error })
-        })
+
+        match first_error {
+            None => Ok(records),
+            Some((position, error)) => Err(StoreError::Unreadable { file: directory.join("wal"), position, error }),
+        }
     }
 }

@@ -1,4 +1,4 @@
-//! Nodes of Basic Paxos, with invalid connections and a disk that fails.
+//! Tests how Basic Paxos nodes handle invalid connections, oversized requests and failing disks.
 
 use std::{
     collections::BTreeMap,
@@ -15,54 +15,54 @@ use paxos_process::{NodeId, NodeSet};
 use paxos_quorums::Quorums;
 use paxos_testbed::WAIT_LIMIT;
 
-use crate::{MEMBERSHIP, PROTOCOL, Places, frame, identity};
+use crate::{ClusterLayout, MEMBERSHIP, PROTOCOL, frame, identity};
 
 type Value = String;
-type Basic = Replica<Value>;
-type Answers = Matching<Basic>;
-type Asker = Client<Request<Value>, Output<Value>>;
+type BasicReplica = Replica<Value>;
+type Answers = Matching<BasicReplica>;
+type BasicClient = Client<Request<Value>, Output<Value>>;
 
 fn deadline() -> Instant {
     Instant::now() + WAIT_LIMIT
 }
 
-/// A cluster of three nodes, with their addresses and disks. The nodes stop when it is dropped.
+/// A running three-node cluster. Dropping it stops the nodes.
 struct Cluster {
-    places: Places,
-    nodes: BTreeMap<NodeId, Node<Basic, Answers>>,
+    layout: ClusterLayout,
+    nodes: BTreeMap<NodeId, Node<BasicReplica, Answers>>,
     key: Option<Key>,
 }
 
 impl Cluster {
     fn start() -> Self {
-        Self::start_with(None)
+        Self::start_with_key(None)
     }
 
-    fn start_with(key: Option<Key>) -> Self {
-        let mut cluster = Self { places: Places::new(), nodes: BTreeMap::new(), key };
+    fn start_with_key(key: Option<Key>) -> Self {
+        let mut cluster = Self { layout: ClusterLayout::new(), nodes: BTreeMap::new(), key };
         cluster.start_nodes([1, 2, 3]);
         cluster
     }
 
-    fn config(&self, id: NodeId) -> Config<Basic, Answers> {
-        // Some retries must wait for a long time. Otherwise, a node with a slow disk would never finish a ballot.
+    fn config(&self, id: NodeId) -> Config<BasicReplica, Answers> {
+        // Some retry timeouts must be long, or a node with a slow disk would never finish a ballot.
         let durations = Box::new(|Timer::Retry| Duration::from_millis(50)..=Duration::from_secs(2));
-        Config { key: self.key.clone(), ..self.places.config(id, durations, Matching::new(|_, _| true)) }
+        Config { key: self.key.clone(), ..self.layout.config(id, durations, Matching::new(|_, _| true)) }
     }
 
-    /// Stops n1, and starts it again with these records, on a disk on which every sync fails.
-    fn with_failing_disk(&mut self, records: Vec<Record<Value>>) -> Node<Basic, Answers> {
+    /// Restarts n1 with `records` as its recovered log, on a disk where every sync fails.
+    fn restart_n1_with_failing_disk(&mut self, records: Vec<Record<Value>>) -> Node<BasicReplica, Answers> {
         self.stop_nodes([1]);
-        let (store, _) = Store::open(self.places.disk(NodeId(1)), identity(NodeId(1))).unwrap();
+        let (store, _) = Store::open(self.layout.data_directory(NodeId(1)), identity(NodeId(1))).unwrap();
         let disk = Faulty::new(store, "fsync:1".parse().unwrap());
         Node::start(self.config(NodeId(1)), replica(NodeId(1)), records, disk, ()).unwrap()
     }
 
     fn start_nodes<const N: usize>(&mut self, ids: [u8; N]) {
         for id in ids.map(NodeId) {
-            let (store, recovered) = Store::open(self.places.disk(id), identity(id)).unwrap();
+            let (store, recovered) = Store::open(self.layout.data_directory(id), identity(id)).unwrap();
             let node = Node::start(self.config(id), replica(id), recovered, store, ()).unwrap();
-            assert_eq!(node.address(), self.places.addresses[&id]);
+            assert_eq!(node.address(), self.layout.addresses[&id]);
             self.nodes.insert(id, node);
         }
     }
@@ -75,11 +75,11 @@ impl Cluster {
         }
     }
 
-    fn client(&self, id: NodeId) -> Asker {
-        Client::connect(self.places.addresses[&id], "test", self.key.as_ref(), deadline()).unwrap()
+    fn client(&self, id: NodeId) -> BasicClient {
+        Client::connect(self.layout.addresses[&id], "test", self.key.as_ref(), deadline()).unwrap()
     }
 
-    fn ask(&self, id: NodeId, request: Request<Value>) -> Output<Value> {
+    fn send_request(&self, id: NodeId, request: Request<Value>) -> Output<Value> {
         self.client(id).ask(&request, deadline()).unwrap()
     }
 }
@@ -93,142 +93,181 @@ impl Drop for Cluster {
     }
 }
 
-fn replica(id: NodeId) -> Basic {
+fn replica(id: NodeId) -> BasicReplica {
     Replica::new(id, Quorums::majority(NodeSet::first(3)).unwrap())
 }
 
-/// Sends these bytes to a node, which must answer with the reason `why` and close the connection.
-fn refuses(address: SocketAddr, bytes: &[u8], why: &str) {
+/// Sends `bytes` to a node, and asserts that its reply contains `reason` and that it closes the connection.
+fn assert_rejected(address: SocketAddr, bytes: &[u8], reason: &str) {
     let mut stream = TcpStream::connect(address).unwrap();
     stream.set_read_timeout(Some(WAIT_LIMIT)).unwrap();
     stream.write_all(bytes).unwrap();
-    let mut answer = Vec::new();
-    // The node must close the connection in time. It can reset the connection, because it has not read everything.
-    if let Err(error) = stream.read_to_end(&mut answer) {
+
+    let mut reply = Vec::new();
+    // The node must close the connection before the timeout. This may appear as a reset, because the node hasn't read
+    // all of the input.
+    if let Err(error) = stream.read_to_end(&mut reply) {
         assert_eq!(error.kind(), std::io::ErrorKind::ConnectionReset, "{error}");
     }
-    let answer = String::from_utf8_lossy(&answer);
-    assert!(answer.contains(why), "{why:?} in {answer:?}");
+
+    let reply = String::from_utf8_lossy(&reply);
+    assert!(reply.contains(reason), "{reason:?} in {reply:?}");
 }
 
 const NONCE: [u8; 32] = [7; 32];
 
-/// The hello of a peer in version 7. The 0 in it is the role of the caller: a peer.
-fn hello(cluster: &str, keyed: bool, peer: u8, to: u8, membership: &str) -> Vec<u8> {
-    frame(&(7_u16, cluster, keyed, NONCE, 0_u32, peer, to, membership, PROTOCOL))
+/// Builds a peer's `Hello` frame in version 7 of the handshake. The 0 encodes the caller's role, which is peer.
+fn hello_frame(cluster: &str, has_key: bool, from: u8, to: u8, membership: &str) -> Vec<u8> {
+    frame(&(7_u16, cluster, has_key, NONCE, 0_u32, from, to, membership, PROTOCOL))
 }
 
 #[test]
-fn a_node_refuses_invalid_connections_with_the_reason() {
+fn a_node_rejects_invalid_connections_and_gives_the_reason() {
     let cluster = Cluster::start();
-    let address = cluster.places.addresses[&NodeId(1)];
-    // If the machine stalls while the nodes connect, this node can also refuse a peer. So only the refusals after its
-    // first answer count.
-    cluster.ask(NodeId(1), Request::Learn);
-    let refused = || cluster.nodes[&NodeId(1)].handle().stats().counts().strangers_refused;
-    let before = refused();
-    let peer = |id| hello("test", false, id, 1, MEMBERSHIP);
-    refuses(address, b"GET / HTTP/1.1\r\nHost: localhost\r\n\r\n", "the data received has an unknown format");
-    refuses(address, &frame(&(2_u16, "test", 0_u32, 2_u8, 1_u8, MEMBERSHIP)), "version 2 of the protocol");
-    refuses(address, &hello("other", false, 2, 1, MEMBERSHIP), "cluster \"other\"");
-    refuses(address, &hello("test", true, 2, 1, MEMBERSHIP), "the caller has a cluster key, but this node has none");
-    refuses(address, &peer(1), "n1 is not a peer of n1"); // the node itself
-    refuses(address, &peer(4), "n4 is not a peer of n1");
-    refuses(address, &peer(64), "out of range");
-    refuses(address, &hello("test", false, 2, 3, MEMBERSHIP), "n2 expects n3, but this is n1");
-    refuses(address, &hello("test", false, 2, 1, "{n2} 1 of 1"), "n2 has the members and quorums \"{n2} 1 of 1\"");
-    refuses(address, &frame(&"x".repeat(1024)), "the limit is 1024"); // too long before the end of the handshake
-    refuses(address, &[peer(2), frame(&u32::MAX)].concat(), ""); // not a message
-    let other_protocol = (7_u16, "test", false, NONCE, 0_u32, 2_u8, 1_u8, MEMBERSHIP, "words/1");
-    refuses(address, &frame(&other_protocol), "n2 uses the protocol \"words/1\", but this node uses \"paxos/1\"");
+    let address = cluster.layout.addresses[&NodeId(1)];
 
-    let mut oversize = frame(&0_u8)[..16].to_vec();
-    oversize[4..8].copy_from_slice(&u32::MAX.to_le_bytes());
-    refuses(address, &oversize, "does not match its checksum");
-    let chosen = cluster.ask(NodeId(1), Request::Propose("blue".into()));
+    // If the machine stalls while the nodes are connecting, n1 may reject a real peer too. Count only the rejections
+    // after its first response.
+    cluster.send_request(NodeId(1), Request::Learn);
+    let rejection_count = || cluster.nodes[&NodeId(1)].handle().stats().counts().strangers_refused;
+    let initial_rejections = rejection_count();
+
+    let hello_from = |id| hello_frame("test", false, id, 1, MEMBERSHIP);
+    assert_rejected(address, b"GET / HTTP/1.1\r\nHost: localhost\r\n\r\n", "the data received has an unknown format");
+    assert_rejected(address, &frame(&(2_u16, "test", 0_u32, 2_u8, 1_u8, MEMBERSHIP)), "version 2 of the protocol");
+    assert_rejected(address, &hello_frame("other", false, 2, 1, MEMBERSHIP), "cluster \"other\"");
+    assert_rejected(
+        address,
+        &hello_frame("test", true, 2, 1, MEMBERSHIP),
+        "the caller has a cluster key, but this node has none",
+    );
+    assert_rejected(address, &hello_from(1), "n1 is not a peer of n1"); // the node itself
+    assert_rejected(address, &hello_from(4), "n4 is not a peer of n1");
+    assert_rejected(address, &hello_from(64), "out of range");
+    assert_rejected(address, &hello_frame("test", false, 2, 3, MEMBERSHIP), "n2 expects n3, but this is n1");
+    assert_rejected(
+        address,
+        &hello_frame("test", false, 2, 1, "{n2} 1 of 1"),
+        "n2 has the members and quorums \"{n2} 1 of 1\"",
+    );
+    assert_rejected(address, &frame(&"x".repeat(1024)), "the limit is 1024"); // too long for a handshake
+    assert_rejected(address, &[hello_from(2), frame(&u32::MAX)].concat(), ""); // not a valid message
+    let other_protocol = (7_u16, "test", false, NONCE, 0_u32, 2_u8, 1_u8, MEMBERSHIP, "words/1");
+    assert_rejected(
+        address,
+        &frame(&other_protocol),
+        "n2 uses the protocol \"words/1\", but this node uses \"paxos/1\"",
+    );
+
+    let mut oversized_header = frame(&0_u8)[..16].to_vec();
+    oversized_header[4..8].copy_from_slice(&u32::MAX.to_le_bytes());
+    assert_rejected(address, &oversized_header, "does not match its checksum");
+
+    // The node still works.
+    let chosen = cluster.send_request(NodeId(1), Request::Propose("blue".into()));
     assert_eq!(chosen, Output::Learned("blue".into()));
-    let refused = refused() - before;
-    assert!((12..=13).contains(&refused), "{refused}"); // all except the caller that had finished its handshake
+
+    let rejections = rejection_count() - initial_rejections;
+    assert!((12..=13).contains(&rejections), "{rejections}"); // all but the caller with a valid handshake
 }
 
 #[test]
-fn a_cluster_with_a_key_refuses_clients_and_peers_without_it() {
+fn a_cluster_with_a_key_rejects_clients_and_peers_without_it() {
     let key = Key::generate().unwrap();
-    let cluster = Cluster::start_with(Some(key.clone()));
-    let chosen = cluster.ask(NodeId(1), Request::Propose("blue".into()));
+    let cluster = Cluster::start_with_key(Some(key.clone()));
+    let chosen = cluster.send_request(NodeId(1), Request::Propose("blue".into()));
     assert_eq!(chosen, Output::Learned("blue".into()));
-    let address = cluster.places.addresses[&NodeId(1)];
-    let refused = |key: Option<&Key>| match Asker::connect(address, "test", key, deadline()) {
+
+    let address = cluster.layout.addresses[&NodeId(1)];
+    let rejection_reason = |key: Option<&Key>| match BasicClient::connect(address, "test", key, deadline()) {
         Err(ClientError::Refused(reason)) => reason,
         other => panic!("the node accepts the client: {:?}", other.map(drop)),
     };
-    assert_eq!(refused(None), "the caller has no cluster key, but this node has one");
-    assert_eq!(refused(Some(&Key::generate().unwrap())), "the node has a different cluster key");
-    // This caller sends something else instead of a proof.
-    refuses(address, &[hello("test", true, 2, 1, MEMBERSHIP), frame(&0_u32)].concat(), "");
-    assert_eq!(cluster.ask(NodeId(2), Request::Learn), chosen);
+    assert_eq!(rejection_reason(None), "the caller has no cluster key, but this node has one");
+    assert_eq!(rejection_reason(Some(&Key::generate().unwrap())), "the node has a different cluster key");
+
+    // This caller sends an arbitrary frame instead of proving that it holds the key.
+    assert_rejected(address, &[hello_frame("test", true, 2, 1, MEMBERSHIP), frame(&0_u32)].concat(), "");
+    assert_eq!(cluster.send_request(NodeId(2), Request::Learn), chosen);
 }
 
-/// A value whose proposal is `over` bytes longer than allowed. In a payload, the type of the request takes 4 bytes, and
-/// the length of the text takes 8 bytes.
-fn value(over: usize) -> Value {
-    "x".repeat(MAX_REQUEST - 12 + over)
+/// Returns a value whose proposal exceeds the request size limit by `excess_bytes`. The encoding adds 12 bytes: 4 for
+/// the request type and 8 for the string's length.
+fn value_over_limit_by(excess_bytes: usize) -> Value {
+    "x".repeat(MAX_REQUEST - 12 + excess_bytes)
 }
 
-/// Two of three nodes can choose a value, and every node can learn it after a restart. This must also work with the
-/// longest value.
+/// Two of the three nodes can choose a value, and every node can learn it after a restart. This must work even for the
+/// longest value allowed.
 #[test]
 fn the_longest_value_can_be_chosen_learned_and_promised() {
     let mut cluster = Cluster::start();
     assert_eq!(cluster.client(NodeId(3)).node(), NodeId(3));
-    let chosen = Output::Learned(value(0));
+    let chosen = Output::Learned(value_over_limit_by(0));
+
     cluster.stop_nodes([3]);
-    assert!(cluster.ask(NodeId(1), Request::Propose(value(0))) == chosen);
+    assert!(cluster.send_request(NodeId(1), Request::Propose(value_over_limit_by(0))) == chosen);
     cluster.stop_nodes([1, 2]);
-    // n3 does not know the value. It learns the value from a promise with a vote, which must fit into a frame.
+
+    // n3 doesn't know the value. It has to learn it from a promise that carries n2's vote, and that promise must fit in
+    // a frame.
     cluster.start_nodes([2, 3]);
-    assert!(cluster.ask(NodeId(3), Request::Learn) == chosen);
-    assert!(cluster.ask(NodeId(2), Request::Propose("green".into())) == chosen);
+    assert!(cluster.send_request(NodeId(3), Request::Learn) == chosen);
+    assert!(cluster.send_request(NodeId(2), Request::Propose("green".into())) == chosen);
     cluster.start_nodes([1]);
-    assert!(cluster.ask(NodeId(1), Request::Learn) == chosen);
+    assert!(cluster.send_request(NodeId(1), Request::Learn) == chosen);
 }
 
 #[test]
-fn a_request_that_is_too_long_is_refused_and_ends_no_node() {
+fn an_oversized_request_is_rejected_without_stopping_any_node() {
     let cluster = Cluster::start();
-    // The first request is the longest that fits into a frame with ID and tag. The second is one byte over the limit.
-    for over in [MAX_PAYLOAD - MAX_REQUEST - 24, 1] {
+
+    // The first request is the longest that fits in a frame along with its ID and authentication tag. The second is one
+    // byte over the limit.
+    for excess_bytes in [MAX_PAYLOAD - MAX_REQUEST - 24, 1] {
         for id in [1, 2, 3] {
-            let refused = cluster.client(NodeId(id)).ask(&Request::Propose(value(over)), deadline());
-            let Err(ClientError::Refused(reason)) = refused.map(drop) else { panic!("it was not refused") };
+            let remote_result =
+                cluster.client(NodeId(id)).ask(&Request::Propose(value_over_limit_by(excess_bytes)), deadline());
+            let Err(ClientError::Refused(reason)) = remote_result.map(drop) else { panic!("it was not refused") };
             assert!(reason.contains(&format!("the limit is {MAX_REQUEST}")), "{reason}");
-            let asked = cluster.nodes[&NodeId(id)].handle().ask(Request::Propose(value(over)));
-            assert_eq!(asked.err(), Some(AskError::TooLong));
+            let local_result =
+                cluster.nodes[&NodeId(id)].handle().ask(Request::Propose(value_over_limit_by(excess_bytes)));
+            assert_eq!(local_result.err(), Some(AskError::TooLong));
         }
     }
-    let longest = Request::Propose(value(MAX_PAYLOAD - MAX_REQUEST));
-    let unsent = cluster.client(NodeId(1)).ask(&longest, deadline());
-    assert!(matches!(unsent, Err(ClientError::Unsent(_))), "{:?}", unsent.map(drop));
-    let Output::NothingChosen { .. } = cluster.ask(NodeId(1), Request::Learn) else { panic!("it was executed") };
-    let asked = cluster.nodes[&NodeId(2)].handle().ask(Request::Propose(value(0))).unwrap();
-    assert!(asked.blocking_recv().unwrap() == Output::Learned(value(0)));
-    assert!(cluster.ask(NodeId(3), Request::Learn) == Output::Learned(value(0)));
+
+    // A request that doesn't fit in a frame is never sent.
+    let too_long_to_send = Request::Propose(value_over_limit_by(MAX_PAYLOAD - MAX_REQUEST));
+    let result = cluster.client(NodeId(1)).ask(&too_long_to_send, deadline());
+    assert!(matches!(result, Err(ClientError::Unsent(_))), "{:?}", result.map(drop));
+    let Output::NothingChosen { .. } = cluster.send_request(NodeId(1), Request::Learn) else {
+        panic!("it was executed")
+    };
+
+    // The nodes still accept a request of exactly the maximum size.
+    let response = cluster.nodes[&NodeId(2)].handle().ask(Request::Propose(value_over_limit_by(0))).unwrap();
+    assert!(response.blocking_recv().unwrap() == Output::Learned(value_over_limit_by(0)));
+    assert!(cluster.send_request(NodeId(3), Request::Learn) == Output::Learned(value_over_limit_by(0)));
 }
 
 #[test]
-fn a_failed_sync_ends_the_node_and_its_connections() {
+fn a_failed_sync_stops_the_node_and_closes_its_connections() {
     let mut cluster = Cluster::start();
-    let node = cluster.with_failing_disk(vec![]);
-    let lost = cluster.client(NodeId(1)).ask(&Request::Propose("blue".into()), deadline());
-    assert!(matches!(lost, Err(ClientError::Lost(_))), "{lost:?}");
+    let node = cluster.restart_n1_with_failing_disk(vec![]);
+
+    let result = cluster.client(NodeId(1)).ask(&Request::Propose("blue".into()), deadline());
+    assert!(matches!(result, Err(ClientError::Lost(_))), "{result:?}");
+
     let Err(NodeError::Disk(error)) = node.join() else { panic!("the node continues") };
     assert!(error.to_string().contains("input/output error"), "{error}");
 }
 
 #[test]
-fn a_broken_invariant_ends_the_node_with_its_reason() {
+fn a_violated_invariant_stops_the_node_and_reports_the_reason() {
     let mut cluster = Cluster::start();
-    let node = cluster.with_failing_disk(vec![Record::Round(paxos_messages::Ballot { round: 1, node: NodeId(2) })]);
+    let node =
+        cluster.restart_n1_with_failing_disk(vec![Record::Round(paxos_messages::Ballot { round: 1, node: NodeId(2) })]);
+
     let Err(NodeError::Panicked(reason)) = node.join() else { panic!("the node uses the records of another node") };
     assert!(reason.contains("a ballot of another node"), "{reason}");
 }

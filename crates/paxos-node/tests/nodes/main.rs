@@ -1,4 +1,4 @@
-//! Tests with real nodes, sockets and disks in one process.
+//! Integration tests that run real nodes, with real sockets and disks, inside one operating system process.
 
 mod basic;
 mod logs;
@@ -14,25 +14,25 @@ use tempfile::TempDir;
 const MEMBERSHIP: &str = "{n1,n2,n3} 2 of 3";
 const PROTOCOL: &str = "paxos/1";
 
-/// The addresses and disks of three nodes.
-struct Places {
+/// The addresses and data directories for a three-node cluster.
+struct ClusterLayout {
     addresses: BTreeMap<NodeId, SocketAddr>,
-    disks: TempDir,
+    root_directory: TempDir,
 }
 
-impl Places {
+impl ClusterLayout {
     fn new() -> Self {
         Self {
             addresses: NodeSet::first(3).iter().zip(reserve_addresses(3)).collect(),
-            disks: tempfile::tempdir().unwrap(),
+            root_directory: tempfile::tempdir().unwrap(),
         }
     }
 
-    fn disk(&self, id: NodeId) -> PathBuf {
-        self.disks.path().join(id.to_string())
+    fn data_directory(&self, id: NodeId) -> PathBuf {
+        self.root_directory.path().join(id.to_string())
     }
 
-    /// The settings of a node without a key.
+    /// Returns the configuration for node `id`, without a cluster key.
     fn config<P: Process, A: Answers<P>>(
         &self,
         id: NodeId,
@@ -40,7 +40,8 @@ impl Places {
         answers: A,
     ) -> Config<P, A> {
         let mut peers = self.addresses.clone();
-        let (identity, listen) = (identity(id), peers.remove(&id).unwrap());
+        let identity = identity(id);
+        let listen = peers.remove(&id).unwrap();
         Config { identity, listen, peers, durations, answers, key: None, seed: id.0.into(), delay: Duration::ZERO }
     }
 }
@@ -49,7 +50,8 @@ fn identity(id: NodeId) -> Identity {
     Identity { node: id, cluster: "test".into(), membership: MEMBERSHIP.into(), protocol: PROTOCOL.into() }
 }
 
-/// Returns `value` as a frame. The tests build each handshake message from a tuple, because its type is private.
+/// Encodes `value` as a frame. The handshake's message types are private, so the tests build those messages from
+/// tuples.
 fn frame<T: serde::Serialize>(value: &T) -> Vec<u8> {
     let mut bytes = Vec::new();
     paxos_codec::encode_frame(value, &mut bytes).unwrap();

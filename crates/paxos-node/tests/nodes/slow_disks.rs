@@ -1,4 +1,4 @@
-//! Real nodes of Multi-Paxos on slow disks. Each vote is compared with what a power cut would leave of the disk.
+//! Runs real Multi-Paxos nodes on slow disks, and checks that every vote they send would survive a power cut.
 
 use std::{
     collections::BTreeSet,
@@ -18,54 +18,56 @@ use paxos_process::{Event, EventOf, NodeId, NodeSet};
 use paxos_quorums::Quorums;
 use paxos_testbed::eventually;
 
-use crate::Places;
+use crate::ClusterLayout;
 
-type Log = Replica<String>;
+type MultiReplica = Replica<String>;
 
-/// A disk that knows only the slots of its votes. It also observes its node.
+/// A slow disk that stores only the slots of its node's votes. It also acts as the node's observer.
 #[derive(Clone, Default)]
-struct Slow {
-    /// The mutant, as a wrapper between the real loop and its disk: the end of each sync releases the votes of the next
-    /// one. This is the typical mistake of a driver that goes on during a sync.
-    is_one_sync_ahead: bool,
-    seen: Arc<Mutex<Seen>>,
+struct SlowDisk {
+    /// Enables a mutant between the real event loop and its disk, in which each finished sync releases votes that only
+    /// the next sync makes durable. This is the typical bug in a driver that keeps running during a sync.
+    releases_votes_early: bool,
+    state: Arc<Mutex<DiskState>>,
 }
 
+/// The contents of a [`SlowDisk`], and counts of what its node has done.
 #[derive(Default)]
-struct Seen {
+struct DiskState {
     appended: Vec<Slot>,
-    /// What the mutant has reported as synced.
-    reported: Vec<Slot>,
-    stable: BTreeSet<Slot>,
+    /// Slots that the mutant has reported as synced, although they aren't durable yet.
+    falsely_synced: Vec<Slot>,
+    durable: BTreeSet<Slot>,
     is_syncing: bool,
-    /// The proposals that the node has handled during a sync.
-    late_proposals: usize,
-    /// The votes that have left before they were stable.
+    /// The number of proposals that the node handled during a sync.
+    proposals_during_sync: usize,
+    /// The number of votes that were sent before they were durable.
     early_votes: usize,
-    /// The commands that the node has delivered during a sync, and that its own disk lacked.
-    unstable_commands: usize,
+    /// The number of commands that the node delivered during a sync, before they were durable on its own disk.
+    unsynced_deliveries: usize,
 }
 
-impl Disk<Record<String>> for Slow {
+impl Disk<Record<String>> for SlowDisk {
     type Error = Infallible;
 
     fn append(&mut self, record: &Record<String>) -> Result<(), Infallible> {
         if let Record::Accepted(slot, _) = record {
-            self.seen.lock().unwrap().appended.push(*slot);
+            self.state.lock().unwrap().appended.push(*slot);
         }
         Ok(())
     }
 
     fn sync(&mut self) -> Result<(), Infallible> {
-        self.seen.lock().unwrap().is_syncing = true;
+        self.state.lock().unwrap().is_syncing = true;
         thread::sleep(Duration::from_millis(20));
-        let seen = &mut *self.seen.lock().unwrap();
-        let mut group = std::mem::take(&mut seen.appended);
-        if self.is_one_sync_ahead {
-            std::mem::swap(&mut group, &mut seen.reported);
+
+        let state = &mut *self.state.lock().unwrap();
+        let mut synced_slots = std::mem::take(&mut state.appended);
+        if self.releases_votes_early {
+            std::mem::swap(&mut synced_slots, &mut state.falsely_synced);
         }
-        seen.stable.extend(group);
-        seen.is_syncing = false;
+        state.durable.extend(synced_slots);
+        state.is_syncing = false;
         Ok(())
     }
 
@@ -78,60 +80,69 @@ impl Disk<Record<String>> for Slow {
     }
 }
 
-impl Observer<Log> for Slow {
-    fn stepping(&mut self, event: &EventOf<Log>) {
-        let seen = &mut *self.seen.lock().unwrap();
+impl Observer<MultiReplica> for SlowDisk {
+    fn stepping(&mut self, event: &EventOf<MultiReplica>) {
+        let state = &mut *self.state.lock().unwrap();
         let is_proposal = matches!(event, Event::Receive { message: Message::Accept { .. }, .. });
-        seen.late_proposals += usize::from(is_proposal && seen.is_syncing);
+        state.proposals_during_sync += usize::from(is_proposal && state.is_syncing);
     }
 
     fn sending(&mut self, _: NodeSet, message: &Message<String>) {
-        let seen = &mut *self.seen.lock().unwrap();
+        let state = &mut *self.state.lock().unwrap();
         for message in message.parts().map_or_else(|| vec![message.clone()], Iterator::collect) {
             if let Message::Accepted { slot, .. } = message {
-                seen.early_votes += usize::from(!seen.stable.contains(&slot));
+                state.early_votes += usize::from(!state.durable.contains(&slot));
             }
         }
     }
 
     fn telling(&mut self, output: &Output<String>) {
-        let seen = &mut *self.seen.lock().unwrap();
+        let state = &mut *self.state.lock().unwrap();
         if let Output::Chosen { slot, .. } = output {
-            seen.unstable_commands += usize::from(seen.is_syncing && !seen.stable.contains(slot));
+            state.unsynced_deliveries += usize::from(state.is_syncing && !state.durable.contains(slot));
         }
     }
 }
 
-/// Proposes commands until the nodes have often voted during their syncs. Returns the number of early votes.
-fn early_votes(is_one_sync_ahead: bool) -> usize {
-    let (places, members) = (Places::new(), NodeSet::first(3));
-    let start = |id: NodeId| {
-        let disk = Slow { is_one_sync_ahead, ..Slow::default() };
-        let log = Log::new(id, Quorums::majority(members).unwrap(), Options::default());
+/// Proposes commands until the nodes have handled plenty of proposals during their syncs. Returns the number of votes
+/// that were sent before they were durable.
+fn count_early_votes(releases_votes_early: bool) -> usize {
+    let layout = ClusterLayout::new();
+    let members = NodeSet::first(3);
+    let start_node = |id: NodeId| {
+        let disk = SlowDisk { releases_votes_early, ..SlowDisk::default() };
+        let replica = MultiReplica::new(id, Quorums::majority(members).unwrap(), Options::default());
         let durations = Box::new(|timer| Timed::length(timer, &Timeouts::default()));
-        let config = places.config(id, durations, Matching::<Log>::new(|_, _| true));
-        (Node::start(config, log, Vec::new(), disk.clone(), disk.clone()).unwrap(), disk.seen)
+        let config = layout.config(id, durations, Matching::<MultiReplica>::new(|_, _| true));
+        (Node::start(config, replica, Vec::new(), disk.clone(), disk.clone()).unwrap(), disk.state)
     };
-    let (nodes, seen): (Vec<_>, Vec<_>) = members.iter().map(start).unzip();
-    let sum = |count: fn(&Seen) -> usize| seen.iter().map(|seen| count(&seen.lock().unwrap())).sum::<usize>();
+    let (nodes, disk_states): (Vec<_>, Vec<_>) = members.iter().map(start_node).unzip();
+    let total =
+        |count: fn(&DiskState) -> usize| disk_states.iter().map(|state| count(&state.lock().unwrap())).sum::<usize>();
+
     eventually("nodes deliver commands that their disks lack", || {
         for node in nodes.iter().cycle().take(30) {
             drop(node.handle().ask(Request::Propose("blue".into())));
-            thread::sleep(Duration::from_millis(1)); // spreads the commands over a sync
+            thread::sleep(Duration::from_millis(1)); // spreads the commands over the duration of a sync
         }
-        30 < sum(|seen| seen.late_proposals) && 0 < sum(|seen| seen.unstable_commands)
+        total(|state| state.proposals_during_sync) > 30 && total(|state| state.unsynced_deliveries) > 0
     });
-    nodes.iter().for_each(|node| node.handle().stop());
-    nodes.into_iter().for_each(|node| node.join().unwrap());
-    sum(|seen| seen.early_votes)
+
+    for node in &nodes {
+        node.handle().stop();
+    }
+    for node in nodes {
+        node.join().unwrap();
+    }
+    total(|state| state.early_votes)
 }
 
 #[test]
-fn nodes_work_during_their_syncs_and_no_vote_leaves_early() {
-    assert_eq!(early_votes(false), 0);
+fn nodes_keep_working_during_syncs_without_sending_votes_early() {
+    assert_eq!(count_early_votes(false), 0);
 }
 
 #[test]
-fn a_node_whose_votes_leave_one_sync_early_is_found() {
-    assert!(0 < early_votes(true));
+fn sending_votes_one_sync_early_is_detected() {
+    assert!(count_early_votes(true) > 0);
 }

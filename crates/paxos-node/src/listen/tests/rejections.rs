@@ -95,7 +95,7 @@ async fn a_joining_node_initially_calls_only_live_members() {
     for (opened_at, has_just_started) in
         [(Instant::now() + 1_000 * OWN_PEERS_ONLY, true), (Instant::now() - OWN_PEERS_ONLY, false)]
     {
-        link.context.known_nodes.as_mut().unwrap().opened = opened_at;
+        link.context.known_nodes.as_mut().unwrap().opened_at = opened_at;
         assert!(link.connect().await.is_err());
         assert_eq!(hello_versions.lock().unwrap().is_empty(), has_just_started);
     }

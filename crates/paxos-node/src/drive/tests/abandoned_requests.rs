@@ -1,0 +1,41 @@
+//! Tests what happens to a request whose caller stops waiting while the request is still in the mailbox.
+
+use super::*;
+
+/// Passes requests through unchanged, but allows those with a single instruction to be dropped once their caller has
+/// gone.
+struct CancellableAnswers;
+
+impl Answers<ScriptedProcess> for CancellableAnswers {
+    type Ask = Vec<Do>;
+    type Reply = u8;
+
+    fn ends_with_caller(&self, request: &Vec<Do>) -> bool {
+        request.len() == 1
+    }
+
+    fn ask(&mut self, _: u64, request: Vec<Do>) -> Vec<Do> {
+        request
+    }
+
+    fn answered(&mut self, _: u8, _: &mut dyn FnMut(u64, u8)) {}
+}
+
+#[test]
+fn only_cancellable_requests_are_dropped_when_their_caller_leaves() {
+    let (postbox, inbox) = mailbox(MAILBOX_BYTES);
+
+    // Requests 1 and 2 are abandoned, but only request 1 is cancellable. The caller of request 3 keeps waiting.
+    drop(postbox.ask(vec![Do::Send(PEER, 1)], 0));
+    drop(postbox.ask(vec![Do::Send(PEER, 2), Do::Output(0)], 0));
+    let _awaited_response = postbox.ask(vec![Do::Send(PEER, 3)], 0);
+    postbox.stop();
+
+    let mut local =
+        Local::new(inbox, Clock::new(0, Box::new(|_| Duration::ZERO..=Duration::ZERO)), CancellableAnswers, 1);
+    let calls = CallLog::default();
+    let mut disk = TestDisk { calls: &calls, config: HEALTHY_DISK };
+    drive(THIS_NODE, &mut ScriptedProcess::default(), Vec::new(), &mut disk, &mut &calls, &mut local, &mut ()).unwrap();
+
+    assert_eq!(calls.take(), ["send 2 to {n2}", "send 3 to {n2}"]);
+}

@@ -1,0 +1,41 @@
+//! Tests the quarantine after a restart, during which a process receives no messages because a lease that it confirmed
+//! earlier may still be valid.
+
+use super::*;
+use crate::leases::Quarantine;
+
+/// An observer that stops the process as soon as it receives a message.
+struct StopOnMessage(Postbox<ScriptedProcess, Matching<ScriptedProcess>>);
+
+impl Observer<ScriptedProcess> for StopOnMessage {
+    fn stepping(&mut self, event: &EventOf<ScriptedProcess>) {
+        if matches!(event, Event::Receive { .. }) {
+            self.0.stop();
+        }
+    }
+}
+
+#[test]
+fn a_quarantined_process_responds_and_stops_but_its_own_vote_is_withheld() {
+    for (duration, stops_early) in [(Duration::from_secs(3600), true), (Duration::from_millis(50), false)] {
+        let (postbox, inbox) = mailbox(MAILBOX_BYTES);
+        let quarantine_end = Instant::now() + duration;
+        let response = postbox.ask(vec![Do::Vote(NodeSet::only(THIS_NODE), 7), Do::Output(5)], 0).unwrap();
+        if stops_early {
+            postbox.stop();
+        }
+
+        let clock = Clock::new(0, Box::new(|_| Duration::ZERO..=Duration::ZERO));
+        let mut local = Local::new(inbox, clock, Matching::new(|_, _| true), 1)
+            .with_quarantine(Quarantine::until(Some(quarantine_end)));
+        let calls = CallLog::default();
+        let mut process = ScriptedProcess::default();
+        let mut disk = TestDisk { calls: &calls, config: HEALTHY_DISK };
+        drive(THIS_NODE, &mut process, vec![], &mut disk, &mut &calls, &mut local, &mut StopOnMessage(postbox))
+            .unwrap();
+
+        assert_eq!(response.blocking_recv(), Ok(5));
+        assert_eq!(process.events, if stops_early { &["start"][..] } else { &["start", "7 from n1"] });
+        assert_eq!(Instant::now() < quarantine_end, stops_early);
+    }
+}
