@@ -1,6 +1,7 @@
-//! What a backup keeps of the records of a node: the state and the commands, but no ballots, terms or members.
+//! Converts between a node's records and the content of a backup. A backup keeps the state and the commands, but not
+//! the ballots, terms or members.
 //!
-//! Both stay encoded, so `paxos backup` needs no type of the application.
+//! The state and the commands stay encoded, so `paxos backup` doesn't need the application's types.
 
 use std::collections::BTreeMap;
 
@@ -18,123 +19,128 @@ use serde::{Serialize, de::DeserializeOwned};
 pub(super) type MultiRecord = multi::Record<Batch>;
 pub(super) type RaftRecord = raft::Record<Batch>;
 
-/// A snapshot, and the entries of the next slots.
+/// A snapshot and the log entries that follow it.
 #[derive(Default)]
 pub(super) struct Content {
-    /// The first slot that is not in the snapshot. With slot 0, there is no snapshot.
-    pub(super) upto: u64,
+    /// The first slot that the snapshot doesn't cover, or 0 if there is no snapshot.
+    pub(super) snapshot_end: u64,
     pub(super) snapshot: Bytes,
     pub(super) entries: Vec<Entry<Batch>>,
-    /// The types of an own state machine, so that a restored node refuses a program that would misread them.
+    /// The types of a custom state machine, which let a restored node reject a program that would misread the data.
     pub(super) program: Option<paxos_kv::Program>,
 }
 
 impl Content {
-    /// The slot after the last entry.
+    /// The first slot after the last entry.
     pub(super) const fn end(&self) -> u64 {
-        self.upto + self.entries.len() as u64
+        self.snapshot_end + self.entries.len() as u64
     }
 
-    fn parts(&self) -> impl Iterator<Item = SnapshotPart> {
-        SnapshotPart::cut(Slot(self.upto), &self.snapshot, 0, PART).filter(|_| 0 < self.upto)
+    fn snapshot_parts(&self) -> impl Iterator<Item = SnapshotPart> {
+        SnapshotPart::cut(Slot(self.snapshot_end), &self.snapshot, 0, PART).filter(|_| self.snapshot_end > 0)
     }
 
-    /// The entries for a new cluster. It has its own members, so changes of the old ones must have no effect.
-    fn slots(&self) -> impl Iterator<Item = (Slot, Entry<Batch>)> {
-        Slot(self.upto).and_later().zip(self.entries.iter().map(|entry| match entry {
+    /// The entries to restore, each with its slot. The new cluster has its own members, so the old cluster's membership
+    /// changes are replaced by no-ops.
+    fn entries_to_restore(&self) -> impl Iterator<Item = (Slot, Entry<Batch>)> {
+        Slot(self.snapshot_end).and_later().zip(self.entries.iter().map(|entry| match entry {
             Entry::Command(batch) if batch.change().is_some() => Entry::Noop,
             entry => entry.clone(),
         }))
     }
 }
 
-/// What one node knows about the log.
+/// The log as one node sees it, reconstructed from the node's records.
 #[derive(Default)]
-pub(super) struct Knowledge {
+pub(super) struct LogView {
     pub(super) content: Content,
     /// The node knows that all slots below this one are chosen.
-    pub(super) chosen: u64,
-    /// Votes after a slot for which the node has no value. Their commands can depend on the missing ones, so they are
-    /// not in `content`.
-    pub(super) after_gap: BTreeMap<Slot, Entry<Batch>>,
-    /// Whether the node knows that it lacks data: it recovers, receives a snapshot, or has an old copy.
+    pub(super) chosen_below: u64,
+    /// Votes that come after a slot for which the node has no value. They are left out of `content`, because their
+    /// commands may depend on the missing ones.
+    pub(super) entries_after_gap: BTreeMap<Slot, Entry<Batch>>,
+    /// Whether the node is known to be missing data, because it is recovering, is receiving a snapshot, or has an old
+    /// copy of its data.
     pub(super) is_behind: bool,
-    incoming: Incoming,
+    incoming_snapshot: Incoming,
 }
 
-impl Knowledge {
-    /// Reads the records of a checkpoint.
-    pub(super) fn of<R: Record>(checkpoint: Vec<R>) -> Self {
-        let mut known = Self::default();
-        checkpoint.into_iter().for_each(|record| record.add_to(&mut known));
-        known.is_behind |= known.incoming.partial().is_some();
-        known
+impl LogView {
+    pub(super) fn from_checkpoint<R: Record>(checkpoint: Vec<R>) -> Self {
+        let mut view = Self::default();
+        for record in checkpoint {
+            record.add_to(&mut view);
+        }
+        view.is_behind |= view.incoming_snapshot.partial().is_some();
+        view
     }
 
-    fn add_part(&mut self, part: &SnapshotPart) {
-        if self.incoming.take(part)
-            && let Some((Slot(upto), snapshot)) = self.incoming.complete()
+    fn add_snapshot_part(&mut self, part: &SnapshotPart) {
+        if self.incoming_snapshot.take(part)
+            && let Some((Slot(snapshot_end), snapshot)) = self.incoming_snapshot.complete()
         {
-            (self.content, self.chosen) = (Content { upto, snapshot, ..Content::default() }, upto);
+            self.content = Content { snapshot_end, snapshot, ..Content::default() };
+            self.chosen_below = snapshot_end;
         }
     }
 
-    /// Also adds a value that is not known to be chosen: the leader acknowledges a write before its followers know
-    /// this.
+    /// Adds an entry even if it isn't known to be chosen, because the leader acknowledges a write before its followers
+    /// learn that it was chosen.
     fn add_entry(&mut self, slot: Slot, entry: Entry<Batch>) {
-        if self.content.end() <= slot.0 {
-            self.after_gap.insert(slot, entry);
+        if slot.0 >= self.content.end() {
+            self.entries_after_gap.insert(slot, entry);
         }
-        while let Some(next) = self.after_gap.remove(&Slot(self.content.end())) {
+        while let Some(next) = self.entries_after_gap.remove(&Slot(self.content.end())) {
             self.content.entries.push(next);
         }
     }
 }
 
-/// A record of a protocol that has backups.
+/// A log record of a protocol that supports backups.
 pub(super) trait Record: Serialize + DeserializeOwned {
-    /// The checkpoint of `node` after a restart with this log. The members do not matter for it.
+    /// Replays `log` as `node` would after a restart, and returns the resulting checkpoint. The cluster's members don't
+    /// affect the result.
     fn checkpoint(node: NodeId, log: Vec<Self>) -> Vec<Self>;
 
-    /// Notes what this record of a checkpoint shows.
-    fn add_to(self, known: &mut Knowledge);
+    /// Updates `view` with this checkpoint record.
+    fn add_to(self, view: &mut LogView);
 
-    /// The log with which each node of a new cluster begins.
+    /// The log with which each node of a restored cluster starts.
     fn restored(content: &Content) -> Vec<Self>;
 }
 
 impl Record for MultiRecord {
     fn checkpoint(node: NodeId, log: Vec<Self>) -> Vec<Self> {
-        let mut replica = paxos_multi::Replica::new(node, alone(node), Options::default());
+        let mut replica = paxos_multi::Replica::new(node, single_node_quorums(node), Options::default());
         for record in log {
             replica.replay(if let Self::SnapshotAndMembers(part, _) = record { Self::Snapshot(part) } else { record });
         }
         replica.checkpoint()
     }
 
-    fn add_to(self, known: &mut Knowledge) {
+    fn add_to(self, view: &mut LogView) {
         match self {
-            Self::Snapshot(part) | Self::SnapshotAndMembers(part, _) => known.add_part(&part),
+            Self::Snapshot(part) | Self::SnapshotAndMembers(part, _) => view.add_snapshot_part(&part),
             Self::Learned(slot, entry) => {
-                known.add_entry(slot, entry);
-                known.chosen = slot.next().0;
+                view.add_entry(slot, entry);
+                view.chosen_below = slot.next().0;
             }
-            Self::Accepted(slot, vote) => known.add_entry(slot, vote.value),
-            Self::Forgotten(_) => known.is_behind = true,
+            Self::Accepted(slot, vote) => view.add_entry(slot, vote.value),
+            Self::Forgotten(_) => view.is_behind = true,
             Self::Round(_) | Self::Promised(_) | Self::Recalled(..) => {}
             Self::AcceptedAll(_) | Self::Chosen(..) | Self::Settled(_) => {} // never in a checkpoint
         }
     }
 
     fn restored(content: &Content) -> Vec<Self> {
-        let entries = content.slots().map(|(slot, entry)| Self::Learned(slot, entry));
-        content.parts().map(Self::Snapshot).chain(entries).collect()
+        let entries = content.entries_to_restore().map(|(slot, entry)| Self::Learned(slot, entry));
+        content.snapshot_parts().map(Self::Snapshot).chain(entries).collect()
     }
 }
 
 impl Record for RaftRecord {
     fn checkpoint(node: NodeId, log: Vec<Self>) -> Vec<Self> {
-        let mut replica = raft::Replica::new(node, alone(node), Options::default());
+        let mut replica = raft::Replica::new(node, single_node_quorums(node), Options::default());
         for record in log {
             replica.replay(match record {
                 Self::SnapshotAndMembers(term, part, _) => Self::Snapshot(term, part),
@@ -144,24 +150,24 @@ impl Record for RaftRecord {
         replica.checkpoint()
     }
 
-    fn add_to(self, known: &mut Knowledge) {
+    fn add_to(self, view: &mut LogView) {
         match self {
-            Self::Snapshot(_, part) | Self::SnapshotAndMembers(_, part, _) => known.add_part(&part),
-            Self::Appended(slot, _, entry) => known.add_entry(slot, entry),
+            Self::Snapshot(_, part) | Self::SnapshotAndMembers(_, part, _) => view.add_snapshot_part(&part),
+            Self::Appended(slot, _, entry) => view.add_entry(slot, entry),
             Self::Term(_) | Self::Voted(..) => {}
             Self::AppendedAll(..) => {} // never in a checkpoint
         }
     }
 
-    /// All nodes have these entries, so the first leader commits them.
+    /// Every node starts with these entries, so the first leader commits them.
     fn restored(content: &Content) -> Vec<Self> {
         let term = Term(1);
-        let entries = content.slots().map(|(slot, entry)| Self::Appended(slot, term, entry));
-        let parts = content.parts().map(|part| Self::Snapshot(term, part));
+        let entries = content.entries_to_restore().map(|(slot, entry)| Self::Appended(slot, term, entry));
+        let parts = content.snapshot_parts().map(|part| Self::Snapshot(term, part));
         [Self::Term(term)].into_iter().chain(parts).chain(entries).collect()
     }
 }
 
-fn alone(node: NodeId) -> Quorums {
+fn single_node_quorums(node: NodeId) -> Quorums {
     Quorums::majority(NodeSet::only(node)).expect("one node is a majority of itself")
 }

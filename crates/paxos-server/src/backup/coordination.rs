@@ -1,7 +1,7 @@
 //! Prepares a backup of the coordination service for a restore.
 //!
-//! A backup of the coordination service is not restored as it is. The new cluster would give out revisions a second
-//! time, and clients use them as fencing tokens. So `paxos-etcd`, which can decode the state, prepares another one.
+//! Such a backup can't be restored unchanged: the new cluster would reissue revisions, which clients use as fencing
+//! tokens. Instead, `paxos-etcd`, which can decode the state, derives a second backup that is safe to restore.
 
 use paxos_codec::decode_first;
 use paxos_kv::{Machine, State};
@@ -13,7 +13,7 @@ use super::{
     error::BackupError,
     file::{Backup, MAGIC},
     summary::Summary,
-    take::source,
+    take::initial_summary,
 };
 use crate::{
     Protocol,
@@ -21,19 +21,20 @@ use crate::{
 };
 
 impl Backup {
-    /// The beginning of a file of `etcdctl snapshot save`.
+    /// The first bytes of a file written by `etcdctl snapshot save`.
     #[doc(hidden)]
     pub const ETCDCTL_MAGIC: &[u8] = b"paxos-etcd backup 1\n";
 
-    /// A backup with the first state of a new cluster, and the name of the old one. Its checksum depends on nothing
-    /// else, so all machines get the same cluster ID.
+    /// Builds a backup from the initial state of a new cluster and the name of the old cluster. The checksum depends on
+    /// nothing else, so every machine derives the same cluster ID.
     #[doc(hidden)]
     pub fn prepared(old_cluster: Option<&str>, state: impl State) -> Result<Self, BackupError> {
         let mut machine = Machine::with(state);
-        machine.apply(Slot(0), &Entry::Noop, drop); // a snapshot has at least one slot
-        let content = Content { upto: 1, snapshot: machine.snapshot(), ..Content::default() };
+        machine.apply(Slot(0), &Entry::Noop, drop); // a snapshot must cover at least one slot
+        let content = Content { snapshot_end: 1, snapshot: machine.snapshot(), ..Content::default() };
         drop(machine);
-        let summary = source(
+
+        let summary = initial_summary(
             old_cluster.unwrap_or_default(),
             NodeId(0),
             &protocol_id(Protocol::Multi, Some(COORDINATION_MACHINE)),
@@ -43,14 +44,14 @@ impl Backup {
         Ok(backup)
     }
 
-    /// Whether these bytes begin like a backup of the coordination service.
-    pub(crate) fn is_for_coordination(bytes: &[u8]) -> bool {
-        let head = &bytes[..bytes.len().min(HEAD)];
-        let summary: Option<Summary> = head.strip_prefix(MAGIC).and_then(|mut rest| decode_first(&mut rest).ok());
-        head.starts_with(Self::ETCDCTL_MAGIC)
-            || summary.is_some_and(|it| it.machine.as_deref() == Some(COORDINATION_MACHINE))
+    /// Whether `bytes` start like a backup of the coordination service.
+    pub(crate) fn is_coordination_backup(bytes: &[u8]) -> bool {
+        let header = &bytes[..bytes.len().min(MAX_HEADER_BYTES)];
+        let summary: Option<Summary> = header.strip_prefix(MAGIC).and_then(|mut rest| decode_first(&mut rest).ok());
+        header.starts_with(Self::ETCDCTL_MAGIC)
+            || summary.is_some_and(|summary| summary.machine.as_deref() == Some(COORDINATION_MACHINE))
     }
 }
 
-/// More bytes than a summary has.
-const HEAD: usize = 64 << 10;
+/// An upper bound on the size of a backup's header, which includes the summary.
+const MAX_HEADER_BYTES: usize = 64 << 10;

@@ -1,7 +1,7 @@
-//! How a running node passes its records to a backup.
+//! The node's side of a backup download, which serves a running node's records one page at a time.
 //!
-//! The records are those of a checkpoint. They share their memory with the log, so the node copies no state when a
-//! download begins. It encodes one page for each request, and goes on with its work between them.
+//! The records come from a checkpoint and share their memory with the log, so starting a download doesn't copy the
+//! state. The node encodes one page per request and continues its normal work between requests.
 
 use std::{
     hash::{BuildHasher, RandomState},
@@ -12,63 +12,68 @@ use paxos_catalogue::StoreNode;
 use paxos_codec::encode_long;
 use paxos_messages::Bytes;
 
-/// The downloads in progress, from the one that has been idle for the longest time.
+/// The downloads in progress, least recently used first.
 #[derive(Default)]
 pub(crate) struct Downloads(Vec<Download>);
 
 struct Download {
     id: u64,
+    /// The records that are still to be sent, which are encoded on demand.
     records: Box<dyn Iterator<Item = Vec<u8>> + Send + Sync>,
-    /// Encoded bytes that did not fit into the last page.
-    rest: Vec<u8>,
-    used: Instant,
+    /// Encoded bytes that didn't fit into the previous page.
+    leftover: Vec<u8>,
+    last_used: Instant,
 }
 
 impl Downloads {
-    /// Begins a download of what `process` has stored now, and returns its ID.
-    pub(crate) fn begin(&mut self, process: &impl StoreNode) -> u64 {
-        if self.0.len() == MOST {
+    /// Starts a download of the current records of `process` and returns the download's ID. If too many are in
+    /// progress, drops the least recently used one.
+    pub(crate) fn start(&mut self, process: &impl StoreNode) -> u64 {
+        if self.0.len() == MAX_CONCURRENT_DOWNLOADS {
             self.0.remove(0);
         }
+
         let records = process
             .checkpoint()
             .into_iter()
             .map(|record| encode_long(&record).expect("a stored record can be encoded"));
         let id = RandomState::new().hash_one(0);
-        self.0.push(Download { id, records: Box::new(records), rest: Vec::new(), used: Instant::now() });
+        self.0.push(Download { id, records: Box::new(records), leftover: Vec::new(), last_used: Instant::now() });
         id
     }
 
-    /// The next bytes of the encoded records. An empty page is the end. `None` if the download was given up.
-    pub(crate) fn page(&mut self, id: u64) -> Option<Bytes> {
+    /// Returns the next page of encoded records. An empty page marks the end of the download, and `None` means that the
+    /// download was dropped.
+    pub(crate) fn next_page(&mut self, id: u64) -> Option<Bytes> {
         let position = self.0.iter().position(|download| download.id == id)?;
-        let Download { mut records, rest: mut page, .. } = self.0.remove(position);
-        while page.len() < PAGE
+        let Download { mut records, leftover: mut page, .. } = self.0.remove(position);
+
+        while page.len() < PAGE_BYTES
             && let Some(record) = records.next()
         {
             page.extend_from_slice(&record);
         }
+
         if !page.is_empty() {
-            self.0.push(Download { id, records, rest: page.split_off(PAGE.min(page.len())), used: Instant::now() });
+            let leftover = page.split_off(PAGE_BYTES.min(page.len()));
+            self.0.push(Download { id, records, leftover, last_used: Instant::now() });
         }
         Some(page.into())
     }
 
-    /// Gives up downloads that were interrupted, because they keep old snapshots in memory.
-    pub(crate) fn expire(&mut self) {
-        self.0.retain(|download| download.used.elapsed() < IDLE);
+    /// Drops abandoned downloads, which would otherwise keep old snapshots in memory.
+    pub(crate) fn drop_idle(&mut self) {
+        self.0.retain(|download| download.last_used.elapsed() < IDLE_TIMEOUT);
     }
 }
 
-/// A download belongs to the node that has begun it, so a clone has none.
+/// A clone starts without downloads, because a download belongs to the node that started it.
 impl Clone for Downloads {
     fn clone(&self) -> Self {
         Self::default()
     }
 }
 
-/// The size of a page in bytes.
-const PAGE: usize = 256 << 10;
-/// Maximum number of downloads at the same time.
-const MOST: usize = 8;
-const IDLE: Duration = Duration::from_secs(60);
+const PAGE_BYTES: usize = 256 << 10;
+const MAX_CONCURRENT_DOWNLOADS: usize = 8;
+const IDLE_TIMEOUT: Duration = Duration::from_secs(60);

@@ -1,4 +1,4 @@
-//! Why a backup cannot be taken, read or restored.
+//! The error type for backups, and its messages.
 
 use std::{
     error::Error,
@@ -11,57 +11,58 @@ use paxos_process::NodeId;
 
 use crate::options::identity::{COORDINATION_MACHINE, program_of};
 
-/// Why a backup cannot be taken, read or restored.
+/// An error from taking, reading or restoring a backup.
 #[derive(Debug)]
 #[non_exhaustive]
 pub enum BackupError {
-    /// This file or directory cannot be read.
+    /// The file or directory can't be read.
     Read(PathBuf, io::Error),
-    /// This file or directory cannot be written.
+    /// The file or directory can't be written.
     Write(PathBuf, io::Error),
-    /// This file exists, or this directory is not empty.
+    /// The file already exists, or the directory isn't empty.
     Exists(PathBuf),
-    /// The file is not a backup, or has the format of a later version.
+    /// The file isn't a backup, or uses the format of a newer version.
     Format,
     /// The file is damaged or incomplete.
     Damaged,
     /// The protocol is neither Multi-Paxos nor Raft.
     Protocol,
-    /// The backup has the coordination service, which only `paxos-etcd` can restore.
+    /// The backup contains the coordination service, which only `paxos-etcd` can restore.
     Coordination,
-    /// This directory has no log.
+    /// The directory doesn't contain a log.
     NoLog(PathBuf),
-    /// A node runs in this directory.
+    /// A node is running in the directory.
     InUse(PathBuf),
-    /// A log is damaged, or cannot be read or written.
+    /// A log is damaged, or can't be read or written.
     Log(StoreError),
-    /// This node has neither a snapshot nor the first entry of the log.
+    /// The node has neither a snapshot nor the first log entry, so there is nothing to back up.
     Empty(NodeId),
-    /// No node has confirmed in time that it leads. The text has the last answer of each node.
+    /// No node confirmed its leadership in time. The text contains each node's last response.
     NoLeader(String),
-    /// The cluster has no such node.
+    /// The node isn't a member of the cluster.
     NoMember(NodeId),
-    /// The program of this node is too old to send a backup.
+    /// The node runs a version that is too old to send a backup.
     Outdated(NodeId),
-    /// This node has not sent all its records.
+    /// The node didn't send all of its records.
     Unanswered(NodeId, ClientError),
-    /// The new cluster has this name, like the cluster of the backup.
+    /// The new cluster has the same name as the cluster that was backed up.
     SameName(String),
-    /// The backup is for another state machine: the one with this name, or the key-value store.
+    /// The backup is for a different state machine. Holds the name of that state machine, or `None` for the key-value
+    /// store.
     Machine(Option<String>),
-    /// The file has neither of the formats that `paxos-etcd` reads.
+    /// The file isn't in either of the formats that `paxos-etcd` reads.
     Foreign,
-    /// The backup comes from a coordination service that was loading another backup.
+    /// The backup was taken while the coordination service was still loading another backup.
     Unfinished,
-    /// The file is compressed. This command unpacks it to standard output.
+    /// The file is compressed. Holds the command that decompresses it to standard output.
     Compressed(&'static str),
-    /// This file or pipe is empty.
+    /// The file or pipe is empty.
     NoBytes(PathBuf),
 }
 
 impl BackupError {
-    /// The error for a failed write that must not replace anything.
-    pub(super) fn writing(path: &Path, error: io::Error) -> Self {
+    /// Converts the I/O error from a write that must not overwrite anything at `path`.
+    pub(super) fn from_write_error(path: &Path, error: io::Error) -> Self {
         match error.kind() {
             io::ErrorKind::AlreadyExists | io::ErrorKind::DirectoryNotEmpty => Self::Exists(path.to_owned()),
             _ => Self::Write(path.to_owned(), error),
@@ -122,8 +123,8 @@ impl fmt::Display for BackupError {
                 f,
                 "{node} has nothing to back up, perhaps because it has lost its data\nhelp: back up another node"
             ),
-            Self::NoLeader(answers) => {
-                write!(f, "no backup was taken, because a complete backup needs a leader with a quorum ({answers})")
+            Self::NoLeader(responses) => {
+                write!(f, "no backup was taken, because a complete backup needs a leader with a quorum ({responses})")
             }
             Self::NoMember(node) => write!(f, "{node} is not a known member of the cluster\nhelp: check the node ID"),
             Self::Outdated(node) => write!(

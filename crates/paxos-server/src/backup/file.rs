@@ -1,11 +1,11 @@
-//! The file of a backup. Its values are encoded by `paxos-codec`:
+//! Reads and writes backup files. A file has the following layout, with its values encoded by `paxos-codec`:
 //!
 //! ```text
 //! "paxos-backup/1\n"
 //! the summary, the first slot after the snapshot u64, the length of the snapshot u64
 //! the snapshot
-//! an entry for each further slot
-//! the program of an own state machine, if it is known
+//! an entry for each slot after the snapshot
+//! the program (versions and types) of a custom state machine, if known
 //! SHA-256 of everything above
 //! ```
 
@@ -25,144 +25,168 @@ use sha2::{Digest as _, Sha256};
 
 use super::{content::Content, error::BackupError, summary::Summary};
 
-/// A backup in memory.
+/// A backup, held in memory.
 pub struct Backup {
     summary: Summary,
     pub(super) content: Content,
-    file: Bytes,
-    /// Whether it comes from [`prepared`](Self::prepared).
+    /// The complete file, including its checksum.
+    encoded: Bytes,
+    /// Whether this backup was built by [`prepared`](Self::prepared).
     pub(super) is_prepared: bool,
 }
 
 impl Backup {
-    /// Reads a backup, and checks its checksum and its structure.
+    /// Reads a backup file and verifies its checksum and structure.
     ///
     /// # Errors
     ///
-    /// If the file cannot be read, is not a backup, or is damaged.
+    /// Fails if the file can't be read, isn't a backup, or is damaged.
     pub fn read(path: impl AsRef<Path>) -> Result<Self, BackupError> {
-        let bytes = File::open(&path).and_then(Self::bytes_of);
+        let bytes = File::open(&path).and_then(Self::read_bytes);
         Self::from_bytes(bytes.map_err(|error| BackupError::Read(path.as_ref().to_owned(), error))?)
     }
 
-    /// Reads `source` to its end if it begins like a backup, and otherwise only its beginning.
-    pub(crate) fn bytes_of(mut source: impl Read) -> io::Result<Vec<u8>> {
+    /// Reads all of `source` if it starts like a backup. Otherwise, reads only its first few bytes.
+    pub(crate) fn read_bytes(mut source: impl Read) -> io::Result<Vec<u8>> {
+        let magic_len = MAGIC.len().max(Self::ETCDCTL_MAGIC.len());
         let mut bytes = Vec::new();
-        source.by_ref().take(MAGIC.len().max(Self::ETCDCTL_MAGIC.len()) as u64).read_to_end(&mut bytes)?;
+        source.by_ref().take(magic_len as u64).read_to_end(&mut bytes)?;
         if bytes.starts_with(MAGIC) || bytes.starts_with(Self::ETCDCTL_MAGIC) {
             source.read_to_end(&mut bytes)?;
         }
         Ok(bytes)
     }
 
-    /// The same as [`read`](Self::read), for the content of a file.
+    /// Like [`read`](Self::read), but takes the contents of a file.
     #[doc(hidden)]
     pub fn from_bytes(bytes: Vec<u8>) -> Result<Self, BackupError> {
         if !bytes.starts_with(MAGIC) && !MAGIC.starts_with(&bytes) {
-            let compressed = COMPRESSED.iter().find(|(magic, _)| bytes.starts_with(magic));
-            return Err(compressed.map_or(BackupError::Format, |(_, command)| BackupError::Compressed(command)));
+            let compression = COMPRESSION_FORMATS.iter().find(|(magic, _)| bytes.starts_with(magic));
+            return Err(compression.map_or(BackupError::Format, |(_, command)| BackupError::Compressed(command)));
         }
-        match bytes.split_last_chunk::<CHECKSUM>() {
+
+        match bytes.split_last_chunk::<CHECKSUM_BYTES>() {
             Some((body, checksum)) if Sha256::digest(body)[..] == checksum[..] => Self::parse(bytes.into()),
             _ => None,
         }
         .ok_or(BackupError::Damaged)
     }
 
-    /// Writes the backup to a new file, which only its owner can read. The file gets its name when it is complete and
-    /// synced.
+    /// Writes the backup to a new file that only its owner can read. The file appears under its name only once it is
+    /// complete and synced.
     ///
     /// # Errors
     ///
-    /// If the file exists, or cannot be written.
+    /// Fails if the file already exists or can't be written.
     pub fn save(&self, path: impl AsRef<Path>) -> Result<(), BackupError> {
         let path = path.as_ref();
-        let mut unfinished = path.as_os_str().to_owned();
-        unfinished.push(format!(".unfinished-{:x}", RandomState::new().hash_one(0)));
-        let saved = private_file().write(true).create_new(true).open(&unfinished).and_then(|file| {
+        let mut temp_path = path.as_os_str().to_owned();
+        temp_path.push(format!(".unfinished-{:x}", RandomState::new().hash_one(0)));
+
+        let save_result = private_file().write(true).create_new(true).open(&temp_path).and_then(|file| {
             self.write_to(&file)?;
             file.sync_all()?;
-            // Unlike a rename, a link never replaces a file. But some file systems have no links.
-            fs::hard_link(&unfinished, path).or_else(|_| match path.symlink_metadata() {
+            // Unlike a rename, a hard link never replaces an existing file. The rename is a fallback for file systems
+            // without hard links.
+            fs::hard_link(&temp_path, path).or_else(|_| match path.symlink_metadata() {
                 Ok(_) => Err(io::ErrorKind::AlreadyExists.into()),
-                Err(_) => fs::rename(&unfinished, path),
+                Err(_) => fs::rename(&temp_path, path),
             })
         });
-        let _ = fs::remove_file(&unfinished); // it may not exist
+        let _ = fs::remove_file(&temp_path); // it may not exist
+
         let directory = path.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."));
-        saved.and_then(|()| sync_directory(directory)).map_err(|error| BackupError::writing(path, error))
+        save_result.and_then(|()| sync_directory(directory)).map_err(|error| BackupError::from_write_error(path, error))
     }
 
     pub(crate) fn write_to(&self, mut sink: impl Write) -> io::Result<()> {
-        sink.write_all(self.file.as_slice())
+        sink.write_all(self.encoded.as_slice())
     }
 
-    /// Where the backup comes from, and what it may lack.
+    /// Describes where the backup comes from and what may be missing from it.
     #[must_use]
     pub const fn summary(&self) -> &Summary {
         &self.summary
     }
 
-    /// The checksum at the end of the file, in hexadecimal digits.
+    /// The checksum at the end of the file, in hexadecimal.
     #[must_use]
     pub fn checksum(&self) -> String {
-        self.hash().iter().map(|byte| format!("{byte:02x}")).collect()
+        self.checksum_bytes().iter().map(|byte| format!("{byte:02x}")).collect()
     }
 
-    /// Builds the key-value store in memory, and returns the number of its keys. `None` for another state machine.
+    /// Rebuilds the key-value store in memory and counts its keys. Returns `None` if the backup is for another state
+    /// machine.
     ///
     /// # Errors
     ///
-    /// If the snapshot is not valid.
+    /// Fails if the snapshot is invalid.
     pub fn keys(&self) -> Result<Option<usize>, BackupError> {
-        self.summary.machine.is_none().then(|| Ok(self.machine::<Store>()?.keys())).transpose()
+        if self.summary.machine.is_some() {
+            return Ok(None);
+        }
+        Ok(Some(self.machine::<Store>()?.keys()))
     }
 
-    /// Builds the state in memory.
+    /// Rebuilds the state machine in memory by loading the snapshot and applying the entries.
     #[doc(hidden)]
     pub fn machine<S: State + Default>(&self) -> Result<Machine<S>, BackupError> {
-        let Content { upto, snapshot, entries, .. } = &self.content;
-        let machine = if *upto == 0 { Some(Machine::with(S::default())) } else { Machine::of_snapshot(snapshot).ok() };
-        let mut machine = machine.filter(|machine| machine.applied().0 == *upto).ok_or(BackupError::Damaged)?;
-        entries.iter().for_each(|entry| machine.apply(machine.applied(), entry, drop));
+        let Content { snapshot_end, snapshot, entries, .. } = &self.content;
+        let machine =
+            if *snapshot_end == 0 { Some(Machine::with(S::default())) } else { Machine::of_snapshot(snapshot).ok() };
+        let mut machine = machine.filter(|machine| machine.applied().0 == *snapshot_end).ok_or(BackupError::Damaged)?;
+
+        for entry in entries {
+            machine.apply(machine.applied(), entry, drop);
+        }
         Ok(machine)
     }
 
-    /// Encodes a backup, and decodes it again. So only a backup that can be read is ever saved.
+    /// Encodes a backup and then parses the result, which ensures that only a readable backup is ever saved.
     pub(super) fn new(summary: &Summary, content: Content) -> Result<Self, BackupError> {
-        let mut file = MAGIC.to_vec();
-        encode(&(summary, content.upto, content.snapshot.len()), &mut file).map_err(StoreError::from)?;
-        file.extend_from_slice(content.snapshot.as_slice());
-        content.entries.into_iter().try_for_each(|entry| encode(&entry, &mut file)).map_err(StoreError::from)?;
-        content.program.iter().try_for_each(|program| encode(program, &mut file)).map_err(StoreError::from)?;
-        file.extend(Sha256::digest(&file));
-        Self::parse(file.into()).ok_or(BackupError::Damaged)
+        let mut encoded = MAGIC.to_vec();
+        encode(&(summary, content.snapshot_end, content.snapshot.len()), &mut encoded).map_err(StoreError::from)?;
+        encoded.extend_from_slice(content.snapshot.as_slice());
+        for entry in content.entries {
+            encode(&entry, &mut encoded).map_err(StoreError::from)?;
+        }
+        if let Some(program) = &content.program {
+            encode(program, &mut encoded).map_err(StoreError::from)?;
+        }
+        encoded.extend(Sha256::digest(&encoded));
+
+        Self::parse(encoded.into()).ok_or(BackupError::Damaged)
     }
 
+    /// The seed that determines the ID of a restored cluster. It is taken from the checksum.
     pub(crate) fn seed(&self) -> Seed {
-        Seed::new(*self.hash().first_chunk().expect("a checksum is longer than a seed"))
+        Seed::new(*self.checksum_bytes().first_chunk().expect("a checksum is longer than a seed"))
     }
 
-    fn hash(&self) -> &[u8] {
-        &self.file.as_slice()[self.file.len() - CHECKSUM..]
+    fn checksum_bytes(&self) -> &[u8] {
+        &self.encoded.as_slice()[self.encoded.len() - CHECKSUM_BYTES..]
     }
 
-    fn parse(file: Bytes) -> Option<Self> {
-        let end = file.len().checked_sub(CHECKSUM)?;
-        let mut unread = file.as_slice().get(MAGIC.len()..end)?;
-        let (summary, upto, length): (Summary, u64, usize) = decode_first(&mut unread).ok()?;
-        let start = end - unread.len();
-        unread = unread.get(length..)?;
-        let snapshot = file.slice(start..start + length);
-        let entries = (upto..summary.slots).map(|_| decode_first(&mut unread).ok()).collect::<Option<_>>()?;
+    /// Parses a complete file, or returns `None` if it is malformed. Doesn't verify the checksum.
+    fn parse(encoded: Bytes) -> Option<Self> {
+        let body_end = encoded.len().checked_sub(CHECKSUM_BYTES)?;
+        let mut unread = encoded.as_slice().get(MAGIC.len()..body_end)?;
+        let (summary, snapshot_end, snapshot_len): (Summary, u64, usize) = decode_first(&mut unread).ok()?;
+
+        let snapshot_offset = body_end - unread.len();
+        unread = unread.get(snapshot_len..)?;
+        let snapshot = encoded.slice(snapshot_offset..snapshot_offset + snapshot_len);
+
+        let entries = (snapshot_end..summary.slots).map(|_| decode_first(&mut unread).ok()).collect::<Option<_>>()?;
         let program = if unread.is_empty() { None } else { Some(decode_first(&mut unread).ok()?) };
-        let has_valid_slots = upto <= summary.slots && summary.slots < Slot::END.0;
-        let has_valid_snapshot = (upto == 0) == snapshot.is_empty() && Incoming::may_travel(&snapshot);
+
+        let has_valid_slots = snapshot_end <= summary.slots && summary.slots < Slot::END.0;
+        let has_valid_snapshot = (snapshot_end == 0) == snapshot.is_empty() && Incoming::may_travel(&snapshot);
         let is_valid = has_valid_slots && has_valid_snapshot && unread.is_empty();
         is_valid.then_some(Self {
             summary,
-            content: Content { upto, snapshot, entries, program },
-            file,
+            content: Content { snapshot_end, snapshot, entries, program },
+            encoded,
             is_prepared: false,
         })
     }
@@ -175,8 +199,8 @@ impl fmt::Debug for Backup {
 }
 
 pub(super) const MAGIC: &[u8] = b"paxos-backup/1\n";
-/// How compressed files begin, and the commands that unpack them.
-const COMPRESSED: [(&[u8], &str); 6] = [
+/// The magic bytes of common compression formats, each with the command that decompresses it.
+const COMPRESSION_FORMATS: [(&[u8], &str); 6] = [
     (b"\x1f\x8b", "gzip -dc"),
     (b"\x28\xb5\x2f\xfd", "zstd -dc"),
     (b"\xfd7zXZ", "xz -dc"),
@@ -184,5 +208,4 @@ const COMPRESSED: [(&[u8], &str); 6] = [
     (b"\x04\x22\x4d\x18", "lz4 -dc"),
     (b"PK\x03\x04", "unzip -p"),
 ];
-/// The length of the checksum in bytes.
-const CHECKSUM: usize = 32;
+const CHECKSUM_BYTES: usize = 32;

@@ -1,25 +1,26 @@
-//! Backups of the key-value store and of your own state machines, with Multi-Paxos and Raft.
+//! Backup and restore for the key-value store and for custom state machines, running on Multi-Paxos or Raft.
 //!
-//! A backup is the last snapshot of one node, and the entries of its log after it. Both stay encoded, so a program
-//! needs no types of the application to take, check or restore one. All functions here block their thread.
+//! A backup consists of one node's latest snapshot and the log entries that follow it. Both stay encoded, so a program
+//! can take, check or restore a backup without knowing the application's types. All functions in this module block the
+//! calling thread.
 //!
 //! ```no_run
 //! use paxos_server::backup::Backup;
 //!
 //! let backup = Backup::of_directory("here/n3")?;
-//! println!("{}", backup.summary()); // says what may be missing
+//! println!("{}", backup.summary()); // explains what may be missing
 //! backup.save("shop.backup")?;
 //! # Ok::<(), paxos_server::backup::BackupError>(())
 //! ```
 //!
-//! To read the source, take the files in this order:
+//! Read the source files in this order:
 //!
-//! 1. `content.rs` turns the records of a node into the content of a backup, and back.
-//! 2. `file.rs` has the format of the file, and `summary.rs` what it says about itself.
-//! 3. `take.rs` gets the records from a directory or a running node. `receive.rs` and `downloads.rs` are the two sides
-//!    of such a download.
-//! 4. `restore.rs` creates the data of a new cluster, and `coordination.rs` has what the coordination service needs for
-//!    that.
+//! 1. `content.rs` converts between a node's records and the content of a backup.
+//! 2. `file.rs` defines the file format, and `summary.rs` defines the metadata in the file's header.
+//! 3. `take.rs` fetches the records from a data directory or a running node. `receive.rs` is the client's side of a
+//!    download, and `downloads.rs` is the node's side.
+//! 4. `restore.rs` creates the data directories of a new cluster, and `coordination.rs` adds the extra step that the
+//!    coordination service needs.
 
 mod content;
 mod coordination;
@@ -34,4 +35,4 @@ mod take;
 pub use error::BackupError;
 pub use file::Backup;
 pub use summary::Summary;
-pub(crate) use take::Claim;
+pub(crate) use take::Completeness;

@@ -1,4 +1,4 @@
-//! Receives the records of a running node. `downloads.rs` is the side of the node.
+//! The client's side of a backup download, which fetches a running node's records. `downloads.rs` is the node's side.
 
 use std::time::Duration;
 
@@ -7,68 +7,90 @@ use paxos_kv::Reply;
 use paxos_messages::Bytes;
 use paxos_node::{Client, ClientError};
 
-use super::content::{Knowledge, Record};
-use crate::operator::wire::{Question, WireAsk, unpack};
+use super::content::{LogView, Record};
+use crate::operator::wire::{Question, WireRequest, unpack};
 
-/// The way to the node that sends a backup.
-pub(crate) trait Asking {
-    /// Repeats a request until `wants_more` returns false for an answer. Up to `most` requests may be open.
-    fn repeat(&mut self, ask: WireAsk, most: usize, wants_more: WantsMore<'_>) -> Result<(), ClientError>;
+/// A channel for sending requests to the node that is being backed up.
+pub(crate) trait BackupSource {
+    /// Sends `request` repeatedly until `wants_more` returns false for a response. Up to `max_in_flight` requests may
+    /// be in flight at once.
+    fn send_repeatedly(
+        &mut self,
+        request: WireRequest,
+        max_in_flight: usize,
+        wants_more: WantsMore<'_>,
+    ) -> Result<(), ClientError>;
 
-    /// Sends one request, and waits for the answer.
-    fn ask(&mut self, ask: WireAsk) -> Result<Reply, ClientError> {
-        let mut answer = None;
-        self.repeat(ask, 1, &mut |reply| answer.replace(reply).is_some())?;
-        Ok(answer.expect("the requests end only with a response"))
+    /// Sends one request and waits for its response.
+    fn send_once(&mut self, request: WireRequest) -> Result<Reply, ClientError> {
+        let mut response = None;
+        self.send_repeatedly(request, 1, &mut |reply| response.replace(reply).is_some())?;
+        Ok(response.expect("the requests end only with a response"))
     }
 }
 
 type WantsMore<'a> = &'a mut dyn FnMut(Reply) -> bool;
 
-/// A node in this process has no round trips to save.
-impl<F: FnMut(WireAsk) -> Result<Reply, ClientError>> Asking for F {
-    fn repeat(&mut self, ask: WireAsk, _: usize, wants_more: WantsMore<'_>) -> Result<(), ClientError> {
-        while wants_more(self(ask.clone())?) {}
+/// A closure that calls a node in the same process. It sends one request at a time, because there are no round trips to
+/// save by pipelining.
+impl<F: FnMut(WireRequest) -> Result<Reply, ClientError>> BackupSource for F {
+    fn send_repeatedly(
+        &mut self,
+        request: WireRequest,
+        _: usize,
+        wants_more: WantsMore<'_>,
+    ) -> Result<(), ClientError> {
+        while wants_more(self(request.clone())?) {}
         Ok(())
     }
 }
 
-/// A node at the other end of a connection.
-pub(super) struct Remote {
-    pub(super) operator: Client<WireAsk, Reply>,
-    /// How long the node may be silent.
-    pub(super) patience: Duration,
+/// A node that is reached over the network.
+pub(super) struct RemoteNode {
+    pub(super) client: Client<WireRequest, Reply>,
+    /// How long to wait for the node's next response.
+    pub(super) response_timeout: Duration,
 }
 
-impl Asking for Remote {
-    fn repeat(&mut self, ask: WireAsk, most: usize, wants_more: WantsMore<'_>) -> Result<(), ClientError> {
-        self.operator.repeat(&ask, most, self.patience, wants_more)
+impl BackupSource for RemoteNode {
+    fn send_repeatedly(
+        &mut self,
+        request: WireRequest,
+        max_in_flight: usize,
+        wants_more: WantsMore<'_>,
+    ) -> Result<(), ClientError> {
+        self.client.repeat(&request, max_in_flight, self.response_timeout, wants_more)
     }
 }
 
-/// Downloads and decodes all records.
-pub(super) fn receive<R: Record>(node: &mut dyn Asking) -> Result<Knowledge, ClientError> {
-    let bytes = match pages(node, OPEN_PAGES) {
-        // A node that lacks memory for answers drops some, but never the only one on a connection.
-        Err(ClientError::Withheld) => pages(node, 1),
-        bytes => bytes,
+/// Downloads and decodes all of the node's records.
+pub(super) fn receive_records<R: Record>(node: &mut dyn BackupSource) -> Result<LogView, ClientError> {
+    let bytes = match download_pages(node, MAX_PAGES_IN_FLIGHT) {
+        // A node that is short of memory drops some responses, but never the only one on a connection.
+        Err(ClientError::Withheld) => download_pages(node, 1),
+        result => result,
     }?;
+
     let mut unread = &bytes[..];
     let mut records = Vec::<R>::new();
     while !unread.is_empty() {
         records.push(decode_first(&mut unread).map_err(|error| ClientError::Misunderstood(error.to_string()))?);
     }
     drop(bytes);
-    Ok(Knowledge::of(records))
+
+    Ok(LogView::from_checkpoint(records))
 }
 
-/// Begins a download, and joins its pages. A node answers the requests of one connection in their order.
-fn pages(node: &mut dyn Asking, most: usize) -> Result<Vec<u8>, ClientError> {
-    let id = unpack(&node.ask(Question::Backup.into())?)?;
-    let (mut bytes, mut has_more) = (Vec::new(), Ok(true));
-    node.repeat(Question::BackupPage(id).into(), most, &mut |reply| {
+/// Starts a download and concatenates its pages. They arrive in order, because a node responds to the requests on a
+/// connection in the order that they were sent.
+fn download_pages(node: &mut dyn BackupSource, max_in_flight: usize) -> Result<Vec<u8>, ClientError> {
+    let download_id = unpack(&node.send_once(Question::Backup.into())?)?;
+
+    let mut bytes = Vec::new();
+    let mut has_more = Ok(true);
+    node.send_repeatedly(Question::BackupPage(download_id).into(), max_in_flight, &mut |reply| {
         has_more = unpack::<Option<Bytes>>(&reply).and_then(|page| {
-            let page = page.ok_or_else(|| ClientError::Refused(GIVEN_UP.into()))?;
+            let page = page.ok_or_else(|| ClientError::Refused(DOWNLOAD_DROPPED_ERROR.into()))?;
             bytes.extend_from_slice(page.as_slice());
             Ok(!page.is_empty())
         });
@@ -77,9 +99,9 @@ fn pages(node: &mut dyn Asking, most: usize) -> Result<Vec<u8>, ClientError> {
     has_more.map(|_| bytes)
 }
 
-const GIVEN_UP: &str = "too many backups are in progress, or this one was idle for too long";
-/// Maximum number of pages on their way. They have 4 MiB, which is also what a node buffers for a connection.
-const OPEN_PAGES: usize = 16;
+const DOWNLOAD_DROPPED_ERROR: &str = "too many backups are in progress, or this one was idle for too long";
+/// This many pages add up to 4 MiB, which is also how much a node buffers for one connection.
+const MAX_PAGES_IN_FLIGHT: usize = 16;
 
 #[cfg(test)]
 mod tests {
@@ -89,20 +111,28 @@ mod tests {
     use super::{super::content::MultiRecord, *};
     use crate::operator::wire::pack;
 
-    /// The slots that arrive from a node with these answers.
-    fn slots(answers: Vec<Result<Reply, ClientError>>) -> Result<u64, ClientError> {
-        let mut answers = answers.into_iter();
-        receive::<MultiRecord>(&mut |_: WireAsk| answers.next().unwrap()).map(|known| known.content.end())
+    /// Downloads from a fake node that gives these responses, and returns the number of slots received.
+    fn count_received_slots(responses: Vec<Result<Reply, ClientError>>) -> Result<u64, ClientError> {
+        let mut responses = responses.into_iter();
+        receive_records::<MultiRecord>(&mut |_: WireRequest| responses.next().unwrap()).map(|view| view.content.end())
     }
 
     #[test]
-    fn a_download_has_all_pages_or_fails() {
-        let id = || Ok(pack(&7_u64));
+    fn a_download_either_receives_every_page_or_fails() {
+        let download_id = || Ok(pack(&7_u64));
         let page = |bytes: Vec<u8>| Ok(pack(&Some(Bytes::from(bytes))));
-        let slot = |slot| page(encode_long(&MultiRecord::Learned(Slot(slot), Entry::Noop)).unwrap());
-        let dropped = Err(ClientError::Withheld);
-        assert_eq!(slots(vec![id(), slot(0), dropped, id(), slot(0), slot(1), page(Vec::new())]).unwrap(), 2);
-        assert!(matches!(slots(vec![id(), slot(0), Ok(pack(&None::<Bytes>))]), Err(ClientError::Refused(_))));
-        assert!(matches!(slots(vec![id(), slot(0), Err(ClientError::TimedOut)]), Err(ClientError::TimedOut)));
+        let slot_page = |slot| page(encode_long(&MultiRecord::Learned(Slot(slot), Entry::Noop)).unwrap());
+
+        // If the node withholds a response, the download starts over.
+        let withheld = Err(ClientError::Withheld);
+        let responses =
+            vec![download_id(), slot_page(0), withheld, download_id(), slot_page(0), slot_page(1), page(Vec::new())];
+        assert_eq!(count_received_slots(responses).unwrap(), 2);
+
+        let dropped_download = vec![download_id(), slot_page(0), Ok(pack(&None::<Bytes>))];
+        assert!(matches!(count_received_slots(dropped_download), Err(ClientError::Refused(_))));
+
+        let timed_out = vec![download_id(), slot_page(0), Err(ClientError::TimedOut)];
+        assert!(matches!(count_received_slots(timed_out), Err(ClientError::TimedOut)));
     }
 }

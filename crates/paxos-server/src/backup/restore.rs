@@ -1,10 +1,11 @@
-//! Creates the data of a new cluster from a backup, before its nodes run.
+//! Restores a backup by creating the data directories of a new cluster before its nodes start.
 //!
-//! The new cluster has a new identity in two ways:
+//! The new cluster's identity differs from the old one's in two ways:
 //!
-//! - It has another *name*, which every version checks. This refuses the old nodes, and also the old clients. An old
-//!   client can have a session that the backup lacks, and the new cluster gives the same number to another client.
-//! - Its *cluster ID* comes from the checksum of the backup. So nodes that were restored from different backups refuse
+//! - It has a different *name*, which every version checks, so it rejects the old cluster's nodes and clients.
+//!   Rejecting the clients matters because one of them may hold a session that isn't in the backup, and the new cluster
+//!   would give the same session number to another client.
+//! - Its *cluster ID* is derived from the backup's checksum, so nodes that were restored from different backups reject
 //!   each other.
 
 use std::{io, path::Path};
@@ -25,12 +26,14 @@ use crate::{
 };
 
 impl Backup {
-    /// Creates the data of `node` in a new or empty `directory`. Do this for each member in `quorums`, with the same
-    /// backup and the same new name `cluster`. The protocol and the members can differ from those of the old cluster.
+    /// Restores the data of `node` into `directory`, which must be new or empty. Call this for each member in
+    /// `quorums`, with the same backup and the same new name in `cluster`. The protocol and the members may differ from
+    /// the old cluster's.
     ///
     /// # Errors
     ///
-    /// If the name is the old one, if the protocol has no backups, or if the directory has files or cannot be written.
+    /// Fails if `cluster` is the old cluster's name, if the protocol doesn't support backups, or if the directory isn't
+    /// empty or can't be written.
     pub fn restore(
         &self,
         directory: &Path,
@@ -41,55 +44,65 @@ impl Backup {
     ) -> Result<(), BackupError> {
         let summary = self.summary();
         let members = quorums.members();
-        self.check_prepared()?;
+
+        self.check_safe_to_restore()?;
         if cluster == summary.cluster {
             return Err(BackupError::SameName(cluster.to_owned()));
         }
         if !members.contains(node) {
             return Err(BackupError::NoMember(node));
         }
+
         let owner = identity(&protocol_id(protocol, summary.machine.as_deref()), node, cluster, quorums);
         match protocol {
             Protocol::Multi => self.seed().create(directory, owner, members, MultiRecord::restored(&self.content)),
             Protocol::Raft => self.seed().create(directory, owner, members, RaftRecord::restored(&self.content)),
             _ => return Err(BackupError::Protocol),
         }?;
-        let note = |program| programs::record_program(directory, node, program);
-        self.content.program.iter().try_for_each(note).map_err(|error| BackupError::writing(directory, error))
+
+        if let Some(program) = &self.content.program {
+            programs::record_program(directory, node, program)
+                .map_err(|error| BackupError::from_write_error(directory, error))?;
+        }
+        Ok(())
     }
 
-    /// Creates a cluster on this machine like [`LocalCluster::create`], with a new name and a new key, and restores all
-    /// its nodes. If this is interrupted, call it again.
+    /// Creates a cluster on this machine, as [`LocalCluster::create`] does, and restores the backup to all of its
+    /// nodes. The cluster gets a new name and a new key. If the restore is interrupted, call this method again.
     ///
     /// # Errors
     ///
-    /// If the protocol has no backups, or if the cluster cannot be created.
+    /// Fails if the protocol doesn't support backups or the cluster can't be created.
     pub fn restore_local(
         &self,
         directory: &Path,
         protocol: Protocol,
         rule: Rule,
-        nodes: u8,
+        node_count: u8,
         port: Option<u16>,
     ) -> Result<LocalCluster, BackupError> {
-        self.check_prepared()?;
+        self.check_safe_to_restore()?;
         if !protocol.has_leader() {
             return Err(BackupError::Protocol);
         }
         if LocalCluster::exists(directory) {
             return Err(BackupError::Exists(directory.to_owned()));
         }
-        let restore =
-            |new: &LocalCluster, id| Ok(self.restore(&new.data(id), id, &new.name, protocol, &new.quorums()?)?);
+
+        let restore_node = |cluster: &LocalCluster, id| {
+            Ok(self.restore(&cluster.data(id), id, &cluster.name, protocol, &cluster.quorums()?)?)
+        };
         let machine = self.summary().machine.as_deref();
-        let created = LocalCluster::lock(directory).and_then(|_lock| {
-            LocalCluster::create_with(machine, directory, protocol, rule, nodes, port, Some(&restore))
+        let result = LocalCluster::lock(directory).and_then(|_lock| {
+            LocalCluster::create_with(machine, directory, protocol, rule, node_count, port, Some(&restore_node))
         });
-        let other = |error| BackupError::Write(directory.to_owned(), io::Error::other(format!("{error:#}")));
-        created.map_err(|error| error.downcast().unwrap_or_else(other))
+
+        let as_write_error = |error| BackupError::Write(directory.to_owned(), io::Error::other(format!("{error:#}")));
+        result.map_err(|error| error.downcast().unwrap_or_else(as_write_error))
     }
 
-    fn check_prepared(&self) -> Result<(), BackupError> {
+    /// Rejects a backup of the coordination service unless it was built by [`prepared`](Self::prepared).
+    fn check_safe_to_restore(&self) -> Result<(), BackupError> {
         let is_safe = self.is_prepared || self.summary().machine.as_deref() != Some(COORDINATION_MACHINE);
         if is_safe { Ok(()) } else { Err(BackupError::Coordination) }
     }

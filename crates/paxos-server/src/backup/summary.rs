@@ -1,4 +1,4 @@
-//! What a backup says about itself.
+//! The metadata in a backup's header, and its description for users.
 
 use std::fmt;
 
@@ -7,29 +7,30 @@ use serde::{Deserialize, Serialize, Serializer};
 
 use crate::{Protocol, options::identity::COORDINATION_MACHINE};
 
-/// Where a backup comes from, and what it may lack. `Display` says this in sentences.
-// This is also the header of the file, so another field needs a new version of the format.
+/// Describes where a backup comes from and what may be missing from it. `Display` formats this as sentences for users.
+// This struct is also the file's header, so adding a field requires a new format version.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Summary {
     /// The name of the cluster.
     pub cluster: String,
-    /// The node whose data these are.
+    /// The node from which the backup was taken.
     pub node: NodeId,
     /// The protocol of the cluster.
     #[serde(serialize_with = "as_variant")]
     pub protocol: Protocol,
-    /// The name of the state machine, if it is not the key-value store.
+    /// The name of the state machine, or `None` for the key-value store.
     pub machine: Option<String>,
-    /// When the backup was taken, in seconds since 1970.
+    /// When the backup was taken, in seconds since the Unix epoch.
     pub time: u64,
     /// The number of slots in the backup, including those in its snapshot.
     pub slots: u64,
-    /// Whether the backup certainly has every write that was acknowledged before it began.
+    /// Whether the backup is guaranteed to include every write that was acknowledged before the backup started.
     pub is_complete: bool,
-    /// How many of the last slots the node did not know to be chosen. A restore executes them.
+    /// The number of slots at the end of the backup that the node didn't know to be chosen. A restore executes them
+    /// anyway.
     pub unconfirmed: u64,
-    /// The number of votes that are not in the backup, because the node had no value for an earlier slot.
+    /// The number of votes that were omitted from the backup because the node had no value for an earlier slot.
     pub left_out: u64,
     /// Whether the node was recovering, was catching up, or had an old copy of its data.
     pub is_behind: bool,
@@ -38,12 +39,13 @@ pub struct Summary {
 impl fmt::Display for Summary {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { cluster, node, slots, unconfirmed, left_out, .. } = self;
-        let own = self.machine.as_deref().map(|name| match name {
+        let custom_machine = self.machine.as_deref().map(|name| match name {
             COORDINATION_MACHINE => "the coordination service".into(),
             _ => format!("the state machine {name:?}"),
         });
-        let machine = own.as_deref().unwrap_or("the key-value store");
+        let machine = custom_machine.as_deref().unwrap_or("the key-value store");
         let protocol = self.protocol.title();
+
         writeln!(
             f,
             "The backup contains {machine} up to slot {slots}, taken from {node} of cluster {cluster:?} ({protocol})."
@@ -51,8 +53,9 @@ impl fmt::Display for Summary {
         if self.is_complete {
             return f.write_str("It includes every write that was acknowledged before the backup started.");
         }
+
         write!(f, "Acknowledged writes may be missing, because {node} may not have received all of them.")?;
-        if 0 < *unconfirmed {
+        if *unconfirmed > 0 {
             write!(
                 f,
                 "\n{node} did not know whether its entries from slot {} onwards were chosen. A restore will execute \
@@ -60,7 +63,7 @@ impl fmt::Display for Summary {
                 slots.saturating_sub(*unconfirmed)
             )?;
         }
-        if 0 < *left_out {
+        if *left_out > 0 {
             write!(
                 f,
                 "\n{node} had no value for slot {slots}, so the backup omits its {left_out} vote{} for later slots.",
@@ -77,7 +80,7 @@ impl fmt::Display for Summary {
     }
 }
 
-/// Writes what `Deserialize` of a protocol reads.
+/// Serialises `protocol` as an enum variant, which is the form that its `Deserialize` implementation expects.
 fn as_variant<S: Serializer>(protocol: &Protocol, serializer: S) -> Result<S::Ok, S::Error> {
     serializer.serialize_unit_variant("Protocol", *protocol as u32, protocol.name())
 }

@@ -1,4 +1,4 @@
-//! Takes a backup from a running cluster, from one running node, or from the directory of a stopped node.
+//! Takes a backup from a running cluster, a single running node, or the data directory of a stopped node.
 
 use std::{
     fmt::Display,
@@ -13,61 +13,68 @@ use paxos_node::{Address, Client, ClientError, OldCopy, Store};
 use paxos_process::NodeId;
 
 use super::{
-    content::{Knowledge, MultiRecord, RaftRecord, Record},
+    content::{LogView, MultiRecord, RaftRecord, Record},
     error::BackupError,
     file::Backup,
-    receive::{Asking, Remote, receive},
+    receive::{BackupSource, RemoteNode, receive_records},
     summary::Summary,
 };
 use crate::{
     Protocol,
     data::programs,
     operator::{
+        formatting::each_inspected,
         inspect::{self, Inspected, inspect_members, silent_leader},
         survey::bind,
-        wire::{Question, WireAsk, unpack},
-        wording::each_inspected,
+        wire::{Question, WireRequest, unpack},
     },
 };
 
 impl Backup {
-    /// Takes a backup from the leader. It has every write that was acknowledged before this call. The deadline in
-    /// `config` limits the search for the leader, and each pause in its answers.
+    /// Takes a backup from the cluster's leader. The backup includes every write that was acknowledged before this
+    /// call. The deadline in `config` limits both the search for the leader and the wait for each of its responses.
     ///
     /// # Errors
     ///
-    /// If the store has no backups, or if no leader sends its data. Without a quorum, use [`of_node`](Self::of_node).
+    /// Fails if the store doesn't support backups or if no leader sends its data. If the cluster has no quorum, use
+    /// [`of_node`](Self::of_node) instead.
     pub fn of_cluster(config: &Config) -> Result<Self, BackupError> {
         let mut config = config.clone();
         let deadline = Instant::now() + config.deadline;
-        let mut last = None;
+        let mut previous_failure = None;
+
         loop {
             let (inspected, _) = inspect_members(&mut config, deadline);
-            if inspected.values().flatten().any(|found| found.status.leaderless) {
+            if inspected.values().flatten().any(|inspection| inspection.status.leaderless) {
                 return Err(BackupError::Protocol);
             }
-            let failure = match inspect::leader(&inspected).map(|leader| confirmed(&config, leader, deadline)) {
-                None => without_leader(inspected),
+
+            let failure = match inspect::leader(&inspected).map(|leader| confirm_leader(&config, leader, deadline)) {
+                None => no_leader_error(inspected),
                 Some(Err(error)) => error,
-                Some(Ok((operator, slot))) => match Self::over_network(&config, operator, Claim::Complete(slot)) {
-                    Err(error @ BackupError::Unanswered(..)) if Instant::now() + PAUSE < deadline => error,
-                    result => return result,
-                },
+                Some(Ok((operator, slot))) => {
+                    match Self::download_over_network(&config, operator, Completeness::Complete(slot)) {
+                        Err(error @ BackupError::Unanswered(..)) if Instant::now() + RETRY_DELAY < deadline => error,
+                        result => return result,
+                    }
+                }
             };
-            // An attempt that the deadline has cut off says nothing about the nodes.
-            if deadline <= Instant::now() {
-                return Err(last.unwrap_or(failure));
+
+            // An attempt that was cut short by the deadline reveals nothing about the nodes, so prefer the previous
+            // attempt's error.
+            if Instant::now() >= deadline {
+                return Err(previous_failure.unwrap_or(failure));
             }
-            last = Some(failure);
-            thread::sleep(PAUSE);
+            previous_failure = Some(failure);
+            thread::sleep(RETRY_DELAY);
         }
     }
 
-    /// Takes a backup of what one running node knows. This needs no quorum, so writes may be missing.
+    /// Takes a backup from one running node. This doesn't need a quorum, so acknowledged writes may be missing.
     ///
     /// # Errors
     ///
-    /// If the store has no backups, or if the node has no data or does not send them.
+    /// Fails if the store doesn't support backups, or if the node has no data or doesn't send it.
     pub fn of_node(config: &Config, node: NodeId) -> Result<Self, BackupError> {
         let mut config = config.clone();
         if !config.nodes.contains_key(&node) {
@@ -77,152 +84,201 @@ impl Backup {
         if !config.nodes.contains_key(&node) {
             return Err(BackupError::NoMember(node));
         }
+
         let deadline = Instant::now() + config.deadline;
-        let bound = bind(&mut config, deadline).map_err(|mut errors| errors.remove(&node).expect("it has each node"));
-        let operator = bound.and_then(|()| inspect::connect(&config, node, deadline));
-        Self::over_network(&config, operator.map_err(|error| BackupError::Unanswered(node, error))?, Claim::Unknown)
+        let bind_result =
+            bind(&mut config, deadline).map_err(|mut errors| errors.remove(&node).expect("it has each node"));
+        let operator = bind_result
+            .and_then(|()| inspect::connect(&config, node, deadline))
+            .map_err(|error| BackupError::Unanswered(node, error))?;
+        Self::download_over_network(&config, operator, Completeness::Unknown)
     }
 
-    /// Takes a backup of what a stopped node knows, so writes may be missing. The directory is only read.
+    /// Takes a backup from the data directory of a stopped node, without modifying the directory. Acknowledged writes
+    /// may be missing.
     ///
     /// # Errors
     ///
-    /// If the store has no backups, if the node runs, or if its log is missing, empty or damaged.
+    /// Fails if the store doesn't support backups, if the node is running, or if its log is missing, empty or damaged.
     pub fn of_directory(directory: impl AsRef<Path>) -> Result<Self, BackupError> {
-        fn replay<R: Record>(directory: &Path, node: NodeId) -> Result<Knowledge, BackupError> {
-            Ok(Knowledge::of(R::checkpoint(node, Store::read(directory)?)))
+        fn replay<R: Record>(directory: &Path, node: NodeId) -> Result<LogView, BackupError> {
+            Ok(LogView::from_checkpoint(R::checkpoint(node, Store::read(directory)?)))
         }
+
         let directory = directory.as_ref();
         if matches!(directory.join("wal").try_exists(), Ok(false)) {
             return Err(BackupError::NoLog(directory.to_owned()));
         }
+
         let owner = paxos_node::Identity::read(directory)?;
-        let source = source(&owner.cluster, owner.node, &owner.protocol)?;
-        let replay = if source.protocol == Protocol::Raft { replay::<RaftRecord> } else { replay::<MultiRecord> };
-        let mut known = replay(directory, owner.node)?;
-        known.content.program = programs::last_program(directory, owner.node);
-        known.is_behind |= OldCopy::check(directory).is_err();
-        Self::of_knowledge(source, known)
+        let summary = initial_summary(&owner.cluster, owner.node, &owner.protocol)?;
+        let replay = if summary.protocol == Protocol::Raft { replay::<RaftRecord> } else { replay::<MultiRecord> };
+
+        let mut view = replay(directory, owner.node)?;
+        view.content.program = programs::last_program(directory, owner.node);
+        view.is_behind |= OldCopy::check(directory).is_err();
+        Self::from_log_view(summary, view)
     }
 
-    fn over_network(config: &Config, operator: Operator, claim: Claim) -> Result<Self, BackupError> {
-        Self::download(&config.cluster, operator.node(), claim, &mut Remote { operator, patience: config.deadline })
+    fn download_over_network(
+        config: &Config,
+        operator: OperatorClient,
+        completeness: Completeness,
+    ) -> Result<Self, BackupError> {
+        let node = operator.node();
+        let mut connection = RemoteNode { client: operator, response_timeout: config.deadline };
+        Self::download(&config.cluster, node, completeness, &mut connection)
     }
 
-    /// Takes a backup from the node that `asking` reaches.
+    /// Downloads a backup from `node`, sending all requests through `connection`.
     pub(crate) fn download(
         cluster: &str,
         node: NodeId,
-        claim: Claim,
-        asking: &mut dyn Asking,
+        completeness: Completeness,
+        connection: &mut dyn BackupSource,
     ) -> Result<Self, BackupError> {
-        let failed = |error| match error {
-            // A node also closes a connection for other reasons, such as a timeout.
-            ClientError::Dismissed(reason) if reason.contains(UNKNOWN_REQUEST) => BackupError::Outdated(node),
+        let to_backup_error = |error| match error {
+            // Check the reason, because a node also closes connections in other cases, such as after a timeout.
+            ClientError::Dismissed(reason) if reason.contains(UNKNOWN_REQUEST_ERROR) => BackupError::Outdated(node),
             error => BackupError::Unanswered(node, error),
         };
-        let Reply::Founding { protocol, .. } = asking.ask(Ask::Founding.into()).map_err(failed)? else {
+
+        let Reply::Founding { protocol, .. } = connection.send_once(Ask::Founding.into()).map_err(to_backup_error)?
+        else {
             return Err(BackupError::Protocol);
         };
-        let source = Summary { is_complete: matches!(claim, Claim::Complete(_)), ..source(cluster, node, &protocol)? };
-        // The records of Raft do not show which entries are chosen.
-        let Reply::Status(status) = asking.ask(Ask::Status.into()).map_err(failed)? else {
-            return Err(failed(ClientError::Misunderstood("unexpected response".into())));
+        let summary = Summary {
+            is_complete: matches!(completeness, Completeness::Complete(_)),
+            ..initial_summary(cluster, node, &protocol)?
         };
-        if matches!(claim, Claim::Complete(confirmed) if status.applied < confirmed) {
-            return Err(failed(ClientError::Unsent("the node has restarted and has not caught up yet".into())));
+
+        // The status is needed because Raft's records don't show which entries are chosen.
+        let Reply::Status(status) = connection.send_once(Ask::Status.into()).map_err(to_backup_error)? else {
+            return Err(to_backup_error(ClientError::Misunderstood("unexpected response".into())));
+        };
+        if matches!(completeness, Completeness::Complete(confirmed) if status.applied < confirmed) {
+            return Err(to_backup_error(ClientError::Unsent(
+                "the node has restarted and has not caught up yet".into(),
+            )));
         }
-        let receive = if source.protocol == Protocol::Raft { receive::<RaftRecord> } else { receive::<MultiRecord> };
-        // The node closes an idle connection, and to decode a large backup takes seconds. So the pages come last.
-        let program = asking.ask(Question::Program.into()).and_then(|reply| unpack(&reply)).map_err(failed)?;
-        let mut known = receive(asking).map_err(failed)?;
-        known.content.program = program;
-        if source.is_complete && known.content.end() < status.applied.0 {
-            let why = format!(
+
+        // Fetch the pages last, because decoding a large backup takes seconds and the node closes idle connections.
+        let program =
+            connection.send_once(Question::Program.into()).and_then(|reply| unpack(&reply)).map_err(to_backup_error)?;
+        let receive = if summary.protocol == Protocol::Raft {
+            receive_records::<RaftRecord>
+        } else {
+            receive_records::<MultiRecord>
+        };
+        let mut view = receive(connection).map_err(to_backup_error)?;
+        view.content.program = program;
+
+        if summary.is_complete && view.content.end() < status.applied.0 {
+            let reason = format!(
                 "its data is incomplete (slots applied: {}, slots sent: {})",
                 status.applied.0,
-                known.content.end()
+                view.content.end()
             );
-            return Err(failed(ClientError::Misunderstood(why)));
+            return Err(to_backup_error(ClientError::Misunderstood(reason)));
         }
-        known.chosen = known.chosen.max(status.applied.0);
-        known.is_behind |= claim == Claim::Behind;
-        Self::of_knowledge(source, known)
+
+        view.chosen_below = view.chosen_below.max(status.applied.0);
+        view.is_behind |= completeness == Completeness::Behind;
+        Self::from_log_view(summary, view)
     }
 
-    fn of_knowledge(mut summary: Summary, known: Knowledge) -> Result<Self, BackupError> {
-        let Knowledge { mut content, chosen, after_gap, is_behind, .. } = known;
+    /// Builds the backup and fills in the rest of `summary`. A complete backup keeps only the chosen entries, whereas
+    /// an incomplete one also keeps the unconfirmed entries that follow them.
+    fn from_log_view(mut summary: Summary, view: LogView) -> Result<Self, BackupError> {
+        let LogView { mut content, chosen_below, entries_after_gap, is_behind, .. } = view;
         if summary.is_complete {
-            content.entries.truncate(chosen.saturating_sub(content.upto) as usize);
+            content.entries.truncate(chosen_below.saturating_sub(content.snapshot_end) as usize);
         } else if content.end() == 0 {
             return Err(BackupError::Empty(summary.node));
         } else {
-            (summary.left_out, summary.is_behind) = (after_gap.len() as u64, is_behind);
+            summary.left_out = entries_after_gap.len() as u64;
+            summary.is_behind = is_behind;
         }
-        (summary.slots, summary.unconfirmed) = (content.end(), content.end().saturating_sub(chosen));
+
+        summary.slots = content.end();
+        summary.unconfirmed = content.end().saturating_sub(chosen_below);
         Self::new(&summary, content)
     }
 }
 
-/// What a leader has shown about the node that sends a backup.
+/// Whether the node that is being backed up has all acknowledged writes, according to the leader.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Claim {
+pub(crate) enum Completeness {
     /// All acknowledged writes are below this slot, and the node has applied them.
     Complete(Slot),
-    /// The leader has slots that the node has not applied in time.
+    /// The node didn't catch up with the leader in time.
     Behind,
-    /// No leader has answered, or none was asked.
+    /// No leader responded, or none was asked.
     Unknown,
 }
 
-type Operator = Client<WireAsk, Reply>;
+type OperatorClient = Client<WireRequest, Reply>;
 
-/// A connection to `leader`, and a slot that it has reached after a linearizable read. The connection comes last,
-/// because a node closes the idle connection of an operator after a few seconds.
-fn confirmed(config: &Config, leader: NodeId, deadline: Instant) -> Result<(Operator, Slot), BackupError> {
-    let failed = |why: &dyn Display| {
-        BackupError::NoLeader(format!("{leader} reports that it is the leader, but the check failed: {why}"))
+/// Confirms with a linearizable read that `leader` still leads. Returns an operator connection to it, and the slot that
+/// it had reached after the read. That connection is opened last, because a node closes an operator's idle connection
+/// after a few seconds.
+fn confirm_leader(config: &Config, leader: NodeId, deadline: Instant) -> Result<(OperatorClient, Slot), BackupError> {
+    let no_leader = |reason: &dyn Display| {
+        BackupError::NoLeader(format!("{leader} reports that it is the leader, but the check failed: {reason}"))
     };
-    let connect = |at| {
-        let client = Client::connect(at, &config.cluster, config.key.as_ref(), deadline).map_err(|it| failed(&it))?;
+    let connect = |address| {
+        let client = Client::connect(address, &config.cluster, config.key.as_ref(), deadline)
+            .map_err(|error| no_leader(&error))?;
         if client.node() == leader {
             Ok(client)
         } else {
-            Err(failed(&format_args!("the node at {at} is {}", client.node())))
+            Err(no_leader(&format_args!("the node at {address} is {}", client.node())))
         }
     };
+
     let mut client = Address::follow(config.nodes[&leader], deadline, connect)?;
-    let mut ask = |ask: Ask| match client.ask(&ask, deadline) {
-        Ok(Reply::Busy) => Err(failed(&ClientError::Busy)),
-        answer => answer.map_err(|error| failed(&error)),
+    let mut send = |request: Ask| match client.ask(&request, deadline) {
+        Ok(Reply::Busy) => Err(no_leader(&ClientError::Busy)),
+        response => response.map_err(|error| no_leader(&error)),
     };
-    // An own state machine refuses this query, but only after the confirmation.
-    let (Reply::Found(_) | Reply::Failed(Failure::Unreadable)) = ask(Ask::Read(Query::Get { key: Bytes::default() }))?
-    else {
-        return Err(failed(&"no quorum confirmed its leadership"));
-    };
-    let Reply::Status(status) = ask(Ask::Status)? else { return Err(failed(&"it did not send its status")) };
-    let operator = inspect::connect(config, leader, deadline).map_err(|error| failed(&error))?;
+
+    // A custom state machine rejects this query, but only after a quorum has confirmed the leader.
+    let read_response = send(Ask::Read(Query::Get { key: Bytes::default() }))?;
+    if !matches!(read_response, Reply::Found(_) | Reply::Failed(Failure::Unreadable)) {
+        return Err(no_leader(&"no quorum confirmed its leadership"));
+    }
+    let Reply::Status(status) = send(Ask::Status)? else { return Err(no_leader(&"it did not send its status")) };
+
+    let operator = inspect::connect(config, leader, deadline).map_err(|error| no_leader(&error))?;
     Ok((operator, status.applied))
 }
 
-/// Why there is no backup, if none of these `answers` comes from a leader.
-fn without_leader(mut answers: Inspected) -> BackupError {
-    // If nodes refuse this client and none accepts it, the cluster may well have a leader.
-    let refuses = answers.iter().find(|(_, answer)| matches!(answer, Err(ClientError::Refused(_))));
-    if let Some(node) = refuses.map(|(node, _)| *node).filter(|_| answers.values().all(Result::is_err))
-        && let Some(Err(refusal)) = answers.remove(&node)
+/// The error to report when none of the inspected nodes is the leader.
+fn no_leader_error(mut inspected: Inspected) -> BackupError {
+    // If some nodes reject this client and none accepts it, the cluster may well have a leader. Report the rejection
+    // instead.
+    let rejecting_node =
+        inspected.iter().find(|(_, result)| matches!(result, Err(ClientError::Refused(_)))).map(|(node, _)| *node);
+    if let Some(node) = rejecting_node
+        && inspected.values().all(Result::is_err)
+        && let Some(Err(rejection)) = inspected.remove(&node)
     {
-        return BackupError::Unanswered(node, refusal);
+        return BackupError::Unanswered(node, rejection);
     }
-    let silent = silent_leader(&answers).map(|silent| format!(". {silent}")).unwrap_or_default();
-    BackupError::NoLeader(each_inspected(&answers) + &silent)
+
+    let hint = silent_leader(&inspected).map(|hint| format!(". {hint}")).unwrap_or_default();
+    BackupError::NoLeader(each_inspected(&inspected) + &hint)
 }
 
-/// A summary without slots. `words` is the protocol in the identity of the node.
-pub(super) fn source(cluster: &str, node: NodeId, words: &str) -> Result<Summary, BackupError> {
-    let (words, machine) = words.split_once(' ').map_or((words, None), |(words, machine)| (words, Some(machine)));
-    let protocol = [Protocol::Multi, Protocol::Raft].into_iter().find(|protocol| protocol.words() == words);
+/// Creates the summary of a backup that has no slots yet. `protocol_id` is the protocol in the node's identity, such as
+/// `paxos-log/1`, and may be followed by the name of a state machine.
+pub(super) fn initial_summary(cluster: &str, node: NodeId, protocol_id: &str) -> Result<Summary, BackupError> {
+    let (format_name, machine) = match protocol_id.split_once(' ') {
+        Some((format_name, machine)) => (format_name, Some(machine)),
+        None => (protocol_id, None),
+    };
+    let protocol = [Protocol::Multi, Protocol::Raft].into_iter().find(|protocol| protocol.words() == format_name);
+
     Ok(Summary {
         cluster: cluster.to_owned(),
         node,
@@ -237,11 +293,11 @@ pub(super) fn source(cluster: &str, node: NodeId, words: &str) -> Result<Summary
     })
 }
 
-/// Released nodes put these words, which come from `paxos-codec`, in their reason when they close a connection because
-/// they cannot decode a request. They are part of the protocol, so never reword them.
-const UNKNOWN_REQUEST: &str = "value of the expected type";
-/// The pause between two searches for the leader.
-const PAUSE: Duration = Duration::from_millis(100);
+/// When a released node closes a connection because it can't decode a request, its reason contains this text, which
+/// comes from `paxos-codec`. The text is part of the protocol, so never reword it.
+const UNKNOWN_REQUEST_ERROR: &str = "value of the expected type";
+/// The delay between attempts to find the leader.
+const RETRY_DELAY: Duration = Duration::from_millis(100);
 
 #[cfg(test)]
 mod tests {
@@ -250,15 +306,20 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_a_node_that_cannot_decode_a_request_is_called_old() {
-        let is_old = |reason: &str| {
-            let mut node = |_: WireAsk| Err(ClientError::Dismissed(reason.into()));
-            matches!(Backup::download("paxos", NodeId(1), Claim::Unknown, &mut node), Err(BackupError::Outdated(_)))
+    fn a_node_is_reported_as_outdated_only_if_it_cannot_decode_a_request() {
+        let is_reported_outdated = |reason: &str| {
+            let mut node = |_: WireRequest| Err(ClientError::Dismissed(reason.into()));
+            matches!(
+                Backup::download("paxos", NodeId(1), Completeness::Unknown, &mut node),
+                Err(BackupError::Outdated(_))
+            )
         };
-        let unknown = decode::<Ask>(&encode_long(&WireAsk::from(Question::Backup)).unwrap()).unwrap_err();
-        assert!(is_old(&unknown.to_string()));
-        assert!(is_old("value of the expected type"), "released nodes send exactly these words");
-        assert!(!is_old("the client has sent nothing for 5s"));
-        assert!(!is_old("the client has not read its responses for 30s"));
+
+        let decode_error = decode::<Ask>(&encode_long(&WireRequest::from(Question::Backup)).unwrap()).unwrap_err();
+        assert!(is_reported_outdated(&decode_error.to_string()));
+        assert!(is_reported_outdated("value of the expected type"), "released nodes send exactly these words");
+
+        assert!(!is_reported_outdated("the client has sent nothing for 5s"));
+        assert!(!is_reported_outdated("the client has not read its responses for 30s"));
     }
 }

@@ -1,4 +1,4 @@
-//! Reads the cause of a node's end from its log.
+//! Determines from a node's log why the node exited.
 
 use serde::Deserialize as _;
 use serde_json::Value;
@@ -6,22 +6,23 @@ use serde_json::Value;
 use super::{Cause, has_disagreed, has_old_copy, is_port_taken, must_stay_down};
 
 impl Cause {
-    /// The cause in a line of a log in JSON.
+    /// Extracts the cause from a line of a JSON log.
     #[must_use]
     pub fn in_line(line: &Value) -> Self {
         match line.get("cause") {
             Some(cause) => Self::deserialize(cause).unwrap_or_default(),
-            None => Self::of_earlier_release(line["message"].as_str().unwrap_or_default()),
+            None => Self::from_legacy_message(line["message"].as_str().unwrap_or_default()),
         }
     }
 
-    /// Whether another start would fail again, or could do harm.
-    pub(super) const fn is_final(self) -> bool {
+    /// Whether the node must not be restarted, because it would fail again or could do harm.
+    pub(super) const fn prevents_restart(self) -> bool {
         matches!(self, Self::OldCopy | Self::Disagreement | Self::NoRecovery)
     }
 
-    /// Nodes up to 0.5.0 write only a message, and a newer tool can read their logs.
-    fn of_earlier_release(message: &str) -> Self {
+    /// Infers the cause from the message. Nodes up to version 0.5.0 don't log a `cause` field, and a newer tool may
+    /// read their logs.
+    fn from_legacy_message(message: &str) -> Self {
         match message {
             _ if has_disagreed(message) => Self::Disagreement,
             _ if has_old_copy(message) => Self::OldCopy,
@@ -40,7 +41,7 @@ mod tests {
     use crate::{NodeId, Protocol, cluster::LocalCluster};
 
     #[test]
-    fn the_message_counts_only_in_a_line_without_a_cause() {
+    fn the_message_is_used_only_if_the_cause_field_is_missing() {
         let message = "cannot read /must stay down permanently/wal";
         for (line, expected) in [
             (json!({ "message": "any words", "cause": "old-copy" }), Cause::OldCopy),
@@ -54,7 +55,7 @@ mod tests {
     }
 
     #[test]
-    fn released_nodes_are_understood_by_their_cause_or_their_words() {
+    fn the_causes_and_messages_of_released_nodes_are_recognised() {
         for (expected, cause, message) in [
             (Cause::PortTaken, "port-taken", "cannot listen on 127.0.0.1:7001: Address already in use"),
             (Cause::NoRecovery, "no-recovery", "If the data is lost, this node must stay down permanently"),
@@ -67,14 +68,15 @@ mod tests {
     }
 
     #[test]
-    fn the_last_words_include_the_lines_of_advice() {
+    fn the_last_log_message_includes_its_help_and_note_lines() {
         let directory = tempfile::tempdir().unwrap();
         let cluster =
             LocalCluster::create(directory.path(), Protocol::Raft, Protocol::Raft.quorums(), 1, None).unwrap();
         let error = "n1 found no data\nnote: it must stay down permanently\nhelp: replace it";
-        for last in [error.to_owned(), json!({ "message": error }).to_string()] {
-            std::fs::write(cluster.log(NodeId(1)), format!("an earlier error\nhelp: earlier advice\n{last}\n"))
-                .unwrap();
+
+        for last_entry in [error.to_owned(), json!({ "message": error }).to_string()] {
+            let log = format!("an earlier error\nhelp: earlier advice\n{last_entry}\n");
+            std::fs::write(cluster.log(NodeId(1)), log).unwrap();
             assert_eq!(cluster.last_words(NodeId(1)), error);
         }
     }

@@ -1,8 +1,8 @@
-//! A cluster of node processes on this machine. All programs of this project that start processes use this module:
-//! `paxos cluster`, the demonstrations, `paxos torture` and the comparison of protocols.
+//! Runs a cluster's nodes as processes on this machine. Every program in this project that starts node processes uses
+//! this module: `paxos cluster`, the demos, `paxos torture` and the protocol comparison.
 //!
-//! This program creates a cluster of three nodes, and keeps it running until Ctrl-C. It needs the command `node`, which
-//! is [`Node`](crate::Node).
+//! The following program creates a three-node cluster and keeps it running until Ctrl-C. The nodes run the same
+//! executable, so it also needs a `node` subcommand, which [`Node`](crate::Node) provides.
 //!
 //! ```no_run
 //! use paxos_server::{
@@ -22,16 +22,16 @@
 //! }
 //! ```
 //!
-//! To read the source, take the files in this order:
+//! Read the source files in this order:
 //!
-//! 1. `description.rs` has the directory of a cluster with its file `cluster.toml`, and `creation.rs` creates it.
-//! 2. `process.rs` starts and ends one process.
-//! 3. `supervisor.rs` starts and ends the processes of a cluster.
-//! 4. `restarter.rs` decides which nodes are started again, and when. `cause.rs` tells it why a node has ended.
+//! 1. `local_cluster.rs` defines a cluster's directory and its `cluster.toml`, and `creation.rs` creates them.
+//! 2. `process.rs` starts and stops a single process.
+//! 3. `supervisor.rs` starts and stops all the processes of a cluster.
+//! 4. `restarter.rs` decides which nodes to restart and when. It uses `cause.rs` to find out why a node exited.
 
 mod cause;
 mod creation;
-mod description;
+mod local_cluster;
 mod process;
 mod restarter;
 mod supervisor;
@@ -42,49 +42,61 @@ use crate::{Protocol, StateMachine, os::lines::on_stderr};
 
 pub use crate::{data::disagreement::has_disagreed, os::cause::Cause};
 pub use creation::{MAX_NODES, is_empty};
-pub use description::LocalCluster;
-pub(crate) use description::{DESCRIPTION, OPTIONS, description_at};
+pub use local_cluster::LocalCluster;
+pub(crate) use local_cluster::{DESCRIPTION_FILE, OPTIONS_FILE, description_path};
 pub use process::{ChildProcess, Nodes};
 pub use restarter::{NodeEvent, Restarter, Unstopped};
 pub use supervisor::{Event, Events, Interrupted, Remote, Supervisor, has_old_copy, is_port_taken, must_stay_down};
 
-/// Runs a cluster of three nodes with the state machine `M` until Ctrl-C or SIGTERM. The cluster is in `directory`, and
-/// is created there if there is none. Each node is a process of this program with the command `node`, which must call
-/// [`run_with`](crate::Node::run_with) or [`run_with_part`](crate::Node::run_with_part). A node that fails is started
-/// again.
+/// Runs a three-node cluster with the state machine `M` until Ctrl-C or SIGTERM, restarting any node that fails. The
+/// cluster is created in `directory` unless one already exists there.
+///
+/// Each node is a child process that runs this program with the `node` subcommand, which must call
+/// [`run_with`](crate::Node::run_with) or [`run_with_part`](crate::Node::run_with_part).
 ///
 /// # Errors
 ///
-/// If the cluster cannot be created, if another program runs it, or if a node cannot be started.
+/// Fails if the cluster can't be created, if another program is running it, or if a node can't be started.
 pub fn run<M: StateMachine>(directory: &Path) -> anyhow::Result<()> {
     let events = Events::with_signals(false)?;
     let protocol = Protocol::Multi;
+
     let _lock = LocalCluster::lock(directory)?;
-    let cluster = match LocalCluster::exists(directory) {
-        true => LocalCluster::open(directory)?,
-        false => LocalCluster::create_for(Some(M::NAME), directory, protocol, protocol.quorums(), 3, None)?,
+    let cluster = if LocalCluster::exists(directory) {
+        LocalCluster::open(directory)?
+    } else {
+        LocalCluster::create_for(Some(M::NAME), directory, protocol, protocol.quorums(), 3, None)?
     };
-    let found = cluster.machine.as_deref().unwrap_or("the key-value store");
-    anyhow::ensure!(found == M::NAME, "{} contains a cluster for {found}, not for {}", directory.display(), M::NAME);
-    let mut nodes = Restarter::start(Supervisor::new(cluster, events)?)?;
+    let machine = cluster.machine.as_deref().unwrap_or("the key-value store");
+    anyhow::ensure!(
+        machine == M::NAME,
+        "{} contains a cluster for {machine}, not for {}",
+        directory.display(),
+        M::NAME
+    );
+
+    let mut restarter = Restarter::start(Supervisor::new(cluster, events)?)?;
     loop {
-        match nodes.next_event()? {
+        match restarter.next_event()? {
             NodeEvent::Interrupted => break,
             NodeEvent::Ready { node, .. } => {
-                let process = nodes.supervisor.pid(node).unwrap_or_default();
-                on_stderr(format_args!("{node} is ready, process {process}"));
+                let pid = restarter.supervisor.pid(node).unwrap_or_default();
+                on_stderr(format_args!("{node} is ready, process {pid}"));
             }
             NodeEvent::Failed { node, why, status, .. } => {
-                let why = if why.is_empty() { status.to_string() } else { why };
-                on_stderr(format_args!("{node} has failed and will be restarted: {why}"));
+                let reason = if why.is_empty() { status.to_string() } else { why };
+                on_stderr(format_args!("{node} has failed and will be restarted: {reason}"));
             }
             NodeEvent::MustStayDown { node, why } => on_stderr(format_args!("{node} must stay down: {why}")),
-            NodeEvent::Stopped(node) if nodes.supervisor.cluster.removed().contains(node) => {
+            NodeEvent::Stopped(node) if restarter.supervisor.cluster.removed().contains(node) => {
                 on_stderr(format_args!("{node} was removed and has stopped"));
             }
             NodeEvent::Stopped(_) => {}
         }
     }
-    nodes.stop().failed.iter().for_each(|(node, why)| on_stderr(format_args!("{node} has failed: {why}")));
+
+    for (node, reason) in restarter.stop().failed {
+        on_stderr(format_args!("{node} has failed: {reason}"));
+    }
     Ok(())
 }

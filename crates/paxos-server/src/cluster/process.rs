@@ -1,4 +1,4 @@
-//! A child process that is killed when it is dropped, and the commands that start such processes.
+//! A child process that is killed when dropped, and the trait that builds the command for starting a node.
 
 use std::{
     io::{self, Read},
@@ -10,32 +10,33 @@ use std::{
 use anyhow::Context;
 use paxos_process::NodeId;
 
-/// The nodes that a supervisor can start.
+/// Tells a supervisor how to start the nodes of a cluster.
 pub trait Nodes {
-    /// Adds the arguments, the environment and the output of `node` to the command that starts it. The supervisor reads
-    /// stdout if it is a pipe, or else stderr.
+    /// Configures the arguments, environment and output streams of the command that starts `node`. The supervisor reads
+    /// the node's stdout if that is piped, and its stderr otherwise.
     ///
     /// # Errors
     ///
-    /// If the node cannot be started, for example because its log cannot be written.
+    /// Fails if the node can't be started, for example because its log file can't be written.
     fn prepare(&self, node: NodeId, command: &mut Command) -> anyhow::Result<()>;
 }
 
-/// A child process. Dropping this value kills the process by its process ID and waits for its end.
+/// A child process. Dropping this value kills the process by its process ID and waits for it to exit.
 pub struct ChildProcess(Child);
 
 impl ChildProcess {
-    /// Starts `command` in its own process group. Ctrl-C in a terminal reaches the whole foreground group, so without a
-    /// separate group it would end the children before this process can stop them.
+    /// Starts `command` in its own process group. A terminal sends Ctrl-C to the whole foreground group, which would
+    /// otherwise terminate the children before this process could stop them.
     ///
     /// # Errors
     ///
-    /// If the process cannot be started.
+    /// Fails if the process can't be started.
     pub fn spawn(command: &mut Command) -> anyhow::Result<Self> {
         #[cfg(unix)]
         std::os::unix::process::CommandExt::process_group(command, 0);
         #[cfg(windows)]
         std::os::windows::process::CommandExt::creation_flags(command, 0x200); // CREATE_NEW_PROCESS_GROUP
+
         let child = command.spawn().with_context(|| format!("cannot start {}", command.get_program().display()))?;
         Ok(Self(child))
     }
@@ -45,20 +46,20 @@ impl ChildProcess {
         self.0.id()
     }
 
-    /// Takes the standard input of the process.
+    /// Takes ownership of the process's stdin.
     ///
     /// # Panics
     ///
-    /// If stdin is not a pipe, or was taken before.
+    /// Panics if stdin isn't piped or has already been taken.
     pub const fn take_stdin(&mut self) -> ChildStdin {
         self.0.stdin.take().expect("stdin is a pipe")
     }
 
-    /// Takes the output of the process: its standard output, or its standard error if only that is a pipe.
+    /// Takes ownership of the process's stdout, or of its stderr if only that is piped.
     ///
     /// # Panics
     ///
-    /// If neither is a pipe, or the output was taken before.
+    /// Panics if neither stream is piped, or if the output has already been taken.
     pub fn take_output(&mut self) -> Box<dyn Read + Send> {
         match (self.0.stdout.take(), self.0.stderr.take()) {
             (Some(stdout), _) => Box::new(stdout),
@@ -66,59 +67,60 @@ impl ChildProcess {
         }
     }
 
-    /// Closes the standard input of the process. This stops a process that was started with `--stop-with-stdin`.
+    /// Closes the process's stdin, which stops a process that was started with `--stop-with-stdin`.
     pub fn close_stdin(&mut self) {
         drop(self.0.stdin.take());
     }
 
-    /// Kills the process (with SIGKILL on Unix), but does not wait for its end.
+    /// Kills the process (with SIGKILL on Unix) without waiting for it to exit.
     pub fn kill(&mut self) {
-        let _ = self.0.kill(); // an error means that the process has already ended
+        let _ = self.0.kill(); // an error means that the process has already exited
     }
 
-    /// Pauses the process. Returns whether this worked. It does not work on systems without signals.
+    /// Pauses the process and returns whether that succeeded. It always fails on systems without signals.
     pub fn pause(&self) -> bool {
-        self.signal(true)
+        self.set_paused(true)
     }
 
-    /// Continues a paused process.
+    /// Resumes a paused process.
     pub fn resume(&self) {
-        self.signal(false);
+        self.set_paused(false);
     }
 
-    /// Pauses the process if `stop` is set, or else continues it. The process ID cannot belong to another process yet:
-    /// the system does not use it again before this program has waited for the end of the process.
+    /// Pauses or resumes the process, and returns whether the signal was sent. The signal can't reach an unrelated
+    /// process, because the system doesn't reuse the process ID until this program has waited for the child.
     #[cfg(unix)]
-    fn signal(&self, stop: bool) -> bool {
+    fn set_paused(&self, paused: bool) -> bool {
         use nix::{
             sys::signal::{Signal, kill},
             unistd::Pid,
         };
-        let signal = if stop { Signal::SIGSTOP } else { Signal::SIGCONT };
+
+        let signal = if paused { Signal::SIGSTOP } else { Signal::SIGCONT };
         i32::try_from(self.id()).is_ok_and(|pid| kill(Pid::from_raw(pid), signal).is_ok())
     }
 
     #[cfg(not(unix))]
-    fn signal(&self, _stop: bool) -> bool {
+    fn set_paused(&self, _paused: bool) -> bool {
         false
     }
 
-    /// Waits for the end of the process, without a limit. Call this only if the process is about to end.
+    /// Waits for the process to exit. There is no timeout, so call this only if the process is about to exit.
     ///
     /// # Errors
     ///
-    /// If the system cannot wait for the process.
+    /// Fails if the system can't wait for the process.
     pub fn wait(&mut self) -> io::Result<ExitStatus> {
         self.0.wait()
     }
 
-    /// Waits for the end of the process until `deadline`. Returns its exit status, or `None` if it is still running or
-    /// the system reports an error.
+    /// Waits until `deadline` for the process to exit. Returns its exit status, or `None` if it is still running or the
+    /// system reports an error.
     pub fn ends_by(&mut self, deadline: Instant) -> Option<ExitStatus> {
         loop {
             match self.0.try_wait() {
                 Ok(Some(status)) => return Some(status),
-                Ok(None) if Instant::now() < deadline => thread::sleep(BETWEEN_LOOKS),
+                Ok(None) if Instant::now() < deadline => thread::sleep(POLL_INTERVAL),
                 Ok(None) | Err(_) => return None,
             }
         }
@@ -132,5 +134,5 @@ impl Drop for ChildProcess {
     }
 }
 
-/// The pause between two checks whether the process has ended.
-const BETWEEN_LOOKS: Duration = Duration::from_millis(5);
+/// How often to check whether the process has exited.
+const POLL_INTERVAL: Duration = Duration::from_millis(5);

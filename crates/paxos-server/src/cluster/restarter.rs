@@ -1,5 +1,5 @@
-//! Starts nodes again when they fail. A node that the user has stopped stays down. When the members change, starts the
-//! new nodes, and lets the removed ones end.
+//! Restarts failed nodes with exponential backoff. A node that the user has stopped stays down. After a membership
+//! change, the restarter starts the new nodes and lets the removed ones exit.
 
 use std::{
     collections::BTreeMap,
@@ -15,66 +15,69 @@ use serde_json::Value;
 use super::{Event, Supervisor};
 use crate::os::lines::on_stderr;
 
-/// A running cluster, whose nodes are started again when they fail.
+/// A running cluster that restarts its nodes when they fail.
 pub struct Restarter {
-    /// The processes of the cluster.
+    /// The supervisor of the cluster's processes.
     pub supervisor: Supervisor,
-    /// The nodes that have failed and are not ready again yet.
-    down: BTreeMap<NodeId, Down>,
+    /// The nodes that have failed and haven't become ready since.
+    failed_nodes: BTreeMap<NodeId, FailedNode>,
 }
 
-struct Down {
-    /// When to start the node again. `None` if it was started again, but is not ready yet.
-    again: Option<Instant>,
-    /// How long to wait before the next start if the node fails again.
-    pause: Duration,
-    why: String,
-    times: u32,
+struct FailedNode {
+    /// When to restart the node, or `None` if it has been restarted but isn't ready yet.
+    restart_at: Option<Instant>,
+    /// How long to wait before restarting the node if it fails again.
+    next_backoff: Duration,
+    /// The error message from the latest failure.
+    reason: String,
+    /// How many times in a row the node has failed with this message.
+    failure_count: u32,
 }
 
-/// An event of a cluster whose nodes are started again.
+/// An event reported by a [`Restarter`].
 pub enum NodeEvent {
     /// A node is ready.
     Ready {
         /// The node.
         node: NodeId,
-        /// Number of records that the node has replayed.
+        /// The number of records that the node replayed at startup.
         records: u64,
-        /// The address at which the node serves its counters, if it does.
+        /// The address of the node's metrics endpoint, if it has one.
         metrics: Option<SocketAddr>,
     },
-    /// The user has stopped this node, or has [removed](super::LocalCluster::removed) it. It stays down.
+    /// The user has stopped or [removed](super::LocalCluster::removed) the node, so it won't be restarted.
     Stopped(NodeId),
-    /// A node disagrees with the others, has an old copy of its data, or has lost them and its protocol has no recovery
-    /// rule. It stays down. [`LocalCluster::cause`](super::LocalCluster::cause) says which of these it is.
+    /// A node has failed and won't be restarted: it disagrees with the other nodes, has an old copy of its data, or has
+    /// lost its data and its protocol has no recovery rule. [`LocalCluster::cause`](super::LocalCluster::cause) tells
+    /// these cases apart.
     MustStayDown {
         /// The node.
         node: NodeId,
-        /// The error message of the node.
+        /// The node's error message.
         why: String,
     },
-    /// A node has failed. It is started again after a pause.
+    /// A node has failed and will be restarted after a delay.
     Failed {
         /// The node.
         node: NodeId,
-        /// Its exit status.
+        /// The node's exit status.
         status: ExitStatus,
-        /// The error message of the node. Empty if a signal has ended it.
+        /// The node's error message, which is empty if a signal terminated the node.
         why: String,
         /// How many times in a row the node has failed for this reason.
         times: u32,
     },
-    /// The cluster must [stop](Supervisor::stop), as for [`Event::Interrupted`].
+    /// The caller must [stop](Supervisor::stop) the cluster. See [`Event::Interrupted`].
     Interrupted,
 }
 
-/// The nodes that have not stopped in order. No process of them runs.
+/// The nodes that didn't shut down cleanly. None of them is still running.
 #[derive(Debug, Default)]
 #[non_exhaustive]
 pub struct Unstopped {
-    /// These nodes have not stopped in time.
+    /// The nodes that were killed because they didn't stop in time.
     pub killed: Vec<NodeId>,
-    /// These nodes have ended with an error, for example because their last sync has failed.
+    /// The nodes that exited with an error, such as a failed final sync, and their error messages.
     pub failed: BTreeMap<NodeId, String>,
 }
 
@@ -83,50 +86,51 @@ impl Restarter {
     ///
     /// # Errors
     ///
-    /// If a process cannot be started.
+    /// Fails if a process can't be started.
     pub fn start(mut supervisor: Supervisor) -> anyhow::Result<Self> {
         for node in supervisor.cluster.members.clone().into_keys() {
             supervisor.start(node)?;
         }
-        Ok(Self { supervisor, down: BTreeMap::new() })
+        Ok(Self { supervisor, failed_nodes: BTreeMap::new() })
     }
 
-    /// Waits for the next event. Meanwhile, starts each failed node again when its pause is over.
+    /// Waits for the next event. While waiting, restarts each failed node once its backoff has elapsed.
     ///
     /// # Errors
     ///
-    /// If a process cannot be started, or if a node ends because its options are invalid.
+    /// Fails if a process can't be started, or if a node exits because its options are invalid.
     pub fn next_event(&mut self) -> anyhow::Result<NodeEvent> {
         loop {
             let now = Instant::now();
-            for (&node, down) in &mut self.down {
-                if down.again.take_if(|again| *again <= now).is_some() {
+            for (&node, failed) in &mut self.failed_nodes {
+                if failed.restart_at.take_if(|restart_at| *restart_at <= now).is_some() {
                     self.supervisor.start(node)?;
                 }
             }
-            let next = self.down.values().filter_map(|down| down.again).min();
-            match self.supervisor.next_event(next.unwrap_or(now + IDLE))? {
+
+            let next_restart = self.failed_nodes.values().filter_map(|failed| failed.restart_at).min();
+            match self.supervisor.next_event(next_restart.unwrap_or(now + IDLE_TIMEOUT))? {
                 None => {}
-                Some(Event::Printed { line, .. }) => self.follow(&line)?,
+                Some(Event::Printed { line, .. }) => self.handle_output_line(&line)?,
                 Some(Event::Ready { node, .. }) if self.supervisor.cluster.removed().contains(node) => {}
                 Some(Event::Ready { node, records, metrics }) => {
-                    // If the node fails again later, the first pause is the shortest one.
-                    self.down.remove(&node);
+                    // Reset the backoff, so that a later failure starts with the shortest delay.
+                    self.failed_nodes.remove(&node);
                     return Ok(NodeEvent::Ready { node, records, metrics });
                 }
-                Some(Event::Ended { node, status }) => return self.ended(node, status),
+                Some(Event::Ended { node, status }) => return self.handle_exit(node, status),
                 Some(Event::Interrupted) => return Ok(NodeEvent::Interrupted),
             }
         }
     }
 
-    /// [Stops](Supervisor::stop) all nodes, and returns those that have not stopped in order.
+    /// [Stops](Supervisor::stop) all nodes and returns those that didn't shut down cleanly.
     pub fn stop(&mut self) -> Unstopped {
         let mut unstopped = Unstopped::default();
         for (node, status) in self.supervisor.stop_each() {
             match status.map(|status| status.code()) {
                 None => unstopped.killed.push(node),
-                // A signal shows no fault of the node: a service manager can send it to all processes.
+                // Termination by a signal isn't the node's fault, because a service manager may signal all processes.
                 Some(Some(0) | None) => {}
                 Some(Some(_)) => _ = unstopped.failed.insert(node, self.supervisor.cluster.last_words(node)),
             }
@@ -134,42 +138,54 @@ impl Restarter {
         unstopped
     }
 
-    /// Handles a line in which a node reports other members. So it does not matter which program has changed them.
-    fn follow(&mut self, line: &Value) -> anyhow::Result<()> {
-        let Some(now) = line["members"].as_str().and_then(|text| text.parse().ok()) else { return Ok(()) };
-        match self.supervisor.cluster.follow(&now) {
-            Ok(new) => new.into_iter().try_for_each(|node| self.supervisor.start(node).map(drop))?,
-            Err(error) => on_stderr(format_args!("error: {error:#}")), // the running nodes do not need the file
+    /// If `line` reports a membership change, records the change and starts the new nodes. Because the nodes themselves
+    /// report it, this works no matter which program made the change.
+    fn handle_output_line(&mut self, line: &Value) -> anyhow::Result<()> {
+        let Some(configuration) = line["members"].as_str().and_then(|text| text.parse().ok()) else { return Ok(()) };
+
+        match self.supervisor.cluster.update_membership(&configuration) {
+            Ok(new_nodes) => {
+                for node in new_nodes {
+                    self.supervisor.start(node)?;
+                }
+            }
+            Err(error) => on_stderr(format_args!("error: {error:#}")), // the running nodes don't need `cluster.toml`
         }
-        self.down.retain(|node, _| !self.supervisor.cluster.removed().contains(*node));
+
+        self.failed_nodes.retain(|node, _| !self.supervisor.cluster.removed().contains(*node));
         Ok(())
     }
 
-    fn ended(&mut self, node: NodeId, status: ExitStatus) -> anyhow::Result<NodeEvent> {
-        let why = || self.supervisor.cluster.last_words(node);
-        let why = match status.code() {
+    /// Handles the exit of a node, and schedules a restart unless the node should stay down.
+    fn handle_exit(&mut self, node: NodeId, status: ExitStatus) -> anyhow::Result<NodeEvent> {
+        let last_message = || self.supervisor.cluster.last_words(node);
+        let reason = match status.code() {
             _ if self.supervisor.cluster.removed().contains(node) => return Ok(NodeEvent::Stopped(node)),
             Some(0) => return Ok(NodeEvent::Stopped(node)),
-            Some(2) => bail!("cannot start {node}: {}", why()),
-            Some(_) => why(),
+            // Exit code 2 means that the node's options are invalid.
+            Some(2) => bail!("cannot start {node}: {}", last_message()),
+            Some(_) => last_message(),
             None => String::new(),
         };
-        if status.code().is_some() && self.supervisor.cluster.cause(node).is_final() {
-            return Ok(NodeEvent::MustStayDown { node, why });
+        if status.code().is_some() && self.supervisor.cluster.cause(node).prevents_restart() {
+            return Ok(NodeEvent::MustStayDown { node, why: reason });
         }
-        let before = self.down.remove(&node);
-        let pause = before.as_ref().map_or(FIRST_PAUSE, |down| down.pause);
-        let times = 1 + before.filter(|down| down.why == why).map_or(0, |down| down.times);
-        let again = Some(Instant::now() + pause);
-        let next_pause = (2 * pause).min(LONGEST_PAUSE);
-        self.down.insert(node, Down { again, pause: next_pause, why: why.clone(), times });
-        Ok(NodeEvent::Failed { node, status, why, times })
+
+        let previous = self.failed_nodes.remove(&node);
+        let backoff = previous.as_ref().map_or(INITIAL_BACKOFF, |failed| failed.next_backoff);
+        let failure_count =
+            1 + previous.filter(|failed| failed.reason == reason).map_or(0, |failed| failed.failure_count);
+        let restart_at = Some(Instant::now() + backoff);
+        let next_backoff = (2 * backoff).min(MAX_BACKOFF);
+        self.failed_nodes.insert(node, FailedNode { restart_at, next_backoff, reason: reason.clone(), failure_count });
+
+        Ok(NodeEvent::Failed { node, status, why: reason, times: failure_count })
     }
 }
 
-/// How long to wait for events if no node must be started again.
-const IDLE: Duration = Duration::from_secs(3600);
-/// The pause before a failed node is started again for the first time.
-const FIRST_PAUSE: Duration = Duration::from_millis(100);
-/// The longest pause. Each further failure doubles the pause up to this time.
-const LONGEST_PAUSE: Duration = Duration::from_secs(5);
+/// How long to wait for an event when no restart is scheduled.
+const IDLE_TIMEOUT: Duration = Duration::from_secs(3600);
+/// The delay before a failed node's first restart.
+const INITIAL_BACKOFF: Duration = Duration::from_millis(100);
+/// Each further failure doubles the delay, up to this limit.
+const MAX_BACKOFF: Duration = Duration::from_secs(5);

@@ -1,7 +1,7 @@
-//! Starts, watches, kills and stops the processes of a cluster.
+//! Starts, monitors, kills and stops a cluster's node processes.
 //!
-//! The nodes always end together with this process. Dropping the supervisor kills its nodes. If this process is killed,
-//! the stdin of each node is closed, and the nodes stop by themselves.
+//! The nodes always terminate along with this process. Dropping the supervisor kills them, and if this process is
+//! itself killed, each node sees its stdin close and stops on its own.
 
 use std::{
     collections::BTreeMap,
@@ -22,43 +22,44 @@ use serde_json::Value;
 
 use super::{ChildProcess, LocalCluster, Nodes};
 use crate::os::{
-    cause::{CANNOT_LISTEN, MUST_STAY_DOWN},
-    ending::on_request,
+    cause::{CANNOT_LISTEN_ERROR, MUST_STAY_DOWN_ERROR},
+    ending::install_stop_handler,
 };
 
-/// An event of the processes.
+/// An event reported by a [`Supervisor`].
 pub enum Event {
     /// A node is ready.
     Ready {
         /// The node.
         node: NodeId,
-        /// Number of records that the node has replayed.
+        /// The number of records that the node replayed at startup.
         records: u64,
-        /// The address at which the node serves its counters, if it does.
+        /// The address of the node's metrics endpoint, if it has one.
         metrics: Option<SocketAddr>,
     },
-    /// A node has printed a line that does not report that it is ready. The process that has printed it can have been
-    /// killed since then.
+    /// A node has printed a line other than its ready message. The process that printed the line may since have been
+    /// killed.
     Printed {
         /// The node.
         node: NodeId,
-        /// The number of its process, as [`Supervisor::start`] has returned it.
+        /// The number that [`Supervisor::start`] returned for the process.
         process: u32,
-        /// The line as JSON. If the line is not valid JSON, this is a JSON string with its text.
+        /// The line, parsed as JSON. A line that isn't valid JSON becomes a JSON string.
         line: Value,
     },
-    /// A node has ended without a call of [`Supervisor::kill`] or [`Supervisor::stop`].
+    /// A node has exited without a call to [`Supervisor::kill`] or [`Supervisor::stop`].
     Ended {
         /// The node.
         node: NodeId,
-        /// Its exit status.
+        /// The node's exit status.
         status: ExitStatus,
     },
-    /// The cluster must stop, because of Ctrl-C, SIGTERM, the end of stdin, or a [`Remote`].
+    /// The caller must stop the cluster, because of Ctrl-C, SIGTERM, end of file on stdin, or a request from a
+    /// [`Remote`].
     Interrupted,
 }
 
-/// The error of a program that has stopped its cluster because of [`Event::Interrupted`].
+/// The error that a program returns after stopping its cluster because of [`Event::Interrupted`].
 #[derive(Debug)]
 pub struct Interrupted;
 
@@ -70,49 +71,51 @@ impl fmt::Display for Interrupted {
 
 impl std::error::Error for Interrupted {}
 
-/// A message to the supervisor.
+/// A message from another thread to the supervisor.
 enum Message {
-    /// A process has printed a line, or has closed its output.
-    Printed(NodeId, u32, Option<String>),
+    /// A line printed by the process with the given node ID and process number, or `None` once its output is closed.
+    Output(NodeId, u32, Option<String>),
     Kill(NodeId),
     Interrupt,
 }
 
-/// Receives the events of a supervisor.
+/// The channel through which a supervisor receives its events.
 pub struct Events {
     sender: Sender<Message>,
     receiver: Receiver<Message>,
 }
 
 impl Events {
-    /// Creates a receiver for the events of processes. Signals are not reported.
+    /// Creates a channel that reports process events but not signals.
     #[expect(clippy::new_without_default, reason = "a channel has no default")]
     pub fn new() -> Self {
         let (sender, receiver) = channel();
         Self { sender, receiver }
     }
 
-    /// Creates a receiver like [`new`](Self::new) that also reports Ctrl-C, SIGTERM and, with `with_stdin`, the end of
-    /// stdin. All of them are reported as [`Event::Interrupted`]. Call this before you create any files. After this
-    /// call, Ctrl-C does not end the program at once, so the program can remove its files.
+    /// Like [`new`](Self::new), but also reports Ctrl-C and SIGTERM as [`Event::Interrupted`]. If `with_stdin` is true,
+    /// end of file on stdin is reported in the same way.
+    ///
+    /// Call this before creating any files. Afterwards, Ctrl-C no longer terminates the program immediately, which
+    /// gives the program a chance to remove its files.
     ///
     /// # Errors
     ///
-    /// If the signal handlers cannot be installed.
+    /// Fails if the signal handlers can't be installed.
     pub fn with_signals(with_stdin: bool) -> anyhow::Result<Self> {
         let events = Self::new();
         let remote = events.remote();
-        on_request(with_stdin, move |_| remote.interrupt())?;
+        install_stop_handler(with_stdin, move |_| remote.interrupt())?;
         Ok(events)
     }
 
-    /// Returns a handle that controls the supervisor from other threads.
+    /// Returns a handle for controlling the supervisor from other threads.
     pub fn remote(&self) -> Remote {
         Remote(self.sender.clone())
     }
 }
 
-/// Controls a supervisor that another thread uses. After the supervisor was dropped, this has no effect.
+/// A handle for controlling a supervisor from another thread. It has no effect once the supervisor has been dropped.
 #[derive(Clone)]
 pub struct Remote(Sender<Message>);
 
@@ -122,8 +125,8 @@ impl Remote {
         let _ = self.0.send(Message::Interrupt);
     }
 
-    /// Kills a node as a user or the system could do. So the supervisor reports [`Event::Ended`], unlike after
-    /// [`Supervisor::kill`].
+    /// Kills a node as if a user or the operating system had done it. Unlike [`Supervisor::kill`], this makes the
+    /// supervisor report [`Event::Ended`].
     pub fn kill(&self, node: NodeId) {
         let _ = self.0.send(Message::Kill(node));
     }
@@ -131,26 +134,27 @@ impl Remote {
 
 /// Runs nodes as child processes of this program.
 pub struct Supervisor<N = LocalCluster> {
-    /// The cluster of the nodes.
+    /// The cluster that the nodes belong to.
     pub cluster: N,
-    /// The program that each node runs. [`new`](Self::new) sets the path of this program.
+    /// The executable that each node runs. [`new`](Self::new) sets it to the current executable.
     pub program: PathBuf,
-    /// A word before the arguments of each node, such as `etcd` in `paxos etcd node`.
+    /// A subcommand to put before each node's arguments, such as `etcd` in `paxos etcd node`.
     pub subcommand: Option<&'static str>,
+    /// Each running node's process, and the number that was assigned to it when it started.
     running: BTreeMap<NodeId, (u32, ChildProcess)>,
-    started: u32,
+    last_process_number: u32,
     events: Events,
 }
 
 impl<N: Nodes> Supervisor<N> {
-    /// Creates a supervisor without starting any node.
+    /// Creates a supervisor without starting any nodes.
     ///
     /// # Errors
     ///
-    /// If the path of this program is unknown.
+    /// Fails if the path of the current executable can't be determined.
     pub fn new(cluster: N, events: Events) -> anyhow::Result<Self> {
         let program = env::current_exe().context("cannot find the path of this program")?;
-        Ok(Self { cluster, program, subcommand: None, running: BTreeMap::new(), started: 0, events })
+        Ok(Self { cluster, program, subcommand: None, running: BTreeMap::new(), last_process_number: 0, events })
     }
 
     /// The process ID of a running node.
@@ -158,86 +162,93 @@ impl<N: Nodes> Supervisor<N> {
         self.running.get(&node).map(|(_, process)| process.id())
     }
 
-    /// Starts the process of `node`. [`Event::Ready`] reports when the node is ready. Returns the number of the
-    /// process, which is always a new one.
+    /// Starts a process for `node` and returns a number that is unique to that process. [`Event::Ready`] follows once
+    /// the node is ready.
     ///
     /// # Errors
     ///
-    /// If the process cannot be started.
+    /// Fails if the process can't be started.
     pub fn start(&mut self, node: NodeId) -> anyhow::Result<u32> {
         self.start_with(node, &[])
     }
 
-    /// Starts a node like [`start`](Self::start), with additional options for this process only.
+    /// Like [`start`](Self::start), but passes extra options to this process only.
     ///
     /// # Errors
     ///
-    /// If the process cannot be started.
+    /// Fails if the process can't be started.
     pub fn start_with(&mut self, node: NodeId, options: &[String]) -> anyhow::Result<u32> {
         let mut command = Command::new(&self.program);
         command.args(self.subcommand);
-        // The environment variables of this program must not change the options of its nodes.
+        // Keep this program's environment variables from changing the nodes' options.
         for (name, _) in env::vars_os().filter(|(name, _)| name.to_string_lossy().starts_with("PAXOS_")) {
             command.env_remove(name);
         }
         self.cluster.prepare(node, &mut command)?;
+
         let mut process = ChildProcess::spawn(command.args(options).stdin(Stdio::piped()))?;
         let output = process.take_output();
-        self.started += 1;
-        let number = self.started;
+        self.last_process_number += 1;
+        let process_number = self.last_process_number;
+
+        // Forward each line of output to the supervisor, and then `None` when the output closes.
         let sender = self.events.sender.clone();
         thread::spawn(move || {
-            // A line that is not UTF-8 must not look like the end of the process.
-            let text = |line: Vec<u8>| String::from_utf8_lossy(&line).trim_end_matches('\r').to_owned();
-            let lines = BufReader::new(output).split(b'\n').map_while(Result::ok).map(text).map(Some);
+            // Decode lossily, so that a line with invalid UTF-8 isn't mistaken for the end of the output.
+            let decode_line = |line: Vec<u8>| String::from_utf8_lossy(&line).trim_end_matches('\r').to_owned();
+            let lines = BufReader::new(output).split(b'\n').map_while(Result::ok).map(decode_line).map(Some);
             for line in lines.chain([None]) {
-                let _ = sender.send(Message::Printed(node, number, line)); // the receiver may be gone
+                let _ = sender.send(Message::Output(node, process_number, line)); // the receiver may be gone
             }
         });
-        self.running.insert(node, (number, process));
-        Ok(number)
+
+        self.running.insert(node, (process_number, process));
+        Ok(process_number)
     }
 
-    /// Kills `node` (with SIGKILL on Unix), and waits for its end. If the node is not running, nothing happens.
+    /// Kills `node` (with SIGKILL on Unix) and waits for it to exit. Does nothing if the node isn't running.
     pub fn kill(&mut self, node: NodeId) {
         drop(self.running.remove(&node));
     }
 
-    /// Pauses `node` (with SIGSTOP on Unix), until it is [resumed](Self::resume). Returns whether this worked.
+    /// Pauses `node` (with SIGSTOP on Unix) until it is [resumed](Self::resume). Returns whether that succeeded.
     pub fn pause(&self, node: NodeId) -> bool {
         self.running.get(&node).is_some_and(|(_, process)| process.pause())
     }
 
-    /// Continues a paused node.
+    /// Resumes a paused node.
     pub fn resume(&self, node: NodeId) {
         if let Some((_, process)) = self.running.get(&node) {
             process.resume();
         }
     }
 
-    /// Stops all nodes. A node that does not stop in time is killed. No data is lost in either case, because nodes
-    /// write their promises and votes to disk before they send them. Returns the nodes that were killed.
+    /// Stops all nodes, kills any that don't stop in time, and returns the ones that were killed. No data is lost
+    /// either way, because nodes write their promises and votes to disk before sending them.
     pub fn stop(&mut self) -> Vec<NodeId> {
-        self.stop_each().into_iter().filter_map(|(node, status)| status.is_none().then_some(node)).collect()
+        self.stop_each().into_iter().filter(|(_, status)| status.is_none()).map(|(node, _)| node).collect()
     }
 
-    /// Stops all nodes like [`stop`](Self::stop). Returns the exit status of each, or `None` if it was killed.
+    /// Like [`stop`](Self::stop), but returns each node's exit status, or `None` for a node that was killed.
     pub fn stop_each(&mut self) -> BTreeMap<NodeId, Option<ExitStatus>> {
-        self.running.values_mut().for_each(|(_, process)| process.close_stdin());
+        for (_, process) in self.running.values_mut() {
+            process.close_stdin();
+        }
+
         let deadline = Instant::now() + STOP_TIMEOUT;
-        let stopping = std::mem::take(&mut self.running).into_iter();
-        stopping.map(|(node, (_, mut process))| (node, process.ends_by(deadline))).collect()
+        let processes = std::mem::take(&mut self.running).into_iter();
+        processes.map(|(node, (_, mut process))| (node, process.ends_by(deadline))).collect()
     }
 
-    /// Waits for the next event until `deadline`. Returns `None` if there is none.
+    /// Waits until `deadline` for the next event, and returns `None` if none arrives.
     ///
     /// # Errors
     ///
-    /// If the system cannot wait for a process that has ended.
+    /// Fails if the system can't wait for a process that has exited.
     pub fn next_event(&mut self, deadline: Instant) -> anyhow::Result<Option<Event>> {
         loop {
-            let left = deadline.saturating_duration_since(Instant::now());
-            let (node, number, line) = match self.events.receiver.recv_timeout(left) {
+            let timeout = deadline.saturating_duration_since(Instant::now());
+            let (node, process_number, line) = match self.events.receiver.recv_timeout(timeout) {
                 Ok(Message::Interrupt) => return Ok(Some(Event::Interrupted)),
                 Ok(Message::Kill(node)) => {
                     if let Some((_, process)) = self.running.get_mut(&node) {
@@ -245,15 +256,18 @@ impl<N: Nodes> Supervisor<N> {
                     }
                     continue;
                 }
-                Ok(Message::Printed(node, number, line)) => (node, number, line),
+                Ok(Message::Output(node, process_number, line)) => (node, process_number, line),
                 Err(RecvTimeoutError::Timeout) => return Ok(None),
                 Err(RecvTimeoutError::Disconnected) => unreachable!("the supervisor itself keeps a sender"),
             };
-            let is_current = self.running.get(&node).is_some_and(|(current, _)| *current == number);
+
+            // The message may come from an earlier process of this node, which has since been killed.
+            let is_current =
+                self.running.get(&node).is_some_and(|(current_number, _)| *current_number == process_number);
             if let Some(line) = line {
                 let line = serde_json::from_str(&line).unwrap_or(Value::String(line));
                 if line["ready"].is_null() {
-                    return Ok(Some(Event::Printed { node, process: number, line }));
+                    return Ok(Some(Event::Printed { node, process: process_number, line }));
                 }
                 if is_current {
                     let records = line["records"].as_u64().unwrap_or(0);
@@ -268,21 +282,21 @@ impl<N: Nodes> Supervisor<N> {
     }
 }
 
-/// Whether the last words of a node up to 0.5.0 mean [`PortTaken`](super::Cause::PortTaken). [`LocalCluster::cause`]
-/// works with all versions.
-pub fn is_port_taken(last_words: &str) -> bool {
-    last_words.contains(CANNOT_LISTEN)
+/// Whether a node's last log message indicates [`PortTaken`](super::Cause::PortTaken). This is for nodes up to version
+/// 0.5.0, whereas [`LocalCluster::cause`] works with all versions.
+pub fn is_port_taken(last_message: &str) -> bool {
+    last_message.contains(CANNOT_LISTEN_ERROR)
 }
 
-/// The same for [`NoRecovery`](super::Cause::NoRecovery).
-pub fn must_stay_down(last_words: &str) -> bool {
-    last_words.contains(MUST_STAY_DOWN)
+/// Like [`is_port_taken`], but checks for [`NoRecovery`](super::Cause::NoRecovery).
+pub fn must_stay_down(last_message: &str) -> bool {
+    last_message.contains(MUST_STAY_DOWN_ERROR)
 }
 
-/// The same for [`OldCopy`](super::Cause::OldCopy).
-pub fn has_old_copy(last_words: &str) -> bool {
-    last_words.contains(OLD_COPY)
+/// Like [`is_port_taken`], but checks for [`OldCopy`](super::Cause::OldCopy).
+pub fn has_old_copy(last_message: &str) -> bool {
+    last_message.contains(OLD_COPY)
 }
 
-/// How long nodes may take to stop.
+/// How long the nodes may take to stop before they are killed.
 const STOP_TIMEOUT: Duration = Duration::from_secs(20);

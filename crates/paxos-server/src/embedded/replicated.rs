@@ -34,7 +34,7 @@ use crate::{
         readiness::Readiness,
         wire::{Question, unpack},
     },
-    os::ending::Haste,
+    os::ending::StopMode,
     start::host::Host,
 };
 
@@ -331,7 +331,7 @@ impl<M: StateMachine> Replicated<M> {
     /// If the node has failed, now or earlier. A removal is no failure.
     pub async fn shutdown(&self) -> Result<(), NodeError> {
         // A second request would cut the handover short.
-        self.node.shutdown.call_once(|| self.node.stopping.request(Haste::HandOver));
+        self.node.shutdown.call_once(|| self.node.stopping.request(StopMode::Graceful));
         match self.ended().await {
             NodeError::Stopped | NodeError::Removed => Ok(()),
             failure => Err(failure),

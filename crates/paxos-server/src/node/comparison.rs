@@ -24,9 +24,9 @@ use tracing::{error, info};
 use crate::{
     node::{owner::StoreHandle, responder::Responder, settings::Settings},
     operator::{
-        inspect::{SLOW_NODE, ask, question},
+        inspect::{SLOW_NODE, ask, query_node},
         samples::{Sampler, Samples},
-        states::{ADVICE, confirmed_end},
+        states::{ADVICE, confirmed_log_end},
         wire::{Question, unpack},
     },
     os::threads::spawn,
@@ -93,7 +93,7 @@ impl StateComparer {
 
         while stop_receiver.recv_timeout(ROUND_INTERVAL) == Err(RecvTimeoutError::Timeout) {
             // Request a new sample if the state hasn't advanced since the previous round.
-            let wanted = previously_applied.filter(|_| self.sampler.has_rested());
+            let wanted = previously_applied.filter(|_| self.sampler.is_cooldown_over());
             let Ok(pending_reply) = handle.submit(Question::Samples { wanted }.into()) else { continue };
             let Ok(reply) = pending_reply.blocking_recv() else { continue };
             let Ok(Some(own_samples)) = unpack::<Option<Samples>>(&reply) else { return }; // this store has no log
@@ -163,14 +163,15 @@ impl StateComparer {
 
         address.reach(next_deadline(), |address, deadline| {
             let config = Config { nodes: [(peer, address)].into(), ..self.client_config.clone() };
-            let peer_samples: Option<Samples> = question(&config, peer, Question::Samples { wanted: None }, deadline)?;
+            let peer_samples: Option<Samples> =
+                query_node(&config, peer, Question::Samples { wanted: None }, deadline)?;
             let Some(peer_samples) = peer_samples else { return Ok(None) };
 
             // If a majority was started from old copies of its data, it may never reach this node's slots again. Being
             // ahead of the leader therefore counts as a difference.
             let is_ahead_of_leader = peer_samples.applied < own_samples.applied
                 && matches!(ask(&config, peer, &Ask::Status, next_deadline())?, Reply::Status(status) if status.leads)
-                && confirmed_end(&config, peer, next_deadline()).is_some_and(|end| end < own_samples.applied);
+                && confirmed_log_end(&config, peer, next_deadline()).is_some_and(|end| end < own_samples.applied);
             Ok(if is_ahead_of_leader { Some((own_samples.applied, false)) } else { own_samples.compare(&peer_samples) })
         })
     }

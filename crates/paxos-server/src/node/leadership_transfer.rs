@@ -17,13 +17,13 @@ use tracing::info;
 use crate::{
     node::{metrics::fetch_status, monitor::Monitor, owner::StoreHandle},
     operator::readiness::{Obstacle, is_settled},
-    os::{ending::Haste, threads::spawn},
+    os::{ending::StopMode, threads::spawn},
 };
 
 /// Stops a node, first [transferring its leadership](transfer_leadership) if `haste` allows. The transfer is limited to
 /// two election timeouts, using the longer of `election_timeout` and the timeout that the node's links and disks need.
-pub(crate) fn stop_node(monitor: &Monitor, handle: Arc<dyn StoreHandle>, election_timeout: Duration, haste: Haste) {
-    if haste == Haste::HandOver {
+pub(crate) fn stop_node(monitor: &Monitor, handle: Arc<dyn StoreHandle>, election_timeout: Duration, haste: StopMode) {
+    if haste == StopMode::Graceful {
         let monitor = monitor.clone();
         let handle = Arc::clone(&handle);
         let election_timeout = election_timeout.max(handle.stats().delay().timeout());

@@ -19,7 +19,7 @@ use tracing::{info, warn};
 use crate::{
     data::members_file::{MEMBERS_FILE, update_members},
     node::{owner::Owner, reachability::Reachability, settings::Settings},
-    operator::wording::names,
+    operator::formatting::names,
     options::identity::protocol_id,
 };
 

@@ -12,7 +12,7 @@ use crate::{
     NodeError,
     cluster::Cause,
     node::{monitor::Monitor, recovery::RecoveryTracker, settings::Settings},
-    operator::wire::WireAsk,
+    operator::wire::WireRequest,
 };
 
 /// The code that started a node. The node calls these methods at each stage of its lifecycle.
@@ -65,10 +65,10 @@ pub(crate) trait Owner: Send + Sync {
 /// protocols.
 pub(crate) trait StoreHandle: Send + Sync {
     /// Submits a request as if it came from a client.
-    fn submit(&self, submit: WireAsk) -> Result<oneshot::Receiver<Reply>, AskError>;
+    fn submit(&self, submit: WireRequest) -> Result<oneshot::Receiver<Reply>, AskError>;
 
     /// Submits a request whose size is `bytes`, which may be larger than a frame.
-    fn submit_sized(&self, ask: WireAsk, bytes: usize) -> Result<oneshot::Receiver<Reply>, AskError>;
+    fn submit_sized(&self, ask: WireRequest, bytes: usize) -> Result<oneshot::Receiver<Reply>, AskError>;
 
     /// Calls `visit` with the store's state on the node's thread.
     fn visit(&self, visit: StateVisitor) -> Result<(), AskError>;

@@ -15,7 +15,7 @@ use paxos_process::NodeId;
 
 use crate::{
     operator::{
-        inspect::{SLOW_NODE, question},
+        inspect::{SLOW_NODE, query_node},
         readiness::{Obstacle, Readiness},
         wire::Question,
     },
@@ -76,7 +76,7 @@ impl ReadinessProbe {
         let query = move || {
             let reply = address.reach(Instant::now() + SLOW_NODE, |address, deadline| {
                 let config = Config { nodes: [(leader, address)].into(), ..client_config.clone() };
-                question(&config, leader, Question::Readiness, deadline)
+                query_node(&config, leader, Question::Readiness, deadline)
             });
             let _ = sender.send(reply); // the node may have stopped
         };

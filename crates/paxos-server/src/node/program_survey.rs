@@ -26,7 +26,7 @@ use crate::{
     NodeError,
     data::programs::{PROGRAMS_FILE, Programs, load_programs, save_programs},
     node::{owner::StoreHandle, settings::Settings},
-    operator::wire::{Question, Versions, WireAsk, unpack},
+    operator::wire::{Question, Versions, WireRequest, unpack},
     os::threads::spawn,
 };
 
@@ -111,7 +111,7 @@ impl ProgramSurvey {
 
         // Until the first survey, the service assumes that all members run its own program. The members known here may
         // be incomplete, so this survey lists no replies and doesn't allow a version switch.
-        submit(WireAsk::Survey(Box::new(
+        submit(WireRequest::Survey(Box::new(
             self.build_survey(initial_members.union(self.stored_members), NodeSet::EMPTY),
         )));
 
@@ -147,7 +147,7 @@ impl ProgramSurvey {
                     .build_survey(members.unwrap_or(initial_members).union(remaining_members), self.responders(&stats));
                 // A proposal to switch to the next version may be lost, so resend the survey to retry it.
                 if last_survey.as_ref() != Some(&survey) || in_effect < survey.oldest() {
-                    last_survey = submit(WireAsk::Survey(Box::new(survey.clone()))).map(|_| survey);
+                    last_survey = submit(WireRequest::Survey(Box::new(survey.clone()))).map(|_| survey);
                 }
 
                 if saved_programs != self.programs {
@@ -200,7 +200,7 @@ impl ProgramSurvey {
         let connect = |address, deadline| Client::operate(address, &self.cluster, self.key.as_ref(), deadline);
         let mut operator = address.reach(deadline, connect).ok().filter(|operator| operator.node() == peer)?;
 
-        match operator.ask(&WireAsk::from(Question::Program), deadline) {
+        match operator.ask(&WireRequest::from(Question::Program), deadline) {
             Err(ClientError::Dismissed(_)) => Some(Program::default()),
             reply => unpack(&reply.ok()?).ok()?,
         }

@@ -20,8 +20,8 @@ use tracing::warn;
 
 use crate::{
     node::{settings::Settings, target::target_options_for},
-    operator::wire::{Question, WireAsk, unpack},
-    os::threads::{each, spawn},
+    operator::wire::{Question, WireRequest, unpack},
+    os::threads::{map_in_parallel, spawn},
 };
 
 mod jobs;
@@ -130,7 +130,7 @@ impl Reachability {
     /// Has the voters make their test calls, and evaluates the results. Blocks until all the calls have finished.
     fn run_check(&self, check: &Check) -> Option<Objection> {
         let calls = check.calls(RandomState::new().hash_one(self.node), &self.roster.snapshot());
-        let results = each(check.callers(self.node, self.connected_peers()), |node| {
+        let results = map_in_parallel(check.callers(self.node, self.connected_peers()), |node| {
             if node == self.node {
                 Ok(self.call_all(&calls))
             } else {
@@ -170,7 +170,7 @@ impl Reachability {
     fn call_all(&self, calls: &Calls) -> CallResults {
         let connected_before = self.connected_peers();
         let addresses = calls.addresses(connected_before);
-        let replies = each(addresses.keys().copied().collect(), |node| self.call(&addresses[&node]));
+        let replies = map_in_parallel(addresses.keys().copied().collect(), |node| self.call(&addresses[&node]));
         calls.results(replies, connected_before, self.connected_peers(), &self.roster.snapshot())
     }
 
@@ -183,7 +183,7 @@ impl Reachability {
         }
     }
 
-    fn connect(&self, address: &Address) -> Result<Client<WireAsk, Reply>, ClientError> {
+    fn connect(&self, address: &Address) -> Result<Client<WireRequest, Reply>, ClientError> {
         let key = self.key.as_ref();
         address.reach(Instant::now() + HANDSHAKE_TIMEOUT, |address, deadline| {
             Client::operate(address, &self.cluster, key, deadline)

@@ -23,7 +23,7 @@ use crate::{
     operator::{
         readiness::Readiness,
         samples::Sampler,
-        wire::{Question, Versions, WireAsk, pack},
+        wire::{Question, Versions, WireRequest, pack},
     },
 };
 
@@ -94,11 +94,11 @@ impl Responder {
 }
 
 impl<P: StoreNode> Answers<P> for Responder {
-    type Ask = WireAsk;
+    type Ask = WireRequest;
     type Reply = Reply;
 
-    fn concerns_node(&self, request: &WireAsk) -> bool {
-        let WireAsk::Ask(request) = request else { return true };
+    fn concerns_node(&self, request: &WireRequest) -> bool {
+        let WireRequest::Ask(request) = request else { return true };
         match request {
             Ask::Status
             | Ask::Inspect
@@ -112,28 +112,28 @@ impl<P: StoreNode> Answers<P> for Responder {
     }
 
     /// `ReadStale` is included because the coordination service sends all its calls that way, even writes.
-    fn ends_with_caller(&self, request: &WireAsk) -> bool {
-        matches!(request, WireAsk::Ask(Ask::Execute(_) | Ask::Read(_) | Ask::ReadStale(_)))
+    fn ends_with_caller(&self, request: &WireRequest) -> bool {
+        matches!(request, WireRequest::Ask(Ask::Execute(_) | Ask::Read(_) | Ask::ReadStale(_)))
     }
 
-    fn at_once(&mut self, request: &WireAsk, process: &P) -> Option<Reply> {
+    fn at_once(&mut self, request: &WireRequest, process: &P) -> Option<Reply> {
         let question = match request {
-            WireAsk::Question(question) => question,
-            WireAsk::Ask(Ask::Change(next_members)) => {
+            WireRequest::Question(question) => question,
+            WireRequest::Ask(Ask::Change(next_members)) => {
                 return self.monitor.check_change(process.report()?, next_members);
             }
-            WireAsk::Ask(Ask::Transfer(node)) => {
+            WireRequest::Ask(Ask::Transfer(node)) => {
                 let verdict = self.monitor.readiness().followers.remove(node)?;
                 return verdict.is_err().then_some(Reply::Objection(Objection::Behind(*node)));
             }
-            WireAsk::Ask(_) | WireAsk::Survey(_) => return None,
+            WireRequest::Ask(_) | WireRequest::Survey(_) => return None,
         };
 
         Some(match question {
             Question::Readiness => pack(&self.readiness(process.counters(), process.unconfirmed())),
             Question::Counters => pack(&process.counters().map(|status| self.status_for_clients(status))),
-            Question::Backup => pack(&self.downloads.begin(process)),
-            Question::BackupPage(id) => pack(&self.downloads.page(*id)),
+            Question::Backup => pack(&self.downloads.start(process)),
+            Question::BackupPage(id) => pack(&self.downloads.next_page(*id)),
             Question::Reach(calls) => {
                 pack(&self.membership.as_ref().and_then(|membership| membership.reachability.poll_calls(calls)))
             }
@@ -146,16 +146,16 @@ impl<P: StoreNode> Answers<P> for Responder {
                 Versions { program: program.version(), in_effect: state.version(), members }
             })),
             Question::Samples { wanted } => {
-                pack(&process.comparable().map(|state| self.sampler.answer(state, *wanted)))
+                pack(&process.comparable().map(|state| self.sampler.handle_query(state, *wanted)))
             }
         })
     }
 
-    fn ask(&mut self, token: u64, request: WireAsk) -> Request {
+    fn ask(&mut self, token: u64, request: WireRequest) -> Request {
         let request = match request {
-            WireAsk::Ask(request) => request,
-            WireAsk::Survey(survey) => return survey.request(),
-            WireAsk::Question(_) => unreachable!("`at_once` answers all questions"),
+            WireRequest::Ask(request) => request,
+            WireRequest::Survey(survey) => return survey.request(),
+            WireRequest::Question(_) => unreachable!("`at_once` answers all questions"),
         };
 
         if let Ask::Change(next_members) = &request
@@ -201,7 +201,7 @@ impl<P: StoreNode> Answers<P> for Responder {
     }
 
     fn answered(&mut self, output: Output, respond: &mut dyn FnMut(u64, Reply)) {
-        self.downloads.expire();
+        self.downloads.drop_idle();
         let Output::Answer { token, mut reply } = output else { return };
 
         if let (Reply::Members(report), Some(membership)) = (&mut reply, &self.membership) {

@@ -7,7 +7,7 @@ use paxos_kv::{client, members::Configuration};
 use paxos_node::{Key, Tls};
 
 use crate::{
-    cluster::DESCRIPTION,
+    cluster::DESCRIPTION_FILE,
     node::settings::Settings,
     options::{advice::Advice, args::quoted},
 };
@@ -58,7 +58,7 @@ pub(crate) fn target_options_for(settings: &Settings, addresses: &str) -> String
         })
     };
     if let Some(file) =
-        settings.config.file.as_ref().filter(|file| file.ends_with(DESCRIPTION) && has_name_and_key(file))
+        settings.config.file.as_ref().filter(|file| file.ends_with(DESCRIPTION_FILE) && has_name_and_key(file))
     {
         let directory = file.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."));
         return format!("--cluster {}{tls_flags}", quoted(&directory.display().to_string()));

@@ -1,4 +1,4 @@
-//! Finds the nodes of a running cluster, asks them for their state, and changes the leader.
+//! Discovers the nodes of a running cluster, queries their state, and transfers leadership.
 
 mod transfer;
 
@@ -22,268 +22,304 @@ use crate::{
     operator::{
         readiness::{Obstacle, Readiness, is_settled},
         survey::bind,
-        wire::{Question, Strays, WireAsk, unpack},
+        wire::{Question, Strays, WireRequest, unpack},
     },
-    os::threads::each,
+    os::threads::map_in_parallel,
 };
 
-/// The client of an operator. It can connect to a node that accepts no more clients, and sends only requests about this
-/// node.
+/// A client for operator tools. It can connect even to a node that has reached its client limit, but may only send
+/// requests about that node.
 pub type Operator = paxos_node::Client<Ask, Reply>;
 
-/// The state of each node of a cluster, or the reason why the node gave no answer.
+/// Each node's state, or the error that explains why the node didn't respond.
 pub type Inspected = BTreeMap<NodeId, Result<Inspection, ClientError>>;
 
-/// Sends one node a request about this node: for its state, or to hand over leadership. A node refuses other requests
-/// from an operator.
+/// Sends `request` to one node over an operator connection. The request must concern that node, like a status query or
+/// a leadership transfer, because a node rejects any other request from an operator.
 ///
 /// # Errors
 ///
-/// If the node refuses the connection, or does not answer in time.
+/// Fails if the node rejects the connection or doesn't respond in time.
 ///
 /// # Panics
 ///
-/// If `config` does not contain the node.
-pub fn ask(config: &Config, node: NodeId, asked: &Ask, deadline: Instant) -> Result<Reply, ClientError> {
-    connect(config, node, deadline)?.ask(&asked.clone().into(), deadline)
+/// Panics if `config` doesn't contain the node.
+pub fn ask(config: &Config, node: NodeId, request: &Ask, deadline: Instant) -> Result<Reply, ClientError> {
+    connect(config, node, deadline)?.ask(&request.clone().into(), deadline)
 }
 
+/// Opens an operator connection to `node`, and checks that the node at its address has the expected ID.
 pub(crate) fn connect(
     config: &Config,
     node: NodeId,
     deadline: Instant,
-) -> Result<paxos_node::Client<WireAsk, Reply>, ClientError> {
-    let at = |address| {
+) -> Result<paxos_node::Client<WireRequest, Reply>, ClientError> {
+    let connect_to = |address| {
         let operator = paxos_node::Client::operate(address, &config.cluster, config.key.as_ref(), deadline)?;
         if operator.node() != node {
             return Err(ClientError::Unsent(format!("expected {node} at {address}, but found {}", operator.node())));
         }
         Ok(operator)
     };
-    Address::follow(config.nodes[&node], deadline, at)
+    Address::follow(config.nodes[&node], deadline, connect_to)
 }
 
-/// Asks one node a question, like [`ask`]. `T` is the type of its answer. If the program of the node is too old for the
-/// question, the error is [`ClientError::Dismissed`].
-pub(crate) fn question<T: DeserializeOwned>(
+/// Like [`ask`], but sends a [`Question`] and decodes the response as a `T`. Fails with [`ClientError::Dismissed`] if
+/// the node's version is too old to know the request.
+pub(crate) fn query_node<T: DeserializeOwned>(
     config: &Config,
     node: NodeId,
     question: Question,
     deadline: Instant,
 ) -> Result<T, ClientError> {
-    unpack(&connect(config, node, deadline)?.ask(&WireAsk::from(question), deadline)?)
+    unpack(&connect(config, node, deadline)?.ask(&WireRequest::from(question), deadline)?)
 }
 
-/// Asks one node for its readiness. A leader is asked again until its verdicts on the `awaited` followers are settled.
-pub(crate) fn measure(
+/// Queries one node's readiness. If the node is the leader, keeps polling it until its verdict is final for every
+/// follower that `is_awaited` selects.
+pub(crate) fn measure_readiness(
     config: &Config,
     node: NodeId,
-    awaited: impl Fn(NodeId) -> bool,
+    is_awaited: impl Fn(NodeId) -> bool,
     deadline: Instant,
 ) -> Result<Readiness, ClientError> {
     let mut operator = connect(config, node, deadline)?;
-    let begin = Instant::now();
-    let mut ask = || unpack::<Readiness>(&operator.ask(&Question::Readiness.into(), deadline)?);
-    let mut ago = Duration::ZERO;
-    let mut answer = ask()?;
+    let start = Instant::now();
+    let mut poll = || unpack::<Readiness>(&operator.ask(&Question::Readiness.into(), deadline)?);
+
+    let mut elapsed = Duration::ZERO;
+    let mut readiness = poll()?;
     loop {
-        let open = answer.followers.iter_mut().filter(|(node, verdict)| awaited(**node) && !is_settled(**verdict, ago));
-        let open: Vec<_> = open.collect();
-        if open.is_empty() {
-            return Ok(answer);
+        let unsettled: Vec<_> = readiness
+            .followers
+            .iter_mut()
+            .filter(|(node, verdict)| is_awaited(**node) && !is_settled(**verdict, elapsed))
+            .collect();
+        if unsettled.is_empty() {
+            return Ok(readiness);
         }
-        thread::sleep(BETWEEN_LOOKS);
-        ago = begin.elapsed();
-        match ask() {
-            Ok(next) => answer = next,
+
+        thread::sleep(POLL_INTERVAL);
+        elapsed = start.elapsed();
+        match poll() {
+            Ok(latest) => readiness = latest,
             Err(ClientError::TimedOut) => {
-                open.into_iter().for_each(|(_, verdict)| *verdict = Err(Obstacle::Unmeasured));
-                return Ok(answer);
+                for (_, verdict) in unsettled {
+                    *verdict = Err(Obstacle::Unmeasured);
+                }
+                return Ok(readiness);
             }
             Err(error) => return Err(error),
         }
     }
 }
 
-/// Sends the same request to all these nodes at the same time. Waits for the answers until `deadline`, but at most one
-/// second, or up to six if [`Config::attempt`] is longer.
+/// Sends the same request to all of `nodes` in parallel. Waits for the responses until `deadline`, but for at most one
+/// second, or up to six seconds if [`Config::attempt`] is longer.
 pub fn ask_all(
     config: &Config,
     nodes: impl IntoIterator<Item = NodeId>,
-    asked: &Ask,
+    request: &Ask,
     deadline: Instant,
 ) -> BTreeMap<NodeId, Result<Reply, ClientError>> {
-    ask_until(config, nodes.into_iter().collect(), asked, deadline.min(Instant::now() + patience(config)))
+    ask_all_until(config, nodes.into_iter().collect(), request, deadline.min(Instant::now() + node_timeout(config)))
 }
 
-fn ask_until(
+fn ask_all_until(
     config: &Config,
     nodes: NodeSet,
-    asked: &Ask,
+    request: &Ask,
     deadline: Instant,
 ) -> BTreeMap<NodeId, Result<Reply, ClientError>> {
-    each(nodes, |node| ask(config, node, asked, deadline))
+    map_in_parallel(nodes, |node| ask(config, node, request, deadline))
 }
 
-/// Asks all nodes for their state. Waits for the answers until `deadline`, but no longer than [`ask_all`].
+/// Queries the state of all nodes. Waits for the responses until `deadline`, but no longer than [`ask_all`] does.
 pub fn inspect(config: &Config, deadline: Instant) -> Inspected {
-    inspect_until(config, config.nodes.keys().copied().collect(), deadline.min(Instant::now() + patience(config)))
+    inspect_until(config, config.nodes.keys().copied().collect(), deadline.min(Instant::now() + node_timeout(config)))
 }
 
-/// The same as [`inspect`]. But if this finds no leader, slow nodes get a second and longer chance.
+/// Like [`inspect`], but if no leader is found, retries the nodes that timed out with a longer timeout.
 pub fn inspect_patiently(config: &Config, deadline: Instant) -> Inspected {
     let mut inspected = inspect(config, deadline);
-    let is_slow = |node: &NodeId| {
+    let has_timed_out = |node: &NodeId| {
         inspected[node].as_ref().is_err_and(|error| match error {
             ClientError::Unreachable(error) => error.kind() == std::io::ErrorKind::TimedOut,
             error => matches!(error, ClientError::TimedOut),
         })
     };
+
     if leader(&inspected).is_none() && !is_leaderless(&inspected) {
-        let slow = config.nodes.keys().copied().filter(is_slow).collect();
-        // The caller has further requests.
-        let time = SLOW_NODE.min(deadline.saturating_duration_since(Instant::now()) * 2 / 3);
-        inspected.extend(inspect_until(config, slow, Instant::now() + time));
+        let slow_nodes = config.nodes.keys().copied().filter(has_timed_out).collect();
+        // Leave some of the remaining time for the caller's later requests.
+        let timeout = SLOW_NODE.min(deadline.saturating_duration_since(Instant::now()) * 2 / 3);
+        inspected.extend(inspect_until(config, slow_nodes, Instant::now() + timeout));
     }
     inspected
 }
 
 fn inspect_until(config: &Config, nodes: NodeSet, deadline: Instant) -> Inspected {
-    let answers = ask_until(config, nodes, &Ask::Inspect, deadline).into_iter();
-    let inspection = |reply| match reply {
+    let responses = ask_all_until(config, nodes, &Ask::Inspect, deadline).into_iter();
+    let to_inspection = |reply| match reply {
         Reply::Inspected(inspection) => Ok(*inspection),
         _ => Err(ClientError::Misunderstood("unexpected response".into())),
     };
-    answers.map(|(node, answer)| (node, answer.and_then(inspection))).collect()
+    responses.map(|(node, response)| (node, response.and_then(to_inspection))).collect()
 }
 
-fn unanswered(errors: BTreeMap<NodeId, ClientError>) -> Inspected {
+/// Converts each node's error into a failed inspection.
+fn failed_inspections(errors: BTreeMap<NodeId, ClientError>) -> Inspected {
     errors.into_iter().map(|(node, error)| (node, Err(error))).collect()
 }
 
-/// Finds all nodes of a cluster, and asks them for their state like [`inspect`]. One running node in `config` is
-/// enough: it names the members, and these name newer ones if it has missed changes. Afterwards, `config` and the
-/// result have all members, and not the removed nodes. Returns the newest members that a node knows, or `None` if none
-/// can tell.
+/// Discovers all of a cluster's nodes and queries their state, as [`inspect`] does. Returns the results and the newest
+/// membership that any node knows, or `None` if no node can report one.
 ///
-/// If nodes of several clusters answer, only the cluster with more than half of the answers counts. Afterwards, all
-/// connections with `config` refuse the nodes of other clusters.
+/// `config` needs to contain only one running node. That node lists the members, and if it has missed a membership
+/// change, those members list the newer ones. Afterwards, both `config` and the results contain all current members and
+/// none of the removed nodes.
+///
+/// If nodes from several clusters respond, only the cluster with more than half of the responses is used. All later
+/// connections made with `config` reject the nodes of other clusters.
 pub fn inspect_members(config: &mut Config, deadline: Instant) -> (Inspected, Option<Configuration>) {
     if let Err(errors) = bind(config, deadline) {
-        return (unanswered(errors), None);
+        return (failed_inspections(errors), None);
     }
-    let (mut inspected, mut answers) = thread::scope(|scope| {
-        let members = scope.spawn(|| ask_all(config, config.nodes.keys().copied(), &Ask::Members, deadline));
-        (inspect_patiently(config, deadline), members.join().expect("asking does not panic"))
+
+    let (mut inspected, mut responses) = thread::scope(|scope| {
+        let members_query = scope.spawn(|| ask_all(config, config.nodes.keys().copied(), &Ask::Members, deadline));
+        (inspect_patiently(config, deadline), members_query.join().expect("asking does not panic"))
     });
-    answers.retain(|_, answer| matches!(answer, Ok(_) | Err(ClientError::Dismissed(_))));
-    let mut newest = None;
+    // Keep the responses that are final. The loop below retries the other nodes if they are running.
+    responses.retain(|_, response| matches!(response, Ok(_) | Err(ClientError::Dismissed(_))));
+
+    let mut newest_membership = None;
     loop {
-        let unasked = running(&inspected).difference(answers.keys().copied().collect());
-        answers.extend(ask_until(config, unasked, &Ask::Members, deadline.min(Instant::now() + SLOW_NODE)));
-        let reported = answers.values().filter_map(|answer| match answer {
+        let nodes_to_query = responding_nodes(&inspected).difference(responses.keys().copied().collect());
+        responses.extend(ask_all_until(
+            config,
+            nodes_to_query,
+            &Ask::Members,
+            deadline.min(Instant::now() + SLOW_NODE),
+        ));
+
+        let reported_memberships = responses.values().filter_map(|response| match response {
             Ok(Reply::Members(report)) => Some(report.configuration.clone()),
             _ => None,
         });
-        // Of equal ones, the last counts. So the search ends when no node knows a later change.
-        let now = tool::newest(reported.chain(newest.clone()));
-        let Some(now) = now.filter(|now| newest.as_ref() != Some(now)) else { return (inspected, newest) };
-        inspect_others(config, &mut inspected, &now, deadline);
-        config.nodes.retain(|node, _| !now.may_stop().contains(*node));
+        // On a tie, the last candidate wins. The search therefore ends once no node knows a later change.
+        let candidate = tool::newest(reported_memberships.chain(newest_membership.clone()));
+        let Some(membership) = candidate.filter(|candidate| newest_membership.as_ref() != Some(candidate)) else {
+            return (inspected, newest_membership);
+        };
+
+        inspect_others(config, &mut inspected, &membership, deadline);
+        config.nodes.retain(|node, _| !membership.may_stop().contains(*node));
         inspected.retain(|node, _| config.nodes.contains_key(node));
-        newest = Some(now);
+        newest_membership = Some(membership);
     }
 }
 
-/// Asks the members that have not answered yet at their addresses in `now`, and adds them to `config` and `inspected`.
-/// A node of another cluster counts as one that refuses the connection.
-pub fn inspect_others(config: &mut Config, inspected: &mut Inspected, now: &Configuration, deadline: Instant) {
-    let mut others = resolved(now, running(inspected), deadline);
-    others.retain(|node, address| config.nodes.get(node) != Some(address));
-    if others.is_empty() || bind(config, deadline).is_err() {
+/// Inspects the members that haven't responded yet, using their addresses in `membership`, and adds them to `config`
+/// and `inspected`. A node from another cluster is treated as if it had rejected the connection.
+pub fn inspect_others(config: &mut Config, inspected: &mut Inspected, membership: &Configuration, deadline: Instant) {
+    let mut new_addresses = resolved(membership, responding_nodes(inspected), deadline);
+    new_addresses.retain(|node, address| config.nodes.get(node) != Some(address));
+    if new_addresses.is_empty() || bind(config, deadline).is_err() {
         return;
     }
-    let new = Config { nodes: others, ..config.clone() };
-    // The leader can be farther away than the nodes that have answered.
+
+    let new_config = Config { nodes: new_addresses, ..config.clone() };
+    // If the leader hasn't been found yet, allow more time, because it may be farther away than the nodes that have
+    // responded.
     let has_leader = leader(inspected).is_some();
-    for (node, found) in if has_leader { inspect(&new, deadline) } else { inspect_patiently(&new, deadline) } {
-        if tool::adopt(&mut config.nodes, node, new.nodes[&node], found.is_ok()) {
-            inspected.insert(node, found);
+    let results = if has_leader { inspect(&new_config, deadline) } else { inspect_patiently(&new_config, deadline) };
+    for (node, result) in results {
+        if tool::adopt(&mut config.nodes, node, new_config.nodes[&node], result.is_ok()) {
+            inspected.insert(node, result);
         }
     }
 }
 
-/// The nodes that have answered.
-pub(crate) fn running(inspected: &Inspected) -> NodeSet {
-    inspected.iter().filter(|(_, found)| found.is_ok()).map(|(node, _)| *node).collect()
+pub(crate) fn responding_nodes(inspected: &Inspected) -> NodeSet {
+    inspected.iter().filter(|(_, result)| result.is_ok()).map(|(node, _)| *node).collect()
 }
 
-/// The members that do not answer at their address, each with the address at which an inspected node has found it.
+/// Finds the members that are running at a different address from their configured one. Returns each of them with the
+/// address at which an inspected node has found it.
 pub fn strays(config: &Config, inspected: &Inspected, deadline: Instant) -> BTreeMap<NodeId, String> {
-    let until = deadline.min(Instant::now() + patience(config));
-    let of = |node| {
-        // An earlier version has no run, and would log the question as an error.
-        let mut operator = connect(config, node, until).ok().filter(|it| it.fingerprint().run().is_some())?;
-        unpack::<Strays>(&operator.ask(&Question::Strays.into(), until).ok()?).ok()
+    let query_deadline = deadline.min(Instant::now() + node_timeout(config));
+    let query_strays = |node| {
+        // Skip older versions, whose handshake has no run number, because they would log this request as an error.
+        let mut operator =
+            connect(config, node, query_deadline).ok().filter(|client| client.fingerprint().run().is_some())?;
+        unpack::<Strays>(&operator.ask(&Question::Strays.into(), query_deadline).ok()?).ok()
     };
-    each(running(inspected), of).into_values().flatten().flatten().collect()
+    map_in_parallel(responding_nodes(inspected), query_strays).into_values().flatten().flatten().collect()
 }
 
-/// The addresses of the nodes of `now`, except those of the `known` ones. A name that cannot be resolved within a
-/// second is left out.
-pub fn resolved(now: &Configuration, known: NodeSet, deadline: Instant) -> BTreeMap<NodeId, SocketAddr> {
-    let until = deadline.min(Instant::now() + NEAR_NODE);
+/// Resolves the addresses of the nodes in `membership`, except for those in `known_nodes`. Omits any node whose host
+/// name can't be resolved within one second.
+pub fn resolved(membership: &Configuration, known_nodes: NodeSet, deadline: Instant) -> BTreeMap<NodeId, SocketAddr> {
+    let resolve_deadline = deadline.min(Instant::now() + NEAR_NODE);
     let resolve = |node| {
-        let address: Address = now.members.addresses.get(&node)?.parse().ok()?;
-        Some((node, *address.resolve(until).ok()?.first()?))
+        let address: Address = membership.members.addresses.get(&node)?.parse().ok()?;
+        Some((node, *address.resolve(resolve_deadline).ok()?.first()?))
     };
-    now.nodes().difference(known).iter().filter_map(resolve).collect()
+    membership.nodes().difference(known_nodes).iter().filter_map(resolve).collect()
 }
 
-/// Returns the node that reports that it leads. If several nodes do, this is the node with the highest ballot.
+/// Returns the node that claims to be the leader. If several do, returns the one with the highest ballot.
 pub fn leader(inspected: &Inspected) -> Option<NodeId> {
-    let leads = inspected.iter().filter_map(|(node, found)| {
-        let status = found.as_ref().ok()?.status;
+    let claimed_leaders = inspected.iter().filter_map(|(node, result)| {
+        let status = result.as_ref().ok()?.status;
         status.leads.then_some((status.ballot, *node))
     });
-    tool::leader(leads)
+    tool::leader(claimed_leaders)
 }
 
-/// If no node has reported that it leads, but a node follows a leader that has not answered: a sentence about this. A
-/// tool that cannot reach the leader must not report that there is none.
+/// Returns a hint for the user if no node claims to be the leader, but some node follows a leader that didn't respond.
+/// A tool that merely can't reach the leader must not report that there is none.
 #[doc(hidden)]
 #[must_use]
 pub fn silent_leader(inspected: &Inspected) -> Option<String> {
-    let followed = inspected.iter().filter_map(|(node, found)| Some((*node, found.as_ref().ok()?.status.leader?)));
-    let mut silent = followed.filter(|(_, leader)| inspected.get(leader).is_none_or(Result::is_err));
-    let (follower, leader) = silent.next().filter(|_| leader(inspected).is_none())?;
+    let follower_leader_pairs =
+        inspected.iter().filter_map(|(node, result)| Some((*node, result.as_ref().ok()?.status.leader?)));
+    let mut with_silent_leader =
+        follower_leader_pairs.filter(|(_, leader)| inspected.get(leader).is_none_or(Result::is_err));
+    let (follower, leader) = with_silent_leader.next().filter(|_| leader(inspected).is_none())?;
+
     Some(format!(
         "{follower} follows the leader {leader}, which did not respond to this command. Check that you can reach \
          {leader}. If it has just failed, try again in a moment"
     ))
 }
 
-/// Whether more than half of the nodes report that their protocol has no leader.
+/// Whether more than half of the nodes report that their protocol is leaderless.
 pub fn is_leaderless(inspected: &Inspected) -> bool {
-    let answer = inspected.values().filter(|found| found.as_ref().is_ok_and(|found| found.status.leaderless));
-    inspected.len() < 2 * answer.count()
+    let leaderless_count = inspected.values().flatten().filter(|inspection| inspection.status.leaderless).count();
+    2 * leaderless_count > inspected.len()
 }
 
-/// If all nodes have the same state, returns its digest and the first slot that is not applied.
+/// If all nodes have the same state, returns the state's digest and the first unapplied slot.
 pub fn same_state(inspected: &Inspected) -> Option<(u64, u64)> {
     let mut states = BTreeSet::new();
-    for found in inspected.values() {
-        // A store without a log reports the digest 0, so its states cannot be compared.
-        let status = found.as_ref().ok().map(|found| found.status).filter(|status| status.digest != 0)?;
+    for result in inspected.values() {
+        let status = result.as_ref().ok()?.status;
+        if status.digest == 0 {
+            // A store without a log reports a digest of 0, so its states can't be compared.
+            return None;
+        }
         states.insert((status.digest, status.applied.0));
     }
+
     if states.len() == 1 { states.pop_first() } else { None }
 }
 
-/// How long to wait for the answer of one node. The tools raise `attempt` if the nodes are far.
-pub(crate) fn patience(config: &Config) -> Duration {
+/// How long to wait for one node's response. The tools raise `attempt` when the nodes are far away.
+pub(crate) fn node_timeout(config: &Config) -> Duration {
     config.attempt.clamp(NEAR_NODE, SLOW_NODE)
 }
 
-/// The pause between two questions about the same followers.
-const BETWEEN_LOOKS: Duration = Duration::from_millis(20);
+/// How often to poll a leader for its verdicts on its followers.
+const POLL_INTERVAL: Duration = Duration::from_millis(20);

@@ -1,5 +1,6 @@
-//! The questions that an operator asks running nodes, and their answers.
+//! The queries that operator tools send to running nodes, and the types of their responses.
 
+pub(crate) mod formatting;
 pub mod inspect;
 pub mod overview;
 pub mod readiness;
@@ -9,4 +10,3 @@ pub mod states;
 pub mod survey;
 pub mod versions;
 pub(crate) mod wire;
-pub(crate) mod wording;

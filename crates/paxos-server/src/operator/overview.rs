@@ -1,4 +1,4 @@
-//! Which members of a running cluster can vote now, for the commands of an operator.
+//! Determines which members of a running cluster can currently vote, for use by operator commands.
 
 use std::{
     collections::BTreeMap,
@@ -12,119 +12,139 @@ use paxos_process::{NodeId, NodeSet};
 
 use crate::{
     operator::{
-        inspect::{Inspected, SLOW_NODE, ask, leader, measure, resolved},
+        inspect::{Inspected, SLOW_NODE, ask, leader, measure_readiness, resolved},
         readiness::{Obstacle, Readiness},
     },
-    os::threads::each,
+    os::threads::map_in_parallel,
 };
 
-/// What the nodes of a cluster say about their votes.
+/// The nodes' reports on which of them can currently vote.
 #[derive(Clone, Debug, Default)]
 #[non_exhaustive]
 pub struct Overview {
-    /// The answer of each node that runs.
+    /// The report from each running node.
     pub nodes: BTreeMap<NodeId, Readiness>,
     /// The leader, if it has a quorum.
     pub leader: Option<NodeId>,
 }
 
 impl Overview {
-    /// Asks the nodes that have answered in `inspected`. The leader measures its followers meanwhile. This usually
-    /// takes one heartbeat, and some seconds if a follower has just fallen behind.
+    /// Collects the readiness of the nodes that responded in `inspected`, waiting for the leader to measure its
+    /// followers. This usually takes one heartbeat interval, or a few seconds if a follower has just fallen behind.
     ///
     /// # Panics
     ///
-    /// If `config` does not contain one of these nodes.
+    /// Panics if `config` doesn't contain one of those nodes.
     #[must_use]
     pub fn of(config: &Config, inspected: &Inspected) -> Self {
-        let ask = |node: NodeId| {
-            let found = inspected[&node].as_ref().ok()?;
-            match measure(config, node, |_| !found.status.leaderless, Instant::now() + config.deadline) {
-                Err(ClientError::Dismissed(_)) => Some((node, guess(config, node, found))),
-                answer => Some((node, answer.ok()?)),
+        let query_readiness = |node: NodeId| {
+            let inspection = inspected[&node].as_ref().ok()?;
+            match measure_readiness(config, node, |_| !inspection.status.leaderless, Instant::now() + config.deadline) {
+                Err(ClientError::Dismissed(_)) => Some((node, estimate_readiness(config, node, inspection))),
+                result => Some((node, result.ok()?)),
             }
         };
-        let first = leader(inspected);
+
+        let inspected_leader = leader(inspected);
         let mut nodes: BTreeMap<_, _> =
-            each(inspected.keys().copied().collect(), ask).into_values().flatten().collect();
-        if let Some(leader) = first.and_then(|leader| nodes.get(&leader).cloned()) {
-            // A follower may have caught up while the leader has measured it.
-            let view = |it: &Readiness| (it.obstacle, it.applied, it.connected.with(it.node));
-            let late = nodes.values().filter(|it| view(it) != view(&leader)).map(|it| it.node).collect();
-            nodes.extend(each(late, ask).into_values().flatten());
-            nodes.values_mut().for_each(|node| node.add_verdict_of(&leader));
+            map_in_parallel(inspected.keys().copied().collect(), query_readiness).into_values().flatten().collect();
+
+        if let Some(leader) = inspected_leader.and_then(|leader| nodes.get(&leader).cloned()) {
+            // Query the nodes that differ from the leader again, because a follower may have caught up while the leader
+            // was measuring it.
+            let progress = |report: &Readiness| (report.obstacle, report.applied, report.connected.with(report.node));
+            let lagging_nodes = nodes
+                .values()
+                .filter(|report| progress(report) != progress(&leader))
+                .map(|report| report.node)
+                .collect();
+            nodes.extend(map_in_parallel(lagging_nodes, query_readiness).into_values().flatten());
+            for report in nodes.values_mut() {
+                report.add_verdict_of(&leader);
+            }
         }
-        Self { leader: overview::leader(&nodes, first), nodes }
+
+        Self { leader: overview::leader(&nodes, inspected_leader), nodes }
     }
 
-    /// Why `node` cannot vote now. Of two followers without a connection, only one counts, because they are no help to
-    /// each other when the leader fails.
+    /// Returns the reason why `node` can't currently vote, or `None` if it can. If two followers aren't connected to
+    /// each other, only one of them counts as able to vote, because they couldn't help each other if the leader failed.
     #[must_use]
     pub fn obstacle(&self, node: NodeId) -> Option<Obstacle> {
         overview::obstacle(&self.nodes, self.leader, node)
     }
 
-    /// Those of `nodes` that can vote now.
+    /// Returns the subset of `nodes` that can currently vote.
     #[must_use]
     pub fn can_vote(&self, nodes: NodeSet) -> NodeSet {
         nodes.iter().filter(|node| self.obstacle(*node).is_none()).collect()
     }
 }
 
-/// Asks one node what it knows, and how old this may be.
+/// Queries one node's readiness: whether it can vote, what it knows, and how stale that may be.
 ///
 /// # Errors
 ///
-/// If the node refuses the connection, or does not answer in time.
+/// Fails if the node rejects the connection or doesn't respond in time.
 ///
 /// # Panics
 ///
-/// If `config` does not contain the node.
+/// Panics if `config` doesn't contain the node.
 pub fn readiness(config: &Config, node: NodeId, deadline: Instant) -> Result<Readiness, ClientError> {
-    match measure(config, node, |_| false, deadline) {
+    match measure_readiness(config, node, |_| false, deadline) {
         Err(error @ ClientError::Dismissed(_)) => match ask(config, node, &Ask::Inspect, deadline)? {
-            Reply::Inspected(found) => Ok(guess(config, node, &found)),
+            Reply::Inspected(inspection) => Ok(estimate_readiness(config, node, &inspection)),
             _ => Err(error),
         },
-        Ok(mut own) => {
-            of_leader(config, &own, deadline.min(Instant::now() + MOMENT))
-                .iter()
-                .for_each(|leader| own.add_verdict_of(leader));
-            Ok(own)
+        Ok(mut report) => {
+            let leader_deadline = deadline.min(Instant::now() + LEADER_VERDICT_TIMEOUT);
+            if let Some(leader) = leader_readiness(config, &report, leader_deadline) {
+                report.add_verdict_of(&leader);
+            }
+            Ok(report)
         }
         Err(error) => Err(error),
     }
 }
 
-/// The readiness of the leader that `own` follows.
-fn of_leader(config: &Config, own: &Readiness, deadline: Instant) -> Option<Readiness> {
-    let leader = own.leader.filter(|_| !own.leads() && own.obstacle.is_none())?;
+/// Queries the readiness of the leader that `follower` follows. Returns `None` if `follower` is itself the leader or
+/// already knows that it can't vote, or if the leader can't be reached.
+fn leader_readiness(config: &Config, follower: &Readiness, deadline: Instant) -> Option<Readiness> {
+    let leader = follower.leader.filter(|_| !follower.leads() && follower.obstacle.is_none())?;
+
     let mut config = config.clone();
     if !config.nodes.contains_key(&leader) {
-        let now = own.members.as_ref()?;
-        config.nodes = Some(resolved(now, now.nodes().without(leader), deadline)).filter(|nodes| !nodes.is_empty())?;
+        let membership = follower.members.as_ref()?;
+        config.nodes = resolved(membership, membership.nodes().without(leader), deadline);
+        if config.nodes.is_empty() {
+            return None;
+        }
     }
-    measure(&config, leader, |_| false, deadline).ok()
+
+    measure_readiness(&config, leader, |_| false, deadline).ok()
 }
 
-/// An older program measures no times, so its status must do.
-fn guess(config: &Config, node: NodeId, Inspection { status, peers, .. }: &Inspection) -> Readiness {
-    let ask = |asked| ask(config, node, &asked, Instant::now() + SLOW_NODE);
-    let obstacle = if matches!(ask(Ask::Recovery), Ok(Reply::Recovery { goes_on: true })) {
+/// Estimates a node's readiness from its status. This is the fallback for older versions, which don't measure any
+/// times.
+fn estimate_readiness(config: &Config, node: NodeId, Inspection { status, peers, .. }: &Inspection) -> Readiness {
+    let send = |request| ask(config, node, &request, Instant::now() + SLOW_NODE);
+    let obstacle = if matches!(send(Ask::Recovery), Ok(Reply::Recovery { goes_on: true })) {
         Some(Obstacle::Recovers)
     } else if status.leader.is_none() && !status.leaderless {
         Some(Obstacle::NoLeader)
+    } else if matches!(send(Ask::Status), Ok(Reply::Status(later)) if later.applied < status.chosen) {
+        Some(Obstacle::Behind)
     } else {
-        matches!(ask(Ask::Status), Ok(Reply::Status(later)) if later.applied < status.chosen)
-            .then_some(Obstacle::Behind)
+        None
     };
-    let mut guess = Readiness::unmeasured(node);
-    guess.leader = status.leader;
-    guess.obstacle = obstacle;
-    guess.applied = status.applied;
-    guess.connected = peers.iter().filter(|peer| peer.connected).map(|peer| peer.node).collect();
-    guess
+
+    let mut estimate = Readiness::unmeasured(node);
+    estimate.leader = status.leader;
+    estimate.obstacle = obstacle;
+    estimate.applied = status.applied;
+    estimate.connected = peers.iter().filter(|peer| peer.connected).map(|peer| peer.node).collect();
+    estimate
 }
 
-/// How long a request about one node waits for the opinion of its leader.
-const MOMENT: Duration = Duration::from_millis(250);
+/// How long a query about one node waits for the leader's verdict on that node.
+const LEADER_VERDICT_TIMEOUT: Duration = Duration::from_millis(250);

@@ -1,12 +1,13 @@
-//! Which nodes can vote now, and how old the state of a node may be. `paxos-host` has the rules.
+//! Types that describe whether a node can currently vote and how stale its state may be. The rules are implemented in
+//! `paxos-host`.
 
 use std::{path::Path, time::SystemTime};
 
 pub(crate) use paxos_host::readiness::is_settled;
 pub use paxos_host::readiness::{Obstacle, Readiness, roughly, tolerated};
 
-/// When the log in this data directory was last written, as the file system reports it.
+/// Returns the modification time of the log in `data_directory`, as reported by the file system.
 #[must_use]
-pub fn last_write(data: &Path) -> Option<SystemTime> {
-    data.join("wal").metadata().and_then(|log| log.modified()).ok()
+pub fn last_write(data_directory: &Path) -> Option<SystemTime> {
+    data_directory.join("wal").metadata().and_then(|metadata| metadata.modified()).ok()
 }

@@ -1,10 +1,11 @@
-//! The digests that a node takes of its state, so that nodes can compare them.
+//! Computes digests of a node's state, called *samples*, so that nodes can check that their states match.
 //!
-//! Two nodes need digests of the same slot. They get them without an agreement, and without an entry in the log:
+//! Two digests are comparable only if they were taken at the same slot. Nodes achieve this without coordinating and
+//! without adding a log entry:
 //!
-//! - While writes go on, a node takes a sample at each multiple of a power of two. It selects the lowest power at which
-//!   the samples cost little. If two nodes select different powers, they still share the multiples of the higher one.
-//! - When the writes end, all nodes stay at the same slot, and take a sample there.
+//! - While writes continue, a node takes a sample at every multiple of a power of two. It picks the lowest power at
+//!   which sampling is cheap enough. Two nodes that pick different powers still share the multiples of the higher one.
+//! - When writes stop, all nodes come to rest at the same slot and take a sample there.
 
 use std::{
     collections::BTreeMap,
@@ -18,21 +19,21 @@ use serde::{Deserialize, Serialize};
 
 use crate::os::threads::spawn;
 
-/// The answer to `Question::Samples`.
+/// A node's samples, which it sends in response to `Question::Samples`.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Samples {
     /// The first slot that the node has not applied.
     pub(crate) applied: Slot,
-    /// The digests of the whole state after all slots below these.
+    /// For each sampled slot, the digest of the whole state after applying all earlier slots.
     pub(crate) digests: BTreeMap<Slot, u64>,
-    /// The slots whose digests are being calculated.
+    /// The slots whose digests are still being computed.
     pub(crate) pending: Vec<Slot>,
-    /// Whether a sample has shown that the digest in the status already covers the whole state.
+    /// Whether sampling has shown that the digest in the node's status already covers the whole state.
     pub(crate) status_suffices: bool,
 }
 
 impl Samples {
-    /// The newest slot of which both nodes have a digest, and whether these digests are equal.
+    /// Returns the newest slot that both nodes have sampled, and whether their digests for that slot match.
     pub(crate) fn compare(&self, other: &Self) -> Option<(Slot, bool)> {
         self.digests.iter().rev().find_map(|(slot, digest)| Some((*slot, other.digests.get(slot)? == digest)))
     }
@@ -44,147 +45,164 @@ impl Default for Samples {
     }
 }
 
-/// Takes the samples of one node. All clones of this value share them.
+/// Takes and stores one node's samples. Clones share the same samples.
 #[derive(Clone, Default)]
-pub(crate) struct Sampler(Arc<Mutex<Taken>>);
+pub(crate) struct Sampler(Arc<Mutex<SamplerState>>);
 
 #[derive(Default)]
-struct Taken {
+struct SamplerState {
     samples: Samples,
-    pace: Pace,
+    schedule: Schedule,
 }
 
 /// Decides when a sample is due.
-struct Pace {
-    /// For each power of two, when the node has last applied a multiple of it.
-    passed: [Instant; 65],
-    /// When a sample was last due at such a multiple.
-    last_multiple: Instant,
-    /// When the last sample was finished.
-    last: Instant,
-    /// The pauses that would pay for each of the last two samples.
-    costs: [Duration; 2],
+struct Schedule {
+    /// For each power of two, indexed by its exponent, when the node last applied a multiple of it.
+    last_multiple_at: [Instant; 65],
+    /// When a sample was last due at one of those multiples.
+    last_due_at: Instant,
+    last_finished_at: Instant,
+    /// The cooldown that each of the last two samples calls for, given how long it took.
+    recent_cooldowns: [Duration; 2],
 }
 
 impl Sampler {
-    /// The function that takes the samples while writes go on.
-    pub(crate) fn after_slot(&self) -> AfterSlot {
+    /// Returns the hook that runs after each applied slot and takes a sample when one is due.
+    pub(crate) fn after_slot_hook(&self) -> AfterSlot {
         let sampler = self.clone();
         AfterSlot::new(move |state| {
-            if sampler.lock().pace.is_due(state.applied(), Instant::now()) {
-                sampler.take(state);
+            if sampler.lock().schedule.is_due(state.applied(), Instant::now()) {
+                sampler.take_sample(state);
             }
         })
     }
 
-    /// Returns the samples. If the state is still at the slot `wanted`, first begins a sample of it.
-    pub(crate) fn answer(&self, state: &dyn Comparable, wanted: Option<Slot>) -> Samples {
-        if wanted == Some(state.applied()) && self.lock().samples.pending.is_empty() {
-            self.take(state);
+    /// Returns the current samples. If the state is still at `requested_slot` and no sample is pending, starts a sample
+    /// first.
+    pub(crate) fn handle_query(&self, state: &dyn Comparable, requested_slot: Option<Slot>) -> Samples {
+        if requested_slot == Some(state.applied()) && self.lock().samples.pending.is_empty() {
+            self.take_sample(state);
         }
         Samples { applied: state.applied(), ..self.lock().samples.clone() }
     }
 
-    /// Whether the pause after the last sample is over.
-    pub(crate) fn has_rested(&self) -> bool {
-        let pace = &self.lock().pace;
-        pace.pause() <= pace.last.elapsed()
+    /// Whether enough time has passed since the last sample to take another.
+    pub(crate) fn is_cooldown_over(&self) -> bool {
+        let schedule = &self.lock().schedule;
+        schedule.last_finished_at.elapsed() >= schedule.cooldown()
     }
 
-    fn take(&self, state: &dyn Comparable) {
+    /// Samples `state`, unless its slot has already been sampled or too many samples are pending. If the state has
+    /// content that its digest doesn't cover, that content is hashed on another thread.
+    fn take_sample(&self, state: &dyn Comparable) {
         let slot = state.applied();
-        let begin = Instant::now();
+        let start = Instant::now();
         {
             let Samples { digests, pending, .. } = &mut self.lock().samples;
-            if digests.contains_key(&slot) || MOST_PENDING <= pending.len() {
+            if digests.contains_key(&slot) || pending.len() >= MAX_PENDING_SAMPLES {
                 return;
             }
             pending.push(slot);
         }
+
         let digest = state.digest();
-        let content = state.content();
-        let cost = begin.elapsed() * PAUSE_AFTER_BLOCKING;
-        let Some(content) = content else {
+        let hash_content = state.content();
+        let cooldown = start.elapsed() * BLOCKING_COOLDOWN_FACTOR;
+        let Some(hash_content) = hash_content else {
             self.lock().samples.status_suffices = true;
-            return self.finish(slot, Some(digest), cost);
+            return self.finish_sample(slot, Some(digest), cooldown);
         };
+
         let sampler = self.clone();
-        let hash = move || {
-            let begin = Instant::now();
-            let whole = catch_panic(content).ok().flatten().map(|hash| Fold::new().word(digest).word(hash).finish());
-            sampler.finish(slot, whole, cost.max(begin.elapsed() * PAUSE_AFTER_HASHING));
+        let finish_hashing = move || {
+            let start = Instant::now();
+            let full_digest =
+                catch_panic(hash_content).ok().flatten().map(|hash| Fold::new().word(digest).word(hash).finish());
+            sampler.finish_sample(slot, full_digest, cooldown.max(start.elapsed() * HASHING_COOLDOWN_FACTOR));
         };
-        if spawn("digest", hash).is_err() {
-            self.finish(slot, None, cost);
+        if spawn("digest", finish_hashing).is_err() {
+            self.finish_sample(slot, None, cooldown);
         }
     }
 
-    fn finish(&self, slot: Slot, digest: Option<u64>, cost: Duration) {
-        let Taken { samples, pace } = &mut *self.lock();
+    /// Records the result of a sample. `digest` is `None` if it couldn't be computed.
+    fn finish_sample(&self, slot: Slot, digest: Option<u64>, cooldown: Duration) {
+        let SamplerState { samples, schedule } = &mut *self.lock();
         samples.pending.retain(|pending| *pending != slot);
         samples.digests.extend(digest.map(|digest| (slot, digest)));
-        if KEPT < samples.digests.len() {
+        if samples.digests.len() > MAX_STORED_DIGESTS {
             samples.digests.pop_first();
         }
-        (pace.last, pace.costs) = (Instant::now(), [pace.costs[1], cost]);
+
+        schedule.last_finished_at = Instant::now();
+        schedule.recent_cooldowns = [schedule.recent_cooldowns[1], cooldown];
     }
 
-    fn lock(&self) -> MutexGuard<'_, Taken> {
+    fn lock(&self) -> MutexGuard<'_, SamplerState> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-impl Pace {
-    /// Call this for each slot.
+impl Schedule {
+    /// Whether a sample is due at `slot`. This also updates the schedule, so it must be called for every slot.
     fn is_due(&mut self, slot: Slot, now: Instant) -> bool {
-        let power = slot.0.trailing_zeros() as usize;
-        // After an idle time, the next multiples of all powers meet the first condition.
-        let is_due = self.pause() <= now - self.passed[power] && self.pause() / 2 <= now - self.last_multiple;
-        self.passed[..=power].fill(now);
+        let exponent = slot.0.trailing_zeros() as usize;
+        // The first condition isn't enough: after an idle period, it holds for the next multiple of every power.
+        let is_due =
+            now - self.last_multiple_at[exponent] >= self.cooldown() && now - self.last_due_at >= self.cooldown() / 2;
+
+        self.last_multiple_at[..=exponent].fill(now);
         if is_due {
-            self.last_multiple = now;
+            self.last_due_at = now;
         }
         is_due
     }
 
-    /// One slow sample does not count, because the system may have interrupted it.
-    fn pause(&self) -> Duration {
-        self.costs[0].min(self.costs[1]).max(SHORTEST_PAUSE)
+    /// The target time between samples. It uses the cheaper of the last two samples, because a single slow one may just
+    /// have been interrupted by the operating system.
+    fn cooldown(&self) -> Duration {
+        self.recent_cooldowns[0].min(self.recent_cooldowns[1]).max(MIN_COOLDOWN)
     }
 }
 
-impl Default for Pace {
+impl Default for Schedule {
     fn default() -> Self {
         let now = Instant::now();
-        Self { passed: [now; 65], last_multiple: now, last: now, costs: [Duration::ZERO; 2] }
+        Self {
+            last_multiple_at: [now; 65],
+            last_due_at: now,
+            last_finished_at: now,
+            recent_cooldowns: [Duration::ZERO; 2],
+        }
     }
 }
 
-const SHORTEST_PAUSE: Duration = Duration::from_millis(250);
-/// The pause after a sample, as a multiple of the time for which it has blocked the node.
-const PAUSE_AFTER_BLOCKING: u32 = 200;
-/// The same for the time on another thread.
-const PAUSE_AFTER_HASHING: u32 = 30;
-/// Each pending sample has a copy of the state. The second place keeps a request from displacing a sample that is due.
-const MOST_PENDING: usize = 2;
-/// The number of digests that a node keeps, for peers that are behind or take fewer samples.
-const KEPT: usize = 128;
+const MIN_COOLDOWN: Duration = Duration::from_millis(250);
+/// The cooldown after a sample, as a multiple of the time for which the sample blocked the node.
+const BLOCKING_COOLDOWN_FACTOR: u32 = 200;
+/// The cooldown after a sample, as a multiple of the time spent hashing on another thread.
+const HASHING_COOLDOWN_FACTOR: u32 = 30;
+/// Each pending sample holds a copy of the state. A limit of two keeps a request from displacing a scheduled sample.
+const MAX_PENDING_SAMPLES: usize = 2;
+/// A node keeps older digests for the sake of peers that are behind or that sample less often.
+const MAX_STORED_DIGESTS: usize = 128;
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    /// The slots of the samples, if the node applies one in each millisecond after an idle time.
-    fn due(pause: u64, idle: u64) -> Vec<u64> {
-        let mut pace = Pace { costs: [Duration::from_millis(pause); 2], ..Pace::default() };
-        let begin = pace.last;
-        (1..10_000).filter(|slot| pace.is_due(Slot(*slot), begin + Duration::from_millis(idle + slot))).collect()
+    /// Returns the slots that are sampled if the node is idle for `idle_ms` and then applies one slot per millisecond.
+    fn sampled_slots(cooldown_ms: u64, idle_ms: u64) -> Vec<u64> {
+        let mut schedule =
+            Schedule { recent_cooldowns: [Duration::from_millis(cooldown_ms); 2], ..Schedule::default() };
+        let start = schedule.last_finished_at;
+        (1..10_000).filter(|slot| schedule.is_due(Slot(*slot), start + Duration::from_millis(idle_ms + slot))).collect()
     }
 
     #[test]
-    fn expensive_samples_are_rare_and_at_slots_that_other_nodes_have_too() {
-        assert_eq!(due(3_000, 0), [4_096, 8_192]);
-        assert_eq!(due(1_500, 0), [2_048, 4_096, 6_144, 8_192]);
-        assert_eq!(due(3_000, 60_000), [1, 2_048, 4_096, 8_192]);
+    fn expensive_samples_are_rare_and_use_slots_that_other_nodes_also_sample() {
+        assert_eq!(sampled_slots(3_000, 0), [4_096, 8_192]);
+        assert_eq!(sampled_slots(1_500, 0), [2_048, 4_096, 6_144, 8_192]);
+        assert_eq!(sampled_slots(3_000, 60_000), [1, 2_048, 4_096, 8_192]);
     }
 }

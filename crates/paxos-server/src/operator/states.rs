@@ -1,4 +1,4 @@
-//! Compares the states of running nodes, for an operator.
+//! Lets operator tools check that running nodes have the same state, by comparing the nodes' digests.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -12,106 +12,128 @@ use paxos_process::NodeId;
 
 use crate::{
     operator::{
-        inspect::{Inspected, Operator, leader, patience, question},
+        inspect::{Inspected, Operator, leader, node_timeout, query_node},
         samples::Samples,
         wire::Question,
     },
-    os::threads::each,
+    os::threads::map_in_parallel,
 };
 
 /// The result of [`compare`].
 #[derive(Clone, Debug, Default)]
 #[non_exhaustive]
 pub struct Comparison {
-    /// The newest slot at which each node was compared with another one, and the digest of its whole state there.
+    /// For each node, the newest slot at which it was compared with another node, and the digest of its whole state at
+    /// that slot.
     pub compared: BTreeMap<NodeId, (Slot, u64)>,
-    /// A slot at which nodes have different states, and the digest of each node there.
+    /// A slot at which the nodes' states differ, and each node's digest at that slot.
     pub different: Option<(Slot, BTreeMap<NodeId, u64>)>,
-    /// The nodes that have applied slots which the leader and its quorum have lost.
+    /// The nodes that have applied slots that the leader and its quorum have lost.
     pub ahead: BTreeSet<NodeId>,
-    /// Whether the digest in the status of a node covers only commands and answers, as with a state machine of your
-    /// own.
+    /// Whether the digest in a node's status covers only commands and responses instead of the whole state, as is the
+    /// case for a custom state machine.
     pub is_status_partial: bool,
 }
 
-/// Compares the states of the nodes that have answered. Nodes with an older program, and stores without a log, are left
-/// out.
+/// Compares the states of the nodes that responded in `inspected`. Nodes that run an older version and stores without a
+/// log are skipped.
 ///
-/// If writes go on, this waits a second for new digests, and then uses the last ones. For the digest of a large state
-/// that no longer changes, it waits until `deadline`.
+/// If writes are still arriving, this waits one second for new digests and then falls back to the latest ones. If the
+/// state is large and no longer changing, it waits until `deadline` for the digest to be computed.
 #[must_use]
 pub fn compare(config: &Config, inspected: &Inspected, deadline: Instant) -> Comparison {
     let applied: BTreeMap<_, _> =
-        inspected.iter().filter_map(|(node, found)| Some((*node, found.as_ref().ok()?.status.applied))).collect();
-    let all = collect(config, &applied, deadline);
-    let is_status_partial = all.values().any(|own| !own.status_suffices && 0 < own.digests.len() + own.pending.len());
-    let mut result = Comparison { is_status_partial, ..Comparison::default() };
-    for (node, own) in &all {
-        for (slot, is_equal) in all.iter().filter(|(peer, _)| *peer != node).filter_map(|(_, peer)| own.compare(peer)) {
-            let newest = result.compared.entry(*node).or_insert((slot, 0));
-            *newest = (slot, own.digests[&slot]).max(*newest);
+        inspected.iter().filter_map(|(node, result)| Some((*node, result.as_ref().ok()?.status.applied))).collect();
+    let samples_by_node = collect_samples(config, &applied, deadline);
+    let is_status_partial = samples_by_node
+        .values()
+        .any(|samples| !samples.status_suffices && samples.digests.len() + samples.pending.len() > 0);
+    let mut comparison = Comparison { is_status_partial, ..Comparison::default() };
+
+    // Compare each pair of nodes at the newest slot that both have sampled.
+    for (node, node_samples) in &samples_by_node {
+        let peers = samples_by_node.iter().filter(|(peer, _)| *peer != node);
+        for (slot, is_equal) in peers.filter_map(|(_, peer_samples)| node_samples.compare(peer_samples)) {
+            let newest_compared = comparison.compared.entry(*node).or_insert((slot, 0));
+            *newest_compared = (slot, node_samples.digests[&slot]).max(*newest_compared);
             if !is_equal {
-                let digests = all.iter().filter_map(|(node, samples)| Some((*node, *samples.digests.get(&slot)?)));
-                result.different = Some((slot, digests.collect()));
+                let digests =
+                    samples_by_node.iter().filter_map(|(node, samples)| Some((*node, *samples.digests.get(&slot)?)));
+                comparison.different = Some((slot, digests.collect()));
             }
         }
     }
-    let beyond = |end: Slot| applied.iter().filter(move |(_, slot)| end < **slot).map(|(node, _)| *node);
+
+    // A node that appears to be ahead of the leader counts only if it is also beyond the leader's confirmed end.
+    let nodes_beyond = |end: Slot| applied.iter().filter(move |(_, slot)| **slot > end).map(|(node, _)| *node);
     if let Some(leader) = leader(inspected)
-        && all.get(&leader).is_some_and(|samples| beyond(samples.applied).next().is_some())
-        && let Some(end) = confirmed_end(config, leader, deadline.min(Instant::now() + patience(config)))
+        && samples_by_node.get(&leader).is_some_and(|samples| nodes_beyond(samples.applied).next().is_some())
+        && let Some(end) = confirmed_log_end(config, leader, deadline.min(Instant::now() + node_timeout(config)))
     {
-        result.ahead = beyond(end).collect();
+        comparison.ahead = nodes_beyond(end).collect();
     }
-    result
+
+    comparison
 }
 
-/// Asks the nodes for samples until all have one of the same slot, which is not older than what they had `applied`.
-fn collect(config: &Config, applied: &BTreeMap<NodeId, Slot>, deadline: Instant) -> BTreeMap<NodeId, Samples> {
-    let begin = Instant::now();
-    let newest = applied.values().max().copied().unwrap_or(Slot(0));
-    let mut wanted = applied.clone();
-    let mut all = BTreeMap::new();
+/// Polls the nodes until they have all sampled a common slot that is at least as new as every slot in `applied`, or
+/// until time runs out.
+fn collect_samples(config: &Config, applied: &BTreeMap<NodeId, Slot>, deadline: Instant) -> BTreeMap<NodeId, Samples> {
+    let start = Instant::now();
+    let newest_slot = applied.values().max().copied().unwrap_or(Slot(0));
+    let mut requested_slots = applied.clone();
+    let mut samples_by_node = BTreeMap::new();
+
     loop {
-        let mut answers = each(wanted.keys().copied().collect(), |node| {
-            let asked = Question::Samples { wanted: Some(wanted[&node]) };
-            question::<Option<Samples>>(config, node, asked, deadline.min(Instant::now() + patience(config)))
+        let mut responses = map_in_parallel(requested_slots.keys().copied().collect(), |node| {
+            let request = Question::Samples { wanted: Some(requested_slots[&node]) };
+            query_node::<Option<Samples>>(config, node, request, deadline.min(Instant::now() + node_timeout(config)))
         });
-        wanted.retain(|node, slot| {
-            let Some(Ok(Some(samples))) = answers.remove(node) else { return false };
+
+        // Stop polling the nodes that sent no samples, and ask the others for their current slot next time.
+        requested_slots.retain(|node, slot| {
+            let Some(Ok(Some(samples))) = responses.remove(node) else { return false };
             *slot = samples.applied;
-            all.insert(*node, samples);
+            samples_by_node.insert(*node, samples);
             true
         });
-        let is_shared = |(slot, _)| all.values().all(|samples| samples.digests.contains_key(slot));
-        let is_done = all.values().any(|own| own.status_suffices || own.digests.range(newest..).any(is_shared));
-        let is_hashing = all.values().any(|own| own.applied == newest && !own.pending.is_empty());
-        let is_late = deadline <= Instant::now() + BETWEEN_LOOKS || (DIGEST_TIMEOUT <= begin.elapsed() && !is_hashing);
-        if is_done || is_late || wanted.len() < 2 {
-            return all;
+
+        let is_shared = |(slot, _)| samples_by_node.values().all(|samples| samples.digests.contains_key(slot));
+        let is_done = samples_by_node
+            .values()
+            .any(|samples| samples.status_suffices || samples.digests.range(newest_slot..).any(is_shared));
+        let is_hashing =
+            samples_by_node.values().any(|samples| samples.applied == newest_slot && !samples.pending.is_empty());
+        let is_out_of_time =
+            Instant::now() + POLL_INTERVAL >= deadline || (start.elapsed() >= DIGEST_TIMEOUT && !is_hashing);
+        if is_done || is_out_of_time || requested_slots.len() < 2 {
+            return samples_by_node;
         }
-        thread::sleep(BETWEEN_LOOKS);
+        thread::sleep(POLL_INTERVAL);
     }
 }
 
-/// If `node` leads and proposes nothing: a slot that no node can have applied before this call, unless a quorum has
-/// lost chosen slots. A leader answers a read only when a quorum has confirmed it, and it has applied all that was
-/// chosen before.
-pub(crate) fn confirmed_end(config: &Config, node: NodeId, deadline: Instant) -> Option<Slot> {
-    // With one connection, the node cannot restart between the requests.
+/// Returns the end of the log, provided that `node` is the leader and has no proposals in flight. No node can have
+/// applied this slot before the call, unless a quorum has lost chosen slots.
+///
+/// This relies on a read, which a leader serves only after a quorum has confirmed its leadership and it has applied
+/// everything that was chosen earlier.
+pub(crate) fn confirmed_log_end(config: &Config, node: NodeId, deadline: Instant) -> Option<Slot> {
+    // Sending both requests on one connection ensures that the node doesn't restart between them.
     let mut client = Operator::connect(config.nodes[&node], &config.cluster, config.key.as_ref(), deadline).ok()?;
-    let read = client.ask(&Ask::Read(Query::Get { key: Vec::new().into() }), deadline).ok()?;
+    let read_response = client.ask(&Ask::Read(Query::Get { key: Vec::new().into() }), deadline).ok()?;
     let Reply::Status(status) = client.ask(&Ask::Status, deadline).ok()? else { return None };
-    // A state machine of your own has no keys, but says so only after the confirmation.
-    let is_confirmed = matches!(read, Reply::Found(_) | Reply::Failed(Failure::Unreadable));
+
+    // A custom state machine has no keys and rejects the read, but only after a quorum has confirmed the leader.
+    let is_confirmed = matches!(read_response, Reply::Found(_) | Reply::Failed(Failure::Unreadable));
     (is_confirmed && status.leads && status.under_way == 0).then_some(status.applied)
 }
 
-/// What to do if nodes have different states.
+/// The advice to show an operator when nodes have different states.
 pub const ADVICE: &str = "This must never happen, and clients may read incorrect values. Before you do anything else, \
                           stop all nodes and copy their data directories, which show which node is wrong. If you use \
                           your own state machine, first check that its `apply` depends only on the state and the \
                           command";
 /// How long to wait for new digests.
 const DIGEST_TIMEOUT: Duration = Duration::from_secs(1);
-const BETWEEN_LOOKS: Duration = Duration::from_millis(50);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);

@@ -1,5 +1,5 @@
-//! Finds out which cluster answers at the addresses that the user of a tool has given, and binds the tool to it.
-//! `Survey` in `paxos-host` says how long to wait, and draws the conclusions.
+//! Finds out which cluster is running at the addresses given to a tool, and binds the tool to that cluster. This file
+//! performs the handshakes, while `Survey` in `paxos-host` decides how long to wait and interprets the results.
 
 use std::{
     collections::BTreeMap,
@@ -15,11 +15,11 @@ use paxos_process::NodeId;
 
 use crate::os::threads::spawn;
 
-/// A survey that has ended.
+/// The outcome of a finished survey.
 pub(crate) struct Handshakes {
-    /// It names each address by its position.
+    /// The survey's state, which identifies each address by its index.
     pub(crate) survey: Survey<usize>,
-    /// The result at each address, in the order of the addresses.
+    /// The result of the handshake with each address, in the same order as the addresses.
     pub(crate) results: Vec<Result<Contact, ClientError>>,
 }
 
@@ -28,68 +28,77 @@ pub(crate) struct Contact {
     pub(crate) node: NodeId,
     pub(crate) address: SocketAddr,
     pub(crate) fingerprint: Fingerprint,
-    /// How long this has taken.
-    time: Duration,
+    /// The time from the start of the survey until the handshake completed.
+    latency: Duration,
 }
 
-/// Binds `config` to the cluster that answers at its addresses, unless it is already bound. All later connections with
-/// its key then refuse the nodes of other clusters.
+/// Binds `config` to the cluster that responds at its addresses, unless it is already bound. All later connections that
+/// use its key then reject nodes from other clusters.
 ///
 /// # Errors
 ///
-/// If no node answers, or if several clusters answer and none has more than half of the answers. The error has the
-/// reason for each node.
+/// Fails if no node responds, or if several clusters respond and none has more than half of the responses. The error
+/// contains the reason for each node.
 pub fn bind(config: &mut Config, deadline: Instant) -> Result<(), BTreeMap<NodeId, ClientError>> {
     if config.key.as_ref().is_some_and(Key::is_bound) {
         return Ok(());
     }
+
     let addresses: Vec<_> = config.nodes.values().copied().map(Address::from).collect();
-    let time = deadline.saturating_duration_since(Instant::now());
-    let handshakes = Handshakes::run(Survey::of_tool(0..addresses.len(), Duration::ZERO, time), &addresses, config);
-    let Err(tie) = handshakes.bind(config) else { return Ok(()) };
-    let errors = handshakes.results.into_iter().map(|it| it.err().unwrap_or_else(|| ClientError::Refused(tie.clone())));
+    let timeout = deadline.saturating_duration_since(Instant::now());
+    let handshakes = Handshakes::run(Survey::of_tool(0..addresses.len(), Duration::ZERO, timeout), &addresses, config);
+
+    let Err(reason) = handshakes.bind(config) else { return Ok(()) };
+    let errors = handshakes
+        .results
+        .into_iter()
+        .map(|result| result.err().unwrap_or_else(|| ClientError::Refused(reason.clone())));
     Err(config.nodes.keys().copied().zip(errors).collect())
 }
 
 impl Handshakes {
-    /// Connects to all `addresses` at the same time. The times of `survey` count from now.
+    /// Connects to all `addresses` in parallel. The times in `survey` are measured from the start of this call.
     pub(crate) fn run(mut survey: Survey<usize>, addresses: &[Address], config: &Config) -> Self {
-        let begin = Instant::now();
-        let deadline = begin + survey.end_of_handshakes();
+        let start = Instant::now();
+        let deadline = start + survey.end_of_handshakes();
         let (sender, receiver) = mpsc::channel();
         let mut results: Vec<_> = addresses.iter().map(|_| Err(ClientError::TimedOut)).collect();
-        for (position, name) in addresses.iter().cloned().enumerate() {
+
+        for (index, target) in addresses.iter().cloned().enumerate() {
             let config = config.clone();
             let sender = sender.clone();
             let spawned = spawn("survey", move || {
-                let contact = name.reach(deadline, |address, until| {
-                    let operator = Client::<Ask, Reply>::operate(address, &config.cluster, config.key.as_ref(), until)?;
+                let contact = target.reach(deadline, |address, attempt_deadline| {
+                    let operator =
+                        Client::<Ask, Reply>::operate(address, &config.cluster, config.key.as_ref(), attempt_deadline)?;
                     let fingerprint = operator.fingerprint().clone();
-                    Ok(Contact { node: operator.node(), address, fingerprint, time: begin.elapsed() })
+                    Ok(Contact { node: operator.node(), address, fingerprint, latency: start.elapsed() })
                 });
-                let _ = sender.send((position, contact)); // the survey may be over
+                let _ = sender.send((index, contact)); // the survey may already be over
             });
             if let Err(error) = spawned {
-                survey.note(position, None, begin.elapsed());
-                results[position] = Err(ClientError::Unreachable(error));
+                survey.note(index, None, start.elapsed());
+                results[index] = Err(ClientError::Unreachable(error));
             }
         }
         drop(sender);
-        while let Some(until) = survey.wait_until()
-            && let Ok((position, result)) = receiver.recv_timeout(until.saturating_sub(begin.elapsed()))
+
+        while let Some(wait_limit) = survey.wait_until()
+            && let Ok((index, result)) = receiver.recv_timeout(wait_limit.saturating_sub(start.elapsed()))
         {
-            survey.note(position, result.as_ref().ok().map(|contact| contact.fingerprint.claim()), begin.elapsed());
-            results[position] = result;
+            survey.note(index, result.as_ref().ok().map(|contact| contact.fingerprint.claim()), start.elapsed());
+            results[index] = result;
         }
         Self { survey, results }
     }
 
-    /// Binds `config` to the cluster that has answered, or says why there is none. Far nodes get more time for each
-    /// attempt.
+    /// Binds `config` to the cluster that responded, or returns the reason why no cluster could be identified. Also
+    /// raises the timeout for each attempt if the nodes are far away.
     pub(crate) fn bind(&self, config: &mut Config) -> Result<(), String> {
         let belief = self.survey.belief()?;
-        let quickest = self.results.iter().flatten().map(|it| it.time).min().expect("a belief needs an answer");
-        config.attempt = config.attempt.max(3 * quickest);
+        let min_latency =
+            self.results.iter().flatten().map(|contact| contact.latency).min().expect("a belief needs an answer");
+        config.attempt = config.attempt.max(3 * min_latency);
         config.key = Some(Key::bound(config.key.take(), belief));
         Ok(())
     }

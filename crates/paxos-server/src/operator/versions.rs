@@ -1,4 +1,4 @@
-//! Asks nodes which version of your state machine they run: see `StateMachine::VERSION`.
+//! Queries which version of a custom state machine each node runs. See `StateMachine::VERSION`.
 
 use std::{collections::BTreeMap, time::Instant};
 
@@ -8,21 +8,22 @@ use paxos_process::{NodeId, NodeSet};
 pub use crate::operator::wire::Versions;
 use crate::{
     operator::{
-        inspect::{patience, question},
+        inspect::{node_timeout, query_node},
         wire::Question,
     },
-    os::threads::each,
+    os::threads::map_in_parallel,
 };
 
-/// Asks these nodes for their versions, until `deadline` and at most for one attempt. The result lacks the nodes that
-/// do not answer, have no state machine of your own, or have a library that reports no version.
+/// Queries the versions of `nodes`, waiting until `deadline` but for at most one attempt. The result omits nodes that
+/// don't respond, don't run a custom state machine, or use a library that is too old to report a version.
 ///
 /// # Panics
 ///
-/// If `config` does not contain one of the nodes.
+/// Panics if `config` doesn't contain one of the nodes.
 #[must_use]
 pub fn versions(config: &Config, nodes: NodeSet, deadline: Instant) -> BTreeMap<NodeId, Versions> {
-    let deadline = deadline.min(Instant::now() + patience(config));
-    let answers = each(nodes, |node| question::<Option<Versions>>(config, node, Question::Versions, deadline));
-    answers.into_iter().filter_map(|(node, answer)| Some((node, answer.ok()??))).collect()
+    let deadline = deadline.min(Instant::now() + node_timeout(config));
+    let responses =
+        map_in_parallel(nodes, |node| query_node::<Option<Versions>>(config, node, Question::Versions, deadline));
+    responses.into_iter().filter_map(|(node, response)| Some((node, response.ok()??))).collect()
 }

@@ -1,7 +1,9 @@
-//! The requests that a node reads from a connection: those of [`Ask`], and newer [questions](Question).
+//! The wire format of the requests that a node accepts: the original [`Ask`] requests and the newer [`Question`]
+//! requests.
 //!
-//! `Ask` and `Reply` are released, so they get no more variants. A question is encoded like one more variant of `Ask`.
-//! Each question has its own type of answer, which travels as the bytes of a found value.
+//! `Ask` and `Reply` are part of the released API, so they can't gain variants. Instead, a `Question` is encoded as if
+//! it were one more variant of `Ask`. Each `Question` has its own response type, which is encoded and sent as the value
+//! in a `Reply::Found`.
 
 use std::fmt;
 
@@ -19,114 +21,121 @@ use serde::{
     },
 };
 
-/// A request about one node, which this node answers at once. Operators can send it too. A node that does not know a
-/// question closes the connection. Add new variants at the end, because their position is their number on the wire.
+/// A request about a single node, which responds to it immediately. Operators may send these too. A node closes the
+/// connection if it doesn't know the variant.
+///
+/// Add new variants at the end, because a variant's position is its number on the wire.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Question {
-    /// Begin a download of the records of this node. The answer is its ID: see `backup/downloads.rs`.
+    /// Starts a download of the node's records and returns the download's ID. See `backup/downloads.rs`.
     Backup,
-    /// Send the next page of this download.
+    /// Returns the next page of the download with this ID.
     BackupPage(u64),
-    /// Return the digests of the state. If it is still at the slot `wanted`, begin one more.
+    /// Returns the digests of the state. If the state is still at the slot `wanted`, also starts computing a new one.
     Samples { wanted: Option<paxos_messages::Slot> },
-    /// Return an `Option<Versions>`. Only a state machine of your own has some.
+    /// Returns an `Option<Versions>`. Only custom state machines have versions.
     Versions,
-    /// Return an `Option<Program>`.
+    /// Returns an `Option<Program>`.
     Program,
-    /// Call these members, and return an `Option<CallResults>`: see `node/reachability.rs`.
+    /// Tries to connect to the given members and returns an `Option<CallResults>`. See `node/reachability.rs`.
     Reach(Calls),
-    /// Return the members that answer at another address than their own.
+    /// Returns the members that respond at a different address from their configured one.
     Strays,
-    /// Return the `Readiness`.
+    /// Returns the node's `Readiness`.
     Readiness,
-    /// Return an `Option<Status>` without the digest.
+    /// Returns an `Option<Status>` without the digest.
     Counters,
 }
 
-/// The versions of the state machine on one node.
+/// The state machine versions that one node reports.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Versions {
-    /// The newest version that the program of the node has.
+    /// The newest version that the node's program supports.
     pub program: u32,
-    /// The version after the slots that the node has applied.
+    /// The version in effect after the slots that the node has applied.
     pub in_effect: u32,
-    /// The voters and learners, if they can change.
+    /// The voters and learners, if the protocol supports membership changes.
     pub(crate) members: Option<NodeSet>,
 }
 
-/// A request to a node.
+/// Any request that a node can receive.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum WireAsk {
-    /// This has the same bytes as the `Ask` alone.
+pub(crate) enum WireRequest {
+    /// Encoded exactly like the `Ask` on its own.
     Ask(Ask),
     Question(Question),
-    /// Only the node itself sends this, so it has no bytes.
+    /// Sent only by the node to itself, so it is encoded as zero bytes.
     Survey(Box<Survey>),
 }
 
-/// The reply that carries the answer to a question. The answer must fit into a frame of 1 MiB.
-pub(crate) fn pack(answer: &impl Serialize) -> Reply {
+/// Wraps the response to a [`Question`] in a [`Reply`]. The response must fit in a 1 MiB frame.
+pub(crate) fn pack(response: &impl Serialize) -> Reply {
     let mut bytes = Vec::new();
-    Reply::Found(Found::Value(encode(answer, &mut bytes).ok().map(|()| bytes.into())))
+    Reply::Found(Found::Value(encode(response, &mut bytes).ok().map(|()| bytes.into())))
 }
 
-/// The answer that [`pack`] has put into `reply`.
+/// Extracts the response that [`pack`] wrapped in `reply`.
 pub(crate) fn unpack<T: DeserializeOwned>(reply: &Reply) -> Result<T, ClientError> {
-    let answer = if let Reply::Found(Found::Value(Some(bytes))) = reply { decode(bytes.as_slice()).ok() } else { None };
-    answer.ok_or_else(|| ClientError::Misunderstood("unexpected response".into()))
+    let response =
+        if let Reply::Found(Found::Value(Some(bytes))) = reply { decode(bytes.as_slice()).ok() } else { None };
+    response.ok_or_else(|| ClientError::Misunderstood("unexpected response".into()))
 }
 
-impl From<Ask> for WireAsk {
+impl From<Ask> for WireRequest {
     fn from(ask: Ask) -> Self {
         Self::Ask(ask)
     }
 }
 
-impl From<Question> for WireAsk {
+impl From<Question> for WireRequest {
     fn from(question: Question) -> Self {
         Self::Question(question)
     }
 }
 
-impl Serialize for WireAsk {
+impl Serialize for WireRequest {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         match self {
-            Self::Survey(_) => serializer.serialize_unit(), // the handle measures each request
+            Self::Survey(_) => serializer.serialize_unit(), // the handle measures every request's size
             Self::Ask(ask) => ask.serialize(serializer),
-            Self::Question(question) => serializer.serialize_newtype_variant("Ask", QUESTION, "Question", question),
+            Self::Question(question) => {
+                serializer.serialize_newtype_variant("Ask", QUESTION_VARIANT_INDEX, "Question", question)
+            }
         }
     }
 }
 
-impl<'de> Deserialize<'de> for WireAsk {
+impl<'de> Deserialize<'de> for WireRequest {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        deserializer.deserialize_enum("Ask", &[], ByNumber)
+        deserializer.deserialize_enum("Ask", &[], RequestVisitor)
     }
 }
 
-/// Reads the number of the variant, which decides the type of the rest.
-struct ByNumber;
+/// Reads the variant index, which determines whether the rest is a [`Question`] or an [`Ask`].
+struct RequestVisitor;
 
-impl<'de> Visitor<'de> for ByNumber {
-    type Value = WireAsk;
+impl<'de> Visitor<'de> for RequestVisitor {
+    type Value = WireRequest;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("a request")
     }
 
-    fn visit_enum<A: EnumAccess<'de>>(self, data: A) -> Result<WireAsk, A::Error> {
+    fn visit_enum<A: EnumAccess<'de>>(self, data: A) -> Result<WireRequest, A::Error> {
         match data.variant()? {
-            (QUESTION, rest) => rest.newtype_variant().map(WireAsk::Question),
-            (number, rest) => Ask::deserialize(EnumAccessDeserializer::new(Numbered(number, rest))).map(WireAsk::Ask),
+            (QUESTION_VARIANT_INDEX, payload) => payload.newtype_variant().map(WireRequest::Question),
+            (index, payload) => {
+                Ask::deserialize(EnumAccessDeserializer::new(IndexedVariant(index, payload))).map(WireRequest::Ask)
+            }
         }
     }
 }
 
-/// A variant whose number has already been read.
-struct Numbered<V>(u32, V);
+/// An enum variant whose index has already been read. It passes that index on to the deserialiser of [`Ask`].
+struct IndexedVariant<V>(u32, V);
 
-impl<'de, V: VariantAccess<'de>> EnumAccess<'de> for Numbered<V> {
+impl<'de, V: VariantAccess<'de>> EnumAccess<'de> for IndexedVariant<V> {
     type Error = V::Error;
     type Variant = V;
 
@@ -135,8 +144,8 @@ impl<'de, V: VariantAccess<'de>> EnumAccess<'de> for Numbered<V> {
     }
 }
 
-/// The number after that of the last variant of `Ask`.
-const QUESTION: u32 = 11;
+/// The variant index that marks a [`Question`]. It follows the index of the last variant of `Ask`.
+const QUESTION_VARIANT_INDEX: u32 = 11;
 
 #[cfg(test)]
 mod tests {
@@ -146,14 +155,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn released_requests_keep_their_bytes_and_older_nodes_cannot_mistake_a_question() {
+    fn released_requests_keep_their_encoding_and_older_nodes_reject_new_ones() {
         for ask in [Ask::Execute(Command::Open { nonce: 7 }), Ask::Status, Ask::Founding] {
             let bytes = encode_long(&ask).unwrap();
-            let ask = WireAsk::from(ask);
-            assert_eq!((decode::<WireAsk>(&bytes).unwrap(), encode_long(&ask).unwrap()), (ask, bytes));
+            let request = WireRequest::from(ask);
+            assert_eq!(decode::<WireRequest>(&bytes).unwrap(), request);
+            assert_eq!(encode_long(&request).unwrap(), bytes);
         }
-        let bytes = encode_long(&WireAsk::from(Question::Backup)).unwrap();
-        assert_eq!(decode::<WireAsk>(&bytes).unwrap(), Question::Backup.into());
+
+        let bytes = encode_long(&WireRequest::from(Question::Backup)).unwrap();
+        assert_eq!(decode::<WireRequest>(&bytes).unwrap(), Question::Backup.into());
         assert!(decode::<Ask>(&bytes).is_err());
     }
 }

@@ -12,7 +12,7 @@ use paxos_process::NodeId;
 use crate::{
     NodeError, Protocol,
     options::identity::{COORDINATION_MACHINE, program_of},
-    os::cause::MUST_STAY_DOWN,
+    os::cause::MUST_STAY_DOWN_ERROR,
 };
 
 /// The facts about a store node that determine which advice it gets.
@@ -93,7 +93,7 @@ impl Advice<'_> {
                  {ONLY_MEMBER_ADVICE}"
             ),
             (false, _) => format!(
-                "the node {MUST_STAY_DOWN}, because {} can't recover a node that has lost its votes{}",
+                "the node {MUST_STAY_DOWN_ERROR}, because {} can't recover a node that has lost its votes{}",
                 self.protocol.title(),
                 self.replacement_advice()
             ),
@@ -104,7 +104,7 @@ impl Advice<'_> {
     /// has lost its data. `reason` describes that finding. Only for protocols without a recovery rule.
     pub(crate) fn not_new_message(&self, reason: &str) -> String {
         format!(
-            "{reason}. {} can't recover such a node, so it {MUST_STAY_DOWN}{}\n\
+            "{reason}. {} can't recover such a node, so it {MUST_STAY_DOWN_ERROR}{}\n\
              help: if the cluster really is new, the other nodes still have an older cluster's data. In that case, \
              start all nodes with empty directories",
             self.protocol.title(),
@@ -127,7 +127,7 @@ impl Advice<'_> {
             "{} found no data in {}{new_cluster_help}\n\
              help: if the data is in another directory, pass that directory to --data. If it is on a disk that isn't \
              mounted, mount that disk\n\
-             note: if the data is lost, this node {MUST_STAY_DOWN}, because {} can't recover its votes. If the node \
+             note: if the data is lost, this node {MUST_STAY_DOWN_ERROR}, because {} can't recover its votes. If the node \
              ran without them, it could vote twice and {risk}{}",
             self.node,
             self.directory.display(),

@@ -4,7 +4,7 @@ use std::{error::Error, fmt, io, net::SocketAddr};
 
 use paxos_node::{OldCopy, StoreError, WalError};
 
-use crate::os::cause::CANNOT_LISTEN;
+use crate::os::cause::CANNOT_LISTEN_ERROR;
 
 /// The reason why a node failed to start or has stopped. Match on the variant in your program, and show the message to
 /// the operator.
@@ -41,7 +41,7 @@ pub enum NodeError {
 
 impl NodeError {
     pub(crate) fn listen(address: SocketAddr, error: &io::Error) -> Self {
-        Self::Listen(error.kind(), format!("{CANNOT_LISTEN} {address}: {error}"))
+        Self::Listen(error.kind(), format!("{CANNOT_LISTEN_ERROR} {address}: {error}"))
     }
 
     /// Converts the error from starting an auxiliary server, such as the metrics server.

@@ -1,21 +1,21 @@
-//! Why a node has ended, as a value. The node writes it into the last line of its log, beside the message for the
-//! operator.
+//! The machine-readable reason why a node exited. The node writes it in the last line of its log, next to the message
+//! for the operator.
 
 use serde::{Deserialize, Serialize};
 
-/// Why a node has failed, as far as this decides whether it is started again. In a log in JSON, it is the field
-/// `cause`.
+/// Why a node failed, in enough detail to decide whether to restart it. It appears as the `cause` field in a JSON log.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 #[non_exhaustive]
 pub enum Cause {
-    /// The node cannot listen at its address for peers, usually because another program uses the port.
+    /// The node can't listen on its peer address, usually because another program is using the port.
     PortTaken,
-    /// Its data are an old copy.
+    /// The node's data is an old copy.
     OldCopy,
-    /// It disagrees with other nodes about what is chosen. Its directory may have the only copy of acknowledged writes.
+    /// The node disagrees with other nodes about what was chosen. Its directory may hold the only copy of acknowledged
+    /// writes.
     Disagreement,
-    /// It has lost its data, and its protocol has no recovery rule for this.
+    /// The node has lost its data, and its protocol has no rule for recovering from that.
     NoRecovery,
     /// Any other cause, or none.
     #[default]
@@ -23,9 +23,10 @@ pub enum Cause {
     Other,
 }
 
-/// Words in the error of [`Cause::PortTaken`]. Released tools, and callers of `is_port_taken`, look for them in the
-/// last words of a node, so they cannot change.
-pub(crate) const CANNOT_LISTEN: &str = "cannot listen on";
+/// Text that appears in the error message for [`Cause::PortTaken`]. It must not change, because released tools and
+/// callers of `is_port_taken` search for it in a node's last log message.
+pub(crate) const CANNOT_LISTEN_ERROR: &str = "cannot listen on";
 
-/// The same for [`Cause::NoRecovery`] and `must_stay_down`.
-pub(crate) const MUST_STAY_DOWN: &str = "must stay down permanently";
+/// Text that appears in the error message for [`Cause::NoRecovery`]. It must not change either, because released tools
+/// and callers of `must_stay_down` search for it.
+pub(crate) const MUST_STAY_DOWN_ERROR: &str = "must stay down permanently";

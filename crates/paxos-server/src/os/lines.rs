@@ -1,10 +1,10 @@
-//! Writes lines to stderr and stdout, and drops those that cannot be written.
+//! Best-effort output to stderr and stdout, which drops any lines that can't be written.
 //!
-//! The program that reads the log of a node can end or stop reading, and the disk of the log can be full. A node must
-//! not fail or wait because of its log. So a line that cannot be written is lost.
+//! The program that reads a node's log may exit or stop reading, and the disk that holds the log may be full. A node
+//! must not fail or block because of its log, so it drops the line instead.
 //!
-//! A program cannot find out in advance whether a write to a pipe or a terminal will wait. So each stream has its own
-//! thread that writes the lines.
+//! There is no way to know in advance whether a write to a pipe or terminal will block. Each stream therefore has its
+//! own writer thread.
 
 use std::{
     fmt::Display,
@@ -26,14 +26,14 @@ use tracing_subscriber::fmt::{
 
 use crate::os::{cause::Cause, threads::spawn};
 
-/// Prints a line on stderr, after all earlier lines of the log, and waits up to 5 seconds until it is written. The
-/// program can end right after this line, and the line is often the only explanation. A line that is not written in
-/// this time may be lost.
+/// Prints a line to stderr, after all earlier log lines, and waits up to 5 seconds for it to be written. Waiting
+/// matters because the program may exit right afterwards, and the line is often the only explanation. A line that isn't
+/// written in time may be lost.
 ///
-/// If the log of this process has the format JSON, the line is a JSON object too, because programs read this log.
+/// If this process logs in JSON, the line is printed as a JSON object too, because other programs parse the log.
 pub fn on_stderr(line: impl Display) {
     if IS_JSON.load(Relaxed) {
-        STDERR.print(format_args!("{}\n", in_json(&line.to_string())));
+        STDERR.print(format_args!("{}\n", json_log_line(&line.to_string())));
     } else {
         STDERR.print(format_args!("{line}\n"));
     }
@@ -44,31 +44,32 @@ pub(crate) fn set_json(is_json: bool) {
     IS_JSON.store(is_json, Relaxed);
 }
 
-/// Notes why this process ends, for its last line. The first cause counts.
+/// Records why this process is exiting, to be included in its last log line. Only the first call has any effect.
 pub(crate) fn set_cause(cause: Cause) {
-    let _ = CAUSE.set(cause);
+    let _ = EXIT_CAUSE.set(cause);
 }
 
-/// Returns a line of the log with this text, with the same fields as the other lines, and with the cause.
-fn in_json(text: &str) -> Value {
+/// Formats `text` as a JSON log line, with the usual fields and the cause of the exit.
+fn json_log_line(text: &str) -> Value {
     let mut timestamp = String::new();
     let _ = SystemTime.format_time(&mut Writer::new(&mut timestamp)); // never fails for a `String`
+
     let message = text.strip_prefix("error: ").unwrap_or(text);
-    let cause = CAUSE.get().copied().unwrap_or_default();
+    let cause = EXIT_CAUSE.get().copied().unwrap_or_default();
     json!({ "timestamp": timestamp, "level": "ERROR", "message": message, "target": "paxos::node", "cause": cause })
 }
 
-/// Prints a line on stdout, and waits up to 5 seconds until it is written. A line that is not written in this time may
-/// be lost. So use this only for reports of a program that continues, and not for its result.
+/// Prints a line to stdout and waits up to 5 seconds for it to be written. A line that isn't written in time may be
+/// lost, so use this only for the status reports of a running program, and not for its result.
 pub fn on_stdout(line: impl Display) {
     STDOUT.print(format_args!("{line}\n"));
 }
 
-/// The log on stderr. Writing never fails. If the reader is slow, a write waits at most [`READER_TIMEOUT`]. The program
-/// flushes the log when it ends, and then waits up to 5 seconds.
-pub(crate) struct Log;
+/// The writer that sends the log to stderr. A write never fails, and waits at most [`READER_TIMEOUT`] for a slow
+/// reader. A flush, which the program performs when it exits, waits up to 5 seconds.
+pub(crate) struct LogWriter;
 
-impl Write for Log {
+impl Write for LogWriter {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         STDERR.log(bytes.to_vec());
         Ok(bytes.len())
@@ -81,73 +82,78 @@ impl Write for Log {
 }
 
 static IS_JSON: AtomicBool = AtomicBool::new(false);
-static CAUSE: OnceLock<Cause> = OnceLock::new();
-static STDERR: LazyLock<Lines> = LazyLock::new(|| Lines::to(io::stderr()));
-static STDOUT: LazyLock<Lines> = LazyLock::new(|| Lines::to(io::stdout()));
+static EXIT_CAUSE: OnceLock<Cause> = OnceLock::new();
+static STDERR: LazyLock<LineQueue> = LazyLock::new(|| LineQueue::new(io::stderr()));
+static STDOUT: LazyLock<LineQueue> = LazyLock::new(|| LineQueue::new(io::stdout()));
 
-/// The lines that a thread writes to a stream.
-struct Lines {
-    waiting: SyncSender<Job>,
-    /// Whether the last line was lost because the queue was full. Then the next line of the log does not wait for room.
+/// A bounded queue of lines, which a background thread writes to a stream.
+struct LineQueue {
+    sender: SyncSender<WriteJob>,
+    /// Whether the last line was dropped because the queue was full. If so, the next log line doesn't wait for free
+    /// space.
     is_stuck: AtomicBool,
 }
 
-/// Bytes to write. The sender is dropped when they are written, so that `print` can wait for this.
-type Job = (Vec<u8>, Option<SyncSender<()>>);
+/// The bytes to write, and an optional sender that is dropped once they are written, which lets `print` wait for the
+/// write.
+type WriteJob = (Vec<u8>, Option<SyncSender<()>>);
 
-impl Lines {
-    fn to(mut stream: impl Write + Send + 'static) -> Self {
-        let (waiting, jobs) = sync_channel::<Job>(LINES);
-        let write = move || {
-            for (bytes, written) in jobs {
-                let _ = stream.write_all(&bytes).and_then(|()| stream.flush()); // after an error, the line is lost
-                drop(written);
+impl LineQueue {
+    /// Creates a queue and starts the thread that writes its lines to `stream`.
+    fn new(mut stream: impl Write + Send + 'static) -> Self {
+        let (sender, jobs) = sync_channel::<WriteJob>(MAX_QUEUED_LINES);
+        let write_jobs = move || {
+            for (bytes, done_sender) in jobs {
+                let _ = stream.write_all(&bytes).and_then(|()| stream.flush()); // on an error, the line is dropped
+                drop(done_sender);
             }
         };
-        let _ = spawn("lines", write); // without this thread, all lines are lost
-        Self { waiting, is_stuck: AtomicBool::new(false) }
+
+        let _ = spawn("lines", write_jobs); // if the thread can't start, all lines are dropped
+        Self { sender, is_stuck: AtomicBool::new(false) }
     }
 
-    /// Adds a line of the log to the queue. If the queue is full, waits up to [`READER_TIMEOUT`], because the reader
-    /// may only be slow. If there is still no room, the line is lost. Later lines then do not wait, until the queue has
-    /// room again.
+    /// Queues a log line. If the queue is full, waits up to [`READER_TIMEOUT`] in case the reader is merely slow, and
+    /// then drops the line. After that, log lines don't wait at all until the queue has free space again.
     fn log(&self, bytes: Vec<u8>) {
-        let since = Instant::now();
-        self.queue((bytes, None), || self.is_stuck.load(Relaxed) || READER_TIMEOUT < since.elapsed());
+        let start = Instant::now();
+        self.enqueue((bytes, None), || self.is_stuck.load(Relaxed) || start.elapsed() > READER_TIMEOUT);
     }
 
-    /// Adds a text to the queue, and waits until this text and all earlier lines are written, but at most for
-    /// [`LONGEST`] pauses.
+    /// Queues `text` and waits until it and all earlier lines are written, but for at most [`MAX_PRINT_POLLS`] poll
+    /// intervals.
     fn print(&self, text: impl Display) {
-        let (written, is_written) = sync_channel(0);
-        let mut pauses = 0..LONGEST;
-        self.queue((text.to_string().into_bytes(), Some(written)), || pauses.next().is_none());
-        // When the text is written or lost, the sender is dropped. This is a different error.
-        while is_written.recv_timeout(PAUSE) == Err(RecvTimeoutError::Timeout) && pauses.next().is_some() {}
+        let (done_sender, done_receiver) = sync_channel(0);
+        let mut remaining_polls = 0..MAX_PRINT_POLLS;
+        self.enqueue((text.to_string().into_bytes(), Some(done_sender)), || remaining_polls.next().is_none());
+
+        // The sender is dropped once the text is written or lost, which ends the loop with a `Disconnected` error.
+        while done_receiver.recv_timeout(POLL_INTERVAL) == Err(RecvTimeoutError::Timeout)
+            && remaining_polls.next().is_some()
+        {}
     }
 
-    /// Adds a job to the queue. If the queue is full, tries again after each pause, until `gives_up` returns true. Then
-    /// the job is lost.
-    fn queue(&self, mut job: Job, mut gives_up: impl FnMut() -> bool) {
-        while let Err(TrySendError::Full(refused)) = self.waiting.try_send(job) {
-            if gives_up() {
+    /// Adds `job` to the queue. If the queue is full, retries until `should_give_up` returns true, and then drops the
+    /// job.
+    fn enqueue(&self, mut job: WriteJob, mut should_give_up: impl FnMut() -> bool) {
+        while let Err(TrySendError::Full(rejected_job)) = self.sender.try_send(job) {
+            if should_give_up() {
                 return self.is_stuck.store(true, Relaxed);
             }
-            job = refused;
-            thread::sleep(PAUSE);
+            job = rejected_job;
+            thread::sleep(POLL_INTERVAL);
         }
         self.is_stuck.store(false, Relaxed);
     }
 }
 
-/// The number of lines that can wait for a slow reader.
-const LINES: usize = 1000;
-/// How long to wait for a slow reader: shorter than the time after which other nodes start an election.
+const MAX_QUEUED_LINES: usize = 1000;
+/// How long a log line waits for a slow reader. This is shorter than the other nodes' election timeout.
 const READER_TIMEOUT: Duration = Duration::from_millis(100);
-/// How many pauses to wait until a printed text is written: together, they take 5 seconds. If the machine stalls, the
-/// thread that writes the text also stalls. So the pauses are counted, and a stall uses up only one of them.
-const LONGEST: u32 = 500;
-const PAUSE: Duration = Duration::from_millis(10);
+/// How many poll intervals `print` waits, which add up to 5 seconds. If the whole machine stalls, so does the writer
+/// thread. Counting intervals instead of measuring time means that such a stall uses up only one of them.
+const MAX_PRINT_POLLS: u32 = 500;
+const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 #[cfg(test)]
 mod tests {
@@ -156,41 +162,49 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_line_without_a_reader_is_lost() {
+    fn a_line_is_dropped_if_the_reader_is_gone() {
         let (reader, writer) = io::pipe().unwrap();
         drop(reader);
-        Lines::to(writer).print("lost\n");
+        LineQueue::new(writer).print("lost\n");
     }
 
     #[test]
-    fn a_printed_line_is_written_at_once_and_after_the_log() {
+    fn a_printed_line_is_written_after_earlier_log_lines() {
         let (mut reader, writer) = io::pipe().unwrap();
-        let lines = Lines::to(writer);
-        lines.log(b"log\n".to_vec());
-        lines.print("error\n");
-        drop(lines);
-        let mut all = String::new();
-        reader.read_to_string(&mut all).unwrap();
-        assert_eq!(all, "log\nerror\n");
+        let queue = LineQueue::new(writer);
+
+        queue.log(b"log\n".to_vec());
+        queue.print("error\n");
+        drop(queue);
+
+        let mut output = String::new();
+        reader.read_to_string(&mut output).unwrap();
+        assert_eq!(output, "log\nerror\n");
     }
 
     #[test]
-    fn a_reader_that_reads_nothing_delays_no_caller_and_gets_the_next_lines() {
+    fn a_stalled_reader_does_not_block_logging_and_receives_later_lines() {
         let (mut reader, writer) = io::pipe().unwrap();
-        let lines = Lines::to(writer);
-        // These 2000 lines have 20 MB. The queue has room for 1000 of them, and a pipe has room for 64 KiB, or for 1
-        // MiB if its user asks for it. So a `log` without a time limit would wait permanently.
-        (0..2 * LINES).for_each(|_| lines.log(vec![b'x'; 10_000]));
-        assert!(lines.is_stuck.load(Relaxed));
-        let reading = thread::spawn(move || {
-            let mut all = Vec::new();
-            reader.read_to_end(&mut all).unwrap();
-            all
+        let queue = LineQueue::new(writer);
+
+        // These 2000 lines add up to 20 MB. The queue holds 1000 of them, and a pipe holds 64 KiB, or 1 MiB on request.
+        // Without a timeout, `log` would block forever.
+        for _ in 0..2 * MAX_QUEUED_LINES {
+            queue.log(vec![b'x'; 10_000]);
+        }
+        assert!(queue.is_stuck.load(Relaxed));
+
+        let reader_thread = thread::spawn(move || {
+            let mut output = Vec::new();
+            reader.read_to_end(&mut output).unwrap();
+            output
         });
-        // The queue is still full, but an error message waits for room. After it, the log has room too.
-        lines.print("error\n");
-        lines.log(b"the next line\n".to_vec());
-        drop(lines);
-        assert!(reading.join().unwrap().ends_with(b"error\nthe next line\n"));
+
+        // The queue is still full, but `print` waits for free space. Once it returns, there is space for log lines too.
+        queue.print("error\n");
+        queue.log(b"the next line\n".to_vec());
+        drop(queue);
+
+        assert!(reader_thread.join().unwrap().ends_with(b"error\nthe next line\n"));
     }
 }

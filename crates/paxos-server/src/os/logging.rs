@@ -1,4 +1,4 @@
-//! The log of a node: where it is written, and in which format.
+//! Sets up a node's logging: its destination, format and levels.
 
 use std::{
     env,
@@ -17,7 +17,7 @@ use tracing_subscriber::{
     util::SubscriberInitExt as _,
 };
 
-use crate::os::lines::{Log, on_stderr, set_json};
+use crate::os::lines::{LogWriter, on_stderr, set_json};
 
 /// The format of a log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum, serde::Deserialize)]
@@ -29,33 +29,37 @@ pub enum LogFormat {
     Json,
 }
 
-/// Writes the log of this process to stderr. `RUST_LOG` sets the level, for all targets or for some of them, such as
-/// `RUST_LOG=warn,paxos::node=debug`. A line that cannot be written is lost, and the process continues. A process that
-/// already has a subscriber keeps it.
+/// Starts logging to stderr. `RUST_LOG` sets the level, either globally or per target, as in
+/// `RUST_LOG=warn,paxos::node=debug`. A line that can't be written is dropped, and the process continues. If the
+/// process already has a `tracing` subscriber, that subscriber stays in place.
 ///
 /// # Errors
 ///
-/// If `RUST_LOG` is invalid.
+/// Fails if `RUST_LOG` is invalid.
 pub fn start(format: LogFormat) -> Result<(), String> {
     set_json(format == LogFormat::Json);
-    let wanted = env::var("RUST_LOG").ok().filter(|wanted| !wanted.is_empty()).unwrap_or_else(|| "info".into());
-    let wanted: Targets = targets(&wanted).parse().map_err(|error| {
+
+    let rust_log = env::var("RUST_LOG").ok().filter(|value| !value.is_empty()).unwrap_or_else(|| "info".into());
+    let filter: Targets = level_directives(&rust_log).parse().map_err(|error| {
         format!(
-            "invalid RUST_LOG {wanted:?}: {error}. Expected a level, or TARGET=LEVEL,..., such as \
+            "invalid RUST_LOG {rust_log:?}: {error}. Expected a level, or TARGET=LEVEL,..., such as \
              warn,paxos::node=debug"
         )
     })?;
-    let log = tracing_subscriber::fmt::layer().with_writer(|| Log).with_ansi(colours(&io::stderr()));
-    let log = log.log_internal_errors(false); // it would print them with `eprintln!`, which can panic
+
+    let layer = tracing_subscriber::fmt::layer().with_writer(|| LogWriter).with_ansi(colours(&io::stderr()));
+    let layer = layer.log_internal_errors(false); // they would be printed with `eprintln!`, which can panic
     let _ = match format {
-        LogFormat::Text => tracing_subscriber::registry().with(log.fmt_fields(TextFields)).with(wanted).try_init(),
-        LogFormat::Json => tracing_subscriber::registry().with(log.json().flatten_event(true)).with(wanted).try_init(),
+        LogFormat::Text => tracing_subscriber::registry().with(layer.fmt_fields(TextFields)).with(filter).try_init(),
+        LogFormat::Json => {
+            tracing_subscriber::registry().with(layer.json().flatten_event(true)).with(filter).try_init()
+        }
     };
     Ok(())
 }
 
-/// Formats the fields of a text log as usual, but leaves out counts of exceptional events that are zero. A JSON log
-/// always has these fields, because programs read it.
+/// Formats the fields of a text log as usual, but omits counters of exceptional events when they are zero. A JSON log
+/// always includes these fields, because programs parse it.
 struct TextFields;
 
 impl<'a> FormatFields<'a> for TextFields {
@@ -66,6 +70,7 @@ impl<'a> FormatFields<'a> for TextFields {
     }
 }
 
+/// The visitor that [`TextFields`] uses. It skips the `untold` and `dropped` fields when they are zero.
 struct SkipZeroCounts<'a>(DefaultVisitor<'a>);
 
 impl Visit for SkipZeroCounts<'_> {
@@ -88,16 +93,17 @@ impl Visit for SkipZeroCounts<'_> {
     }
 }
 
-/// Reports an invalid command line and ends the process, or prints the help that the user has asked for. If the process
-/// is a node with a log in JSON, the message is JSON too. `clap` has not read the options of the node at this point, so
-/// this function looks for the format itself.
+/// Reports an invalid command line, or prints the help that the user requested, and exits. If the process is a node
+/// that logs in JSON, the error is printed as JSON too. `clap` hasn't parsed the node's options at this point, so this
+/// function looks for the log format itself.
 pub fn refuse(error: &clap::Error) -> ! {
     let arguments: Vec<_> = env::args_os().skip(1).map(|argument| argument.to_ascii_lowercase()).collect();
-    let exported = env::var_os("PAXOS_LOG_FORMAT").is_some_and(|format| format.eq_ignore_ascii_case("json"));
-    let is_given = arguments.iter().any(|argument| argument == "--json" || argument == "--log-format=json")
+    let has_json_env_var = env::var_os("PAXOS_LOG_FORMAT").is_some_and(|format| format.eq_ignore_ascii_case("json"));
+    let has_json_flag = arguments.iter().any(|argument| argument == "--json" || argument == "--log-format=json")
         || arguments.windows(2).any(|pair| pair[0] == "--log-format" && pair[1] == "json");
-    let is_node = arguments.iter().find(|word| *word != "etcd").is_some_and(|command| command == "node");
-    if error.use_stderr() && is_node && (exported || is_given) {
+    let is_node = arguments.iter().find(|argument| *argument != "etcd").is_some_and(|command| command == "node");
+
+    if error.use_stderr() && is_node && (has_json_env_var || has_json_flag) {
         set_json(true);
         on_stderr(error);
         process::exit(error.exit_code());
@@ -105,31 +111,32 @@ pub fn refuse(error: &clap::Error) -> ! {
     error.exit()
 }
 
-/// The parts of `RUST_LOG` that set levels. Filters on spans are ignored, with a warning. If no other part is left,
-/// only errors are logged, as in other programs that read `RUST_LOG`.
-fn targets(wanted: &str) -> String {
-    let parts = wanted.split(',').map(str::trim).filter(|part| !part.is_empty());
-    let (of_spans, parts): (Vec<_>, Vec<_>) = parts.partition(|part| part.contains('['));
-    if !of_spans.is_empty() {
-        let ignored = of_spans.join(",");
+/// Extracts the directives of `RUST_LOG` that set levels, ignoring span filters with a warning. If no directive
+/// remains, only errors are logged, as in other programs that read `RUST_LOG`.
+fn level_directives(rust_log: &str) -> String {
+    let directives = rust_log.split(',').map(str::trim).filter(|directive| !directive.is_empty());
+    let (span_filters, levels): (Vec<_>, Vec<_>) = directives.partition(|directive| directive.contains('['));
+    if !span_filters.is_empty() {
+        let ignored = span_filters.join(",");
         on_stderr(format_args!("warning: ignoring {ignored} in RUST_LOG, because span filters are not supported"));
     }
-    if parts.is_empty() { "error".to_owned() } else { parts.join(",") }
+
+    if levels.is_empty() { "error".to_owned() } else { levels.join(",") }
 }
 
-/// Whether to print colours on a stream: it is a [screen](is_screen), and the user has not set `NO_COLOR`.
+/// Whether to use colours on `stream`: it must be a [screen](is_screen), and the user must not have set `NO_COLOR`.
 pub fn colours(stream: &impl IsTerminal) -> bool {
     is_screen(stream) && env::var_os("NO_COLOR").is_none_or(|value| value.is_empty()) // https://no-color.org
 }
 
-/// Whether a stream is a terminal with colours and a cursor that can move. `TERM=dumb` stands for a terminal that only
-/// prints text, such as the one in Emacs.
+/// Whether `stream` is a terminal that supports colours and cursor movement. `TERM=dumb` indicates a terminal that can
+/// only print text, such as the one in Emacs.
 pub fn is_screen(stream: &impl IsTerminal) -> bool {
     stream.is_terminal() && env::var_os("TERM").is_none_or(|name| name != "dumb")
 }
 
-/// Tells the user why this node ends.
-pub(crate) fn say_removed(node: paxos_process::NodeId, format: LogFormat) {
+/// Tells the user that the node has stopped because it was removed from the cluster.
+pub(crate) fn report_removal(node: paxos_process::NodeId, format: LogFormat) {
     crate::os::lines::on_stdout(match format {
         LogFormat::Text => {
             format!("{node} was removed from the cluster and has stopped. Its data is no longer needed")
@@ -145,10 +152,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_text_log_leaves_out_only_the_zero_counts_of_exceptional_events() {
+    fn a_text_log_omits_only_zero_counts_of_exceptional_events() {
         let file = tempfile::NamedTempFile::new().unwrap();
-        let log = tracing_subscriber::fmt().with_ansi(false).fmt_fields(TextFields).with_writer(file.reopen().unwrap());
-        tracing::subscriber::with_default(log.finish(), || {
+        let subscriber =
+            tracing_subscriber::fmt().with_ansi(false).fmt_fields(TextFields).with_writer(file.reopen().unwrap());
+
+        tracing::subscriber::with_default(subscriber.finish(), || {
             tracing::info!(untold = 0_u64, dropped = 0_u64, records = 0_u64, "first");
             tracing::info!(untold = 1_u64, dropped = 2_u64, name = "a", "second");
         });
@@ -161,17 +170,22 @@ mod tests {
     }
 
     #[test]
-    fn levels_are_set_for_all_and_for_some_targets() {
-        let enables = |wanted: &str, target, level: Level| {
-            targets(wanted).parse::<Targets>().unwrap().would_enable(target, &level)
+    fn levels_can_be_set_globally_and_per_target() {
+        let is_enabled = |rust_log: &str, target, level: Level| {
+            level_directives(rust_log).parse::<Targets>().unwrap().would_enable(target, &level)
         };
-        for wanted in ["warn,paxos::node=debug", " warn , paxos::node=debug,", "warn,x[{id=1}]=trace,paxos::node=debug"]
+
+        for rust_log in
+            ["warn,paxos::node=debug", " warn , paxos::node=debug,", "warn,x[{id=1}]=trace,paxos::node=debug"]
         {
-            assert!(enables(wanted, "paxos::node", Level::DEBUG), "{wanted}");
-            assert!(enables(wanted, "paxos::link", Level::WARN) && !enables(wanted, "paxos::link", Level::INFO));
+            assert!(is_enabled(rust_log, "paxos::node", Level::DEBUG), "{rust_log}");
+            assert!(
+                is_enabled(rust_log, "paxos::link", Level::WARN) && !is_enabled(rust_log, "paxos::link", Level::INFO)
+            );
         }
-        assert!(enables("debug,", "paxos::link", Level::DEBUG));
-        assert!(enables("", "paxos", Level::ERROR) && !enables("", "paxos", Level::WARN));
+
+        assert!(is_enabled("debug,", "paxos::link", Level::DEBUG));
+        assert!(is_enabled("", "paxos", Level::ERROR) && !is_enabled("", "paxos", Level::WARN));
         assert!("paxos=loud".parse::<Targets>().is_err());
     }
 }

@@ -1,4 +1,4 @@
-//! What a node needs from the operating system: signals, threads, its log and its output.
+//! The operating system services that a node needs: signals, threads, logging and output.
 
 pub(crate) mod cause;
 pub mod ending;

@@ -14,7 +14,7 @@ use crate::{
     cluster::Cause,
     node::settings::Settings,
     options::{advice, args},
-    os::cause::MUST_STAY_DOWN,
+    os::cause::MUST_STAY_DOWN_ERROR,
     program::{
         flags::{CommonFlags, Flags},
         tools::command_line::{adapt_option, as_called, one_of},
@@ -147,7 +147,7 @@ impl Visitor<Decree> for SingleDecreeNode {
             observer: log::EventLogger::new(id, log_format),
         };
         let outcome = host.drive(listen, hosted, |handle| {
-            host.stopping.stops(move |_| handle.stop());
+            host.stopping.set_stop_handler(move |_| handle.stop());
             Ok(None)
         })?;
 
@@ -180,7 +180,7 @@ const CANNOT_RECORD_ERROR: &str = "a single-decree node can't record its run (--
 
 /// Returns the advice for a node without usable data.
 fn stay_down_advice() -> String {
-    format!("the node {MUST_STAY_DOWN}, because it could vote again and a second value could be chosen")
+    format!("the node {MUST_STAY_DOWN_ERROR}, because it could vote again and a second value could be chosen")
 }
 
 /// Identifies the format of Basic Paxos records and messages. The number increases whenever the format changes.

@@ -26,7 +26,7 @@ pub use crate::program::{
 };
 use crate::{
     Protocol,
-    cluster::DESCRIPTION,
+    cluster::DESCRIPTION_FILE,
     node::settings::Settings,
     options::{
         args,
@@ -295,7 +295,7 @@ impl Settings {
 ///
 /// Fails if the directory contains a cluster whose files are invalid. The error message is meant for the user.
 pub fn stored_options(directory: &Path) -> Result<(Clients, bool), String> {
-    let file = directory.join(DESCRIPTION);
+    let file = directory.join(DESCRIPTION_FILE);
     let file_options = if file.exists() { file::read(&file)? } else { file::Written::default() };
     let clients = file_options.clients.map_or(Ok(Clients::Examples), |text| text.parse());
     let clients = clients.map_err(|error| format!("invalid `clients` in {}: {error}", directory.display()))?;
@@ -304,7 +304,7 @@ pub fn stored_options(directory: &Path) -> Result<(Clients, bool), String> {
 
 /// Whether `directory` contains a cluster that runs a state machine other than the coordination service.
 pub fn is_other_cluster(directory: &Path) -> bool {
-    file::read(&directory.join(DESCRIPTION)).is_ok_and(|options| options.machine.as_deref() != Some(MACHINE))
+    file::read(&directory.join(DESCRIPTION_FILE)).is_ok_and(|options| options.machine.as_deref() != Some(MACHINE))
 }
 
 impl Clients {

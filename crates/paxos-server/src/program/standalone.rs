@@ -25,7 +25,7 @@ use crate::{
     },
     options::{args, options_error::OptionsError},
     os::{
-        ending::{self, Stopping},
+        ending::{self, ShutdownSignal},
         lines, logging,
     },
     program::{
@@ -46,7 +46,7 @@ impl Flags {
         prepare: impl FnOnce(&Settings, &MergedOptions) -> Result<Option<ClientServer>, OptionsError>,
         run_node: impl FnOnce(Host, &MergedOptions) -> Result<(), NodeError>,
     ) -> anyhow::Result<ExitCode> {
-        ending::only_with_a_terminal();
+        ending::ignore_hangup_if_detached();
         let _flush_on_exit = FlushLogOnDrop;
         let stop_with_stdin = self.common.stop_with_stdin;
 
@@ -66,10 +66,10 @@ impl Flags {
                     Err(error) => return reject_options(error),
                 };
 
-                let stopping = Stopping::listen(stop_with_stdin)?;
+                let stopping = ShutdownSignal::listen(stop_with_stdin)?;
                 let owner = Arc::new(StandaloneOwner { id, format, client_server });
                 let evidence = settings.disagreement_guard();
-                ending::at_a_panic_with(Box::new(move |message| {
+                ending::install_panic_hook(Box::new(move |message| {
                     record_panic_cause(message);
                     evidence.handle_panic(message)
                 }));
@@ -86,7 +86,7 @@ impl Flags {
 
         match result {
             Ok(()) | Err(NodeError::Stopped) => {}
-            Err(NodeError::Removed) => logging::say_removed(id, format),
+            Err(NodeError::Removed) => logging::report_removal(id, format),
             Err(error) => {
                 match &error {
                     NodeError::OldCopy(_) => lines::set_cause(Cause::OldCopy),
@@ -193,6 +193,6 @@ struct FlushLogOnDrop;
 
 impl Drop for FlushLogOnDrop {
     fn drop(&mut self) {
-        let _ = lines::Log.flush(); // this never fails
+        let _ = lines::LogWriter.flush(); // this never fails
     }
 }

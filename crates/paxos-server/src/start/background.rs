@@ -17,7 +17,7 @@ use crate::{
         program_survey::ProgramSurvey,
         responder::Responder,
     },
-    operator::wire::WireAsk,
+    operator::wire::WireRequest,
     start::{
         discovery::{PeerDiscovery, WatchThread},
         facts,
@@ -88,7 +88,7 @@ fn register_stop_handler(host: &Host, monitor: Monitor, handle: Arc<dyn StoreHan
     // Use a weak reference, because an embedded node's handle keeps `stopping` alive after the node has stopped.
     let owner = Arc::downgrade(&host.owner);
 
-    host.stopping.stops(move |haste| {
+    host.stopping.set_stop_handler(move |haste| {
         let monitor = monitor.clone();
         let handle = Arc::clone(&handle);
         let stop = move || leadership_transfer::stop_node(&monitor, handle, election_timeout, haste);
@@ -100,11 +100,11 @@ fn register_stop_handler(host: &Host, monitor: Monitor, handle: Arc<dyn StoreHan
 }
 
 impl<R: StoreNode> StoreHandle for Handle<R, Responder> {
-    fn submit(&self, request: WireAsk) -> Result<oneshot::Receiver<Reply>, AskError> {
+    fn submit(&self, request: WireRequest) -> Result<oneshot::Receiver<Reply>, AskError> {
         self.ask(request)
     }
 
-    fn submit_sized(&self, request: WireAsk, bytes: usize) -> Result<oneshot::Receiver<Reply>, AskError> {
+    fn submit_sized(&self, request: WireRequest, bytes: usize) -> Result<oneshot::Receiver<Reply>, AskError> {
         self.ask_sized(request, bytes)
     }
 

@@ -22,14 +22,14 @@ use crate::{
         owner::{Owner, ReadyInfo},
         settings::Settings,
     },
-    os::ending::Stopping,
+    os::ending::ShutdownSignal,
     start::listen_address,
 };
 
 /// Everything that a node needs in order to run. A host never changes the global state of the operating system process.
 pub(crate) struct Host {
     pub(crate) settings: Settings,
-    pub(crate) stopping: Stopping,
+    pub(crate) stopping: ShutdownSignal,
     pub(crate) owner: Arc<dyn Owner>,
 }
 

@@ -12,19 +12,19 @@ use paxos_node::Address;
 use paxos_process::NodeId;
 use tracing::{info, warn};
 
-use crate::os::ending::Stopping;
+use crate::os::ending::ShutdownSignal;
 
 /// Returns the address to listen on. `own_address` is the address at which the `peers` reach this node.
 ///
 /// A name server may start later than the node, so this waits until the host name can be resolved, and calls
 /// `on_waiting` when the first lookup failure is reported. It returns `None` if the user stops the node in the
 /// meantime. However, if the first lookup succeeds, its result is always returned, so that a new node can record that
-/// it is new (see [`Stopping`]).
+/// it is new (see [`ShutdownSignal`]).
 pub(crate) fn resolve(
     node: NodeId,
     own_address: &Address,
     peers: &BTreeMap<NodeId, Address>,
-    stopping: &Stopping,
+    stopping: &ShutdownSignal,
     on_waiting: impl Fn(),
 ) -> Option<SocketAddr> {
     let start_time = Instant::now();
@@ -113,13 +113,13 @@ const LOOKUP_INTERVAL: Duration = Duration::from_millis(500);
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::os::ending::Haste;
+    use crate::os::ending::StopMode;
 
     #[test]
     fn node_listens_on_a_local_address() {
         let peers = |peer: &str| BTreeMap::from([(NodeId(2), peer.parse().unwrap())]);
         let listen_address = |own: &str, peer| {
-            resolve(NodeId(1), &own.parse().unwrap(), &peers(peer), &Stopping::default(), || {}).unwrap()
+            resolve(NodeId(1), &own.parse().unwrap(), &peers(peer), &ShutdownSignal::default(), || {}).unwrap()
         };
         let check =
             |own, peer, expected: &str| assert_eq!(listen_address(own, peer).to_string(), expected, "{own}, {peer}");
@@ -149,19 +149,19 @@ mod tests {
 
     #[test]
     fn node_stopped_during_startup_still_gets_its_address() {
-        let stopping = Stopping::default();
-        stopping.request(Haste::HandOver);
+        let stopping = ShutdownSignal::default();
+        stopping.request(StopMode::Graceful);
         assert!(resolve(NodeId(1), &"127.0.0.1:7001".parse().unwrap(), &BTreeMap::new(), &stopping, || {}).is_some());
     }
 
     #[test]
     fn node_waiting_for_name_resolution_can_be_stopped() {
         let own_address = "no..such..host:7001".parse().unwrap();
-        let stopping = Stopping::default();
+        let stopping = ShutdownSignal::default();
 
         thread::scope(|scope| {
             let resolver = scope.spawn(|| resolve(NodeId(1), &own_address, &BTreeMap::new(), &stopping, || {}));
-            stopping.request(Haste::HandOver);
+            stopping.request(StopMode::Graceful);
             assert_eq!(resolver.join().unwrap(), None);
         });
     }

@@ -78,7 +78,7 @@ impl Host {
         let witnesses = [SlowSlotDetector::from_settings(settings), self.owner.before_start(&observer.recovery)]
             .into_iter()
             .flatten();
-        process.after_slot(witnesses.fold(responder.sampler.after_slot(), AfterSlot::with));
+        process.after_slot(witnesses.fold(responder.sampler.after_slot_hook(), AfterSlot::with));
 
         let hosted = HostedProcess {
             identity: settings.identity(),

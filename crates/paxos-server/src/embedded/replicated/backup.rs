@@ -12,30 +12,30 @@ use tokio::{
 
 use super::node::EmbeddedNode;
 use crate::{
-    backup::{Backup, BackupError, Claim, Summary},
-    operator::wire::WireAsk,
+    backup::{Backup, BackupError, Completeness, Summary},
+    operator::wire::WireRequest,
 };
 
 impl EmbeddedNode {
     pub(super) async fn backup(&self, path: PathBuf) -> Result<Summary, BackupError> {
         // The summary says that writes may be missing, so the reason for a failure is not needed.
-        let mut claim = Claim::Unknown;
+        let mut claim = Completeness::Unknown;
         let mut confirmed = Slot(0);
         let caught_up = self.reading(async {
             let slot = self.current_slot().await?;
-            claim = Claim::Behind;
+            claim = Completeness::Behind;
             self.ask(slot, Ask::Status.into()).await.map(|_| slot)
         });
         // Each request waits for this slot, because a node that finds out that it has lost its data starts again at
         // slot 0.
         if let Ok(slot) = caught_up.await {
-            (claim, confirmed) = (Claim::Complete(slot), slot);
+            (claim, confirmed) = (Completeness::Complete(slot), slot);
         }
         let cluster = self.cluster.clone();
         let id = self.id;
         // Another thread does the long work. Its requests pass through this future, so they end when it is dropped.
         let (requests, mut requested) = mpsc::channel(1);
-        let mut ask = move |ask: WireAsk| {
+        let mut ask = move |ask: WireRequest| {
             let (reply, replied) = oneshot::channel();
             let _ = requests.blocking_send((ask, reply)); // if this fails, so does the next line
             replied.blocking_recv().unwrap_or(Err(ClientError::TimedOut))

@@ -34,8 +34,8 @@ use super::{
 use crate::{
     NodeError,
     node::{owner::StoreHandle, settings::Settings},
-    operator::wire::WireAsk,
-    os::ending::{Haste, Stopping},
+    operator::wire::WireRequest,
+    os::ending::{ShutdownSignal, StopMode},
     start::host::Host,
 };
 
@@ -48,7 +48,7 @@ pub(super) struct EmbeddedNode {
     pub(super) runtime: Runtime,
     pub(super) leader: watch::Receiver<Option<NodeId>>,
     pub(super) phase: watch::Receiver<Phase>,
-    pub(super) stopping: Stopping,
+    pub(super) stopping: ShutdownSignal,
     pub(super) shutdown: Once,
     store: watch::Receiver<Store>,
     has_leader: bool,
@@ -90,7 +90,7 @@ impl EmbeddedNode {
         let (nodes, config) = settings.for_bound_client();
         let runtime = Runtime::start(format!("{id} handle")).map_err(NodeError::from_thread_spawn)?;
         let feed = Arc::new(Feed::new());
-        let stopping = Stopping::default();
+        let stopping = ShutdownSignal::default();
         let phase = watch::channel(Phase::Starts);
         let store = watch::channel(Store::default());
         let leader = watch::channel(None);
@@ -224,7 +224,7 @@ impl EmbeddedNode {
     }
 
     /// Sends a request to this node, as soon as it has applied all slots below `slot`.
-    pub(super) async fn ask(&self, slot: Slot, ask: WireAsk) -> Result<Reply, Error> {
+    pub(super) async fn ask(&self, slot: Slot, ask: WireRequest) -> Result<Reply, Error> {
         self.store_at(slot).await?.submit(ask).map_err(unsent)?.await.map_err(|_| self.unanswered())
     }
 
@@ -264,7 +264,7 @@ impl EmbeddedNode {
 
 impl Drop for EmbeddedNode {
     fn drop(&mut self) {
-        self.stopping.request(Haste::AtOnce);
+        self.stopping.request(StopMode::Immediate);
         if !IS_NODE.get()
             && let Ok(running) = self.running.get_mut()
         {

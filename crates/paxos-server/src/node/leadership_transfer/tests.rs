@@ -88,13 +88,13 @@ impl Visitor<String> for TransferScenario {
             };
             assert!((0..10).any(hang_until_transfer));
         } else {
-            stop_member(NodeId(1), &n1_handle[0], Haste::HandOver);
+            stop_member(NodeId(1), &n1_handle[0], StopMode::Graceful);
             assert!(any_leads_within(other_handles, LONG_ELECTION_TIMEOUT / 2));
         }
 
-        // With `Haste::AtOnce`, the new leader stops without another transfer.
+        // With `StopMode::Immediate`, the new leader stops without another transfer.
         for (id, handle) in members.iter().zip(&handles) {
-            stop_member(id, handle, Haste::AtOnce);
+            stop_member(id, handle, StopMode::Immediate);
         }
         for node in nodes {
             node.join().unwrap();

@@ -1,4 +1,4 @@
-//! Makes another node the leader, for `paxos kv transfer`.
+//! The client's side of a leadership transfer, as used by `paxos kv transfer`.
 
 use std::{
     fmt, thread,
@@ -11,71 +11,88 @@ use paxos_messages::Ballot;
 use paxos_process::NodeId;
 
 use super::{
-    Inspected, connect, inspect_patiently, is_leaderless, leader, measure, patience, silent_leader, unanswered,
+    Inspected, connect, failed_inspections, inspect_patiently, is_leaderless, leader, measure_readiness, node_timeout,
+    silent_leader,
 };
-use crate::operator::{readiness::Obstacle, survey::bind, wording::each_inspected};
+use crate::operator::{formatting::each_inspected, readiness::Obstacle, survey::bind};
 
-/// Makes `node` the leader. Returns the leader that was asked to hand over, or `None` if the node already led.
+/// Transfers leadership to `node`. Returns the leader that was asked to step down, or `None` if `node` was already the
+/// leader.
 ///
 /// # Errors
 ///
-/// At once if the protocol of the store has no leader, or if the node is no voter, is down, or is catching up. Also if
-/// the node does not become the leader before the deadline, or if other nodes are [elected instead](Transfers).
+/// Fails immediately if the store's protocol is leaderless, or if the node isn't a voter, is down or is catching up.
+/// Also fails if the node doesn't become the leader by the deadline, or if other nodes are
+/// [elected instead](Transfers).
 ///
 /// # Panics
 ///
-/// If `config` does not contain the node.
+/// Panics if `config` doesn't contain the node.
 pub fn transfer(config: &Config, node: NodeId, deadline: Instant) -> Result<Option<NodeId>, TransferError> {
-    let begin = Instant::now();
-    let mut asked = None;
+    let start = Instant::now();
+    let mut asked_leader = None;
     let mut inspected = Inspected::new();
-    let mut unable = None;
+    let mut obstacle = None;
     let mut transfers = Transfers::default();
     let config = &mut config.clone();
-    let mut is_late = deadline <= Instant::now();
-    while !is_late {
-        // The last look comes after the last request, and has time of its own. Otherwise, no node would seem to lead.
-        is_late = deadline <= Instant::now();
-        let until = deadline.max(Instant::now() + patience(config));
-        inspected = bind(config, until).map_or_else(unanswered, |()| inspect_patiently(config, until));
+
+    let mut is_past_deadline = Instant::now() >= deadline;
+    while !is_past_deadline {
+        // The final check comes after the last request and gets its own timeout. Without that, no node would have time
+        // to respond, and none would appear to lead.
+        is_past_deadline = Instant::now() >= deadline;
+        let check_deadline = deadline.max(Instant::now() + node_timeout(config));
+        inspected = bind(config, check_deadline)
+            .map_or_else(failed_inspections, |()| inspect_patiently(config, check_deadline));
         if is_leaderless(&inspected) {
             return Err(TransferError::Leaderless);
         }
-        let found = leader(&inspected);
-        if found == Some(node) {
-            return Ok(asked);
-        } else if is_late {
+
+        let current_leader = leader(&inspected);
+        if current_leader == Some(node) {
+            return Ok(asked_leader);
+        } else if is_past_deadline {
             break;
         }
-        // A leader with an older program has no verdict.
-        let measured = found.and_then(|from| measure(config, from, |it| it == node, deadline).ok());
-        let verdict = measured.as_ref().and_then(|leader| leader.followers.get(&node).copied());
-        unable = verdict.map_or(unable, Result::err);
-        if let Some(why) = measured.and_then(|leader| no_voter(node, &leader.members?)) {
-            return Err(TransferError::Failed(why));
-        } else if verdict.is_some_and(|verdict| is_hopeless(verdict, inspected[&node].is_ok(), begin.elapsed())) {
+
+        // Give up if the leader reports that the node can't take over. A leader that runs an older version gives no
+        // verdict.
+        let leader_readiness =
+            current_leader.and_then(|from| measure_readiness(config, from, |follower| follower == node, deadline).ok());
+        let verdict = leader_readiness.as_ref().and_then(|readiness| readiness.followers.get(&node).copied());
+        obstacle = verdict.map_or(obstacle, Result::err);
+        if let Some(reason) = leader_readiness.and_then(|readiness| non_voter_error(node, &readiness.members?)) {
+            return Err(TransferError::Failed(reason));
+        } else if verdict.is_some_and(|verdict| should_give_up(verdict, inspected[&node].is_ok(), start.elapsed())) {
             break;
         }
-        if let Some(from) = found.filter(|_| verdict.map_or(inspected[&node].is_ok(), |verdict| verdict.is_ok())) {
+
+        // Request the transfer if the leader's verdict is positive or, without a verdict, if the node is responding.
+        if let Some(from) = current_leader
+            && verdict.map_or(inspected[&node].is_ok(), |verdict| verdict.is_ok())
+        {
             if !transfers.may_ask(inspected[&from].as_ref().ok().and_then(|leader| leader.status.ballot)) {
-                let why = "Its disk or network link may be too slow to win an election, or someone else may be \
-                           transferring leadership";
+                let hint = "Its disk or network link may be too slow to win an election, or someone else may be \
+                            transferring leadership";
                 return Err(TransferError::Failed(format!(
-                    "{node} did not become the leader, because {from} was elected instead. {why}"
+                    "{node} did not become the leader, because {from} was elected instead. {hint}"
                 )));
             }
-            asked = Some(from);
-            // A node does not answer this request. The second deadline only leaves time for the request to arrive.
+
+            asked_leader = Some(from);
+            // A node never responds to this request. The short deadline only allows time for the request to arrive.
             let _ = connect(config, from, deadline)
-                .and_then(|mut leader| leader.ask(&Ask::Transfer(node).into(), Instant::now() + BETWEEN_LOOKS));
+                .and_then(|mut leader| leader.ask(&Ask::Transfer(node).into(), Instant::now() + POLL_INTERVAL));
         } else {
-            thread::sleep(BETWEEN_LOOKS);
+            thread::sleep(POLL_INTERVAL);
         }
     }
+
     // If the node doesn't respond to this command either, the error already says so.
-    let unable = unable.filter(|_| !matches!(inspected.get(&node), Some(Err(_))));
-    let unable = unable.map(|why| format!(". {node} cannot vote now because it {why}")).unwrap_or_default();
-    let open = asked
+    let obstacle = obstacle.filter(|_| !matches!(inspected.get(&node), Some(Err(_))));
+    let obstacle_note =
+        obstacle.map(|obstacle| format!(". {node} cannot vote now because it {obstacle}")).unwrap_or_default();
+    let pending_note = asked_leader
         .map(|from| {
             format!(
                 ". {from} was asked to transfer leadership, so {node} may still be elected, unless that attempt has \
@@ -83,56 +100,62 @@ pub fn transfer(config: &Config, node: NodeId, deadline: Instant) -> Result<Opti
             )
         })
         .unwrap_or_default();
-    let outcome = if asked.is_some() {
+    let outcome = if asked_leader.is_some() {
         format!("{node} has not become the leader")
     } else {
         format!("leadership was not transferred to {node}")
     };
-    Err(TransferError::Failed(format!("{outcome}: {}{unable}{open}", obstacle(config, node, &inspected))))
+    Err(TransferError::Failed(format!(
+        "{outcome}: {}{obstacle_note}{pending_note}",
+        explain_failure(config, node, &inspected)
+    )))
 }
 
-/// Why `node` cannot lead the members `now`, if it is not one of their voters.
-fn no_voter(node: NodeId, now: &Configuration) -> Option<String> {
-    if now.members.learners.contains(node) {
+/// Returns an error message if `node` can't lead because it isn't a voter in `membership`.
+fn non_voter_error(node: NodeId, membership: &Configuration) -> Option<String> {
+    if membership.members.learners.contains(node) {
         Some(format!("{node} is a learner, and only voters can lead. First run `paxos members promote {}`", node.0))
+    } else if !membership.members.voters().contains(node) {
+        Some(format!("{node} is no longer a voter, so it cannot lead"))
     } else {
-        (!now.members.voters().contains(node)).then(|| format!("{node} is no longer a voter, so it cannot lead"))
+        None
     }
 }
 
-/// Whether a caller that has `waited` so long gives up after this verdict of the leader. A node that `answers` the
-/// caller may have just started, so it gets some time to connect to the leader.
-fn is_hopeless(verdict: Verdict, answers: bool, waited: Duration) -> bool {
+/// Whether to abandon the transfer, given the leader's verdict on the target node and the time spent so far. A node
+/// that is responding to the caller may have just started, so it gets a grace period to connect to the leader.
+fn should_give_up(verdict: Verdict, is_responding: bool, elapsed: Duration) -> bool {
     match verdict {
         Ok(_) | Err(Obstacle::Unmeasured) => false,
         Err(Obstacle::Behind) => true,
-        Err(_) => !answers || TO_CONNECT <= waited,
+        Err(_) => !is_responding || elapsed >= CONNECT_GRACE_PERIOD,
     }
 }
 
-/// Why a node does not lead, as far as this is known.
-fn obstacle(config: &Config, node: NodeId, inspected: &Inspected) -> String {
+/// Explains, as far as possible, why `node` isn't the leader.
+fn explain_failure(config: &Config, node: NodeId, inspected: &Inspected) -> String {
     let leader = leader(inspected).and_then(|leader| Some((leader, inspected[&leader].as_ref().ok()?)));
     match (inspected.get(&node), leader) {
         (None, _) => "there was no time to ask the nodes".into(),
         (Some(Err(error)), Some(_)) => format!("no response from {}: {error}", config.nodes[&node]),
         (Some(_), None) => {
-            let silent = silent_leader(inspected).map(|silent| format!(". {silent}")).unwrap_or_default();
-            format!("no leader was found; {}{silent}", each_inspected(inspected))
+            let hint = silent_leader(inspected).map(|hint| format!(". {hint}")).unwrap_or_default();
+            format!("no leader was found; {}{hint}", each_inspected(inspected))
         }
-        (Some(Ok(own)), Some((leader, its))) => {
-            let [own, its] = [own, its].map(|inspection| inspection.status.applied.0);
-            format!("{leader} is the leader (applied slots: {its} on {leader}, {own} on {node})")
+        (Some(Ok(node_state)), Some((leader, leader_state))) => {
+            let node_applied = node_state.status.applied.0;
+            let leader_applied = leader_state.status.applied.0;
+            format!("{leader} is the leader (applied slots: {leader_applied} on {leader}, {node_applied} on {node})")
         }
     }
 }
 
-/// The reason why a node did not become the leader.
+/// The reason why a leadership transfer failed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum TransferError {
-    /// The protocol of the store has no leader.
+    /// The store's protocol is leaderless.
     Leaderless,
-    /// The node did not become the leader in time. The text says why, as far as this is known.
+    /// The node didn't become the leader in time. The text gives the reason, as far as it is known.
     Failed(String),
 }
 
@@ -142,38 +165,39 @@ impl fmt::Display for TransferError {
             Self::Leaderless => {
                 f.write_str("cannot transfer leadership: this store has no leader, because every node serves clients")
             }
-            Self::Failed(why) => f.write_str(why),
+            Self::Failed(reason) => f.write_str(reason),
         }
     }
 }
 
 impl std::error::Error for TransferError {}
 
-/// The ballots whose leaders one caller has asked to hand over.
+/// Limits the number of elections that one caller causes, by tracking the ballots of the leaders that it has asked to
+/// transfer leadership.
 ///
-/// A request to hand over has no answer, so the caller repeats it until its node leads. But if another node is elected,
-/// the caller cannot tell a failed election from the work of another caller. Two callers could then undo each other's
-/// work until their deadlines, and each election pauses the clients.
+/// A transfer request gets no response, so the caller retries it until the target node leads. If a different node is
+/// elected, the caller can't tell whether the election failed or another caller requested a transfer. Without a limit,
+/// two callers could keep undoing each other's transfers until their deadlines, and every election stalls the clients.
 #[derive(Clone, Debug, Default)]
 pub struct Transfers(Vec<Option<Ballot>>);
 
 impl Transfers {
-    /// Whether the caller may ask the leader of this ballot. If not, it must give up.
+    /// Whether the caller may send a transfer request to the leader with this ballot. If not, the caller must give up.
     pub fn may_ask(&mut self, ballot: Option<Ballot>) -> bool {
-        if !self.0.contains(&ballot) && self.0.len() < ELECTIONS {
+        if !self.0.contains(&ballot) && self.0.len() < MAX_ELECTIONS {
             self.0.push(ballot);
         }
         self.0.contains(&ballot)
     }
 }
 
-/// How many elections a caller may cause. The second one is for a first one that has failed. If the old leader was
-/// re-elected, it ignores the requests until its backoff ends, so the second attempt needs a deadline beyond that.
-const ELECTIONS: usize = 2;
-/// The pause between a request to change the leader and the next check which node leads.
-const BETWEEN_LOOKS: Duration = Duration::from_millis(200);
-/// The time in which a node that has started connects to its leader.
-const TO_CONNECT: Duration = Duration::from_secs(3);
+/// The number of elections that a caller may cause, which allows one retry after a failed election. If the old leader
+/// was re-elected, it ignores transfer requests until its backoff ends, so the retry needs a deadline beyond that.
+const MAX_ELECTIONS: usize = 2;
+/// The delay between a transfer request and the next check of which node leads.
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
+/// How long a node that has just started gets to connect to its leader.
+const CONNECT_GRACE_PERIOD: Duration = Duration::from_secs(3);
 
 #[cfg(test)]
 mod tests {
@@ -181,18 +205,22 @@ mod tests {
 
     #[test]
     fn a_caller_waits_only_for_a_node_that_may_have_just_started() {
+        // The three cases are a node that doesn't respond, a responding node at first, and a responding node after 3
+        // seconds.
         let gives_up = |verdict| {
-            [(false, 0), (true, 0), (true, 3)].map(|(answers, s)| is_hopeless(verdict, answers, Duration::from_secs(s)))
+            [(false, 0), (true, 0), (true, 3)]
+                .map(|(is_responding, seconds)| should_give_up(verdict, is_responding, Duration::from_secs(seconds)))
         };
+
         assert_eq!([gives_up(Ok(Duration::ZERO)), gives_up(Err(Obstacle::Unmeasured))], [[false; 3]; 2]);
         assert_eq!(gives_up(Err(Obstacle::Silent)), [true, false, true]);
         assert_eq!(gives_up(Err(Obstacle::Behind)), [true; 3]);
     }
 
     #[test]
-    fn a_caller_repeats_a_lost_request_but_causes_only_two_elections() {
+    fn a_caller_retries_a_lost_request_but_causes_at_most_two_elections() {
         let mut transfers = Transfers::default();
-        let asks = [1, 1, 1, 2, 2, 3].map(|round| transfers.may_ask(Some(Ballot { round, node: NodeId(1) })));
-        assert_eq!(asks, [true, true, true, true, true, false]);
+        let is_allowed = [1, 1, 1, 2, 2, 3].map(|round| transfers.may_ask(Some(Ballot { round, node: NodeId(1) })));
+        assert_eq!(is_allowed, [true, true, true, true, true, false]);
     }
 }

@@ -2,7 +2,7 @@
 
 use std::{path::Path, time::Duration};
 
-use crate::{cluster::DESCRIPTION, program::flags::file};
+use crate::{cluster::DESCRIPTION_FILE, program::flags::file};
 
 /// The option `--watch-progress-notify-interval`.
 #[derive(Clone, Copy, Debug, clap::Args)]
@@ -22,7 +22,7 @@ impl Progress {
     ///
     /// Fails if the directory contains a cluster whose files are invalid. The error message is meant for the user.
     pub fn for_nodes(self, directory: &Path) -> Result<Option<String>, String> {
-        let file = directory.join(DESCRIPTION);
+        let file = directory.join(DESCRIPTION_FILE);
         let stored = if file.exists() { file::read(&file)?.progress_interval()? } else { None };
         let interval = self.watch_progress_notify_interval.or(stored).filter(|interval| !interval.is_zero());
         Ok(interval.map(|interval| format!("--watch-progress-notify-interval={interval:?}")))

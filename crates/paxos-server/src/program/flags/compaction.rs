@@ -3,7 +3,7 @@
 use std::{path::Path, time::Duration};
 
 use crate::{
-    cluster::DESCRIPTION,
+    cluster::DESCRIPTION_FILE,
     options::args::etcd_duration,
     program::{
         client_port::Retention,
@@ -32,7 +32,7 @@ impl Compaction {
     /// Fails if the options are invalid or conflict with `keep_history`, or if the directory contains a cluster whose
     /// files are invalid. The error message is meant for the user.
     pub fn for_nodes(self, directory: &Path, keep_history: bool) -> Result<Vec<String>, String> {
-        let file = directory.join(DESCRIPTION);
+        let file = directory.join(DESCRIPTION_FILE);
         let merged = if file.exists() { self.or(Self::from_file(&file::read(&file)?)) } else { self };
         merged.retention(keep_history)?; // only validates the options
 

@@ -13,7 +13,7 @@ use serde::{Deserialize, de::IgnoredAny};
 
 use crate::{
     LogFormat, Protocol,
-    cluster::{DESCRIPTION, OPTIONS},
+    cluster::{DESCRIPTION_FILE, OPTIONS_FILE},
     options::{
         args::{Member, etcd_duration},
         identity::COORDINATION_MACHINE,
@@ -165,8 +165,8 @@ pub(crate) fn read(file: &Path) -> Result<Written, String> {
     let tls = tls_options(file, &text).map_err(|error| error.to_string())?;
     options.tls = (needs_certificates || !tls.is_empty()).then_some(tls);
 
-    let overrides_file = file.with_file_name(OPTIONS);
-    if file.file_name() != Some(DESCRIPTION.as_ref()) || !overrides_file.exists() {
+    let overrides_file = file.with_file_name(OPTIONS_FILE);
+    if file.file_name() != Some(DESCRIPTION_FILE.as_ref()) || !overrides_file.exists() {
         return Ok(options);
     }
 
@@ -198,7 +198,7 @@ mod tests {
     #[test]
     fn an_option_misplaced_under_peers_gets_a_hint_to_move_it() {
         let directory = tempfile::tempdir().unwrap();
-        let file = directory.path().join(DESCRIPTION);
+        let file = directory.path().join(DESCRIPTION_FILE);
         for (name, value) in [("leases", "true"), ("heartbeat", "'50ms'")] {
             fs::write(&file, format!("cluster = 'shop'\n[peers]\nn1 = '127.0.0.1:7001'\n{name} = {value}\n")).unwrap();
 

@@ -16,7 +16,7 @@ use clap::{
 pub use crate::options::identity::program_of;
 use crate::{
     Protocol,
-    cluster::DESCRIPTION,
+    cluster::DESCRIPTION_FILE,
     options::args::{called, without_empty_variable},
 };
 
@@ -84,7 +84,7 @@ pub fn one_of(names: Vec<(&'static str, String)>) -> impl TypedValueParser<Value
 
 /// Returns the parser for `--cluster`, which maps a path to `cluster.toml` to the directory that contains it.
 pub fn cluster_directory() -> impl TypedValueParser<Value = PathBuf> {
-    PathBufValueParser::new().map(|path| match path.parent().filter(|_| path.ends_with(DESCRIPTION)) {
+    PathBufValueParser::new().map(|path| match path.parent().filter(|_| path.ends_with(DESCRIPTION_FILE)) {
         Some(parent) if parent == Path::new("") => ".".into(),
         Some(parent) => parent.into(),
         None => path,

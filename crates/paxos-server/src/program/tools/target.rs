@@ -28,9 +28,9 @@ use super::{
     command_line::{ETCD_DIRECTORY, STORE_DIRECTORY, cluster_directory},
     output::{self, Reported},
 };
-pub use crate::operator::wording::{clause, each_inspected, each_node, names};
+pub use crate::operator::formatting::{clause, each_inspected, each_node, names};
 use crate::{
-    cluster::{LocalCluster, description_at},
+    cluster::{LocalCluster, description_path},
     operator::{
         inspect::ask,
         survey::{Contact, Handshakes},
@@ -226,7 +226,7 @@ impl Target {
 
     /// Returns the path of the cluster's configuration file, or `None` if the cluster was specified with `--to`.
     pub fn description(&self) -> Option<PathBuf> {
-        self.directory().map(description_at)
+        self.directory().map(description_path)
     }
 
     /// Returns the value of `--key`.

@@ -22,7 +22,7 @@ pub const PASSED_ON: &str = "PAXOS_BACKUP_ON_STDIN";
 impl Input {
     /// Whether `path` contains a backup of the coordination service.
     pub(super) fn is_for_coordination(&self, path: &Path) -> bool {
-        self.0.get_or_init(|| read(path)).as_deref().is_ok_and(Backup::is_for_coordination)
+        self.0.get_or_init(|| read(path)).as_deref().is_ok_and(Backup::is_coordination_backup)
     }
 
     /// Takes the cached bytes, or reads `path` if there are none.
@@ -52,7 +52,7 @@ fn read_from(source: impl Read + IsTerminal) -> io::Result<Vec<u8>> {
     if source.is_terminal() {
         return Err(io::Error::other("it is a terminal\nhelp: specify a file, or use a pipe"));
     }
-    Backup::bytes_of(source)
+    Backup::read_bytes(source)
 }
 
 /// Whether to read from standard input instead of opening `path`. Opening `/dev/stdin` would fail for a socket or for

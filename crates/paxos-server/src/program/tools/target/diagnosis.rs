@@ -23,9 +23,9 @@ use crate::{
     backup::BackupError,
     cluster::{Cause, LocalCluster},
     operator::{
-        inspect::{Inspected, ask, inspect_members, leader, patience, running},
+        formatting::{clause, each_inspected},
+        inspect::{Inspected, ask, inspect_members, leader, node_timeout, responding_nodes},
         readiness::tolerated,
-        wording::{clause, each_inspected},
     },
     options::{
         args::{called, quoted},
@@ -139,7 +139,7 @@ impl Target {
         let mut config = discovery.cluster.config.clone();
 
         // The command's own deadline has usually passed by now, so don't wait long for nodes that hang.
-        let deadline = Instant::now() + (config.deadline / 10).clamp(MIN_INSPECTION_TIMEOUT, 2 * patience(&config));
+        let deadline = Instant::now() + (config.deadline / 10).clamp(MIN_INSPECTION_TIMEOUT, 2 * node_timeout(&config));
         let (inspected, members) = inspect_members(&mut config, deadline);
 
         advise(&Diagnosis {
@@ -208,7 +208,7 @@ impl Diagnosis<'_> {
             }];
         }
 
-        let running = running(self.inspected);
+        let running = responding_nodes(self.inspected);
         if running.is_empty() {
             return self.no_nodes_advice();
         }
@@ -251,7 +251,7 @@ impl Diagnosis<'_> {
     fn retry_advice(&self) -> Option<String> {
         let may_succeed = match self.purpose {
             Purpose::Backup(Some(_)) | Purpose::Transfer(_) | Purpose::Restore => false,
-            Purpose::StaleRead if !self.is_leaderless() => !running(self.inspected).is_empty(),
+            Purpose::StaleRead if !self.is_leaderless() => !responding_nodes(self.inspected).is_empty(),
             _ => self.has_quorum() && !self.is_unsupported(),
         };
 
@@ -388,7 +388,7 @@ impl Diagnosis<'_> {
 
     /// Whether `node` runs the key-value store. Any other state machine appends its own name to the protocol name.
     fn runs_key_value_store(&self, node: NodeId) -> bool {
-        let founding = ask(self.config, node, &Ask::Founding, Instant::now() + patience(self.config));
+        let founding = ask(self.config, node, &Ask::Founding, Instant::now() + node_timeout(self.config));
         !matches!(founding, Ok(Reply::Founding { protocol, .. }) if protocol.contains(' '))
     }
 
@@ -399,16 +399,16 @@ impl Diagnosis<'_> {
             return NodeSet::EMPTY;
         }
 
-        let deadline = Instant::now() + patience(self.config);
+        let deadline = Instant::now() + node_timeout(self.config);
         let is_recovering = |node: &NodeId| {
             matches!(ask(self.config, *node, &Ask::Recovery, deadline), Ok(Reply::Recovery { goes_on: true }))
         };
-        running(self.inspected).iter().filter(is_recovering).collect()
+        responding_nodes(self.inspected).iter().filter(is_recovering).collect()
     }
 
     /// Whether enough nodes can vote. A node that this command can't reach still counts if another node can reach it.
     fn has_quorum(&self) -> bool {
-        let mut alive = running(self.inspected);
+        let mut alive = responding_nodes(self.inspected);
         for inspection in self.inspected.values().flatten() {
             alive = alive.union(self.peers_reached_by(inspection));
         }
