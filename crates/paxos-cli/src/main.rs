@@ -16,5 +16,5 @@ fn main() -> ExitCode {
     let etcd = paxos_quick::EtcdCode::Linked(paxos_etcd::run);
     #[cfg(not(feature = "etcd"))]
     let etcd = paxos_quick::EtcdCode::OtherProgram;
-    paxos_quick::run_whole(&paxos_lenses::LABORATORY, paxos_course::run, etcd)
+    paxos_quick::run_with_labs_and_etcd(&paxos_lenses::LABORATORY, paxos_course::run, etcd)
 }

@@ -1,4 +1,5 @@
-//! `paxos propose` and `paxos learn`: each sends one request to one node, and waits for the answer until a timeout.
+//! `paxos propose` and `paxos learn`, the clients of a single-decree Paxos cluster. Each command sends one request to
+//! one node and waits for the response until a timeout expires.
 
 use std::{
     io,
@@ -16,18 +17,18 @@ use serde_json::json;
 
 use crate::output::{self, Reported, invalid, tell};
 
-/// A client of a node that decides a [`Decree`].
-pub(crate) type Asker = paxos_node::Client<Request<Decree>, Output<Decree>>;
+/// A client of a single-decree node, whose cluster chooses one [`Decree`].
+pub(crate) type DecreeClient = paxos_node::Client<Request<Decree>, Output<Decree>>;
 
-/// Every refusal that concerns the key contains these words.
-const CLUSTER_KEY: &str = "cluster key";
+/// This text appears in the reason whenever a node rejects a connection because of the cluster key.
+const KEY_REJECTION_TEXT: &str = "cluster key";
 
 /// Propose a value to a `node basic` cluster and print the chosen value
 ///
 /// The cluster chooses exactly one value, which never changes. It may be your value or one that another client
 /// proposed. The nodes started by `paxos cluster` run a key-value store instead, so use `paxos kv put` with them.
 #[derive(clap::Args)]
-#[command(after_help = PROPOSE_EXAMPLES)]
+#[command(after_help = PROPOSE_HELP)]
 pub(crate) struct Propose {
     /// Address of the node to contact, as HOST:PORT
     #[arg(long, value_name = "ADDR")]
@@ -35,25 +36,25 @@ pub(crate) struct Propose {
     /// Value to propose, at most 64 KiB; - reads it from stdin
     value: String,
     #[command(flatten)]
-    asking: Asking,
+    asking: RequestOptions,
 }
 
 /// Print the value that a `node basic` cluster has chosen, without proposing one
 ///
 /// If the node you contact doesn't know the chosen value, it asks the other nodes for their votes.
 #[derive(clap::Args)]
-#[command(after_help = LEARN_EXAMPLES)]
+#[command(after_help = LEARN_HELP)]
 pub(crate) struct Learn {
     /// Address of the node to contact, as HOST:PORT
     #[arg(long = "to", alias = "from", value_name = "ADDR")]
     from: Address,
     #[command(flatten)]
-    asking: Asking,
+    asking: RequestOptions,
 }
 
 /// The options of both commands.
 #[derive(clap::Args)]
-struct Asking {
+struct RequestOptions {
     /// How long to wait for a reply, such as 500ms, 5s or 2m
     #[arg(long = "deadline", alias = "timeout", default_value = "5s", value_name = "TIME", value_parser = args::duration)]
     timeout: Duration,
@@ -70,7 +71,7 @@ struct Asking {
     tls: ClientFlags,
 }
 
-const PROPOSE_EXAMPLES: &str = "Examples:
+const PROPOSE_HELP: &str = "Examples:
   cargo paxos node basic --help    shows how to start the nodes
   cargo paxos propose --to 127.0.0.1:7001 blue
   cargo paxos propose --to 127.0.0.1:7001 --deadline 500ms --json blue
@@ -79,7 +80,7 @@ const PROPOSE_EXAMPLES: &str = "Examples:
 Exit code: 0 a value was chosen, either yours or another; 2 invalid arguments; 3 no reply, so the outcome is unknown; \
 4 the command failed and the request was not sent.";
 
-const LEARN_EXAMPLES: &str = "Examples:
+const LEARN_HELP: &str = "Examples:
   cargo paxos node basic --help    shows how to start the nodes
   cargo paxos learn --to 127.0.0.1:7003
   cargo paxos learn --to 127.0.0.1:7003 --json
@@ -89,38 +90,40 @@ reply, so it is unknown whether a value has been chosen; 4 the command failed an
 
 impl Propose {
     pub(crate) fn run(self) -> anyhow::Result<ExitCode> {
-        let text = if self.value == "-" { from_stdin()? } else { self.value };
+        let text = if self.value == "-" { read_value_from_stdin()? } else { self.value };
         let value: Decree = text.try_into().map_err(invalid)?;
-        let unknown = format!(
+
+        let unknown_outcome = format!(
             "the outcome is unknown\nnote: your value may have been chosen, or may still be chosen later\n\
              help: to find out which value was chosen, use `{} learn`",
             output::called()
         );
         output::may_change_cluster();
-        let chosen = match self.asking.ask(&self.to, &Request::Propose(value.clone()), &unknown)? {
+        let chosen = match self.asking.send(&self.to, &Request::Propose(value.clone()), &unknown_outcome)? {
             Output::Learned(chosen) => chosen,
             other => bail!(output::failed(
-                format!("the node sent the unexpected response `{other}`, so {unknown}"),
+                format!("the node sent the unexpected response `{other}`, so {unknown_outcome}"),
                 true,
                 self.asking.json
             )),
         };
-        let ours = chosen == value;
-        let whose = if ours {
+
+        let is_ours = chosen == value;
+        let explanation = if is_ours {
             "That is the value you proposed."
         } else {
             "That is not the value you proposed. Yours was not chosen, and never will be."
         };
-        let text = format!("chosen: {}\n{whose}", chosen.as_str());
-        tell(self.asking.json, &json!({ "chosen": chosen, "ours": ours }), text);
+        let text = format!("chosen: {}\n{explanation}", chosen.as_str());
+        tell(self.asking.json, &json!({ "chosen": chosen, "ours": is_ours }), text);
         Ok(ExitCode::SUCCESS)
     }
 }
 
 impl Learn {
     pub(crate) fn run(self) -> anyhow::Result<ExitCode> {
-        let unknown = "it is unknown whether a value has been chosen";
-        let (fields, text) = match self.asking.ask(&self.from, &Request::Learn, unknown)? {
+        let unknown_outcome = "it is unknown whether a value has been chosen";
+        let (fields, text) = match self.asking.send(&self.from, &Request::Learn, unknown_outcome)? {
             Output::Learned(chosen) => (json!({ "chosen": chosen }), format!("chosen: {}", chosen.as_str())),
             Output::NothingChosen { below } => {
                 let text = format!(
@@ -130,30 +133,39 @@ impl Learn {
                 (json!({ "chosen": null, "below": below.to_string() }), text)
             }
         };
+
         tell(self.asking.json, &fields, text);
         Ok(ExitCode::SUCCESS)
     }
 }
 
-impl Asking {
-    /// Sends a request and waits for the answer. If the request may have had an effect, the error includes the text in
-    /// `unknown`.
+impl RequestOptions {
+    /// Sends a request to `node` and waits for the response. If the request fails but may still have taken effect, the
+    /// error message includes `unknown_outcome`.
     ///
     /// # Errors
     ///
-    /// If there is no answer.
-    fn ask(&self, node: &Address, request: &Request<Decree>, unknown: &str) -> Result<Output<Decree>, Reported> {
-        let failed = |why: String, is_unknown| output::failed(why, is_unknown, self.json);
-        let key = self.key.as_ref().map(Key::read).transpose().map_err(|error| failed(error.to_string(), false))?;
-        let key = self.tls.added_to(key).map_err(|error| failed(error.to_string(), false))?;
+    /// Returns an error, which has already been printed, if no response arrives.
+    fn send(
+        &self,
+        node: &Address,
+        request: &Request<Decree>,
+        unknown_outcome: &str,
+    ) -> Result<Output<Decree>, Reported> {
+        let report_failure = |message: String, is_unknown| output::failed(message, is_unknown, self.json);
+        let key =
+            self.key.as_ref().map(Key::read).transpose().map_err(|error| report_failure(error.to_string(), false))?;
+        let key = self.tls.added_to(key).map_err(|error| report_failure(error.to_string(), false))?;
+
         let deadline = Instant::now() + self.timeout;
-        let store = format!(
+        let store_note = format!(
             "\nnote: this command works only with `{0} node basic`. For a key-value store, use `{0} kv`",
             output::called()
         );
-        let connected =
-            node.reach(deadline, |address, until| Asker::connect(address, &self.cluster, key.as_ref(), until));
-        let mut client = connected.map_err(|error| {
+        let connection = node.reach(deadline, |address, attempt_deadline| {
+            DecreeClient::connect(address, &self.cluster, key.as_ref(), attempt_deadline)
+        });
+        let mut client = connection.map_err(|error| {
             let help = match &error {
                 ClientError::Unreachable(_) | ClientError::TimedOut => format!(
                     "\nhelp: check that a node is running at this address; `{} node basic --help` shows how to start \
@@ -161,9 +173,9 @@ impl Asking {
                     output::called()
                 ),
                 _ if error.mismatch() == Some(Mismatch::Name) => {
-                    format!("\nhelp: specify the cluster's name with --name{store}")
+                    format!("\nhelp: specify the cluster's name with --name{store_note}")
                 }
-                ClientError::Refused(reason) if reason.contains(CLUSTER_KEY) => match self.key {
+                ClientError::Refused(reason) if reason.contains(KEY_REJECTION_TEXT) => match self.key {
                     Some(_) => "\nhelp: pass --key with the node's key file, or omit it if the node has none".into(),
                     None => format!(
                         "\nhelp: if this is a key-value store, use `{0} kv` with --key instead\n\
@@ -171,34 +183,40 @@ impl Asking {
                         output::called()
                     ),
                 },
-                _ => store.clone(),
+                _ => store_note.clone(),
             };
-            let why = match &error {
-                ClientError::Refused(reason) if reason.contains(CLUSTER_KEY) && self.key.is_none() => {
+            let cause = match &error {
+                ClientError::Refused(reason) if reason.contains(KEY_REJECTION_TEXT) && self.key.is_none() => {
                     "the node requires a cluster key".into()
                 }
                 ClientError::Refused(reason) => format!("the handshake failed: {reason}"),
                 _ => error.to_string(),
             };
-            failed(format!("the request was not sent to {node}: {why}{help}"), false)
+            report_failure(format!("the request was not sent to {node}: {cause}{help}"), false)
         })?;
+
         let id = client.node();
         client.ask(request, deadline).map_err(|error| match error {
             ClientError::TimedOut => {
                 let help =
                     format!("help: check that enough nodes for a quorum are running and that {id} can reach them");
-                failed(format!("{id} did not respond within {:?}, so {unknown}\n{help}", self.timeout), true)
+                report_failure(
+                    format!("{id} did not respond within {:?}, so {unknown_outcome}\n{help}", self.timeout),
+                    true,
+                )
             }
-            ClientError::Dismissed(_) => failed(format!("{id}: {error}, so {unknown}{store}"), true),
-            error if error.is_unknown() => failed(format!("{id}: {error}, so {unknown}"), true),
-            error => failed(format!("the request was not executed: {id}: {error}"), false),
+            ClientError::Dismissed(_) => {
+                report_failure(format!("{id}: {error}, so {unknown_outcome}{store_note}"), true)
+            }
+            error if error.is_unknown() => report_failure(format!("{id}: {error}, so {unknown_outcome}"), true),
+            error => report_failure(format!("the request was not executed: {id}: {error}"), false),
         })
     }
 }
 
-/// The text on stdin, without the newline at its end.
-fn from_stdin() -> anyhow::Result<String> {
+/// Reads a value from stdin and strips one trailing newline.
+fn read_value_from_stdin() -> anyhow::Result<String> {
     let text = read(io::stdin().lock(), MAX_TEXT).context("cannot read the value from stdin")?;
-    let line = text.strip_suffix('\n').map(|line| line.strip_suffix('\r').unwrap_or(line));
-    Ok(line.unwrap_or(&text).to_owned())
+    let without_newline = text.strip_suffix('\n').map(|rest| rest.strip_suffix('\r').unwrap_or(rest));
+    Ok(without_newline.unwrap_or(&text).to_owned())
 }

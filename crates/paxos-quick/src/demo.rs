@@ -9,7 +9,7 @@ use anyhow::anyhow;
 use paxos_process::NodeId;
 use paxos_server::cluster::{Cause, Interrupted};
 
-use crate::output::{Directory, on_stderr};
+use crate::output::{OutputDirectory, on_stderr};
 
 mod log;
 

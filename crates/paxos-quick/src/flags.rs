@@ -1,9 +1,8 @@
-//! The flags of the laboratory's commands: their help texts, their error messages, and the check that they can be
-//! combined.
+//! Flag definitions for the laboratory commands, including their help texts and the checks for invalid combinations.
 //!
-//! The quick program knows all these flags, so it refuses an invalid command line before it builds the laboratory. Only
-//! the keys of `bench --set` are checked later, by the laboratory itself. The commands are implemented in the crate
-//! `paxos-lenses`, in files with the same names.
+//! The flags are defined here so that the quick program can reject an invalid command line without first building the
+//! laboratory. The only exception is the keys of `bench --set`, which the laboratory validates itself. The commands are
+//! implemented in the laboratory's crates, mostly in the `paxos-lenses` files of the same name.
 
 use std::{fs, path::Path};
 
@@ -27,7 +26,7 @@ pub mod trace;
 
 /// A command of the laboratory.
 #[derive(Subcommand)]
-pub enum Lens {
+pub enum LaboratoryCommand {
     Sim(sim::Sim),
     Sweep(sweep::Sweep),
     Merge(sweep::Merge),
@@ -42,8 +41,8 @@ pub enum Lens {
     Maelstrom(maelstrom::Maelstrom),
 }
 
-impl Lens {
-    /// Checks that the flags can be combined. The error message is for the user.
+impl LaboratoryCommand {
+    /// Checks that the flags are compatible and that any input files exist. The error is a message for the user.
     pub(crate) fn check(&self) -> Result<(), String> {
         match self {
             Self::Sim(flags) => flags.check(),
@@ -51,9 +50,9 @@ impl Lens {
             Self::Check(flags) => flags.check(),
             Self::Bench(flags) => flags.check(),
             Self::Maelstrom(flags) => flags.check(),
-            Self::Merge(flags) => flags.files.iter().try_for_each(|file| is_there(file)),
-            Self::Trace(flags) => flags.files.iter().try_for_each(|file| is_there(file)),
-            Self::Fuzz(flags) => flags.input.iter().try_for_each(|file| is_there(file)),
+            Self::Merge(flags) => flags.files.iter().try_for_each(|file| check_exists(file)),
+            Self::Trace(flags) => flags.files.iter().try_for_each(|file| check_exists(file)),
+            Self::Fuzz(flags) => flags.input.iter().try_for_each(|file| check_exists(file)),
             Self::Torture(flags) => flags.check(),
             Self::Problems(flags) => flags.check(),
             Self::Mutants(_) | Self::Corrupt(_) => Ok(()),
@@ -61,11 +60,12 @@ impl Lens {
     }
 }
 
-/// A help text with the names of the catalogue instead of the word `PROTOCOLS`.
-pub(crate) fn with_protocols(text: &str) -> String {
-    text.replace("PROTOCOLS", &either(&paxos_catalogue::ENTRIES.iter().map(|entry| entry.name).collect::<Vec<_>>()))
+/// Replaces the placeholder `PROTOCOLS` in a help text with the names of all protocols in the catalogue.
+pub(crate) fn insert_protocol_names(text: &str) -> String {
+    let names: Vec<_> = paxos_catalogue::ENTRIES.iter().map(|entry| entry.name).collect();
+    text.replace("PROTOCOLS", &either(&names))
 }
 
-fn is_there(file: &Path) -> Result<(), String> {
+fn check_exists(file: &Path) -> Result<(), String> {
     fs::metadata(file).map(drop).map_err(|error| format!("cannot read {}: {error}", file.display()))
 }

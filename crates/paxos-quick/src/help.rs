@@ -1,13 +1,13 @@
-//! The overview of all commands, in groups.
+//! Builds the top-level clap command and its `--help` page, which lists the subcommands in groups.
 
 use std::fmt::Write as _;
 
 use clap::{Command, Subcommand};
 use paxos_server::tools::command_line::adapted;
 
-use crate::{First, Laboratory, Lens, Store, protocol, version::VERSION};
+use crate::{IntroCommand, Laboratory, LaboratoryCommand, StoreCommand, protocol, version::VERSION};
 
-const EXAMPLES: &str = "\
+const OVERVIEW_HELP: &str = "\
 Examples:
   cargo paxos demo                        kill a store's leader without losing a write
   cargo paxos demo basic                  choose one value while one of three nodes is killed
@@ -28,7 +28,7 @@ Exit code: 0 all checks passed; 1 a check failed, or the answer is no; 2 invalid
 stopped or reached a limit, or the outcome of a write is unknown; 4 the command could not finish, for example because \
 a file cannot be written or too few nodes are running.";
 
-/// The command line, with all subcommands.
+/// Returns the clap definition of the `paxos` command line, including all subcommands.
 #[must_use]
 pub fn command(laboratory: &Laboratory) -> Command {
     let command = crate::Command::augment_subcommands(Command::new("paxos"))
@@ -39,23 +39,29 @@ pub fn command(laboratory: &Laboratory) -> Command {
         .max_term_width(100)
         .subcommand_required(true)
         .arg_required_else_help(true)
-        .after_help(EXAMPLES);
-    let overview =
-        [group::<First>("Start here"), group::<Store>("The replicated store"), group::<Lens>(laboratory.title)];
+        .after_help(OVERVIEW_HELP);
+
+    // Use a custom template to list the subcommands under three headings.
+    let sections = [
+        format_section::<IntroCommand>("Start here"),
+        format_section::<StoreCommand>("The replicated store"),
+        format_section::<LaboratoryCommand>(laboratory.title),
+    ];
     let template = format!(
         "{{about-with-newline}}\n{{usage-heading}} {{usage}}\n\n{}\nOptions:\n{{options}}{{after-help}}",
-        overview.concat()
+        sections.concat()
     );
+
     adapted(command.help_template(template).mut_subcommands(protocol::with_option))
 }
 
-/// A group of the overview: its title, and a line for each command.
-fn group<S: Subcommand>(title: &str) -> String {
+/// Formats one section of the help page: the title, followed by a line for each subcommand in `S`.
+fn format_section<S: Subcommand>(title: &str) -> String {
     let commands = S::augment_subcommands(Command::new("paxos"));
     let mut text = format!("{title}:\n");
     for command in commands.get_subcommands() {
-        let about = command.get_about().map(|about| about.ansi().to_string()).unwrap_or_default();
-        let _ = writeln!(text, "  {:<10} {about}", command.get_name());
+        let summary = command.get_about().map(|summary| summary.ansi().to_string()).unwrap_or_default();
+        let _ = writeln!(text, "  {:<10} {summary}", command.get_name());
     }
     text + "\n"
 }

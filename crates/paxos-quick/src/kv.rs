@@ -1,11 +1,11 @@
-//! `paxos kv`: clients of a replicated store.
+//! `paxos kv`, the command-line client for the replicated key-value store.
 //!
-//! `tools/target.rs` in `paxos-server` finds the nodes. This file has the operations on one
-//! key, and `range.rs` reads many keys. `status.rs` shows the state of the nodes and changes the leader. `load.rs` runs
-//! many clients at the same time.
+//! This file implements the single-key operations. `range.rs` reads a range of keys, `stale.rs` supports reads without
+//! a leader, `status.rs` shows the nodes' status and transfers leadership, and `load.rs` runs many concurrent clients.
+//! They all locate the nodes with `tools/target.rs` in `paxos-server`.
 //!
-//! A client can send its request to any node. If this node is not the leader, it names the leader. A client may have to
-//! send a request again, but each write is executed only once.
+//! A client can send a request to any node, and a follower redirects it to the leader. The client may have to retry a
+//! request, but each write is executed only once.
 
 use std::{
     borrow::Cow,
@@ -26,13 +26,10 @@ use crate::{
     output::{self, say},
 };
 
-mod stale;
-
-mod range;
-
-mod status;
-
 mod load;
+mod range;
+mod stale;
+mod status;
 
 pub(crate) use paxos_server::tools::target::{Named, Purpose, Target, client};
 
@@ -42,14 +39,14 @@ pub(crate) use paxos_server::tools::target::{Named, Purpose, Target, client};
 /// give its directory with --cluster or its nodes' addresses with --to. The address of one running node is enough. With
 /// Multi-Paxos and Raft, that node tells the client about the others.
 #[derive(clap::Args)]
-#[command(after_help = EXAMPLES)]
+#[command(after_help = KV_HELP)]
 pub(crate) struct Kv {
     #[command(subcommand)]
-    what: What,
+    what: KvCommand,
 }
 
 #[derive(clap::Subcommand)]
-enum What {
+enum KvCommand {
     /// Print the value of a key
     #[command(after_help = "Examples:
   cargo paxos kv get colour
@@ -136,13 +133,13 @@ unknown; 4 the command failed: nothing was deleted.")]
     },
     Range(range::RangeCommand),
     Status(status::StatusCommand),
-    Transfer(status::Transfer),
+    Transfer(status::TransferCommand),
     Load(load::LoadCommand),
     /// Check that a client history is linearizable, as `paxos judge` does
     Judge(judge::Judge),
 }
 
-const EXAMPLES: &str = "Examples:
+const KV_HELP: &str = "Examples:
   cargo paxos kv put colour blue
   cargo paxos kv get colour
   cargo paxos kv cas colour green --expect blue
@@ -156,128 +153,144 @@ nothing was written.";
 
 impl Kv {
     pub(crate) fn run(self) -> anyhow::Result<ExitCode> {
-        if matches!(self.what, What::Put { .. } | What::Cas { .. } | What::Append { .. } | What::Delete { .. }) {
+        if matches!(
+            self.what,
+            KvCommand::Put { .. } | KvCommand::Cas { .. } | KvCommand::Append { .. } | KvCommand::Delete { .. }
+        ) {
             output::may_change_cluster();
         }
+
         match self.what {
-            What::Range(command) => command.run(),
-            What::Status(command) => command.run(),
-            What::Transfer(command) => command.run(),
-            What::Load(command) => command.run(),
-            What::Judge(command) => command.run(),
-            What::Get { key, stale: true, raw, target } => read_stale(&key, raw, &target),
-            What::Get { key, stale: false, raw, target } => ask(&target, Purpose::Read, async |client: Client| {
-                Ok(Told { raw, ..Told::value(&key, client.get(bytes(&key)).await?) })
-            }),
-            What::Put { key, value, target } => {
-                let value = argument(value)?;
-                ask(&target, Purpose::Write, async |client: Client| {
-                    let existed = client.put(bytes(&key), value.clone()).await?;
-                    Ok(Told::done("done", json!({ "done": true, "existed": existed })))
+            KvCommand::Range(command) => command.run(),
+            KvCommand::Status(command) => command.run(),
+            KvCommand::Transfer(command) => command.run(),
+            KvCommand::Load(command) => command.run(),
+            KvCommand::Judge(command) => command.run(),
+            KvCommand::Get { key, stale: true, raw, target } => read_stale(&key, raw, &target),
+            KvCommand::Get { key, stale: false, raw, target } => {
+                run_request(&target, Purpose::Read, async |client: Client| {
+                    Ok(Response { raw, ..Response::for_read(&key, client.get(to_bytes(&key)).await?) })
                 })
             }
-            What::Cas { key, value, expect, absent: _, target } => {
-                ask(&target, Purpose::Write, async |client: Client| {
-                    let expected = expect.as_deref().map(bytes);
-                    let compare = Operation::CompareAndSwap { key: bytes(&key), expected, value: bytes(&value) };
-                    match client.execute(compare).await? {
-                        Outcome::Wrote(Written::Compared { swapped, existed }) => Ok(Told::compared(swapped, existed)),
+            KvCommand::Put { key, value, target } => {
+                let value = value_or_stdin(value)?;
+                run_request(&target, Purpose::Write, async |client: Client| {
+                    let existed = client.put(to_bytes(&key), value.clone()).await?;
+                    Ok(Response::success("done", json!({ "done": true, "existed": existed })))
+                })
+            }
+            KvCommand::Cas { key, value, expect, absent: _, target } => {
+                run_request(&target, Purpose::Write, async |client: Client| {
+                    let expected = expect.as_deref().map(to_bytes);
+                    let operation =
+                        Operation::CompareAndSwap { key: to_bytes(&key), expected, value: to_bytes(&value) };
+                    match client.execute(operation).await? {
+                        Outcome::Wrote(Written::Compared { swapped, existed }) => {
+                            Ok(Response::for_compare_and_swap(swapped, existed))
+                        }
                         _ => Err(Error::Unknown("the node sent an unexpected response".into())),
                     }
                 })
             }
-            What::Append { key, suffix, target } => {
-                let suffix = argument(suffix)?;
-                ask(&target, Purpose::Write, async |client: Client| {
-                    let length = client.append(bytes(&key), suffix.clone()).await?;
-                    Ok(Told::done(format!("{length} bytes now"), json!({ "length": length })))
+            KvCommand::Append { key, suffix, target } => {
+                let suffix = value_or_stdin(suffix)?;
+                run_request(&target, Purpose::Write, async |client: Client| {
+                    let length = client.append(to_bytes(&key), suffix.clone()).await?;
+                    Ok(Response::success(format!("{length} bytes now"), json!({ "length": length })))
                 })
             }
-            What::Delete { key, target } => ask(&target, Purpose::Write, async |client: Client| {
-                let existed = client.delete(bytes(&key)).await?;
-                let line = if existed { "deleted" } else { "the key had no value" };
-                Ok(Told::done(line, json!({ "existed": existed })))
+            KvCommand::Delete { key, target } => run_request(&target, Purpose::Write, async |client: Client| {
+                let existed = client.delete(to_bytes(&key)).await?;
+                let message = if existed { "deleted" } else { "the key had no value" };
+                Ok(Response::success(message, json!({ "existed": existed })))
             }),
         }
     }
 }
 
-/// Lets a client send requests, and prints the answer.
-fn ask(
+/// Creates a client for `target`, runs `request` with it and prints the response.
+fn run_request(
     target: &Target,
     purpose: Purpose,
-    asking: impl AsyncFnOnce(Client) -> Result<Told, Error>,
+    request: impl AsyncFnOnce(Client) -> Result<Response, Error>,
 ) -> anyhow::Result<ExitCode> {
     let client = client(target.unbound_config()?);
-    let told = crate::load::runtime()?.block_on(asking(client.clone()));
-    let told = told.map_err(|error| target.unanswered_for(purpose, &error, client.mismatch()))?;
-    Ok(told.print(target.json()))
+    let result = crate::load::runtime()?.block_on(request(client.clone()));
+    let response = result.map_err(|error| target.unanswered_for(purpose, &error, client.mismatch()))?;
+    Ok(response.print(target.json()))
 }
 
+/// Runs `kv get --stale`, which reads the key from a single node without involving the leader.
 fn read_stale(key: &str, raw: bool, target: &Target) -> anyhow::Result<ExitCode> {
-    let (config, knows) = stale::one_node(target)?;
+    let (config, readiness) = stale::pick_node(target)?;
     let client = client(config);
-    let found = crate::load::runtime()?.block_on(client.read_stale(Query::Get { key: bytes(key) }));
-    let found = found.map_err(|error| target.unanswered_at(&client, &error))?;
+    let result = crate::load::runtime()?.block_on(client.read_stale(Query::Get { key: to_bytes(key) }));
+    let found = result.map_err(|error| target.unanswered_at(&client, &error))?;
     let value = if let Found::Value(value) = found { value } else { None };
-    let mut told = Told { raw, ..Told::value(key, value) };
-    told.json["knows"] = knowledge::to_json(&knows);
-    stale::warning(&knows, target).into_iter().for_each(output::on_stderr);
-    Ok(told.print(target.json()))
+
+    let mut response = Response { raw, ..Response::for_read(key, value) };
+    response.json["knows"] = knowledge::to_json(&readiness);
+    if let Some(warning) = stale::staleness_warning(&readiness, target) {
+        output::on_stderr(warning);
+    }
+    Ok(response.print(target.json()))
 }
 
-/// An answer as it is printed, and the exit code.
-pub(crate) struct Told {
-    line: Vec<u8>,
-    /// Whether to print the line without a newline at its end.
+/// A response that is ready to print as plain text or JSON, with the command's exit code.
+pub(crate) struct Response {
+    /// The plain-text output. It is stored as bytes because a value need not be valid UTF-8.
+    text: Vec<u8>,
+    /// Whether to omit the trailing newline.
     raw: bool,
     json: Value,
-    code: u8,
+    exit_code: u8,
 }
 
-impl Told {
-    fn done(line: impl Into<Vec<u8>>, json: Value) -> Self {
-        Self { line: line.into(), raw: false, json, code: 0 }
+impl Response {
+    fn success(text: impl Into<Vec<u8>>, json: Value) -> Self {
+        Self { text: text.into(), raw: false, json, exit_code: 0 }
     }
 
-    fn compared(swapped: bool, existed: bool) -> Self {
-        let (line, code) = match (swapped, existed) {
+    fn for_compare_and_swap(swapped: bool, existed: bool) -> Self {
+        let (text, exit_code) = match (swapped, existed) {
             (true, _) => ("swapped", 0),
             (false, true) => ("not swapped: the key has another value", 1),
             (false, false) => ("not swapped: the key has no value", 1),
         };
-        Self { code, ..Self::done(line, json!({ "swapped": swapped, "existed": existed })) }
+        Self { exit_code, ..Self::success(text, json!({ "swapped": swapped, "existed": existed })) }
     }
 
-    fn value(key: &str, value: Option<Bytes>) -> Self {
+    /// Builds the response to a read. The exit code is 1 if the key has no value.
+    fn for_read(key: &str, value: Option<Bytes>) -> Self {
         let mut json = json!({ "key": key, "value": null });
         if let Some(value) = &value {
-            insert(&mut json, "value", value);
+            insert_bytes(&mut json, "value", value);
         }
-        let code = u8::from(value.is_none());
-        Self { code, ..Self::done(value.unwrap_or_default().as_slice(), json) }
+        let exit_code = u8::from(value.is_none());
+        Self { exit_code, ..Self::success(value.unwrap_or_default().as_slice(), json) }
     }
 
-    /// Prints the bytes without changes, or as JSON. Without JSON, a missing value is reported on stderr.
-    fn print(self, json: bool) -> ExitCode {
-        if json {
+    /// Prints the response, either verbatim or as JSON, and returns the exit code. In plain-text mode, a missing value
+    /// is reported on stderr.
+    fn print(self, as_json: bool) -> ExitCode {
+        if as_json {
             say(self.json);
-        } else if self.code == 1 && self.line.is_empty() {
+        } else if self.exit_code == 1 && self.text.is_empty() {
             output::on_stderr("absent: the key has no value");
-        } else if !self.line.is_empty() {
-            output::say_bytes(&[&self.line[..], if self.raw { b"" } else { b"\n" }].concat());
+        } else if !self.text.is_empty() {
+            output::say_bytes(&[&self.text[..], if self.raw { b"" } else { b"\n" }].concat());
         }
-        ExitCode::from(self.code)
+        ExitCode::from(self.exit_code)
     }
 }
 
-fn bytes(text: &str) -> Bytes {
+fn to_bytes(text: &str) -> Bytes {
     text.as_bytes().into()
 }
 
-/// Inserts bytes into a JSON object as text. JSON has no type for bytes, so bytes that are not valid text are replaced.
-/// Then another field, whose name ends with `_hex`, has all bytes.
-fn insert(object: &mut Value, name: &str, bytes: &Bytes) {
+/// Stores `bytes` as a string in the field `name` of a JSON object. JSON has no binary type, so invalid UTF-8 is
+/// replaced. In that case, an additional field with the suffix `_hex` holds the exact bytes.
+fn insert_bytes(object: &mut Value, name: &str, bytes: &Bytes) {
     let text = String::from_utf8_lossy(bytes.as_slice());
     if matches!(text, Cow::Owned(_)) {
         let hex: String = bytes.as_slice().iter().map(|byte| format!("{byte:02x}")).collect();
@@ -286,13 +299,16 @@ fn insert(object: &mut Value, name: &str, bytes: &Bytes) {
     object[name] = text.into();
 }
 
-/// An argument, or the contents of stdin if the argument is `-`. From stdin, this reads at most one byte more than a
-/// value may have. So the store refuses a value that is too long, and the value is not cut off.
-fn argument(value: String) -> anyhow::Result<Bytes> {
-    if value != "-" {
-        return Ok(bytes(&value));
+/// Returns the argument's bytes, or the contents of stdin if the argument is `-`.
+///
+/// This reads up to one byte more than the maximum value size, so that the store rejects an oversized value instead of
+/// storing a truncated one.
+fn value_or_stdin(argument: String) -> anyhow::Result<Bytes> {
+    if argument != "-" {
+        return Ok(to_bytes(&argument));
     }
-    let mut read = Vec::new();
-    io::stdin().take(MAX_VALUE as u64 + 1).read_to_end(&mut read).context("cannot read the value from stdin")?;
-    Ok(read.into())
+
+    let mut input = Vec::new();
+    io::stdin().take(MAX_VALUE as u64 + 1).read_to_end(&mut input).context("cannot read the value from stdin")?;
+    Ok(input.into())
 }

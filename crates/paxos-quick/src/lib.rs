@@ -21,7 +21,7 @@
 //! 4. `kv.rs`, `client.rs` and `load.rs` are clients, and `members.rs` adds and removes nodes. The backup commands are
 //!    in `paxos-server`, because `paxos-etcd` offers them too.
 //! 5. `judge.rs` checks client histories and traces.
-//! 6. `flags.rs` defines the flags of the laboratory's commands, and `help.rs` contains the overview of all commands.
+//! 6. `flags.rs` defines the flags of the laboratory commands, and `help.rs` builds the top-level `--help` page.
 //!    `protocol.rs` gives every command the same way of selecting a protocol.
 
 use std::{env, ffi::OsString, process::ExitCode};
@@ -59,12 +59,12 @@ pub mod workspace;
 pub mod worlds;
 
 pub use cluster::etcd::EtcdCode;
-pub use flags::Lens;
+pub use flags::LaboratoryCommand;
 pub use help::command;
 
 /// The first commands to try.
 #[derive(Subcommand)]
-enum First {
+enum IntroCommand {
     Demo(demo::Demo),
     Play(flags::play::Play),
     Lab(flags::lab::Lab),
@@ -73,7 +73,7 @@ enum First {
 
 /// The replicated store, its clients, and the node of a single decision.
 #[derive(Subcommand)]
-enum Store {
+enum StoreCommand {
     Cluster(cluster::Cluster),
     Node(Box<paxos_server::Node>),
     Kv(kv::Kv),
@@ -90,108 +90,118 @@ enum Store {
 #[allow(clippy::large_enum_variant, reason = "a process has only one value of this type")]
 enum Command {
     #[command(flatten)]
-    First(First),
+    First(IntroCommand),
     #[command(flatten)]
-    Store(Store),
+    Store(StoreCommand),
     #[command(flatten)]
-    Laboratory(Lens),
+    Laboratory(LaboratoryCommand),
 }
 
-/// The commands that are implemented outside this crate.
+/// Entry points for the commands that are implemented outside this crate. Each program supplies its own.
 pub struct Laboratory {
-    /// The title above these commands in the overview.
+    /// The heading under which `--help` lists the laboratory commands.
     pub title: &'static str,
-    /// Runs a command of the laboratory. Its flags were checked before.
-    pub lens: fn(Lens) -> anyhow::Result<ExitCode>,
-    /// Serves the page of the command `play`.
+    /// Runs a laboratory command whose flags have already been validated.
+    pub run_command: fn(LaboratoryCommand) -> anyhow::Result<ExitCode>,
+    /// Runs the `play` command, which serves a web page.
     pub play: fn(&flags::play::Play) -> anyhow::Result<ExitCode>,
-    /// Replays a script about a mutant, a store, or the disk of one node. The second argument is the text of the
-    /// script.
+    /// Replays a script that involves a mutant, a store or a single node's disk. The second argument is the script's
+    /// text.
     pub replay: fn(&replay::Run, &str) -> anyhow::Result<ExitCode>,
 }
 
 impl Laboratory {
-    /// No command of the laboratory, for a program that contains only other commands.
-    pub const NONE: Self =
-        Self { title: "The laboratory", lens: |_| elsewhere(), play: |_| elsewhere(), replay: |_, _| elsewhere() };
+    /// Entry points that all return an error, for a program that doesn't include the laboratory.
+    pub const NONE: Self = Self {
+        title: "The laboratory",
+        run_command: |_| command_not_included(),
+        play: |_| command_not_included(),
+        replay: |_, _| command_not_included(),
+    };
 }
 
-fn elsewhere() -> anyhow::Result<ExitCode> {
+fn command_not_included() -> anyhow::Result<ExitCode> {
     anyhow::bail!("this binary was built without this command\nhelp: run the command with `cargo paxos`")
 }
 
-/// Runs the command on the command line of this process. `--help` explains the exit codes.
+/// Parses this process's command line and runs the command. `--help` explains the exit codes.
 #[must_use]
 pub fn run(laboratory: &Laboratory) -> ExitCode {
-    run_with_labs(laboratory, |_| elsewhere())
+    run_with_labs(laboratory, |_| command_not_included())
 }
 
-/// The same as [`run`], for a program that contains the labs. The function `lab` runs the command `lab`.
+/// Like [`run`], but for a program that includes the labs. `run_lab` implements `paxos lab`.
 #[must_use]
-pub fn run_with_labs(laboratory: &Laboratory, lab: RunLab) -> ExitCode {
-    run_whole(laboratory, lab, EtcdCode::OtherProgram)
+pub fn run_with_labs(laboratory: &Laboratory, run_lab: LabRunner) -> ExitCode {
+    run_with_labs_and_etcd(laboratory, run_lab, EtcdCode::OtherProgram)
 }
 
-/// The same as [`run_with_labs`], for a program that can also contain the nodes of the command `etcd`.
+/// Like [`run_with_labs`], but for a program that may also include the nodes that the `etcd` command runs.
 #[must_use]
-pub fn run_whole(laboratory: &Laboratory, lab: RunLab, etcd: EtcdCode) -> ExitCode {
+pub fn run_with_labs_and_etcd(laboratory: &Laboratory, run_lab: LabRunner, etcd: EtcdCode) -> ExitCode {
     ending::not_with_the_terminal();
-    let read = |mut program| parse(&mut program, env::args_os().collect());
-    let mut matches = read(command(laboratory));
-    // To find the commit can take a call of git, so other commands do without it.
+
+    let parse_args = |mut program| parse(&mut program, env::args_os().collect());
+    let mut matches = parse_args(command(laboratory));
+    // Looking up the commit may require running git, so do it only for `--version`.
     if matches.as_ref().is_err_and(|error| error.kind() == ErrorKind::DisplayVersion) {
-        matches = read(command(laboratory).version(&*version::with_commit().leak()));
+        matches = parse_args(command(laboratory).version(&*version::with_commit().leak()));
     }
+
     let matches = matches.unwrap_or_else(|error| logging::refuse(&error));
     let command = Command::from_arg_matches(&matches).unwrap_or_else(|error| logging::refuse(&error));
-    exit_code(execute(command, laboratory, lab, etcd))
+    exit_code(execute(command, laboratory, run_lab, etcd))
 }
 
-/// Reads a command line with the definitions of [`command`]. Its first word is the name of the program.
+/// Parses a command line using `program`, the definition that [`command`] returns. The first element of `args` is the
+/// program's name.
 ///
 /// # Errors
 ///
-/// If the command line is invalid, or asks for the help.
-pub fn parse(program: &mut clap::Command, mut words: Vec<OsString>) -> Result<clap::ArgMatches, clap::Error> {
-    if !protocol::is_demo_of_file(&words) {
-        lower_subcommands(program, &mut words);
-        protocol::rearrange(program, &mut words);
+/// Returns an error if the command line is invalid or requests help.
+pub fn parse(program: &mut clap::Command, mut args: Vec<OsString>) -> Result<clap::ArgMatches, clap::Error> {
+    if !protocol::is_demo_of_file(&args) {
+        lower_subcommands(program, &mut args);
+        protocol::rearrange(program, &mut args);
     }
-    program.try_get_matches_from_mut(words)
+    program.try_get_matches_from_mut(args)
 }
 
-/// Runs the command `lab` with these flags.
-pub type RunLab = fn(&flags::lab::Lab) -> anyhow::Result<ExitCode>;
+/// A function that implements `paxos lab`.
+pub type LabRunner = fn(&flags::lab::Lab) -> anyhow::Result<ExitCode>;
 
-fn execute(command: Command, laboratory: &Laboratory, lab: RunLab, etcd: EtcdCode) -> anyhow::Result<ExitCode> {
+/// Dispatches a parsed command to its implementation.
+fn execute(command: Command, laboratory: &Laboratory, run_lab: LabRunner, etcd: EtcdCode) -> anyhow::Result<ExitCode> {
     match command {
-        Command::First(First::Demo(command)) => command.run(),
-        Command::First(First::Play(flags)) => {
+        Command::First(IntroCommand::Demo(command)) => command.run(),
+        Command::First(IntroCommand::Play(flags)) => {
             flags.check().map_err(invalid)?;
             (laboratory.play)(&flags)
         }
-        Command::First(First::Lab(flags)) => lab(&flags),
-        Command::First(First::Run(command)) => command.run(laboratory),
-        Command::Store(Store::Cluster(command)) => command.run(),
-        Command::Store(Store::Node(command)) => {
+        Command::First(IntroCommand::Lab(flags)) => run_lab(&flags),
+        Command::First(IntroCommand::Run(command)) => command.run(laboratory),
+        Command::Store(StoreCommand::Cluster(command)) => command.run(),
+        Command::Store(StoreCommand::Node(command)) => {
             ending::collect_orphans();
             command.run()
         }
-        Command::Store(Store::Kv(command)) => command.run(),
-        Command::Store(Store::Members(command)) => command.run(),
-        Command::Store(Store::Backup(command)) if command.needs_etcd() => etcd.run(Commands::Backup(command.into()), 1),
-        Command::Store(Store::Backup(command)) => command.run(backup::open),
-        Command::Store(Store::Restore(command)) if command.needs_etcd() => {
+        Command::Store(StoreCommand::Kv(command)) => command.run(),
+        Command::Store(StoreCommand::Members(command)) => command.run(),
+        Command::Store(StoreCommand::Backup(command)) if command.needs_etcd() => {
+            etcd.run(Commands::Backup(command.into()), 1)
+        }
+        Command::Store(StoreCommand::Backup(command)) => command.run(backup::open),
+        Command::Store(StoreCommand::Restore(command)) if command.needs_etcd() => {
             etcd.run(Commands::Restore(command.into()), 1)
         }
-        Command::Store(Store::Restore(command)) => command.run(backup::open),
-        Command::Store(Store::Etcd(command)) => command.run(etcd),
-        Command::Store(Store::Propose(command)) => command.run(),
-        Command::Store(Store::Learn(command)) => command.run(),
-        Command::Store(Store::Judge(command)) => command.run(),
-        Command::Laboratory(lens) => {
-            lens.check().map_err(invalid)?;
-            (laboratory.lens)(lens)
+        Command::Store(StoreCommand::Restore(command)) => command.run(backup::open),
+        Command::Store(StoreCommand::Etcd(command)) => command.run(etcd),
+        Command::Store(StoreCommand::Propose(command)) => command.run(),
+        Command::Store(StoreCommand::Learn(command)) => command.run(),
+        Command::Store(StoreCommand::Judge(command)) => command.run(),
+        Command::Laboratory(command) => {
+            command.check().map_err(invalid)?;
+            (laboratory.run_command)(command)
         }
     }
 }

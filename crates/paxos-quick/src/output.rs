@@ -1,4 +1,4 @@
-//! Printing, exit codes, and the files that a command writes.
+//! Output shared by all commands: printing, exit codes, history files and output directories.
 
 use std::{
     fs::{self, File},
@@ -18,71 +18,77 @@ pub use paxos_server::{
 };
 use tempfile::TempDir;
 
-/// Writes a client history to a file, in the format paxos-history/1.
+/// Writes a client history to `file` in the paxos-history/1 format.
 ///
 /// # Errors
 ///
-/// If the file cannot be written.
+/// Returns an error if the file can't be written.
 pub fn save_history(history: &[Call], file: &Path) -> anyhow::Result<()> {
-    let cannot = || format!("cannot write {}", file.display());
-    let mut out = BufWriter::new(File::create(file).with_context(cannot)?);
-    write_history(history, &mut out).and_then(|()| out.flush()).with_context(cannot)
+    let error_context = || format!("cannot write {}", file.display());
+    let mut writer = BufWriter::new(File::create(file).with_context(error_context)?);
+    write_history(history, &mut writer).and_then(|()| writer.flush()).with_context(error_context)
 }
 
-/// The directory for the files of a command. A temporary directory is removed at the end, unless it is kept.
-pub struct Directory {
+/// The directory in which a command writes its files. A temporary directory is deleted when this value is dropped,
+/// unless [`keep`](Self::keep) has been called.
+pub struct OutputDirectory {
     path: PathBuf,
-    temporary: Option<TempDir>,
+    /// Deletes the directory on drop. `None` if the directory is to be kept.
+    cleanup_guard: Option<TempDir>,
 }
 
-impl Directory {
-    /// Creates the directory that the user has named with `option`, which must be empty. Without a name, creates a
-    /// temporary directory, whose name begins with `prefix`.
+impl OutputDirectory {
+    /// Creates the directory at `path`, which must be new or empty. `option` is the flag that the user set it with, for
+    /// use in error messages.
+    ///
+    /// If `path` is `None`, this creates a temporary directory whose name starts with `prefix`. It is deleted on drop
+    /// unless `keep` is true.
     ///
     /// # Errors
     ///
-    /// If the directory is not empty, or cannot be created.
-    pub fn new(named: Option<&Path>, option: &str, prefix: &str, keep: bool) -> anyhow::Result<Self> {
-        let Some(named) = named else {
-            let temporary = TempDir::with_prefix(prefix).context("cannot create a temporary directory")?;
-            let mut directory = Self { path: temporary.path().to_owned(), temporary: Some(temporary) };
+    /// Returns an error if the directory isn't empty or can't be created.
+    pub fn new(path: Option<&Path>, option: &str, prefix: &str, keep: bool) -> anyhow::Result<Self> {
+        let Some(path) = path else {
+            let temp_dir = TempDir::with_prefix(prefix).context("cannot create a temporary directory")?;
+            let mut directory = Self { path: temp_dir.path().to_owned(), cleanup_guard: Some(temp_dir) };
             if keep {
                 directory.keep();
             }
             return Ok(directory);
         };
-        Self::check(named, option)?;
-        fs::create_dir_all(named).with_context(|| format!("cannot create {}", named.display()))?;
-        Ok(Self { path: named.to_owned(), temporary: None })
+
+        Self::check_empty(path, option)?;
+        fs::create_dir_all(path).with_context(|| format!("cannot create {}", path.display()))?;
+        Ok(Self { path: path.to_owned(), cleanup_guard: None })
     }
 
-    /// Checks that the directory that the user has named with `option` does not exist, or is empty. Call this before
-    /// the command writes any file, so that a refused command leaves nothing behind.
+    /// Checks that `path`, which the user set with the flag `option`, is an empty directory or doesn't exist. Call this
+    /// before writing any files, so that a rejected command leaves nothing behind.
     ///
     /// # Errors
     ///
-    /// If the directory is not empty.
-    pub fn check(named: &Path, option: &str) -> anyhow::Result<()> {
-        let problem = if named.is_file() { "is a file, not a directory" } else { "is not empty" };
-        ensure!(is_empty(named), "{} {problem}\nhelp: specify a new or empty directory with {option}", named.display());
+    /// Returns an error if `path` is a file or a non-empty directory.
+    pub fn check_empty(path: &Path, option: &str) -> anyhow::Result<()> {
+        let problem = if path.is_file() { "is a file, not a directory" } else { "is not empty" };
+        ensure!(is_empty(path), "{} {problem}\nhelp: specify a new or empty directory with {option}", path.display());
         Ok(())
     }
 
-    /// The path of the directory.
+    /// Returns the directory's path.
     #[must_use]
     pub fn path(&self) -> &Path {
         &self.path
     }
 
-    /// The path of the directory, if it is kept.
+    /// Returns the directory's path, or `None` if it will be deleted on drop.
     #[must_use]
-    pub fn kept(&self) -> Option<&Path> {
-        self.temporary.is_none().then_some(&self.path)
+    pub fn path_if_kept(&self) -> Option<&Path> {
+        self.cleanup_guard.is_none().then_some(&self.path)
     }
 
-    /// Keeps the directory, even if it is a temporary one. Returns its path.
+    /// Prevents a temporary directory from being deleted, and returns the directory's path.
     pub fn keep(&mut self) -> &Path {
-        let _ = self.temporary.take().map(TempDir::keep);
+        let _ = self.cleanup_guard.take().map(TempDir::keep);
         &self.path
     }
 }

@@ -20,7 +20,7 @@ use crate::{
 
 /// Replay a script and draw the run as a space-time diagram
 #[derive(Args)]
-#[command(after_help = crate::flags::with_protocols(include_str!("replay.txt")))]
+#[command(after_help = crate::flags::insert_protocol_names(include_str!("replay.txt")))]
 pub struct Run {
     /// Script to replay
     pub file: PathBuf,

@@ -11,19 +11,19 @@ use paxos_bench::{
     Archive, Backend, Cell, Contender, Effort, Experiment, Processes, Results, Scenario, changed_points,
 };
 use paxos_quick::{
-    flags::bench::{How, On},
+    flags::bench::{Environment, ScenarioOptions},
     output::{invalid, on_stderr},
     progress::bar,
 };
 
 /// The directory for the files of the processes. `None` if --not-durable needs a directory in memory, and the system
 /// has none.
-pub(super) fn place(how: &How) -> Option<PathBuf> {
+pub(super) fn place(how: &ScenarioOptions) -> Option<PathBuf> {
     if how.not_durable { Processes::in_memory() } else { Some(std::env::temp_dir()) }
 }
 
 /// The options as a user types them, each with a space before it.
-fn options(how: &How, protocols: Option<&[&'static Contender]>) -> String {
+fn options(how: &ScenarioOptions, protocols: Option<&[&'static Contender]>) -> String {
     let names = protocols.map(|all| all.iter().map(|it| it.name).collect::<Vec<_>>().join(","));
     let on = how.on.and_then(|on| Some(on.to_possible_value()?.get_name().to_owned()));
     let named = [
@@ -41,12 +41,12 @@ fn options(how: &How, protocols: Option<&[&'static Contender]>) -> String {
 }
 
 /// Where a scenario runs.
-fn backend(how: &How, scenario: &Scenario) -> anyhow::Result<Backend> {
-    let on = how.on.unwrap_or(if scenario.for_real { On::Processes } else { On::Sim });
+fn backend(how: &ScenarioOptions, scenario: &Scenario) -> anyhow::Result<Backend> {
+    let on = how.on.unwrap_or(if scenario.for_real { Environment::Processes } else { Environment::Sim });
     Ok(match on {
-        On::Sim => Backend::Simulator,
-        On::Threads => Backend::Threads,
-        On::Processes => {
+        Environment::Sim => Backend::Simulator,
+        Environment::Threads => Backend::Threads,
+        Environment::Processes => {
             let program = std::env::current_exe().context("cannot find the path of this program")?;
             let problem = "--not-durable requires an in-memory file system at /dev/shm, which this system doesn't have";
             let place = place(how).ok_or_else(|| invalid(problem))?;
@@ -56,14 +56,18 @@ fn backend(how: &How, scenario: &Scenario) -> anyhow::Result<Backend> {
 }
 
 /// The points of a scenario with the changes of the user. The error is a mistake of the user.
-fn cells(how: &How, scenario: &Scenario, protocols: Option<&[&'static Contender]>) -> Result<Vec<Cell>, String> {
+fn cells(
+    how: &ScenarioOptions,
+    scenario: &Scenario,
+    protocols: Option<&[&'static Contender]>,
+) -> Result<Vec<Cell>, String> {
     let effort = if how.quick { Effort::Quick } else { Effort::Full };
     let cells = protocols.map_or_else(|| scenario.cells(effort), |protocols| scenario.cells_of(effort, protocols));
     changed_points((scenario, cells), &how.changes, how.faults.as_deref(), &on_stderr)
 }
 
 /// Whether the user has changed nothing that the expected results of a scenario depend on.
-fn is_usual(how: &How) -> bool {
+fn is_usual(how: &ScenarioOptions) -> bool {
     how.changes.is_empty() && how.faults.is_none()
 }
 
@@ -73,7 +77,7 @@ pub(super) type Planned = (&'static Scenario, Results);
 /// Checks the options.
 pub(super) fn plan(
     scenario: &'static Scenario,
-    how: &How,
+    how: &ScenarioOptions,
     protocols: Option<&[&'static Contender]>,
 ) -> anyhow::Result<Planned> {
     let backend = backend(how, scenario)?;
@@ -90,7 +94,7 @@ pub(super) fn plan(
 /// stores the results.
 pub(super) fn run(
     (scenario, mut results): Planned,
-    how: &How,
+    how: &ScenarioOptions,
     archive: Option<&Archive>,
     stop: &AtomicBool,
 ) -> anyhow::Result<Experiment> {

@@ -12,7 +12,7 @@ use anyhow::{Context as _, anyhow};
 use paxos_bench::{Claim, Contender, Effort, Experiment, PATHS, SHORT_NAMES, Scenario, contenders, scenarios};
 use paxos_plot::Report;
 use paxos_quick::{
-    flags::bench::{Action, Bench, How, Run},
+    flags::bench::{Bench, BenchCommand, Run, ScenarioOptions},
     output::{UNDECIDED, called, invalid, on_stderr, say},
     progress::stop_on_interrupt,
 };
@@ -29,15 +29,17 @@ use show::{show, to_json, verdict};
 /// If an option is invalid, or if a file cannot be read or written.
 pub fn run(bench: &Bench) -> anyhow::Result<ExitCode> {
     match &bench.command {
-        Action::List { scenario: Some(name), .. } => settings(name),
-        Action::List { scenario: None, json } => list(*json),
-        Action::Report { directory, bare } => draw(directory, *bare)?,
-        Action::Place(flags) => return place::run(flags),
-        Action::Run(flags) => return run_all(flags),
-        Action::Compare { protocols, scenario, from_sending, out, how } => {
+        BenchCommand::List { scenario: Some(name), .. } => settings(name),
+        BenchCommand::List { scenario: None, json } => list(*json),
+        BenchCommand::Report { directory, bare } => draw(directory, *bare)?,
+        BenchCommand::Place(flags) => return place::run(flags),
+        BenchCommand::Run(flags) => return run_all(flags),
+        BenchCommand::Compare { protocols, scenario, from_sending, out, how } => {
             return compare(protocols, scenario, *from_sending, out.as_deref(), how);
         }
-        Action::Reproduce { figure, check, quick, bare } => return reproduce(figure, check.as_deref(), *quick, *bare),
+        BenchCommand::Reproduce { figure, check, quick, bare } => {
+            return reproduce(figure, check.as_deref(), *quick, *bare);
+        }
     }
     Ok(ExitCode::SUCCESS)
 }
@@ -129,7 +131,7 @@ fn run_all(flags: &Run) -> anyhow::Result<ExitCode> {
 /// which they are valid, and whether the user has stopped the command.
 fn measure(
     runs: Vec<Planned>,
-    how: &How,
+    how: &ScenarioOptions,
     output: Option<&Output>,
     baseline: Option<&Baseline>,
     show: impl Fn(&Experiment),
@@ -157,7 +159,7 @@ fn compare(
     scenario: &str,
     from_sending: bool,
     out: Option<&Path>,
-    how: &How,
+    how: &ScenarioOptions,
 ) -> anyhow::Result<ExitCode> {
     let (protocols, scenario) = (known(protocols), find(scenario));
     if protocols.is_empty() {
@@ -179,7 +181,7 @@ fn compare(
 
 fn reproduce(name: &str, check: Option<&Path>, quick: bool, bare: bool) -> anyhow::Result<ExitCode> {
     let scenario = scenarios().iter().find(|scenario| scenario.figures().any(|figure| figure == name)).expect(KNOWN);
-    let how = How { quick, ..How::default() };
+    let how = ScenarioOptions { quick, ..ScenarioOptions::default() };
     let planned = plan(scenario, &how, None)?;
     let stop = stop_on_interrupt()?;
     let experiment = how::run(planned, &how, None, &stop)?;

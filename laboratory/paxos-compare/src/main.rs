@@ -3,13 +3,13 @@
 
 use std::process::ExitCode;
 
-use paxos_quick::{Laboratory, Lens};
+use paxos_quick::{Laboratory, LaboratoryCommand};
 
 fn main() -> ExitCode {
     paxos_quick::run(&Laboratory {
-        lens: |lens| match lens {
-            Lens::Bench(flags) => paxos_compare::run(&flags),
-            other => (Laboratory::NONE.lens)(other),
+        run_command: |lens| match lens {
+            LaboratoryCommand::Bench(flags) => paxos_compare::run(&flags),
+            other => (Laboratory::NONE.run_command)(other),
         },
         ..Laboratory::NONE
     })

@@ -64,7 +64,7 @@ use std::{
 };
 
 use paxos_quick::{
-    flags::lab::{Check, Lab, Name, Play, Task},
+    flags::lab::{Check, Lab, LabCommand, LabName, Play},
     output::{called, grouped, invalid, on_stderr, quoted, say},
 };
 
@@ -87,31 +87,31 @@ pub fn run(flags: &Lab) -> anyhow::Result<ExitCode> {
     let folder = Folder::find(flags.dir.as_deref()).map_err(invalid)?;
     match &flags.task {
         None => list(&folder),
-        Some(Task::Next(Name { lab: None })) => next(&folder)?,
-        Some(Task::Next(name)) => begin(&folder, find(name, &folder)?)?,
-        Some(Task::Solution(name)) => say(own_name(find(name, &folder)?.solution.trim_end())),
-        Some(Task::Hint(name)) => hint(&folder, begun(name, &folder)?)?,
-        Some(Task::Watch(name)) => watch(&folder, begun(name, &folder)?)?,
-        Some(Task::Reset(name)) => {
+        Some(LabCommand::Next(LabName { lab: None })) => next(&folder)?,
+        Some(LabCommand::Next(name)) => begin(&folder, find(name, &folder)?)?,
+        Some(LabCommand::Solution(name)) => say(own_name(find(name, &folder)?.solution.trim_end())),
+        Some(LabCommand::Hint(name)) => hint(&folder, begun(name, &folder)?)?,
+        Some(LabCommand::Watch(name)) => watch(&folder, begun(name, &folder)?)?,
+        Some(LabCommand::Reset(name)) => {
             let course = begun(name, &folder)?;
             let copy = folder.reset(course)?;
             let (file, copy) = (folder.answer(course), copy.display());
             say(format_args!("Restored the starter code in {file}. Your previous answer is saved as {copy}."));
         }
-        Some(Task::Check(Check { name, seed })) => {
+        Some(LabCommand::Check(Check { name, seed })) => {
             let (has_passed, _) = check(&folder, begun(name, &folder)?, *seed)?;
             return Ok(ExitCode::from(u8::from(!has_passed)));
         }
-        Some(Task::Play(Play { name, page })) => {
+        Some(LabCommand::Play(Play { name, page })) => {
             let course = begun(name, &folder)?;
             let Some(failed) = page::play(&folder, course, page)? else { return Ok(ExitCode::SUCCESS) };
             report(&folder, course, &folder.read(course)?, failed)?;
             return Ok(ExitCode::FAILURE);
         }
-        Some(Task::Cluster(flags)) => return cluster::run(flags, &folder),
-        Some(Task::Replay(flags)) => return project::replay(flags, &folder),
-        Some(Task::Compare(flags)) => return project::compare(flags, &folder),
-        Some(Task::Grade(flags)) => return grade::run(flags, &folder),
+        Some(LabCommand::Cluster(flags)) => return cluster::run(flags, &folder),
+        Some(LabCommand::Replay(flags)) => return project::replay(flags, &folder),
+        Some(LabCommand::Compare(flags)) => return project::compare(flags, &folder),
+        Some(LabCommand::Grade(flags)) => return grade::run(flags, &folder),
     }
     Ok(ExitCode::SUCCESS)
 }
@@ -128,7 +128,7 @@ const NOT_COMPILED: &str = "Your code does not compile. See the compiler's error
 static DIR: OnceLock<String> = OnceLock::new();
 
 /// The lab with this name. Without a name, the lab whose answer the student saved last.
-fn find(name: &Name, folder: &Folder) -> anyhow::Result<&'static Course> {
+fn find(name: &LabName, folder: &Folder) -> anyhow::Result<&'static Course> {
     let all = course::all();
     let Some(name) = &name.lab else {
         let last = all.iter().filter_map(|course| Some((folder.saved(course)?, course))).max_by_key(|(time, _)| *time);
@@ -150,7 +150,7 @@ fn named(name: &str) -> anyhow::Result<&'static Course> {
 }
 
 /// The same as [`find`], for a lab that the student must have begun.
-fn begun(name: &Name, folder: &Folder) -> anyhow::Result<&'static Course> {
+fn begun(name: &LabName, folder: &Folder) -> anyhow::Result<&'static Course> {
     let course = find(name, folder)?;
     if folder.state(course) == State::New {
         let problem =

@@ -19,7 +19,7 @@ use std::{
 
 use anyhow::Context as _;
 use paxos_quick::{
-    flags::play::Page,
+    flags::play::PageOptions,
     output::{called, invalid, on_stderr},
     progress::stop_on_interrupt,
 };
@@ -35,7 +35,7 @@ use super::{
 
 /// Opens the page with the run that breaks the answer, until Ctrl-C. Returns the verdict if the answer does not
 /// compile.
-pub(super) fn play(folder: &Folder, course: &Course, page: &Page) -> anyhow::Result<Option<Verdict>> {
+pub(super) fn play(folder: &Folder, course: &Course, page: &PageOptions) -> anyhow::Result<Option<Verdict>> {
     if course.name == "catch" {
         let problem = format!(
             "cannot play the lab `catch`, because it consists of tests rather than a rule\n\

@@ -12,7 +12,7 @@ use std::{
 
 use anyhow::{Context as _, ensure};
 use paxos_quick::{
-    flags::lab::{Compare, Name, Replay},
+    flags::lab::{Compare, LabName, Replay},
     output::{invalid, on_stderr, quoted, say},
 };
 use serde_json::{Value, json};
@@ -140,7 +140,7 @@ pub(super) fn compare(flags: &Compare, folder: &Folder) -> anyhow::Result<ExitCo
 
 /// The project, which the student must have begun.
 fn own(folder: &Folder) -> anyhow::Result<&'static Course> {
-    begun(&Name { lab: Some(course::project().name.to_owned()) }, folder)
+    begun(&LabName { lab: Some(course::project().name.to_owned()) }, folder)
 }
 
 /// Builds a program, and copies it to `place`, where no later check replaces it. `None` if the answer does not compile.

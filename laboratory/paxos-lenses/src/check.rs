@@ -7,7 +7,7 @@ use paxos_messages::multi;
 use paxos_models::claims::rivals;
 use paxos_process::NodeId;
 use paxos_quick::flags::{
-    check::{Basic, Check, Multi, What},
+    check::{Basic, Check, CheckCommand, Multi},
     names,
 };
 use paxos_sim::Bounds;
@@ -26,15 +26,15 @@ use known::{claims, lamport, members};
 
 pub(crate) fn run(check: &Check) -> anyhow::Result<ExitCode> {
     match &check.what {
-        What::Basic(basic) => decision(basic, "basic"),
-        What::Fast(fast) => decision(fast, "fast"),
-        What::Multi(flags) => log(flags, "multi"),
-        What::Small(flags) => log(flags, "small"),
-        What::Raft(flags) => log(flags, "raft"),
-        What::Epaxos(flags) => epaxos::run(flags),
-        What::Lamport(flags) => Ok(lamport(flags)),
-        What::Members(flags) => Ok(members(flags)),
-        What::Claims(flags) => claims(flags),
+        CheckCommand::Basic(basic) => decision(basic, "basic"),
+        CheckCommand::Fast(fast) => decision(fast, "fast"),
+        CheckCommand::Multi(flags) => log(flags, "multi"),
+        CheckCommand::Small(flags) => log(flags, "small"),
+        CheckCommand::Raft(flags) => log(flags, "raft"),
+        CheckCommand::Epaxos(flags) => epaxos::run(flags),
+        CheckCommand::Lamport(flags) => Ok(lamport(flags)),
+        CheckCommand::Members(flags) => Ok(members(flags)),
+        CheckCommand::Claims(flags) => claims(flags),
     }
 }
 

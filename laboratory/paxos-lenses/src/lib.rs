@@ -13,7 +13,7 @@
 
 use std::process::ExitCode;
 
-use paxos_quick::{Laboratory, Lens};
+use paxos_quick::{Laboratory, LaboratoryCommand};
 
 mod check;
 mod corrupt;
@@ -26,23 +26,27 @@ mod torture;
 mod trace;
 
 /// All commands of the laboratory, for the program `paxos`.
-pub const LABORATORY: Laboratory =
-    Laboratory { title: "The laboratory", lens: run, play: paxos_play::run, replay: paxos_play::scripts::replay };
+pub const LABORATORY: Laboratory = Laboratory {
+    title: "The laboratory",
+    run_command: run,
+    play: paxos_play::run,
+    replay: paxos_play::scripts::replay,
+};
 
-fn run(lens: Lens) -> anyhow::Result<ExitCode> {
+fn run(lens: LaboratoryCommand) -> anyhow::Result<ExitCode> {
     match lens {
-        Lens::Sim(flags) => sim::run(&flags),
-        Lens::Sweep(flags) => sweep::run(&flags),
-        Lens::Merge(flags) => sweep::report::run_merge(&flags),
-        Lens::Check(flags) => check::run(&flags),
-        Lens::Mutants(flags) => paxos_play::mutants::run(&flags),
-        Lens::Problems(flags) => paxos_problems::run(&flags),
-        Lens::Trace(flags) => trace::run(&flags),
-        Lens::Bench(flags) => paxos_compare::run(&flags),
-        Lens::Torture(flags) => torture::run(&flags),
-        Lens::Corrupt(flags) => corrupt::run(&flags),
-        Lens::Fuzz(flags) => fuzz::run(&flags),
-        Lens::Maelstrom(flags) => maelstrom::run(&flags),
+        LaboratoryCommand::Sim(flags) => sim::run(&flags),
+        LaboratoryCommand::Sweep(flags) => sweep::run(&flags),
+        LaboratoryCommand::Merge(flags) => sweep::report::run_merge(&flags),
+        LaboratoryCommand::Check(flags) => check::run(&flags),
+        LaboratoryCommand::Mutants(flags) => paxos_play::mutants::run(&flags),
+        LaboratoryCommand::Problems(flags) => paxos_problems::run(&flags),
+        LaboratoryCommand::Trace(flags) => trace::run(&flags),
+        LaboratoryCommand::Bench(flags) => paxos_compare::run(&flags),
+        LaboratoryCommand::Torture(flags) => torture::run(&flags),
+        LaboratoryCommand::Corrupt(flags) => corrupt::run(&flags),
+        LaboratoryCommand::Fuzz(flags) => fuzz::run(&flags),
+        LaboratoryCommand::Maelstrom(flags) => maelstrom::run(&flags),
     }
 }
 

@@ -12,7 +12,7 @@ use paxos_mutants::Mutant;
 use paxos_process::{NodeId, NodeSet, Value};
 use paxos_quick::{
     checks::counted,
-    flags::sim::{Basic, Epaxos, Kv, Log, Options, Sim, What},
+    flags::sim::{Basic, Epaxos, Kv, Log, Sim, SimCommand, SimOptions},
     output::{UNDECIDED, say},
     progress,
     replay::note_on,
@@ -31,7 +31,7 @@ struct Simulation<'a, Q> {
     mutant: Option<Mutant>,
     /// The options of the protocol that scripts and recorded runs must contain.
     told: BTreeMap<String, u64>,
-    options: &'a Options,
+    options: &'a SimOptions,
     steps: usize,
     quorums: Quorums,
     bounds: Bounds<Q>,
@@ -40,12 +40,12 @@ struct Simulation<'a, Q> {
 
 pub(crate) fn run(sim: &Sim) -> anyhow::Result<ExitCode> {
     match &sim.what {
-        What::Basic(basic) => decision(basic, "basic"),
-        What::Fast(fast) => decision(fast, "fast"),
-        What::Multi(flags) => log(flags, Protocol::Multi),
-        What::Raft(flags) => log(flags, Protocol::Raft),
-        What::Epaxos(flags) => graph(flags),
-        What::Kv(kv) => kv::run(kv),
+        SimCommand::Basic(basic) => decision(basic, "basic"),
+        SimCommand::Fast(fast) => decision(fast, "fast"),
+        SimCommand::Multi(flags) => log(flags, Protocol::Multi),
+        SimCommand::Raft(flags) => log(flags, Protocol::Raft),
+        SimCommand::Epaxos(flags) => graph(flags),
+        SimCommand::Kv(kv) => kv::run(kv),
     }
 }
 
@@ -66,7 +66,7 @@ fn decision(flags: &Basic, protocol: &'static str) -> anyhow::Result<ExitCode> {
 fn log(flags: &Log, protocol: Protocol) -> anyhow::Result<ExitCode> {
     let (options, mutant) = (&flags.options, mutant(flags.mutant));
     if flags.history.is_some() {
-        let Options { seed, runs, nodes, ref trace, json, .. } = *options;
+        let SimOptions { seed, runs, nodes, ref trace, json, .. } = *options;
         let (history, trace) = (flags.history.clone(), trace.clone());
         return kv::run(&Kv { protocol, seed, runs, nodes, history, trace, json });
     }
@@ -140,7 +140,7 @@ impl<Q: Value + Display + FromStr<Err: Display>> Simulation<'_, Q> {
     where
         P: Scriptable<Message: Serialize, Request = Q> + Hash,
     {
-        let Options { seed: first, runs, nodes, json, ref trace, ref record, .. } = *self.options;
+        let SimOptions { seed: first, runs, nodes, json, ref trace, ref record, .. } = *self.options;
         let fresh = || World::new(Setting::new(self.quorums), |id| make(id, self.quorums));
         search::check_directories(&[trace.as_deref(), record.as_deref()])?;
         let trace = trace.as_deref().map(ResultFile::create).transpose()?;
@@ -191,7 +191,7 @@ impl<Q: Value + Display + FromStr<Err: Display>> Simulation<'_, Q> {
     /// Prints the results, and returns the exit code.
     fn print(&self, totals: &Totals, failed: Option<&(u64, Invariant, String)>) -> u8 {
         let [runs, learned, slots, steps, delivered, dropped, duplicated, fired, crashes, cuts] = totals;
-        let Options { seed, runs: wanted, json, .. } = *self.options;
+        let SimOptions { seed, runs: wanted, json, .. } = *self.options;
         let (verdict, code, text) = match failed {
             Some((seed, invariant, _)) => {
                 ("violated", 1, format!("violated: {invariant}, with seed {seed}\n{}", note_on(*invariant)))

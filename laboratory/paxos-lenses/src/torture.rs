@@ -16,7 +16,7 @@ use paxos_process::NodeSet;
 use paxos_quick::{
     checks::counted,
     flags::torture::{Fault, Features, Torture},
-    output::{Directory, called, on_stderr, quoted, save_history, say},
+    output::{OutputDirectory, called, on_stderr, quoted, save_history, say},
     progress::styled_bar,
 };
 use paxos_server::cluster::{Events, Interrupted, LocalCluster};
@@ -27,10 +27,10 @@ use crate::trace::judge_nodes;
 pub(crate) fn run(flags: &Torture) -> anyhow::Result<ExitCode> {
     let events = Events::with_signals(false)?;
     for (named, option) in [(&flags.keep, "--data"), (&flags.trace, "--record")] {
-        named.iter().try_for_each(|named| Directory::check(named, option))?;
+        named.iter().try_for_each(|named| OutputDirectory::check_empty(named, option))?;
     }
     let seed = flags.seed.unwrap_or_else(|| RandomState::new().hash_one(0) >> 32);
-    let mut directory = Directory::new(flags.keep.as_deref(), "--data", "paxos-torture-", false)?;
+    let mut directory = OutputDirectory::new(flags.keep.as_deref(), "--data", "paxos-torture-", false)?;
     let (plan, combination) = select(flags, seed);
     let selected = Selected { seed, combination, faults: plan.faults.clone() };
     if !flags.json {
@@ -85,10 +85,10 @@ pub(crate) fn run(flags: &Torture) -> anyhow::Result<ExitCode> {
 
 /// Selects the faults and the features that the user has not set.
 fn select(flags: &Torture, seed: u64) -> (Plan, Combination) {
-    let protocol = Combination::protocol(seed, &flags.protocols());
+    let protocol = Combination::protocol(seed, &flags.candidate_protocols());
     let named: BTreeSet<Fault> = flags.faults.iter().copied().flatten().collect();
     let by_name = !named.is_empty();
-    let is_usual = |fault: &Fault| *fault != Fault::Lie && flags.allows(protocol, *fault).is_ok();
+    let is_usual = |fault: &Fault| *fault != Fault::Lie && flags.check_fault(protocol, *fault).is_ok();
     let allowed = if by_name { named } else { Fault::value_variants().iter().copied().filter(is_usual).collect() };
     let plan = Plan::new(seed, NodeSet::first(flags.nodes), Duration::from_secs(flags.seconds), &allowed, by_name);
     // A recording cannot show a compacted log. And a lying disk really stores a new log, which would hide its fault.
@@ -126,7 +126,12 @@ impl Selected {
     }
 }
 
-fn judge(flags: &Torture, facts: &Facts, mut directory: Directory, selected: &Selected) -> anyhow::Result<ExitCode> {
+fn judge(
+    flags: &Torture,
+    facts: &Facts,
+    mut directory: OutputDirectory,
+    selected: &Selected,
+) -> anyhow::Result<ExitCode> {
     let verdict = Verdict::on(facts, flags.memory.saturating_mul(1 << 20));
     if flags.json {
         let mut told = verdict.to_json(facts);

@@ -11,7 +11,7 @@ use anyhow::{Context as _, bail};
 use paxos_judge::{TraceVerdict, judge_trace};
 use paxos_quick::{
     checks::counted,
-    flags::trace::{Form, NO_PAXOS, TraceCommand, has_traces},
+    flags::trace::{NO_TRACES_ERROR, OutputFormat, TraceCommand, supports_traces},
     output::{self, invalid, on_stderr},
     replay::{HELD, is_about_a_disk, naming_the_command, note_on},
     worlds::{InWorld, Kind},
@@ -41,10 +41,10 @@ pub(crate) fn run(flags: &TraceCommand) -> anyhow::Result<ExitCode> {
     let about = format!("Converted from {}.", flags.files.iter().map(|file| name(file)).collect::<Vec<_>>().join(", "));
     let (form, header, first_file) = (flags.to, Header { expect: None, ..header }, flags.files[0].display());
     let members = header.quorums.members();
-    if form == Form::Tla && !has_traces(&header.protocol) {
-        return Err(invalid(format_args!("{first_file}: {NO_PAXOS}")).into());
+    if form == OutputFormat::Tla && !supports_traces(&header.protocol) {
+        return Err(invalid(format_args!("{first_file}: {NO_TRACES_ERROR}")).into());
     }
-    if form == Form::Tla && MOST_LISTED < members.len() && Quorums::majority(members) != Ok(header.quorums) {
+    if form == OutputFormat::Tla && MOST_LISTED < members.len() && Quorums::majority(members) != Ok(header.quorums) {
         let problem = format!(
             "{first_file}: cannot write a trace for {} nodes with these quorums\nnote: unless the quorums are \
              majorities, a trace must list them all, which is possible for at most {MOST_LISTED} nodes",
@@ -55,7 +55,7 @@ pub(crate) fn run(flags: &TraceCommand) -> anyhow::Result<ExitCode> {
     let first = flags.first.map_or(usize::MAX, |first| first as usize);
     // The header of a recorded run names the mutant, and the scripts of the store's mutants have another type of
     // requests. So these formats cannot contain a run with the correct protocol.
-    let is_of_the_mutant = form == Form::Run || (form == Form::Script && header.protocol == "kv");
+    let is_of_the_mutant = form == OutputFormat::Run || (form == OutputFormat::Script && header.protocol == "kv");
     if flags.correct && header.mutant.is_some() && is_of_the_mutant {
         let problem = "cannot use --correct with this format\nhelp: use --format text, svg, mermaid or tla";
         return Err(invalid(problem).into());
@@ -95,15 +95,16 @@ pub(crate) fn run(flags: &TraceCommand) -> anyhow::Result<ExitCode> {
 /// If the runs cannot be read or replayed, if they violate a rule, or if the trace cannot be written.
 pub(crate) fn judge_nodes(runs: Vec<PathBuf>, directory: &Path) -> anyhow::Result<String> {
     let bytes: u64 = runs.iter().filter_map(|run| fs::metadata(run).ok()).map(|run| run.len()).sum();
-    let source = source(&TraceCommand { files: runs, correct: false, to: Form::Tla, output: None, first: None });
+    let source =
+        source(&TraceCommand { files: runs, correct: false, to: OutputFormat::Tla, output: None, first: None });
     let source = source.map_err(anyhow::Error::msg)?;
     let Source::Runs(runs) = &source else { bail!("expected a node's recorded run, but found a script") };
     let header = runs[0].header.clone();
-    let form = if has_traces(&header.protocol) { Form::Tla } else { Form::Nothing };
+    let form = if supports_traces(&header.protocol) { OutputFormat::Tla } else { OutputFormat::Nothing };
     let make = Make { form, header: &header, source, about: String::new(), first: usize::MAX, correct: false };
     let Made { text, choices, violated } = enter(&header, false, make).map_err(anyhow::Error::msg)??;
     let choices = choices.context("a recorded run consists of steps")?;
-    if form == Form::Tla {
+    if form == OutputFormat::Tla {
         let trace = directory.join(TRACE);
         fs::write(&trace, &text).with_context(|| format!("cannot write {}", trace.display()))?;
     }
@@ -112,7 +113,7 @@ pub(crate) fn judge_nodes(runs: Vec<PathBuf>, directory: &Path) -> anyhow::Resul
         bail!("the replay violates {}", names.join(", "));
     }
     let size = format!("{} MiB, {choices} steps", bytes >> 20);
-    if form == Form::Nothing {
+    if form == OutputFormat::Nothing {
         return Ok(size);
     }
     match judge_trace(text.as_slice()).context("cannot check the nodes' trace")? {
@@ -178,7 +179,7 @@ fn name(file: &Path) -> String {
 
 /// Replays the input in its simulated cluster, and creates the output in the wanted format.
 struct Make<'a> {
-    form: Form,
+    form: OutputFormat,
     header: &'a Header,
     source: Source,
     about: String,
@@ -203,12 +204,12 @@ impl InWorld for Make<'_> {
         let (header, quorums) = (self.header, self.header.quorums);
         let members = quorums.members();
         let (made, text) = match self.form {
-            Form::Text => {
+            OutputFormat::Text => {
                 let colours = paxos_server::logging::colours(&std::io::stdout());
                 let mut diagram = Diagram::new(members, colours);
                 (self.replay(&fresh, kind, &mut diagram)?, diagram.text().into())
             }
-            Form::Mermaid => {
+            OutputFormat::Mermaid => {
                 let mut mermaid = Mermaid::new(members);
                 let (made, text) = (self.replay(&fresh, kind, &mut mermaid)?, mermaid.finish());
                 if Mermaid::is_too_long(&text) {
@@ -216,7 +217,7 @@ impl InWorld for Make<'_> {
                 }
                 (made, text.into())
             }
-            Form::Svg => {
+            OutputFormat::Svg => {
                 // With CASPaxos, a slot is a state of a register, and its number means nothing to a reader. So the
                 // decisions are not marked.
                 let mut drawn = match header.protocol.as_str() {
@@ -229,16 +230,16 @@ impl InWorld for Make<'_> {
                 made.violated.iter().for_each(|invariant| drawn.violates(invariant.name()));
                 (made, drawn.finish().into())
             }
-            Form::Tla => {
+            OutputFormat::Tla => {
                 let mut trace = Trace::with_quorums(Vec::new(), &quorums);
                 (self.replay(&fresh, kind, &mut trace)?, trace.finish()?)
             }
-            Form::Run => {
+            OutputFormat::Run => {
                 let mut recorder = Recorder::of_world(Vec::new(), header);
                 (self.replay(&fresh, kind, &mut recorder)?, recorder.finish()?)
             }
-            Form::Nothing | Form::Script => return self.replay(&fresh, kind, &mut ()),
-            Form::Test => {
+            OutputFormat::Nothing | OutputFormat::Script => return self.replay(&fresh, kind, &mut ()),
+            OutputFormat::Test => {
                 let made = self.replay(&fresh, kind, &mut ())?;
                 let about = format!("{}\n\nWritten by `paxos trace --format test`.", self.about);
                 let script = str::from_utf8(&made.text)?;
@@ -271,7 +272,7 @@ impl Make<'_> {
         let is_violated = |invariant: &Invariant| replayed.world.violated(&[*invariant]).is_some();
         let violated: Vec<Invariant> = kind.judged.iter().copied().filter(is_violated).collect();
         let mut text = String::new();
-        if matches!(self.form, Form::Script | Form::Test) {
+        if matches!(self.form, OutputFormat::Script | OutputFormat::Test) {
             let header = Header { expect: violated.first().copied(), ..self.header.clone() };
             let bare = write_path(&header, &self.about, fresh(), &replayed.choices);
             let script = Script::parse(&bare)

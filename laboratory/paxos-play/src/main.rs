@@ -3,13 +3,13 @@
 
 use std::process::ExitCode;
 
-use paxos_quick::{Laboratory, Lens};
+use paxos_quick::{Laboratory, LaboratoryCommand};
 
 fn main() -> ExitCode {
     paxos_quick::run(&Laboratory {
         title: "Mutants and the browser page",
-        lens: |lens| match lens {
-            Lens::Mutants(flags) => paxos_play::mutants::run(&flags),
+        run_command: |lens| match lens {
+            LaboratoryCommand::Mutants(flags) => paxos_play::mutants::run(&flags),
             _ => anyhow::bail!("this command is not part of paxos-play\nhelp: run it with `cargo paxos`"),
         },
         play: paxos_play::run,

@@ -30,7 +30,7 @@ use std::{fs::File, io::Write as _, process::ExitCode};
 use anyhow::Context as _;
 use paxos_quick::{
     flags::problems::Problems,
-    output::{Directory, tell},
+    output::{OutputDirectory, tell},
 };
 use serde_json::json;
 
@@ -42,7 +42,7 @@ use crate::{draw::Draw, roles::Protocol, run::Run};
 ///
 /// If the directory is not empty, or a file cannot be written.
 pub fn run(flags: &Problems) -> anyhow::Result<ExitCode> {
-    let directory = Directory::new(Some(&flags.directory()), "--out", "", true)?;
+    let directory = OutputDirectory::new(Some(&flags.directory()), "--out", "", true)?;
     let mut paths = Vec::new();
     for (name, text) in files(flags.seed) {
         let path = directory.path().join(name);

@@ -2,13 +2,13 @@
 
 use std::process::ExitCode;
 
-use paxos_quick::{Laboratory, Lens};
+use paxos_quick::{Laboratory, LaboratoryCommand};
 
 fn main() -> ExitCode {
     paxos_quick::run(&Laboratory {
-        lens: |lens| match lens {
-            Lens::Problems(flags) => paxos_problems::run(&flags),
-            other => (Laboratory::NONE.lens)(other),
+        run_command: |lens| match lens {
+            LaboratoryCommand::Problems(flags) => paxos_problems::run(&flags),
+            other => (Laboratory::NONE.run_command)(other),
         },
         ..Laboratory::NONE
     })

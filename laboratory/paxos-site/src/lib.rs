@@ -17,7 +17,7 @@ use std::{
 use anyhow::anyhow;
 use paxos_node::http::{Request, Response, Server};
 use paxos_quick::{
-    flags::play::Page,
+    flags::play::PageOptions,
     output::{on_stderr, say},
 };
 use serde_json::json;
@@ -28,7 +28,7 @@ use serde_json::json;
 /// # Errors
 ///
 /// If the port is in use.
-pub fn serve(page: &Page, stop: &AtomicBool, ask: impl Ask) -> anyhow::Result<()> {
+pub fn serve(page: &PageOptions, stop: &AtomicBool, ask: impl Ask) -> anyhow::Result<()> {
     let bind = |port| TcpListener::bind((Ipv4Addr::LOCALHOST, port));
     let listener = page.port.map_or_else(|| bind(PORT).or_else(|_| bind(0)), bind);
     let listener = listener.map_err(|error| match page.port {

@@ -23,7 +23,7 @@ use paxos_server::{
 use paxos_text::{lines, read};
 use serde_json::Value;
 
-use super::{Directory, Interrupted, RUN_AGAIN, ended, is_started, screen::Screen};
+use super::{Interrupted, OutputDirectory, RUN_AGAIN, ended, is_started, screen::Screen};
 use crate::{checks::counted, output::invalid};
 
 mod cluster;
@@ -69,7 +69,7 @@ impl Basic {
             return Err(invalid(format_args!("--delay must be at most {SLOWEST:?}")).into());
         }
         let events = Events::with_signals(false)?;
-        let directory = Directory::new(self.data.as_deref(), "--data", "paxos-demo-", self.keep)?;
+        let directory = OutputDirectory::new(self.data.as_deref(), "--data", "paxos-demo-", self.keep)?;
         let (answers, received) = channel();
         let cluster = Cluster {
             directory: directory.path().to_owned(),
@@ -94,7 +94,7 @@ impl Basic {
         } else {
             verdict.show(&mut screen)?;
         }
-        if let Some(kept) = directory.kept()
+        if let Some(kept) = directory.path_if_kept()
             && !self.json
         {
             screen.line(&format!("The nodes' data is kept in {}", kept.display()))?;

@@ -19,7 +19,7 @@ use paxos_server::{
 };
 use paxos_text::{lines, read, read_file};
 
-use super::{Directory, screen::Screen};
+use super::{OutputDirectory, screen::Screen};
 use crate::{
     load::Step,
     output::{called, invalid, quoted, save_history},
@@ -73,7 +73,7 @@ impl Log {
     pub(super) fn run(self, protocol: Protocol) -> anyhow::Result<ExitCode> {
         let given = self.given().map_err(invalid)?;
         let events = Events::with_signals(false)?;
-        let directory = Directory::new(self.data.as_deref(), "--data", "paxos-demo-", self.keep)?;
+        let directory = OutputDirectory::new(self.data.as_deref(), "--data", "paxos-demo-", self.keep)?;
         let quiet = self.quiet || self.json;
         let cluster = LocalCluster::create(directory.path(), protocol, protocol.quorums(), self.nodes, None)?;
         let mut story = Story::new(Supervisor::new(cluster, events)?, quiet);
@@ -81,14 +81,14 @@ impl Log {
         drop(story); // all processes must have ended before their directory is removed
         let verdict = Verdict::on(&facts);
         let mut screen = Screen::new(false);
-        if let Some(kept) = directory.kept() {
+        if let Some(kept) = directory.path_if_kept() {
             save_history(&facts.history, &kept.join("history.ndjson"))?;
         }
         if self.json {
             screen.line(&verdict.to_json(&facts).to_string())?;
         } else {
             verdict.show(&facts, &mut screen)?;
-            if let Some(kept) = directory.kept() {
+            if let Some(kept) = directory.path_if_kept() {
                 let (kept, paxos) = (kept.display().to_string(), called());
                 screen.line(&format!("The nodes' data and logs, and the client history, are kept in {kept}"))?;
                 screen.line(&format!("To run this cluster again: {paxos} cluster --cluster {}", quoted(&kept)))?;

@@ -1,13 +1,13 @@
-//! The flags of `paxos bench`.
+//! Flags for `paxos bench`, which measures and compares the protocols' performance.
 
 use std::path::PathBuf;
 
 use clap::{Args, Subcommand, ValueEnum};
 use paxos_server::args::listed;
 
-use super::names::{is_measured, name_of};
+use super::names::{name_parser, uses_real_processes};
 
-const EXAMPLES: &str = "\
+const BENCH_HELP: &str = "\
 Examples:
   cargo paxos bench list                       list the scenarios and the protocols
   cargo paxos bench run --quick                run each scenario a few times. The report is
@@ -20,14 +20,14 @@ Examples:
 Exit code: 0 every run is valid and all expected results appeared; 1 a run is void (it failed a check), or an \
 expected result is missing; 2 invalid arguments; 3 stopped early; 4 the command could not finish.";
 
-const LIST: &str = "\
+const LIST_HELP: &str = "\
 Examples:
   cargo paxos bench list
   cargo paxos bench list rate     show the settings of a scenario, which --set can change
 
 Exit code: 0 the list was printed; 2 there is no such scenario.";
 
-const RUN: &str = "\
+const RUN_HELP: &str = "\
 Examples:
   cargo paxos bench run --quick               run each scenario a few times
   cargo paxos bench run crash partial         two scenarios, with enough runs for reliable results
@@ -36,7 +36,7 @@ Examples:
 Exit code: 0 every run is valid and all expected results appeared; 1 a run is void (it failed a check), or an \
 expected result is missing; 2 invalid arguments; 3 stopped early; 4 the command could not finish.";
 
-const COMPARE: &str = "\
+const COMPARE_HELP: &str = "\
 Examples:
   cargo paxos bench compare --protocols multi,raft --scenario rate
   cargo paxos bench compare --protocols multi,cas --scenario reads --on processes
@@ -52,7 +52,7 @@ Examples:
 Exit code: 0 every run is valid; 1 a run is void (it failed a check); 2 invalid arguments; 3 stopped early; 4 the \
 command could not finish.";
 
-const PLACE: &str = "\
+const PLACE_HELP: &str = "\
 The file gives round-trip times in milliseconds, either as one line per pair of locations, such as `Oslo,Rome,42`, or \
 as a table:
   ,Oslo,Rome,Lima
@@ -66,13 +66,13 @@ Examples:
 
 Exit code: 0 the locations were ranked; 2 invalid arguments or an invalid file; 4 the figure could not be written.";
 
-const REPORT: &str = "\
+const REPORT_HELP: &str = "\
 Examples:
   cargo paxos bench report paxos-bench
 
 Exit code: 0 the report was written; 4 the directory contains no report, or the report could not be written.";
 
-const REPRODUCE: &str = "\
+const REPRODUCE_HELP: &str = "\
 Examples:
   cargo paxos bench reproduce partial > partial.svg
   cargo paxos bench reproduce partial --same-as partial.svg   check that the file is identical
@@ -87,37 +87,37 @@ arguments; 3 stopped early; 4 the command could not finish.";
 /// values, and every acknowledged write must survive a crash of all nodes. A run that fails a check is void, and no
 /// measurements are reported for it.
 #[derive(Args)]
-#[command(after_help = EXAMPLES)]
+#[command(after_help = BENCH_HELP)]
 pub struct Bench {
     #[command(subcommand)]
-    pub command: Action,
+    pub command: BenchCommand,
 }
 
 /// A command of `paxos bench`.
 #[derive(Subcommand)]
-pub enum Action {
+pub enum BenchCommand {
     /// List the scenarios and the protocols, or the settings of one scenario
-    #[command(after_help = LIST)]
+    #[command(after_help = LIST_HELP)]
     List {
         /// Show the settings for this scenario's first data point, under the names that --set accepts
-        #[arg(value_name = "SCENARIO", value_parser = name_of("scenario"))]
+        #[arg(value_name = "SCENARIO", value_parser = name_parser("scenario"))]
         scenario: Option<String>,
         /// Print the list as one JSON object
         #[arg(long)]
         json: bool,
     },
     /// Run scenarios and write a report
-    #[command(after_help = RUN)]
+    #[command(after_help = RUN_HELP)]
     Run(Run),
     /// Compare protocols in one scenario and print a table
-    #[command(after_help = COMPARE)]
+    #[command(after_help = COMPARE_HELP)]
     Compare {
         /// Protocols to compare, separated by commas
         #[arg(long, alias = "protocol", value_delimiter = ',', required = true, value_name = "NAMES")]
-        #[arg(value_parser = listed(name_of("protocol")))]
+        #[arg(value_parser = listed(name_parser("protocol")))]
         protocols: Vec<Option<String>>,
         /// Scenario to run. `custom` has no experiment of its own and measures only what you configure with --set
-        #[arg(long, default_value = "custom", value_name = "NAME", value_parser = name_of("scenario"))]
+        #[arg(long, default_value = "custom", value_name = "NAME", value_parser = name_parser("scenario"))]
         scenario: String,
         /// Measure latency from when a request was sent, as many benchmarks do, instead of from when it was due. This
         /// hides the requests that fell due while no node was responding (coordinated omission). To see the effect,
@@ -128,13 +128,13 @@ pub enum Action {
         #[arg(long, value_name = "DIR")]
         out: Option<PathBuf>,
         #[command(flatten)]
-        how: How,
+        how: ScenarioOptions,
     },
     /// Rank possible leader locations using the round-trip times between them
-    #[command(after_help = PLACE)]
+    #[command(after_help = PLACE_HELP)]
     Place(Place),
     /// Regenerate a report from its data, in the same directory
-    #[command(after_help = REPORT)]
+    #[command(after_help = REPORT_HELP)]
     Report {
         /// Report directory, as given to `bench run --out`
         #[arg(value_name = "DIR")]
@@ -144,10 +144,10 @@ pub enum Action {
         bare: bool,
     },
     /// Regenerate one figure and write it to standard output as SVG
-    #[command(after_help = REPRODUCE)]
+    #[command(after_help = REPRODUCE_HELP)]
     Reproduce {
         /// Name of the figure: its file name without .svg
-        #[arg(value_name = "FIGURE", value_parser = name_of("figure"))]
+        #[arg(value_name = "FIGURE", value_parser = name_parser("figure"))]
         figure: String,
         /// Check that the figure is identical to this file instead of writing it
         #[arg(long = "same-as", alias = "check", value_name = "FILE")]
@@ -175,7 +175,7 @@ pub struct Place {
     #[arg(long = "clients-at", alias = "clients", value_delimiter = ',', value_name = "NAMES")]
     pub clients: Vec<String>,
     /// Leader-based protocol to use
-    #[arg(long, default_value = "multi", value_name = "PROTOCOL", value_parser = name_of("protocol"))]
+    #[arg(long, default_value = "multi", value_name = "PROTOCOL", value_parser = name_parser("protocol"))]
     pub protocol: String,
     /// File to write the SVG figure to
     #[arg(long = "out", alias = "figure", default_value = "place.svg", value_name = "FILE")]
@@ -192,12 +192,12 @@ pub struct Place {
 #[derive(Args)]
 pub struct Run {
     /// Scenarios to run [default: all]
-    #[arg(value_name = "SCENARIO", value_parser = name_of("scenario"))]
+    #[arg(value_name = "SCENARIO", value_parser = name_parser("scenario"))]
     pub scenarios: Vec<String>,
     #[command(flatten)]
-    pub how: How,
+    pub how: ScenarioOptions,
     /// Run only these protocols, separated by commas. This skips the check for expected results
-    #[arg(long, alias = "protocol", value_delimiter = ',', value_name = "NAMES", value_parser = listed(name_of("protocol")))]
+    #[arg(long, alias = "protocol", value_delimiter = ',', value_name = "NAMES", value_parser = listed(name_parser("protocol")))]
     pub protocols: Option<Vec<Option<String>>>,
     /// Directory for the report. It is created if it does not exist
     #[arg(long, default_value = "paxos-bench", value_name = "DIR")]
@@ -206,7 +206,7 @@ pub struct Run {
 
 /// The options that change how a scenario is run.
 #[derive(Args, Default)]
-pub struct How {
+pub struct ScenarioOptions {
     /// Use fewer data points and fewer runs, to finish in seconds instead of minutes
     #[arg(long)]
     pub quick: bool,
@@ -218,14 +218,14 @@ pub struct How {
     pub first_seed: u64,
     /// Where to run the protocols [default: sim, or processes for the `machine` scenario]
     #[arg(long, value_enum, value_name = "WHERE")]
-    pub on: Option<On>,
+    pub on: Option<Environment>,
     /// Keep the processes' files in memory. This gives up durability, and every caption says so
     #[arg(long)]
     pub not_durable: bool,
     /// Override a setting at every data point, such as network=10ms, loss=5 or delay=1-2:20ms. If you give several
     /// values, such as batch=1,16,256, each one is measured. `bench list SCENARIO` lists the settings. You can repeat
     /// this option
-    #[arg(long = "set", value_name = "KEY=VALUE", value_parser = change)]
+    #[arg(long = "set", value_name = "KEY=VALUE", value_parser = parse_override)]
     pub changes: Vec<String>,
     /// Fault schedule to apply at every data point. The file says what fails and when, in lines such as
     /// `500ms crash-leader`, `1s restart`, `1s power-off 2`, `1s cut 1 2`, `2s heal`, `2s slow 3 10`,
@@ -242,7 +242,7 @@ pub struct How {
 
 /// Where the protocols run.
 #[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]
-pub enum On {
+pub enum Environment {
     /// In the simulator, in virtual time
     Sim,
     /// As threads in this process, with loopback connections and no disks
@@ -252,39 +252,52 @@ pub enum On {
 }
 
 impl Bench {
-    /// Whether the command has `--on threads`.
+    /// Returns true if the user passed `--on threads`.
     #[must_use]
-    pub fn is_on_threads(&self) -> bool {
-        matches!(&self.command, Action::Run(Run { how, .. }) | Action::Compare { how, .. } if how.on == Some(On::Threads))
+    pub fn runs_on_threads(&self) -> bool {
+        match &self.command {
+            BenchCommand::Run(Run { how: options, .. }) | BenchCommand::Compare { how: options, .. } => {
+                options.on == Some(Environment::Threads)
+            }
+            _ => false,
+        }
     }
 
-    /// Checks that the flags can be combined.
+    /// Checks that the flags are compatible and that any input files exist.
     pub(super) fn check(&self) -> Result<(), String> {
-        let (how, scenarios) = match &self.command {
-            Action::Run(Run { how, scenarios, .. }) => (how, scenarios.as_slice()),
-            Action::Compare { how, scenario, .. } => (how, std::slice::from_ref(scenario)),
-            Action::Reproduce { figure, .. } if is_measured("figure", figure) => {
+        let (options, scenarios) = match &self.command {
+            BenchCommand::Run(Run { how: options, scenarios, .. }) => (options, scenarios.as_slice()),
+            BenchCommand::Compare { how: options, scenario, .. } => (options, std::slice::from_ref(scenario)),
+            BenchCommand::Reproduce { figure, .. } if uses_real_processes("figure", figure) => {
                 return Err(format!(
                     "cannot reproduce {figure}: it shows measurements of real processes, which differ each time\n\
                      help: to take new measurements, use `bench run machine`"
                 ));
             }
-            Action::Place(place) if place.figure.extension().is_some_and(|end| !end.eq_ignore_ascii_case("svg")) => {
+            BenchCommand::Place(place)
+                if place.figure.extension().is_some_and(|suffix| !suffix.eq_ignore_ascii_case("svg")) =>
+            {
                 return Err("the figure is written as SVG, so the file name given to --out must end in .svg".to_owned());
             }
-            Action::Place(place) => return super::is_there(&place.file),
-            Action::List { .. } | Action::Report { .. } | Action::Reproduce { .. } => return Ok(()),
+            BenchCommand::Place(place) => return super::check_exists(&place.file),
+            BenchCommand::List { .. } | BenchCommand::Report { .. } | BenchCommand::Reproduce { .. } => return Ok(()),
         };
-        let are_measured = !scenarios.is_empty() && scenarios.iter().all(|name| is_measured("scenario", name));
-        if how.not_durable && !how.on.map_or(are_measured, |on| on == On::Processes) {
+
+        let all_use_processes =
+            !scenarios.is_empty() && scenarios.iter().all(|name| uses_real_processes("scenario", name));
+        let runs_on_processes =
+            options.on.map_or(all_use_processes, |environment| environment == Environment::Processes);
+        if options.not_durable && !runs_on_processes {
             return Err("--not-durable applies only to real processes\nhelp: add --on processes".to_owned());
         }
-        how.faults.iter().chain(&how.baseline).try_for_each(|file| super::is_there(file))
+
+        options.faults.iter().chain(&options.baseline).try_for_each(|file| super::check_exists(file))
     }
 }
 
-/// Checks that the argument has the form `KEY=VALUE`. Which keys are valid depends on the scenario.
-fn change(text: &str) -> Result<String, String> {
+/// Parses a `--set` argument of the form `KEY=VALUE` and converts the key to lower case. The key itself is validated
+/// later, because the valid keys depend on the scenario.
+fn parse_override(text: &str) -> Result<String, String> {
     match text.split_once('=') {
         Some((key, value)) if !key.trim().is_empty() => Ok(format!("{}={value}", key.to_ascii_lowercase())),
         _ => Err("expected KEY=VALUE, such as workload.clients=10".to_owned()),

@@ -1,4 +1,4 @@
-//! The flags of `paxos check`.
+//! Flags for `paxos check`, which runs the model checker on a protocol.
 
 mod epaxos;
 
@@ -11,27 +11,27 @@ use paxos_server::tools::command_line::any_case;
 use paxos_sim::{Disk, Invariant, Loopback, Setting};
 
 pub use self::epaxos::Epaxos;
-use super::names::{self, Mutant, name_of};
+use super::names::{self, Mutant, name_parser};
 
 /// Model-check a protocol: search all runs within given bounds, shortest first
 #[derive(Args)]
-#[command(after_help = EXAMPLES)]
+#[command(after_help = CHECK_HELP)]
 pub struct Check {
     #[command(subcommand)]
-    pub what: What,
+    pub what: CheckCommand,
 }
 
 /// The protocol or the claim that is checked.
 #[derive(Subcommand)]
-pub enum What {
+pub enum CheckCommand {
     Basic(Basic),
     /// Search all runs of Fast Paxos or one of its mutants
-    #[command(after_help = format!("{FAST_EXAMPLES}{EXIT_CODES}"))]
+    #[command(after_help = format!("{FAST_EXAMPLES}{EXIT_CODES_HELP}"))]
     Fast(Basic),
     Multi(Multi),
-    #[command(about = "Search all runs of the single-file Multi-Paxos", after_help = format!("{SMALL_EXAMPLES}{LIMITS}{EXIT_CODES}"))]
+    #[command(about = "Search all runs of the single-file Multi-Paxos", after_help = format!("{SMALL_EXAMPLES}{LOG_LIMITS_HELP}{EXIT_CODES_HELP}"))]
     Small(Multi),
-    #[command(about = "Search all runs of a Raft replicated log", after_help = format!("{RAFT_EXAMPLES}{LIMITS}{EXIT_CODES}"))]
+    #[command(about = "Search all runs of a Raft replicated log", after_help = format!("{RAFT_EXAMPLES}{LOG_LIMITS_HELP}{EXIT_CODES_HELP}"))]
     Raft(Multi),
     Epaxos(Epaxos),
     Lamport(Lamport),
@@ -39,7 +39,7 @@ pub enum What {
     Claims(Claims),
 }
 
-const EXAMPLES: &str = "\
+const CHECK_HELP: &str = "\
 Examples:
   cargo paxos check basic                           single-decree: 3 acceptors, 2 proposers
   cargo paxos check multi --leaders 2 --steps 12    a replicated log: two nodes try to lead
@@ -95,39 +95,39 @@ Examples:
   cargo paxos check raft --leaders 2 --mutant R2 --own at-once
                                                     the shortest run that exposes this bug";
 
-/// The end of the help of each search of a log.
-const LIMITS: &str = "
+/// A note that follows the examples in the help for each replicated log.
+const LOG_LIMITS_HELP: &str = "
 
 A replicated log has far more possible runs than single-decree Paxos, so the search often reaches a limit. The result \
 tells you whether it was exhaustive.";
 
-/// The end of the help of each search.
-const EXIT_CODES: &str = "
+/// The last paragraph of the help for each protocol's search.
+const EXIT_CODES_HELP: &str = "
 
 Exit code: 0 all invariants hold in every run; 1 an invariant is violated; 2 invalid arguments; 3 undecided: a limit \
 was reached first; 4 the command could not finish.";
 
 impl Check {
-    /// Checks that the flags can be combined.
+    /// Checks that the flags are compatible.
     pub(super) fn check(&self) -> Result<(), String> {
         match &self.what {
-            What::Basic(flags) => flags.setting("basic").map(drop),
-            What::Fast(flags) => flags.setting("fast").map(drop),
-            What::Multi(flags) => flags.setting("multi").map(drop),
-            What::Small(flags) => flags.setting("small").map(drop),
-            What::Raft(flags) => flags.setting("raft").map(drop),
-            What::Epaxos(flags) => flags.setting().map(drop),
-            What::Claims(flags) if flags.state_file.is_some() && flags.names.len() != 1 => {
+            CheckCommand::Basic(flags) => flags.setting("basic").map(drop),
+            CheckCommand::Fast(flags) => flags.setting("fast").map(drop),
+            CheckCommand::Multi(flags) => flags.setting("multi").map(drop),
+            CheckCommand::Small(flags) => flags.setting("small").map(drop),
+            CheckCommand::Raft(flags) => flags.setting("raft").map(drop),
+            CheckCommand::Epaxos(flags) => flags.setting().map(drop),
+            CheckCommand::Claims(flags) if flags.state_file.is_some() && flags.names.len() != 1 => {
                 Err("--state-file can hold only one search\nhelp: specify exactly one claim".to_owned())
             }
-            What::Claims(_) | What::Lamport(_) | What::Members(_) => Ok(()),
+            CheckCommand::Claims(_) | CheckCommand::Lamport(_) | CheckCommand::Members(_) => Ok(()),
         }
     }
 }
 
 /// Search all runs of Basic Paxos or one of its mutants
 #[derive(Args)]
-#[command(after_help = format!("{BASIC_EXAMPLES}{EXIT_CODES}"))]
+#[command(after_help = format!("{BASIC_EXAMPLES}{EXIT_CODES_HELP}"))]
 pub struct Basic {
     /// Number of nodes. Each node is an acceptor and a learner
     #[arg(long = "nodes", alias = "acceptors", value_name = "NODES", default_value_t = 3, value_parser = clap::value_parser!(u8).range(1..=9))]
@@ -142,29 +142,31 @@ pub struct Basic {
     #[arg(long)]
     pub mutant: Option<Mutant>,
     #[command(flatten)]
-    pub search: Search,
+    pub search: SearchOptions,
 }
 
 impl Basic {
-    /// The setting of the simulated cluster. `protocol` is `basic` or `fast`.
+    /// Builds the simulated cluster's configuration from the flags. `protocol` is `basic` or `fast`.
     ///
     /// # Errors
     ///
-    /// Returns a message for the user if the flags cannot be combined.
+    /// Returns a message for the user if the flags are incompatible.
     pub fn setting(&self, protocol: &str) -> Result<Setting, String> {
-        let usual = if protocol == "fast" { Rule::Fast } else { Rule::Majority };
-        let setting = self.search.setting(self.acceptors, usual)?;
+        let default_quorums = if protocol == "fast" { Rule::Fast } else { Rule::Majority };
+        let setting = self.search.setting(self.acceptors, default_quorums)?;
+
         if self.proposers > self.acceptors {
             return Err("--proposers must not be larger than --nodes, because each proposer is a node".to_owned());
         }
-        names::check_protocol(self.mutant, protocol)?;
+        names::check_mutant_protocol(self.mutant, protocol)?;
+
         Ok(setting)
     }
 }
 
 /// Search all runs of a Multi-Paxos replicated log
 #[derive(Args)]
-#[command(after_help = format!("{MULTI_EXAMPLES}{LIMITS}{EXIT_CODES}"))]
+#[command(after_help = format!("{MULTI_EXAMPLES}{LOG_LIMITS_HELP}{EXIT_CODES_HELP}"))]
 pub struct Multi {
     /// Number of nodes. Each node is a proposer, an acceptor and a learner
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u8).range(1..=9))]
@@ -185,32 +187,34 @@ pub struct Multi {
     #[arg(long)]
     pub mutant: Option<Mutant>,
     #[command(flatten)]
-    pub search: Search,
+    pub search: SearchOptions,
 }
 
 impl Multi {
-    /// The setting of the simulated cluster.
+    /// Builds the simulated cluster's configuration from the flags. `protocol` is `multi`, `small` or `raft`.
     ///
     /// # Errors
     ///
-    /// Returns a message for the user if the flags cannot be combined.
+    /// Returns a message for the user if the flags are incompatible.
     pub fn setting(&self, protocol: &str) -> Result<Setting, String> {
         let setting = self.search.setting(self.nodes, Rule::Majority)?;
-        names::check_protocol(self.mutant, protocol)?;
-        if 0 < self.losses && protocol != "multi" {
+
+        names::check_mutant_protocol(self.mutant, protocol)?;
+        if self.losses > 0 && protocol != "multi" {
             let title = if protocol == "raft" { "Raft" } else { "paxos-small" };
             return Err(format!("{title} can't recover from a lost disk\nhelp: remove --losses"));
         }
         if self.leaders > self.nodes {
             return Err("--leaders must not be larger than --nodes, because each leader is a node".to_owned());
         }
+
         Ok(setting)
     }
 }
 
 /// The options of every search.
 #[derive(Args)]
-pub struct Search {
+pub struct SearchOptions {
     /// Number of crashes in a run. Any node can crash and restart at any moment
     #[arg(long, default_value_t = 0)]
     pub crashes: u8,
@@ -224,9 +228,9 @@ pub struct Search {
     /// When a node receives the messages it sends to itself. With at-once, the search is smaller and still finds most
     /// bugs. With in-flight, it misses none
     #[arg(long, default_value = "in-flight")]
-    pub own: Own,
+    pub own: SelfDelivery,
     /// Check only this invariant. You can repeat this option
-    #[arg(long = "invariant", value_name = "NAME", value_parser = invariant)]
+    #[arg(long = "invariant", value_name = "NAME", value_parser = parse_invariant)]
     pub invariants: Vec<Invariant>,
     /// Search only runs of at most this many steps
     #[arg(long = "steps", alias = "depth", value_name = "STEPS")]
@@ -253,34 +257,40 @@ pub struct Search {
     pub json: bool,
 }
 
-impl Search {
-    /// The setting for this many nodes. It has the `usual` quorums, unless the user has selected others.
-    fn setting(&self, nodes: u8, usual: Rule) -> Result<Setting, String> {
-        let quorums = self.quorums.unwrap_or(usual).of(NodeSet::first(nodes)).map_err(|error| error.to_string())?;
+impl SearchOptions {
+    /// Builds the configuration for a simulated cluster of the given size. It uses `default_quorums` unless the user
+    /// passed `--quorums`.
+    fn setting(&self, nodes: u8, default_quorums: Rule) -> Result<Setting, String> {
+        let quorums =
+            self.quorums.unwrap_or(default_quorums).of(NodeSet::first(nodes)).map_err(|error| error.to_string())?;
         let disk = if self.crashes > 0 { Disk::Manual } else { Disk::AtOnce };
         let loopback = match self.own {
-            Own::InFlight => Loopback::InFlight,
-            Own::AtOnce => Loopback::AtOnce,
+            SelfDelivery::InFlight => Loopback::InFlight,
+            SelfDelivery::AtOnce => Loopback::AtOnce,
         };
         Ok(Setting { quorums, disk, loopback })
     }
 }
 
-fn invariant(text: &str) -> Result<Invariant, String> {
-    Invariant::ALL.into_iter().find(|it| it.name().eq_ignore_ascii_case(text)).map_or_else(|| text.parse(), Ok)
+/// Parses an invariant's name, ignoring case.
+fn parse_invariant(text: &str) -> Result<Invariant, String> {
+    match Invariant::ALL.into_iter().find(|candidate| candidate.name().eq_ignore_ascii_case(text)) {
+        Some(known_invariant) => Ok(known_invariant),
+        None => text.parse(),
+    }
 }
 
 /// When a node receives the messages that it sends to itself.
 #[derive(Clone, Copy, ValueEnum)]
-pub enum Own {
+pub enum SelfDelivery {
     /// At any later time, like other messages
     InFlight,
     /// Immediately, in the same step
     AtOnce,
 }
 
-impl Own {
-    /// The name of the value on the command line.
+impl SelfDelivery {
+    /// Returns the value of `--own` that selects this variant.
     #[must_use]
     pub const fn name(self) -> &'static str {
         match self {
@@ -342,7 +352,7 @@ Exit code: 0 all counts match the documentation; 1 a count differs; 2 invalid ar
 stopped or reached a limit; 4 the command could not finish.")]
 pub struct Claims {
     /// Searches to run [default: all but the largest]. `check claims --list` prints their names
-    #[arg(value_parser = name_of("claim"))]
+    #[arg(value_parser = name_parser("claim"))]
     pub names: Vec<String>,
     /// Run only the searches that take a few seconds
     #[arg(long)]
@@ -379,10 +389,10 @@ pub struct Threads {
 }
 
 impl Threads {
-    /// The number of threads: the number that was given, or one for each core.
+    /// Returns the number of threads that the user requested, or one per core by default.
     #[must_use]
-    pub fn get(&self) -> NonZero<usize> {
-        let given = self.threads.and_then(|threads| NonZero::new(threads.into()));
-        given.or_else(|| thread::available_parallelism().ok()).unwrap_or(NonZero::<usize>::MIN)
+    pub fn count(&self) -> NonZero<usize> {
+        let requested = self.threads.and_then(|threads| NonZero::new(threads.into()));
+        requested.or_else(|| thread::available_parallelism().ok()).unwrap_or(NonZero::<usize>::MIN)
     }
 }

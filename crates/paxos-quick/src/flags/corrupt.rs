@@ -1,4 +1,4 @@
-//! The flags of `paxos corrupt`.
+//! Flags for `paxos corrupt`, which tests that a node detects corrupted files on its disk.
 
 /// Corrupt each byte of a node's data on disk and check that the damage is detected
 ///
@@ -12,7 +12,7 @@
 /// After each change, the command opens the store. The store must either return exactly the records that were synced,
 /// or refuse to open and report the file and position of the damage.
 #[derive(clap::Args)]
-#[command(after_help = EXAMPLES)]
+#[command(after_help = CORRUPT_HELP)]
 pub struct Corrupt {
     /// Corrupt only every Nth byte
     #[arg(long, default_value_t = 1, value_name = "N", value_parser = clap::value_parser!(u16).range(1..))]
@@ -22,7 +22,7 @@ pub struct Corrupt {
     pub json: bool,
 }
 
-const EXAMPLES: &str = "Examples:
+const CORRUPT_HELP: &str = "Examples:
   cargo paxos corrupt
   cargo paxos corrupt --every 10 --json | jq .rows
 

@@ -1,13 +1,13 @@
-//! The flags of `paxos fuzz`.
+//! Flags for `paxos fuzz`, which feeds random inputs to the code that parses external data.
 
 use std::path::PathBuf;
 
 use clap::Args;
 use paxos_server::args::seconds;
 
-use super::names::name_of;
+use super::names::name_parser;
 
-const EXAMPLES: &str = "\
+const FUZZ_HELP: &str = "\
 Examples:
   cargo paxos fuzz                                  test every target for five seconds
   cargo paxos fuzz frames --seconds 600 --seed 7
@@ -23,10 +23,10 @@ finish because the input could not be saved.";
 
 /// Fuzz the code that parses external data and check that its invariants hold
 #[derive(Args)]
-#[command(after_help = EXAMPLES)]
+#[command(after_help = FUZZ_HELP)]
 pub struct Fuzz {
     /// Target to fuzz [default: each target in turn]
-    #[arg(value_parser = name_of("target"))]
+    #[arg(value_parser = name_parser("target"))]
     pub target: Option<String>,
     /// Time to spend on each target, in seconds
     #[arg(long, default_value_t = 5, value_parser = seconds(1..=604_800))]

@@ -1,13 +1,13 @@
-//! The flags of `paxos lab`.
+//! Flags for `paxos lab`, which students use to work through the exercises and teachers use to grade them.
 
 use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
 use paxos_server::args::seconds;
 
-use super::play::Page;
+use super::play::PageOptions;
 
-const EXAMPLES: &str = "\
+const LAB_HELP: &str = "\
 Examples:
   cargo paxos lab                    list the labs and show your progress
   cargo paxos lab next               start the next lab: copy its starter file to your folder
@@ -35,24 +35,24 @@ Exit code: 0 the rule passed; 1 the rule is broken or does not compile; 2 invali
 
 /// Write a Paxos rule and let the model checker try to break it
 #[derive(Args)]
-#[command(after_help = EXAMPLES)]
+#[command(after_help = LAB_HELP)]
 pub struct Lab {
     /// Folder containing your files [default: paxos-labs, outside any cargo workspace]
     #[arg(long, global = true, value_name = "DIR")]
     pub dir: Option<PathBuf>,
     /// What to do [default: list the labs]
     #[command(subcommand)]
-    pub task: Option<Task>,
+    pub task: Option<LabCommand>,
 }
 
-const NEXT: &str = "\
+const NEXT_HELP: &str = "\
 Examples:
   cargo paxos lab next               start the first lab that you haven't started yet
   cargo paxos lab next choose        start this lab
 
 Exit code: 0 done; 2 invalid arguments; 4 the command failed.";
 
-const CHECK: &str = "\
+const CHECK_HELP: &str = "\
 Examples:
   cargo paxos lab check              check the lab whose file you saved last
   cargo paxos lab check promise
@@ -68,7 +68,7 @@ your teacher gets the same verdict as you.
 
 Exit code: 0 the rule passed; 1 the rule is broken or does not compile; 2 invalid arguments; 4 the command failed.";
 
-const PLAY: &str = "\
+const PLAY_HELP: &str = "\
 Examples:
   cargo paxos lab play               play with the rule that you saved last
   cargo paxos lab play vote --json   print the address without opening a browser
@@ -79,27 +79,27 @@ your rule.
 
 Exit code: 0 stopped with Ctrl-C; 1 the rule does not compile; 2 invalid arguments; 4 the command failed.";
 
-const HINT: &str = "\
+const HINT_HELP: &str = "\
 Examples:
   cargo paxos lab hint               the first hint is a question; the third is almost the answer
   cargo paxos lab hint vote
 
 Exit code: 0 done; 2 invalid arguments; 4 the command failed.";
 
-const WATCH: &str = "\
+const WATCH_HELP: &str = "\
 Examples:
   cargo paxos lab watch              press Ctrl-C to stop
 
 Exit code: 0 the rule passed; 2 invalid arguments; 4 the command failed.";
 
-const SOLUTION: &str = "\
+const SOLUTION_HELP: &str = "\
 Examples:
   cargo paxos lab solution
   cargo paxos lab solution count     works even before you start this lab
 
 Exit code: 0 done; 2 invalid arguments; 4 the command failed.";
 
-const RESET: &str = "\
+const RESET_HELP: &str = "\
 Examples:
   cargo paxos lab reset promise      saves your answer as `old/promise-1.rs`, and one that passed
                                      earlier as `old/promise-1-passed.rs`
@@ -108,28 +108,28 @@ Exit code: 0 done; 2 invalid arguments; 4 the command failed.";
 
 /// What `paxos lab` does.
 #[derive(Subcommand)]
-pub enum Task {
+pub enum LabCommand {
     /// Start the next lab by copying its starter file into your folder
-    #[command(after_help = NEXT)]
-    Next(Name),
+    #[command(after_help = NEXT_HELP)]
+    Next(LabName),
     /// Check your rule and show the shortest run that breaks it
-    #[command(after_help = CHECK)]
+    #[command(after_help = CHECK_HELP)]
     Check(Check),
     /// Play a run in the browser, with every node following your rule
-    #[command(after_help = PLAY)]
+    #[command(after_help = PLAY_HELP)]
     Play(Play),
     /// Print the next of three hints
-    #[command(after_help = HINT)]
-    Hint(Name),
+    #[command(after_help = HINT_HELP)]
+    Hint(LabName),
     /// Check your rule each time you save it
-    #[command(after_help = WATCH)]
-    Watch(Name),
+    #[command(after_help = WATCH_HELP)]
+    Watch(LabName),
     /// Print a solution with its explanation
-    #[command(after_help = SOLUTION)]
-    Solution(Name),
+    #[command(after_help = SOLUTION_HELP)]
+    Solution(LabName),
     /// Replace your file with the starter file, keeping a copy of yours in the `old` folder
-    #[command(after_help = RESET)]
-    Reset(Name),
+    #[command(after_help = RESET_HELP)]
+    Reset(LabName),
     /// Run your log as three real processes and kill the leader
     Cluster(Cluster),
     /// Replay a saved run of lab 13, with your debug output or in a debugger
@@ -142,7 +142,7 @@ pub enum Task {
 
 /// The name of a lab.
 #[derive(Args)]
-pub struct Name {
+pub struct LabName {
     /// Name or number of the lab [default: the next one, or the one whose file you saved last]
     pub lab: Option<String>,
 }
@@ -151,7 +151,7 @@ pub struct Name {
 #[derive(Args)]
 pub struct Check {
     #[command(flatten)]
-    pub name: Name,
+    pub name: LabName,
     /// Seed for additional runs in lab 13, as with `grade`
     #[arg(long, default_value_t = 0)]
     pub seed: u64,
@@ -161,12 +161,12 @@ pub struct Check {
 #[derive(Args)]
 pub struct Play {
     #[command(flatten)]
-    pub name: Name,
+    pub name: LabName,
     #[command(flatten)]
-    pub page: Page,
+    pub page: PageOptions,
 }
 
-const CLUSTER: &str = "\
+const CLUSTER_HELP: &str = "\
 Examples:
   cargo paxos lab cluster              with your six answers
   cargo paxos lab cluster --solutions  if you haven't started all six labs
@@ -186,7 +186,7 @@ haven't started one of the labs; 4 the command failed or was stopped with Ctrl-C
 
 /// Run the log of a student as a real cluster.
 #[derive(Args)]
-#[command(after_help = CLUSTER)]
+#[command(after_help = CLUSTER_HELP)]
 pub struct Cluster {
     /// Use the reference solution for each lab that you haven't started
     #[arg(long)]
@@ -202,7 +202,7 @@ pub struct Cluster {
     pub json: bool,
 }
 
-const REPLAY: &str = "\
+const REPLAY_HELP: &str = "\
 Examples:
   cargo paxos lab replay                 the run that `check` showed last
   cargo paxos lab replay > run.txt
@@ -216,13 +216,13 @@ Exit code: 0 the run passed; 1 it failed, or your node does not compile; 2 inval
 
 /// Replay a saved run of the project.
 #[derive(Args)]
-#[command(after_help = REPLAY)]
+#[command(after_help = REPLAY_HELP)]
 pub struct Replay {
     /// Saved run to replay [default: runs/project.run in your folder]
     pub file: Option<PathBuf>,
 }
 
-const COMPARE: &str = "\
+const COMPARE_HELP: &str = "\
 Examples:
   cargo paxos lab compare                                   clients that write as fast as they can
   cargo paxos lab compare crash --out report                the leader crashes; also write report/report.html
@@ -239,7 +239,7 @@ arguments; 4 the command failed.";
 
 /// Compare the node of the project with other logs.
 #[derive(Args)]
-#[command(after_help = COMPARE)]
+#[command(after_help = COMPARE_HELP)]
 pub struct Compare {
     /// Scenario to run: see `paxos bench list`
     #[arg(default_value = "custom")]
@@ -252,7 +252,7 @@ pub struct Compare {
     pub out: Option<PathBuf>,
 }
 
-const GRADE: &str = "\
+const GRADE_HELP: &str = "\
 Examples:
   cargo paxos lab grade answers
   cargo paxos lab grade answers --json > grades.json
@@ -299,7 +299,7 @@ Exit code: 0 every answer passed; 1 an answer failed or was not graded; 2 invali
 
 /// Grade a folder of answers.
 #[derive(Args)]
-#[command(after_help = GRADE)]
+#[command(after_help = GRADE_HELP)]
 pub struct Grade {
     /// Folder containing the answers
     pub answers: PathBuf,

@@ -1,4 +1,4 @@
-//! The flags of `paxos maelstrom`.
+//! Flags for `paxos maelstrom`, which runs a store node under Jepsen's Maelstrom test harness or a built-in substitute.
 
 use std::path::PathBuf;
 
@@ -6,7 +6,7 @@ use paxos_server::args::seconds;
 
 use super::names::Mutant;
 
-const EXAMPLES: &str = "\
+const MAELSTROM_HELP: &str = "\
 Examples:
   Maelstrom starts a program by its path, so write an executable script, paxos-node.sh:
     #!/bin/sh
@@ -44,7 +44,7 @@ stopped; 4 the command could not finish.";
 /// well as clients from nodes. Standard output contains only protocol messages. Logs go to stderr, and RUST_LOG sets
 /// the log level.
 #[derive(clap::Args)]
-#[command(after_help = EXAMPLES)]
+#[command(after_help = MAELSTROM_HELP)]
 pub struct Maelstrom {
     /// Directory for the nodes' data. Each node uses a subdirectory named after it, and starts as a member of a new
     /// cluster if that subdirectory is empty. Without this option, each process uses a temporary directory. If the
@@ -81,13 +81,13 @@ pub struct Maelstrom {
 }
 
 impl Maelstrom {
-    /// Checks that the flags can be combined.
+    /// Checks that the nodes can run the selected mutant, if any.
     pub(super) fn check(&self) -> Result<(), String> {
-        // The nodes run the store and its log, so only a mutant of one of these can replace them.
+        // Each node runs the key-value store on Multi-Paxos, so the mutant must replace one of those two.
         match self.mutant.filter(|mutant| !["kv", "multi"].contains(&mutant.protocol())) {
-            Some(other) => Err(format!(
-                "{other} is a mutant of {}, but this command can run only mutants of kv or multi",
-                other.protocol()
+            Some(unsupported) => Err(format!(
+                "{unsupported} is a mutant of {}, but this command can run only mutants of kv or multi",
+                unsupported.protocol()
             )),
             None => Ok(()),
         }

@@ -1,10 +1,10 @@
-//! The flags of `paxos mutants`.
+//! Flags for `paxos mutants`, which checks that the tests catch deliberately introduced bugs.
 
 use clap::{Args, ValueEnum};
 
 use super::names::Mutant;
 
-const EXAMPLES: &str = "\
+const MUTANTS_HELP: &str = "\
 Examples:
   cargo paxos mutants                  test all mutants and the correct protocols in every layer
   cargo paxos mutants M16              show one mutant: its rule, its script and its results
@@ -31,7 +31,7 @@ layer missed a mutant or a correct protocol failed; 2 invalid arguments; 3 stopp
 
 /// Check that the tests catch every mutant, a variant of Paxos with one deliberate bug
 #[derive(Args)]
-#[command(after_help = EXAMPLES)]
+#[command(after_help = MUTANTS_HELP)]
 pub struct Mutants {
     /// Test only this mutant, and print its rule, explanation and script
     pub mutant: Option<Mutant>,

@@ -1,18 +1,21 @@
-//! The names that the commands of the laboratory accept, such as those of mutants, claims and scenarios.
+//! Validates the names of mutants, claims, scenarios and other items that the laboratory commands accept.
 //!
-//! With this list, the quick program refuses an unknown name immediately and does not build the laboratory first.
-//! `UPDATE_GOLDEN=1 cargo test -p paxos-lenses` writes the list, `names.txt`. The same test fails when the list is out
-//! of date.
+//! The valid names are listed in `names.txt`, so that the quick program can reject an unknown name without first
+//! building the laboratory. A test in `paxos-lenses` fails if the list is out of date. To regenerate it, run
+//! `UPDATE_GOLDEN=1 cargo test -p paxos-lenses`.
 
 use std::{fmt, str::FromStr};
 
 use crate::output::called;
 
-/// Each line has a kind and a name, and for a mutant also its protocol. `unlisted` names are valid, but error messages
-/// do not list them. Scenarios and figures that are `measured` use real processes.
+/// The valid names, one per line in the form `KIND NAME [DETAIL]`.
+///
+/// - A mutant's detail is its protocol. Its kind is `mutant`, or `undone` if it is available only in sweeps.
+/// - The detail `unlisted` marks a valid name that error messages omit.
+/// - The detail `measured` marks a scenario or figure that uses real processes.
 const NAMES: &str = include_str!("names.txt");
 
-/// The name of a mutant, which is a version of a protocol with one wrong rule, and the name of that protocol.
+/// Identifies a mutant: a version of a protocol with one deliberately broken rule.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Mutant {
     name: &'static str,
@@ -20,21 +23,21 @@ pub struct Mutant {
 }
 
 impl Mutant {
-    /// The name of the mutant, such as `M2b`.
+    /// Returns the mutant's name, such as `M2b`.
     #[must_use]
     pub const fn name(self) -> &'static str {
         self.name
     }
 
-    /// The protocol of the mutant, with the name that scripts use.
+    /// Returns the name of the mutated protocol, as it is written in scripts.
     #[must_use]
     pub const fn protocol(self) -> &'static str {
         self.protocol
     }
 
-    /// Reads the name of a mutant, which can also be one that only a sweep has.
-    pub(super) fn of_sweep(text: &str) -> Result<Self, String> {
-        find("undone", text).map(|(name, protocol)| Self { name, protocol }).or_else(|_| text.parse())
+    /// Parses a mutant's name. Unlike [`FromStr`], this also accepts the mutants that are available only in sweeps.
+    pub(super) fn parse_for_sweep(text: &str) -> Result<Self, String> {
+        lookup("undone", text).map(|(name, protocol)| Self { name, protocol }).or_else(|_| text.parse())
     }
 }
 
@@ -48,51 +51,57 @@ impl FromStr for Mutant {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        if let Ok((name, _)) = find("undone", text) {
+        if let Ok((name, _)) = lookup("undone", text) {
             let command = format!("{} sweep --mutant {name} --seeds 0..1000", called());
             return Err(format!("the mutant {name} is available only in sweeps\nhelp: run `{command}`"));
         }
-        let (name, protocol) = find("mutant", text)?;
+
+        let (name, protocol) = lookup("mutant", text)?;
         Ok(Self { name, protocol })
     }
 }
 
-/// Checks that `mutant`, if there is one, is a mutant of this protocol. The error message is for the user.
-pub(super) fn check_protocol(mutant: Option<Mutant>, protocol: &str) -> Result<(), String> {
-    match mutant.filter(|mutant| mutant.protocol != protocol) {
-        None => Ok(()),
-        Some(other) => {
-            let (its, paxos) = (other.protocol, called());
-            let see =
-                if find("undone", other.name).is_ok() { "sweep --help".to_owned() } else { format!("mutants {other}") };
-            Err(format!("{other} is a mutant of protocol {its}, not {protocol}\nhelp: see `{paxos} {see}`"))
-        }
+/// Checks that `mutant`, if given, belongs to `protocol`. The error is a message for the user.
+pub(super) fn check_mutant_protocol(mutant: Option<Mutant>, protocol: &str) -> Result<(), String> {
+    let Some(mutant) = mutant else { return Ok(()) };
+    let actual_protocol = mutant.protocol;
+    if actual_protocol == protocol {
+        return Ok(());
     }
+
+    let program = called();
+    let is_sweep_only = lookup("undone", mutant.name).is_ok();
+    let help_command = if is_sweep_only { "sweep --help".to_owned() } else { format!("mutants {mutant}") };
+    Err(format!(
+        "{mutant} is a mutant of protocol {actual_protocol}, not {protocol}\nhelp: see `{program} {help_command}`"
+    ))
 }
 
-/// Whether a scenario or a figure uses real processes.
-pub(super) fn is_measured(kind: &str, name: &str) -> bool {
-    find(kind, name).is_ok_and(|(_, more)| more == "measured")
+/// Returns true if the named scenario or figure is measured on real processes.
+pub(super) fn uses_real_processes(kind: &str, name: &str) -> bool {
+    lookup(kind, name).is_ok_and(|(_, detail)| detail == "measured")
 }
 
-/// Reads a name of this kind from the command line.
-pub(super) fn name_of(kind: &'static str) -> impl Fn(&str) -> Result<String, String> + Clone + Send + Sync {
-    move |text| find(kind, text).map(|(name, _)| name.to_owned())
+/// Returns a clap value parser that accepts any name of the given kind and yields its canonical spelling.
+pub(super) fn name_parser(kind: &'static str) -> impl Fn(&str) -> Result<String, String> + Clone + Send + Sync {
+    move |text| lookup(kind, text).map(|(name, _)| name.to_owned())
 }
 
-/// Finds the name `text` among the names of this kind, and returns it with the rest of its line. Upper and lower case
-/// are equal.
-fn find(kind: &str, text: &str) -> Result<(&'static str, &'static str), String> {
+/// Looks up `text` among the names of the given kind, ignoring case. Returns the canonical name and its detail, which
+/// may be empty. If there is no match, the error lists the valid names.
+fn lookup(kind: &str, text: &str) -> Result<(&'static str, &'static str), String> {
     let lines = NAMES.lines().filter_map(|line| line.strip_prefix(kind)?.strip_prefix(' '));
-    let names = lines.map(|line| line.split_once(' ').unwrap_or((line, "")));
-    names.clone().find(|(name, _)| name.eq_ignore_ascii_case(text.trim())).ok_or_else(|| {
-        let listed: Vec<&str> = names.filter(|(_, more)| *more != "unlisted").map(|(name, _)| name).collect();
-        let help = match kind {
-            "scenario" | "figure" => format!("\nhelp: `{} bench list` describes the scenarios", called()),
-            _ => String::new(),
-        };
-        format!("expected one of {}{help}", listed.join(", "))
-    })
+    let entries = lines.map(|line| line.split_once(' ').unwrap_or((line, "")));
+    if let Some(entry) = entries.clone().find(|(name, _)| name.eq_ignore_ascii_case(text.trim())) {
+        return Ok(entry);
+    }
+
+    let valid_names: Vec<&str> = entries.filter(|(_, detail)| *detail != "unlisted").map(|(name, _)| name).collect();
+    let help = match kind {
+        "scenario" | "figure" => format!("\nhelp: `{} bench list` describes the scenarios", called()),
+        _ => String::new(),
+    };
+    Err(format!("expected one of {}{help}", valid_names.join(", ")))
 }
 
 #[cfg(test)]
@@ -100,19 +109,20 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_error_for_an_unknown_name_lists_all_names() {
+    fn known_names_parse_and_unknown_names_list_the_alternatives() {
         let mutant: Mutant = "m2B".parse().unwrap();
         assert_eq!((mutant.name(), mutant.protocol()), ("M2b", "basic"));
-        let scenario = name_of("scenario");
-        assert_eq!(scenario("rate").as_deref(), Ok("rate"));
-        let error = scenario("M2").unwrap_err();
+
+        let parse_scenario = name_parser("scenario");
+        assert_eq!(parse_scenario("rate").as_deref(), Ok("rate"));
+        let error = parse_scenario("M2").unwrap_err();
         assert!(error.starts_with("expected one of rate, regions, "), "{error}");
     }
 
     #[test]
-    fn a_mutant_belongs_to_one_protocol() {
+    fn mutant_of_another_protocol_is_rejected() {
         let mutant = "M2".parse().ok();
-        assert_eq!(check_protocol(mutant, "basic"), Ok(()));
-        assert!(check_protocol(mutant, "raft").unwrap_err().contains("M2 is a mutant of protocol basic"));
+        assert_eq!(check_mutant_protocol(mutant, "basic"), Ok(()));
+        assert!(check_mutant_protocol(mutant, "raft").unwrap_err().contains("M2 is a mutant of protocol basic"));
     }
 }

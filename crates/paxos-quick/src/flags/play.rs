@@ -1,10 +1,10 @@
-//! The flags of `paxos play`.
+//! Flags for `paxos play`, which serves a web page for stepping through a simulated run.
 
 use std::path::PathBuf;
 
 use clap::Args;
 
-const EXAMPLES: &str = "\
+const PLAY_HELP: &str = "\
 Examples:
   cargo paxos play                                               a running cluster: crash its leader
   cargo paxos play laboratory/paxos-mutants/scripts/M2.script    a counterexample, step by step
@@ -19,17 +19,17 @@ Exit code: 0 stopped with Ctrl-C; 2 invalid arguments; 4 the command failed.";
 
 /// Play a run in the browser: watch a failover, or deliver each message yourself
 #[derive(Args)]
-#[command(after_help = super::with_protocols(EXAMPLES))]
+#[command(after_help = super::insert_protocol_names(PLAY_HELP))]
 pub struct Play {
     /// Script to open
     pub script: Option<PathBuf>,
     #[command(flatten)]
-    pub page: Page,
+    pub page: PageOptions,
 }
 
 /// How the page is served and opened.
 #[derive(Args)]
-pub struct Page {
+pub struct PageOptions {
     /// Port to serve the page on [default: 7290, or a free port if that one is in use]
     #[arg(long, value_name = "PORT", value_parser = clap::value_parser!(u16).range(1..))]
     pub port: Option<u16>,
@@ -42,8 +42,8 @@ pub struct Page {
 }
 
 impl Play {
-    /// Checks that the script exists, before the page is built.
+    /// Checks that the script exists, so that a missing file is reported before the page is built.
     pub(crate) fn check(&self) -> Result<(), String> {
-        self.script.iter().try_for_each(|file| super::is_there(file))
+        self.script.iter().try_for_each(|file| super::check_exists(file))
     }
 }

@@ -1,12 +1,12 @@
-//! The flags of `paxos problems`.
+//! Flags for `paxos problems`, which generates problem sheets and their answers.
 
 use std::path::PathBuf;
 
 use clap::Args;
 
-use crate::output::Directory;
+use crate::output::OutputDirectory;
 
-const EXAMPLES: &str = "\
+const PROBLEMS_HELP: &str = "\
 Examples:
   cargo paxos problems --seed 1                     write the sheets into problems-1
   cargo paxos problems --seed 80417253 --out exam   write a different set of problems into exam
@@ -24,7 +24,7 @@ written.";
 
 /// Generate a problem sheet for students and a separate answer sheet
 #[derive(Args)]
-#[command(after_help = EXAMPLES)]
+#[command(after_help = PROBLEMS_HELP)]
 pub struct Problems {
     /// Seed that selects the problems
     #[arg(long)]
@@ -38,14 +38,14 @@ pub struct Problems {
 }
 
 impl Problems {
-    /// The directory for the files.
+    /// Returns the output directory, which defaults to `problems-SEED`.
     #[must_use]
     pub fn directory(&self) -> PathBuf {
         self.out.clone().unwrap_or_else(|| format!("problems-{}", self.seed).into())
     }
 
-    /// Checks that no file would be overwritten.
+    /// Checks that the output directory is new or empty, so that no file is overwritten.
     pub(crate) fn check(&self) -> Result<(), String> {
-        Directory::check(&self.directory(), "--out").map_err(|error| error.to_string())
+        OutputDirectory::check_empty(&self.directory(), "--out").map_err(|error| error.to_string())
     }
 }

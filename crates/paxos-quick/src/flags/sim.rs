@@ -1,4 +1,4 @@
-//! The flags of `paxos sim`.
+//! Flags for `paxos sim`, which runs deterministic simulations of a protocol or of the key-value store.
 
 use std::path::PathBuf;
 
@@ -7,57 +7,59 @@ use paxos_server::Protocol;
 
 use super::{
     names::{self, Mutant},
-    trace::{NO_PAXOS, has_traces},
+    trace::{NO_TRACES_ERROR, supports_traces},
 };
 
 /// Run deterministic simulations: the same seed always gives the same run, byte for byte
 #[derive(Args)]
-#[command(after_help = format!("{EXAMPLES}{OF_CHECKS}"))]
+#[command(after_help = format!("{SIM_EXAMPLES}{CHECK_EXIT_CODES_HELP}"))]
 pub struct Sim {
     #[command(subcommand)]
-    pub what: What,
+    pub what: SimCommand,
 }
 
 /// What is simulated.
 #[derive(Subcommand)]
-pub enum What {
+pub enum SimCommand {
     Basic(Basic),
     /// Simulate Fast Paxos, with the same faults as `basic`
-    #[command(after_help = format!("{FAST_EXAMPLES}{OF_INVARIANTS}"))]
+    #[command(after_help = format!("{FAST_EXAMPLES}{INVARIANT_EXIT_CODES_HELP}"))]
     Fast(Basic),
     Multi(Log),
-    #[command(about = "Simulate Raft, with the same faults as `multi` but no lost disks", after_help = format!("{RAFT_EXAMPLES}{OF_CHECKS}"))]
+    #[command(about = "Simulate Raft, with the same faults as `multi` but no lost disks", after_help = format!("{RAFT_EXAMPLES}{CHECK_EXIT_CODES_HELP}"))]
     Raft(Log),
     Epaxos(Epaxos),
     Kv(Kv),
 }
 
-const EXAMPLES: &str = "\
+const SIM_EXAMPLES: &str = "\
 Examples:
   cargo paxos sim basic --seed 1 --runs 1000               Basic Paxos, a thousand times
   cargo paxos sim multi --seed 1 --runs 200                a replicated log, two hundred times
   cargo paxos sim kv --seed 1 --runs 100                   a store and its clients, a hundred times";
 
-const OF_INVARIANTS: &str = "
+/// The exit codes of the simulations that check only invariants.
+const INVARIANT_EXIT_CODES_HELP: &str = "
 
 Exit code: 0 all invariants held in every run; 1 an invariant was violated; 2 invalid arguments; 3 stopped before the \
 last run; 4 the command could not finish.";
 
-const OF_CHECKS: &str = "
+/// The exit codes of the simulations that may check more than invariants.
+const CHECK_EXIT_CODES_HELP: &str = "
 
 Exit code: 0 all checks passed in every run; 1 a check failed; 2 invalid arguments; 3 stopped before the last run; 4 \
 the command could not finish.";
 
 impl Sim {
-    /// Checks that the flags can be combined.
+    /// Checks that the flags are compatible.
     pub(super) fn check(&self) -> Result<(), String> {
         match &self.what {
-            What::Basic(flags) => flags.check("basic"),
-            What::Fast(flags) => flags.check("fast"),
-            What::Multi(flags) => flags.options.check(flags.mutant, "multi"),
-            What::Raft(flags) => flags.options.check(flags.mutant, "raft"),
-            What::Epaxos(flags) => flags.options.check(flags.mutant, "epaxos"),
-            What::Kv(flags) => flags.check(),
+            SimCommand::Basic(flags) => flags.check("basic"),
+            SimCommand::Fast(flags) => flags.check("fast"),
+            SimCommand::Multi(flags) => flags.options.check(flags.mutant, "multi"),
+            SimCommand::Raft(flags) => flags.options.check(flags.mutant, "raft"),
+            SimCommand::Epaxos(flags) => flags.options.check(flags.mutant, "epaxos"),
+            SimCommand::Kv(flags) => flags.check(),
         }
     }
 }
@@ -78,10 +80,10 @@ Examples:
 
 /// Simulate Basic Paxos, with lost, duplicated and reordered messages, crashes and restarts
 #[derive(Args)]
-#[command(after_help = format!("{BASIC_EXAMPLES}{OF_INVARIANTS}"))]
+#[command(after_help = format!("{BASIC_EXAMPLES}{INVARIANT_EXIT_CODES_HELP}"))]
 pub struct Basic {
     #[command(flatten)]
-    pub options: Options,
+    pub options: SimOptions,
     /// Number of nodes that act as proposers, each with its own value
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u8).range(1..=26))]
     pub proposers: u8,
@@ -101,7 +103,7 @@ impl Basic {
 
 /// The options of every simulation.
 #[derive(Args)]
-pub struct Options {
+pub struct SimOptions {
     /// Seed for the first run
     #[arg(long)]
     pub seed: u64,
@@ -129,10 +131,10 @@ pub struct Options {
     pub json: bool,
 }
 
-impl Options {
+impl SimOptions {
     fn check(&self, mutant: Option<Mutant>, protocol: &str) -> Result<(), String> {
-        names::check_protocol(mutant, protocol)?;
-        check_runs(self.seed, self.runs, self.trace.is_some(), protocol)
+        names::check_mutant_protocol(mutant, protocol)?;
+        check_trace_and_seeds(self.seed, self.runs, self.trace.is_some(), protocol)
     }
 }
 
@@ -156,10 +158,10 @@ Examples:
 
 /// Simulate Multi-Paxos, with the same faults as `basic` plus cut links and lost disks
 #[derive(Args)]
-#[command(after_help = format!("{MULTI_EXAMPLES}{OF_CHECKS}"))]
+#[command(after_help = format!("{MULTI_EXAMPLES}{CHECK_EXIT_CODES_HELP}"))]
 pub struct Log {
     #[command(flatten)]
-    pub options: Options,
+    pub options: SimOptions,
     /// Number of commands. Each is sent to one of the nodes, and only a leader accepts it
     #[arg(long, default_value_t = 100, value_parser = clap::value_parser!(u32).range(..=1_000_000))]
     pub commands: u32,
@@ -185,10 +187,10 @@ Examples:
 
 /// Simulate Egalitarian Paxos, with the same faults as `basic` plus cut links, recoveries and snapshots
 #[derive(Args)]
-#[command(after_help = format!("{EPAXOS_EXAMPLES}{OF_INVARIANTS}"))]
+#[command(after_help = format!("{EPAXOS_EXAMPLES}{INVARIANT_EXIT_CODES_HELP}"))]
 pub struct Epaxos {
     #[command(flatten)]
-    pub options: Options,
+    pub options: SimOptions,
     /// Number of commands. The nodes take turns proposing them, and most of them conflict
     #[arg(long, default_value_t = 30, value_parser = clap::value_parser!(u32).range(..=100_000))]
     pub commands: u32,
@@ -197,7 +199,7 @@ pub struct Epaxos {
     pub mutant: Option<Mutant>,
 }
 
-const KV_EXAMPLES: &str = "\
+const KV_HELP: &str = "\
 Examples:
   cargo paxos sim kv --seed 7                              one run
   cargo paxos sim kv --seed 1 --runs 1000                  a thousand runs, seeds 1 to 1000
@@ -216,7 +218,7 @@ last run, or a client history was too hard to check; 4 the command could not fin
 
 /// Simulate a store and its clients with slow links and failing disks, then check the client history
 #[derive(Args)]
-#[command(after_help = KV_EXAMPLES)]
+#[command(after_help = KV_HELP)]
 #[command(override_usage = "paxos sim kv [OPTIONS] --seed <SEED>\n       paxos sim cas [OPTIONS] --seed <SEED>")]
 pub struct Kv {
     /// Protocol that replicates the store
@@ -244,16 +246,17 @@ pub struct Kv {
 
 impl Kv {
     fn check(&self) -> Result<(), String> {
-        check_runs(self.seed, self.runs, self.trace.is_some(), self.protocol.world())
+        check_trace_and_seeds(self.seed, self.runs, self.trace.is_some(), self.protocol.world())
     }
 }
 
-fn check_runs(first: u64, runs: u64, has_trace: bool, protocol: &str) -> Result<(), String> {
-    if has_trace && !has_traces(protocol) {
-        return Err(NO_PAXOS.to_owned());
+/// Checks that the protocol supports traces if one was requested, and that the range of seeds doesn't overflow.
+fn check_trace_and_seeds(first_seed: u64, runs: u64, wants_trace: bool, protocol: &str) -> Result<(), String> {
+    if wants_trace && !supports_traces(protocol) {
+        return Err(NO_TRACES_ERROR.to_owned());
     }
-    first
-        .checked_add(runs)
-        .map(drop)
-        .ok_or_else(|| "--seed plus --runs is too large\nhelp: use a smaller seed".to_owned())
+    if first_seed.checked_add(runs).is_none() {
+        return Err("--seed plus --runs is too large\nhelp: use a smaller seed".to_owned());
+    }
+    Ok(())
 }

@@ -1,4 +1,5 @@
-//! The flags of `paxos sweep` and `paxos merge`.
+//! Flags for `paxos sweep`, which simulates many seeds in parallel, and for `paxos merge`, which combines the results
+//! of several sweeps.
 
 use std::{path::PathBuf, str::FromStr, time::Duration};
 
@@ -12,10 +13,10 @@ use paxos_sim::timed::{Aim, Kind};
 
 use super::{
     names::{self, Mutant},
-    trace::{NO_PAXOS, has_traces},
+    trace::{NO_TRACES_ERROR, supports_traces},
 };
 
-const EXAMPLES: &str = "\
+const SWEEP_HELP: &str = "\
 Examples:
   cargo paxos sweep --seeds 0..1000                        each seed picks a service, features and faults
   cargo paxos sweep --protocol multi --seeds 0..1000       run a log a thousand times, on all cores
@@ -56,13 +57,13 @@ last run, all runs of the host ended early, or a client history was too hard to 
 
 /// Simulate many seeds on all cores, injecting clock, network and disk faults
 #[derive(Args)]
-#[command(after_help = EXAMPLES)]
+#[command(after_help = SWEEP_HELP)]
 pub struct Sweep {
     /// Protocol or service to simulate [default: the mutant's protocol, otherwise each seed picks one]
-    #[arg(long, value_parser = one_of(protocols()))]
+    #[arg(long, value_parser = one_of(protocol_choices()))]
     pub protocol: Option<String>,
     /// Seeds to run, from A to B - 1
-    #[arg(long, value_name = "A..B", value_parser = seeds)]
+    #[arg(long, value_name = "A..B", value_parser = parse_seed_range)]
     pub seeds: (u64, u64),
     /// Number of nodes [default: each seed picks 3, 4 or 5, or as few as possible if you use --with]
     #[arg(long, value_parser = clap::value_parser!(u8).range(1..=26))]
@@ -82,12 +83,12 @@ pub struct Sweep {
     #[arg(long = "threads", alias = "jobs", value_name = "N", value_parser = clap::value_parser!(u8).range(1..))]
     pub jobs: Option<u8>,
     /// Split the seeds into N shards and run only shard I, counting from 0
-    #[arg(long, value_name = "I/N", value_parser = shard)]
+    #[arg(long, value_name = "I/N", value_parser = parse_shard)]
     pub shard: Option<(u64, u64)>,
     /// Run a mutant (a variant with one deliberate bug) instead of the correct protocol: see `cargo paxos mutants`.
     /// Some are available only in a sweep, including X1 (leases and members), X2 (an overdue lease), X3 (an old copy),
     /// X4 to X6 (the host), X7 (a delayed election), and X8 and X9 (mixed parts of different snapshots)
-    #[arg(long, value_parser = Mutant::of_sweep)]
+    #[arg(long, value_parser = Mutant::parse_for_sweep)]
     pub mutant: Option<Mutant>,
     /// Allow only these kinds of fault, separated by commas, or `none` [default: all that the seed selects]
     #[arg(long, value_name = "FAULTS", value_parser = any_case::<Faults>)]
@@ -96,7 +97,7 @@ pub struct Sweep {
     /// to 20s for the host, 4s for all others]
     #[arg(long, value_name = "TIME", value_parser = args::duration)]
     pub failing: Option<Duration>,
-    #[arg(help = format!("Write the client history to this file, in the paxos-history/1 format. Only for {}", those(has_history)))]
+    #[arg(help = format!("Write the client history to this file, in the paxos-history/1 format. Only for {}", list_protocols_where(records_history)))]
     #[arg(long, value_name = "FILE")]
     pub history: Option<PathBuf>,
     /// Write all promises, proposals, votes and learned values to this file, in the paxos-trace/1 format
@@ -115,62 +116,69 @@ pub struct Sweep {
 }
 
 impl Sweep {
-    /// The protocol of all runs. `None` if each seed draws one.
+    /// Returns the protocol that every run uses, or `None` if each seed picks its own.
     #[must_use]
     pub fn protocol(&self) -> Option<&str> {
         self.protocol.as_deref().or(self.mutant.map(Mutant::protocol))
     }
 
-    /// Checks that the flags can be combined.
+    /// Checks that the flags are compatible.
     pub(super) fn check(&self) -> Result<(), String> {
-        let (protocol, has_spare) = (self.protocol().unwrap_or_default(), self.spare.is_some_and(|spare| 0 < spare));
-        names::check_protocol(self.mutant, protocol)?;
-        if self.history.is_some() && !has_history(protocol) {
+        let protocol = self.protocol().unwrap_or_default(); // empty if each seed picks its own
+        let has_spare_nodes = self.spare.is_some_and(|spare| spare > 0);
+
+        names::check_mutant_protocol(self.mutant, protocol)?;
+        if self.history.is_some() && !records_history(protocol) {
             return Err(format!(
                 "--history requires a protocol that records a client history\nhelp: use --protocol {}",
-                those(has_history)
+                list_protocols_where(records_history)
             ));
         }
-        if has_spare && !protocol.is_empty() && !has_leader(protocol) {
+
+        if has_spare_nodes && !protocol.is_empty() && !is_leader_based(protocol) {
             return Err(format!(
                 "cannot use --spare with {protocol}: spare nodes are for membership changes, which this protocol \
                  doesn't support\nhelp: omit --spare, or use --protocol {}",
-                those(has_leader)
+                list_protocols_where(is_leader_based)
             ));
         }
-        if has_spare && protocol == "kv" && self.mutant.is_some() {
+        if has_spare_nodes && protocol == "kv" && self.mutant.is_some() {
             return Err(
                 "cannot use --spare with a mutant of the store: these mutants don't support membership changes"
                     .to_owned(),
             );
         }
-        if has_spare && self.trace.is_some() {
+        if has_spare_nodes && self.trace.is_some() {
             return Err("cannot use --spare with --trace: a trace can't represent membership changes".to_owned());
         }
-        if has_spare && self.nodes.is_some_and(|nodes| nodes < 3) {
+        if has_spare_nodes && self.nodes.is_some_and(|nodes| nodes < 3) {
             return Err("--spare requires at least 3 nodes, because a node may lose its disk".to_owned());
         }
+
         match protocol {
             "" if self.trace.is_some() => Err(format!(
                 "--trace requires all runs to use the same protocol\nhelp: add --protocol {}",
-                those(has_traces)
+                list_protocols_where(supports_traces)
             )),
-            _ if self.trace.is_some() && !has_traces(protocol) => Err(NO_PAXOS.to_owned()),
+            _ if self.trace.is_some() && !supports_traces(protocol) => Err(NO_TRACES_ERROR.to_owned()),
             _ => Ok(()),
         }
     }
 }
 
-/// The names of the protocols that can be simulated, with their descriptions. `epaxos` is a store, but its mutants have
-/// only the commands of scripts.
-fn protocols() -> Vec<(&'static str, String)> {
+/// Returns the name and description of everything that `--protocol` accepts: protocols, stores and services.
+///
+/// `epaxos` already selects the store on Egalitarian Paxos, so that store isn't listed a second time. Its mutants,
+/// however, run only the commands that scripts can use.
+fn protocol_choices() -> Vec<(&'static str, String)> {
     let entries = ENTRIES.iter().filter(|entry| entry.purpose != Purpose::LogWithoutLeader);
     let stores = Protocol::ALL.into_iter().filter(|store| store.entry().purpose != Purpose::Graph);
     let stores = stores.map(|store| (store.world(), format!("A key-value store on {}", store.title())));
-    let services = SERVICES.map(|(name, about)| (name, about.into()));
+    let services = SERVICES.map(|(name, description)| (name, description.into()));
     entries.map(|entry| (entry.name, entry.about.into())).chain(stores).chain(services).collect()
 }
 
+/// The name and description of each service that a sweep can simulate.
 const SERVICES: [(&str, &str); 4] = [
     ("etcd", "The coordination service, with clients that use watches and leases"),
     ("own", "An application's own state machine on Multi-Paxos"),
@@ -178,22 +186,25 @@ const SERVICES: [(&str, &str); 4] = [
     ("host-raft", "Like host, but with Raft"),
 ];
 
-/// The protocols that have a property, as a text.
-fn those(property: fn(&str) -> bool) -> String {
-    either(&protocols().iter().map(|(name, _)| *name).filter(|name| property(name)).collect::<Vec<_>>())
+/// Lists the protocols whose names satisfy `predicate`, in the form `a, b or c`.
+fn list_protocols_where(predicate: fn(&str) -> bool) -> String {
+    let matching: Vec<_> = protocol_choices().iter().map(|(name, _)| *name).filter(|name| predicate(name)).collect();
+    either(&matching)
 }
 
-fn has_history(name: &str) -> bool {
-    Protocol::ALL.iter().any(|store| store.world() == name || !store.has_log() && store.name() == name)
+/// Returns true if `name` selects a key-value store, whose runs record a client history.
+fn records_history(name: &str) -> bool {
+    Protocol::ALL.iter().any(|store| store.world() == name || (!store.has_log() && store.name() == name))
 }
 
-fn has_leader(name: &str) -> bool {
+/// Returns true if `name` selects a leader-based log, or a store or service that runs on one.
+fn is_leader_based(name: &str) -> bool {
     entry(name).is_some_and(|entry| entry.purpose == Purpose::Log)
         || Protocol::ALL.iter().any(|store| store.world() == name && store.has_leader())
         || SERVICES.iter().any(|(service, _)| *service == name)
 }
 
-/// The names of features.
+/// The value of `--with`: the names of the features that every run uses.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Features(pub Vec<String>);
 
@@ -201,15 +212,13 @@ impl FromStr for Features {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        words(text, "features")?
-            .into_iter()
-            .map(|word| names::name_of("feature")(word))
-            .collect::<Result<_, _>>()
-            .map(Self)
+        let parse_feature = names::name_parser("feature");
+        let features = split_list(text, "features")?.into_iter().map(parse_feature).collect::<Result<_, _>>()?;
+        Ok(Self(features))
     }
 }
 
-/// Kinds of faults, with the names that the command line uses.
+/// The value of `--faults`: the random faults to allow, and the faults that target rare situations.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Faults(pub Vec<Kind>, pub Vec<Aim>);
 
@@ -217,44 +226,51 @@ impl FromStr for Faults {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        let (mut kinds, mut aims) = (Vec::new(), Vec::new());
-        for word in words(text, "fault types")? {
-            let or_aims = |error| Aim::ALL.iter().fold(error, |error: String, aim| format!("{error}, {}", aim.word()));
-            match Aim::ALL.iter().find(|aim| aim.word() == word) {
-                Some(aim) => aims.push(*aim),
-                None => kinds.push(word.parse().map_err(or_aims)?),
+        let mut random_faults = Vec::new();
+        let mut targeted_faults = Vec::new();
+
+        // The error from parsing a `Kind` lists only the random faults, so add the targeted ones.
+        let append_targeted =
+            |error| Aim::ALL.iter().fold(error, |error: String, aim| format!("{error}, {}", aim.word()));
+        for fault_name in split_list(text, "fault types")? {
+            match Aim::ALL.iter().find(|aim| aim.word() == fault_name) {
+                Some(aim) => targeted_faults.push(*aim),
+                None => random_faults.push(fault_name.parse().map_err(append_targeted)?),
             }
         }
-        Ok(Self(kinds, aims))
+
+        Ok(Self(random_faults, targeted_faults))
     }
 }
 
-/// The words of a list with commas. An empty list must be written as `none`.
-fn words<'a>(text: &'a str, what: &str) -> Result<Vec<&'a str>, String> {
-    match text.split(',').map(str::trim).filter(|word| !word.is_empty()).collect::<Vec<_>>() {
-        words if words.is_empty() => Err(format!("expected a comma-separated list of {what}, or `none`")),
-        words if words == ["none"] => Ok(Vec::new()),
-        words => Ok(words),
+/// Splits a comma-separated list. An empty list must be written as `none`. `description` names the items in the error
+/// message.
+fn split_list<'a>(text: &'a str, description: &str) -> Result<Vec<&'a str>, String> {
+    let items: Vec<_> = text.split(',').map(str::trim).filter(|item| !item.is_empty()).collect();
+    match items[..] {
+        [] => Err(format!("expected a comma-separated list of {description}, or `none`")),
+        ["none"] => Ok(Vec::new()),
+        _ => Ok(items),
     }
 }
 
-/// Parses `A..B`. The range contains A, but not B.
-fn seeds(text: &str) -> Result<(u64, u64), String> {
+/// Parses a non-empty range of seeds, `A..B`, which includes A and excludes B.
+fn parse_seed_range(text: &str) -> Result<(u64, u64), String> {
     match text.split_once("..").map(|(first, end)| (first.parse(), end.parse())) {
         Some((Ok(first), Ok(end))) if first < end => Ok((first, end)),
         _ => Err("expected A..B with A smaller than B, such as 0..1000 for the seeds 0 to 999".to_owned()),
     }
 }
 
-/// Parses `I/N`. The first part is 0.
-fn shard(text: &str) -> Result<(u64, u64), String> {
-    match text.split_once('/').map(|(part, parts)| (part.parse(), parts.parse())) {
-        Some((Ok(part), Ok(parts))) if part < parts => Ok((part, parts)),
+/// Parses `I/N`, which selects shard I of N, counting from 0.
+fn parse_shard(text: &str) -> Result<(u64, u64), String> {
+    match text.split_once('/').map(|(index, count)| (index.parse(), count.parse())) {
+        Some((Ok(index), Ok(count))) if index < count => Ok((index, count)),
         _ => Err("expected I/N with I smaller than N, such as 0/4 for the first of four shards".to_owned()),
     }
 }
 
-const MERGE_EXAMPLES: &str = "\
+const MERGE_HELP: &str = "\
 Examples:
   cargo paxos merge 0.json 1.json 2.json 3.json
   cargo paxos merge *.json --out all.json --json
@@ -267,7 +283,7 @@ together; 3 undecided: seeds are missing; 4 the command could not finish.";
 
 /// Merge the results of several sweeps and list any missing or duplicate seeds
 #[derive(Args)]
-#[command(after_help = MERGE_EXAMPLES)]
+#[command(after_help = MERGE_HELP)]
 pub struct Merge {
     /// Files written by `cargo paxos sweep --out`
     #[arg(required = true)]
@@ -285,22 +301,25 @@ mod tests {
     use super::*;
 
     #[test]
-    fn lists_can_have_spaces_and_end_with_a_comma() {
-        let list: Faults = "lost,one-way".parse().expect("two kinds");
-        assert_eq!(list.0.len(), 2);
-        assert_eq!(" lost, one-way,".parse(), Ok(list));
+    fn lists_allow_spaces_and_a_trailing_comma() {
+        let faults: Faults = "lost,one-way".parse().expect("two kinds");
+        assert_eq!(faults.0.len(), 2);
+        assert_eq!(" lost, one-way,".parse(), Ok(faults));
+
         assert_eq!("none".parse(), Ok(Faults(Vec::new(), Vec::new())));
         assert!(",".parse::<Faults>().is_err());
     }
 
     #[test]
-    fn seeds_and_shards_are_checked() {
-        assert_eq!((seeds("3..9"), shard("1/4")), (Ok((3, 9)), Ok((1, 4))));
-        for wrong in ["", "3", "9..3", "3..3", "a..b"] {
-            assert!(seeds(wrong).is_err(), "{wrong}");
+    fn only_valid_seed_ranges_and_shards_parse() {
+        assert_eq!(parse_seed_range("3..9"), Ok((3, 9)));
+        assert_eq!(parse_shard("1/4"), Ok((1, 4)));
+
+        for invalid_range in ["", "3", "9..3", "3..3", "a..b"] {
+            assert!(parse_seed_range(invalid_range).is_err(), "{invalid_range}");
         }
-        for wrong in ["", "4", "4/4", "0/0", "a/b"] {
-            assert!(shard(wrong).is_err(), "{wrong}");
+        for invalid_shard in ["", "4", "4/4", "0/0", "a/b"] {
+            assert!(parse_shard(invalid_shard).is_err(), "{invalid_shard}");
         }
     }
 }

@@ -1,4 +1,4 @@
-//! The flags of `paxos torture`.
+//! Flags for `paxos torture`, which injects faults into a cluster of real processes and checks the results.
 
 use std::path::PathBuf;
 
@@ -22,7 +22,7 @@ use paxos_server::{
 /// may be lost, and all nodes must have the same state. No node may have exited unexpectedly or used too much memory,
 /// and the cluster must accept writes again. Ctrl-C stops the faults early, and the run is still checked.
 #[derive(clap::Args)]
-#[command(after_help = EXAMPLES)]
+#[command(after_help = TORTURE_HELP)]
 pub struct Torture {
     /// Number of nodes
     #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(u8).range(3..=9))]
@@ -104,49 +104,64 @@ pub struct Features {
 }
 
 impl Torture {
-    /// The protocols from which the seed selects one. It is not empty if the flags are valid.
+    /// Returns the protocols from which the seed picks one. The list is never empty if the flags are valid.
     #[must_use]
-    pub fn protocols(&self) -> Vec<Protocol> {
-        let is_free = self.protocol.is_none() && self.trace.is_none() && self.faults.iter().all(Option::is_none);
-        let all = if is_free { Protocol::ALL.to_vec() } else { vec![self.protocol.unwrap_or_default()] };
-        all.into_iter().filter(|protocol| self.fits(*protocol).is_ok()).collect()
+    pub fn candidate_protocols(&self) -> Vec<Protocol> {
+        let is_unconstrained =
+            self.protocol.is_none() && self.trace.is_none() && self.faults.iter().all(Option::is_none);
+        let candidates =
+            if is_unconstrained { Protocol::ALL.to_vec() } else { vec![self.protocol.unwrap_or_default()] };
+        candidates.into_iter().filter(|protocol| self.check_protocol(*protocol).is_ok()).collect()
     }
 
-    /// Checks that this fault is possible. A recorded run has only the first nodes, and cannot show lost data.
+    /// Checks that `fault` can be injected with `protocol`. `--record` rules out some faults, because a recorded run is
+    /// limited to the initial nodes and can't represent lost data.
     ///
     /// # Errors
     ///
-    /// If it is not possible. The text is for the user.
-    pub const fn allows(&self, protocol: Protocol, fault: Fault) -> Result<(), &'static str> {
-        let (has_leader, recalls) =
-            (protocol.has_leader() && self.trace.is_none(), protocol.recalls() && self.trace.is_none());
+    /// Returns a message for the user if the fault can't be injected.
+    pub const fn check_fault(&self, protocol: Protocol, fault: Fault) -> Result<(), &'static str> {
+        let is_recording = self.trace.is_some(); // the field for `--record`
+        let can_change_members = protocol.has_leader() && !is_recording;
+        let can_recover_data = protocol.recalls() && !is_recording;
+
         match fault {
-            Fault::Members if !has_leader => {
+            Fault::Members if !can_change_members => {
                 Err("--faults members requires a leader-based protocol and can't be used with --record")
             }
-            Fault::Away if !has_leader => {
+            Fault::Away if !can_change_members => {
                 Err("--faults away requires a leader-based protocol and can't be used with --record")
             }
-            Fault::Copy if !has_leader => {
+            Fault::Copy if !can_change_members => {
                 Err("--faults copy requires a leader-based protocol and can't be used with --record")
             }
-            Fault::Wipe if !recalls => Err("--faults wipe requires --protocol multi and can't be used with --record"),
+            Fault::Wipe if !can_recover_data => {
+                Err("--faults wipe requires --protocol multi and can't be used with --record")
+            }
             _ => Ok(()),
         }
     }
 
+    /// Checks that at least one protocol is compatible with the flags.
     pub(super) fn check(&self) -> Result<(), String> {
-        if self.protocols().is_empty() { self.fits(self.protocol.unwrap_or_default()) } else { Ok(()) }
+        if self.candidate_protocols().is_empty() {
+            self.check_protocol(self.protocol.unwrap_or_default())
+        } else {
+            Ok(())
+        }
     }
 
-    fn fits(&self, protocol: Protocol) -> Result<(), String> {
-        self.faults.iter().flatten().try_for_each(|fault| self.allows(protocol, *fault))?;
+    /// Checks that `protocol` supports the requested faults and features.
+    fn check_protocol(&self, protocol: Protocol) -> Result<(), String> {
+        self.faults.iter().flatten().try_for_each(|fault| self.check_fault(protocol, *fault))?;
+
         let Features { leases, thrifty, snapshots, quorums, .. } = self.features;
         if let Some(rule) = quorums {
             protocol.entry().allows(rule)?;
             rule.of(NodeSet::first(self.nodes))
                 .map_err(|problem| format!("cannot use --quorums '{rule}': {problem}"))?;
         }
+
         let problem = if leases == Some(true) && !protocol.has_leader() {
             &format!(
                 "--leases requires --protocol {}, because the other protocols have no leader",
@@ -165,7 +180,7 @@ impl Torture {
     }
 }
 
-const EXAMPLES: &str = "Examples:
+const TORTURE_HELP: &str = "Examples:
   paxos torture                                   five nodes for one minute, with a random seed
   paxos torture --nodes 3 --seconds 10 --seed 7 --verbose
   paxos torture --faults kill,pause               only kill and pause nodes

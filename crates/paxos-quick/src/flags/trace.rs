@@ -1,10 +1,10 @@
-//! The flags of `paxos trace`.
+//! Flags for `paxos trace`, which replays a recorded run and converts it to a diagram, script, test or trace.
 
 use std::path::PathBuf;
 
 use clap::{Args, ValueEnum};
 
-const EXAMPLES: &str = "\
+const TRACE_HELP: &str = "\
 Examples:
   cargo paxos sim basic --seed 7 --record seven.run && cargo paxos trace seven.run
   cargo paxos trace seven.run --format script > seven.script  a script for `cargo paxos run`
@@ -21,27 +21,27 @@ and checks all invariants.
 Exit code: 0 all invariants held; 1 an invariant was violated; 2 invalid arguments, or a file is neither a run nor a \
 script; 4 the command could not finish, for example because a node could not have done what was recorded.";
 
-/// Whether a trace of this protocol can be checked against Lamport's specification of Paxos.
+/// Returns true if this protocol's traces can be checked against Lamport's specification of Paxos.
 ///
-/// The specification does not allow all correct runs of the other protocols, such as:
+/// The other protocols have correct runs that the specification doesn't allow. For example:
 ///
-/// - Raft: a node can remove entries from the end of its log, and a term does not belong to a node.
-/// - Fast Paxos: the fast ballot can contain several values, and no proposer is elected in it.
-/// - CASPaxos: a trace shows each register as a log of its changes, and a change that was not chosen can disappear from
-///   this log.
-/// - A log without a leader: each slot has its own promises.
-pub fn has_traces(protocol: &str) -> bool {
+/// - In Raft, a node can remove entries from the end of its log, and a term doesn't belong to a particular node.
+/// - In Fast Paxos, the fast ballot has no elected proposer and can contain several values.
+/// - In CASPaxos, a trace represents each register as a log of its changes, and a change that wasn't chosen can
+///   disappear from that log.
+/// - In a leaderless log, each slot has its own promises.
+pub fn supports_traces(protocol: &str) -> bool {
     ["basic", "multi", "kv"].contains(&protocol)
 }
 
-/// The error message for a protocol without traces.
-pub const NO_PAXOS: &str = "traces are available only for the protocols basic, multi and kv\nnote: a trace is checked \
+/// The error message for a protocol that doesn't support traces.
+pub const NO_TRACES_ERROR: &str = "traces are available only for the protocols basic, multi and kv\nnote: a trace is checked \
     against the specification of Paxos, which does not allow every run of Raft, Fast Paxos, CASPaxos, Egalitarian \
     Paxos or a leaderless log. Runs of those protocols and of paxos-small are checked only against the invariants";
 
 /// Replay a recorded run, check it and convert it to another format
 #[derive(Args)]
-#[command(after_help = EXAMPLES)]
+#[command(after_help = TRACE_HELP)]
 pub struct TraceCommand {
     /// A recorded simulation run, the recorded runs of all nodes in a cluster, or a script
     #[arg(required = true)]
@@ -50,8 +50,8 @@ pub struct TraceCommand {
     #[arg(long)]
     pub correct: bool,
     /// Output format
-    #[arg(long = "format", alias = "to", value_name = "FORMAT", value_enum, default_value_t = Form::Text)]
-    pub to: Form,
+    #[arg(long = "format", alias = "to", value_name = "FORMAT", value_enum, default_value_t = OutputFormat::Text)]
+    pub to: OutputFormat,
     /// Output file [default: standard output]
     #[arg(short, long = "out", alias = "output", value_name = "FILE")]
     pub output: Option<PathBuf>,
@@ -62,7 +62,7 @@ pub struct TraceCommand {
 
 /// The format in which a run is written.
 #[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]
-pub enum Form {
+pub enum OutputFormat {
     /// A space-time diagram for the terminal
     Text,
     /// A script for `paxos run`, with the effects of each command

@@ -1,4 +1,4 @@
-//! `paxos kv load`: runs many clients at the same time, and measures their latency.
+//! `paxos kv load`, which runs many concurrent clients against a store and measures their throughput and latency.
 
 use std::{
     hash::{BuildHasher, RandomState},
@@ -60,90 +60,117 @@ impl LoadCommand {
         let plan = Plan {
             config: self.target.unbound_config()?,
             clients: self.clients,
-            connections: self.connections(),
-            work: Work::generated(self.mix()),
+            connections: self.connection_count(),
+            work: Work::generated(self.operation_mix()),
             history: self.history.is_some(),
             begins: (Instant::now(), 0),
         };
-        let stop = stop_on_interrupt()?;
-        // Create the file before the load, so that the user sees an error now and not at the end.
-        if let Some(Err(error)) = self.history.as_deref().map(|file| save_history(&[], file)) {
+        let interrupted = stop_on_interrupt()?;
+
+        // Create the history file now, so that an unwritable path is reported before the run instead of after it.
+        if let Some(file) = &self.history
+            && let Err(error) = save_history(&[], file)
+        {
             return Err(self.target.failed(format_args!("{error:#}"), false).into());
         }
-        let bar = styled_bar("{bar:30} {pos}/{len} s, {msg}", self.seconds, self.target.json());
+
+        let progress_bar = styled_bar("{bar:30} {pos}/{len} s, {msg}", self.seconds, self.target.json());
         let load = Load::start(plan)?;
-        let end = Instant::now() + Duration::from_secs(self.seconds);
-        // After the end of the load, the clients still wait for their last answers. In a cluster that does not work,
-        // this can take long. So Ctrl-C ends this wait too.
+        let end_time = Instant::now() + Duration::from_secs(self.seconds);
+
+        // When the time is up, the clients still wait for their outstanding responses. That can take a long time if the
+        // cluster is unavailable, so Ctrl-C also cancels this wait.
         while !load.is_over() {
-            let left = end.saturating_duration_since(Instant::now());
-            if stop.load(Ordering::Relaxed) {
+            let remaining = end_time.saturating_duration_since(Instant::now());
+            if interrupted.load(Ordering::Relaxed) {
                 load.cancel();
-            } else if left.is_zero() {
+            } else if remaining.is_zero() {
                 load.stop();
             }
-            bar.set_position(load.now() / 1_000_000_000);
-            bar.set_message(counted(load.done(), "operation"));
-            thread::sleep(if left.is_zero() { SOON } else { TICK.min(left) });
+            progress_bar.set_position(load.now() / 1_000_000_000);
+            progress_bar.set_message(counted(load.done(), "operation"));
+            thread::sleep(if remaining.is_zero() { DRAIN_POLL_INTERVAL } else { POLL_INTERVAL.min(remaining) });
         }
-        let seen = load.join()?;
-        bar.finish_and_clear();
-        self.print(&seen);
+
+        let results = load.join()?;
+        progress_bar.finish_and_clear();
+        self.print_results(&results);
         if let Some(file) = &self.history {
-            save_history(&seen.history, file)?;
+            save_history(&results.history, file)?;
         }
-        if 0 < seen.failed + seen.unknown && !stop.load(Ordering::Relaxed) {
-            self.target.trouble().into_iter().for_each(on_stderr);
+
+        let has_failures = results.failed + results.unknown > 0;
+        if has_failures && !interrupted.load(Ordering::Relaxed) {
+            for advice in self.target.trouble() {
+                on_stderr(advice);
+            }
         }
-        Ok(ExitCode::from(u8::from(seen.failed + seen.unknown > 0)))
+        Ok(ExitCode::from(u8::from(has_failures)))
     }
 
-    fn mix(&self) -> Mix {
+    /// Builds the workload's mix of operations from the flags.
+    fn operation_mix(&self) -> Mix {
         let Self { keys, reads, puts, .. } = *self;
         let kinds = if puts { &[Kind::Put] } else { EVERY_KIND };
-        // The check of a history assumes that its keys had no values at first. So a run with a history uses new keys.
-        let own = || format!("run-{:016x}-", RandomState::new().hash_one(process::id()));
-        let prefix = self.history.as_ref().map_or_else(String::new, |_| own());
+
+        // The linearizability checker assumes that keys start without values, so a run with a history needs fresh keys.
+        let prefix = if self.history.is_some() {
+            format!("run-{:016x}-", RandomState::new().hash_one(process::id()))
+        } else {
+            String::new()
+        };
+
         Mix { prefix, keys, value_size: self.value_size as usize, writes: 100 - reads, kinds, retire: None }
     }
 
-    fn connections(&self) -> u64 {
-        self.connections.unwrap_or(self.clients.div_ceil(SHARED))
+    fn connection_count(&self) -> u64 {
+        self.connections.unwrap_or(self.clients.div_ceil(DEFAULT_CLIENTS_PER_CONNECTION))
     }
 
-    fn print(&self, seen: &Seen) {
-        let [median, p99, p999, longest] = [50.0, 99.0, 99.9, 100.0]
-            .map(|percent| (!seen.latency.is_empty()).then(|| seen.percentile(percent).as_secs_f64() * 1e3));
+    fn print_results(&self, results: &Seen) {
+        // Latencies in milliseconds, or `None` if none were recorded.
+        let [median, p99, p999, max] = [50.0, 99.0, 99.9, 100.0]
+            .map(|percent| (!results.latency.is_empty()).then(|| results.percentile(percent).as_secs_f64() * 1e3));
+
         if self.target.json() {
             return say(json!({
-                "clients": self.clients, "connections": self.connections(), "value_size": self.value_size, "keys": self.keys, "reads_percent": self.reads, "puts": self.puts,
-                "seconds": seen.took.as_secs_f64(), "answered": seen.answered, "writes": seen.acknowledged, "not_done": seen.failed,
-                "unknown": seen.unknown, "operations_per_second": seen.rate(), "p50_ms": median, "p99_ms": p99,
-                "p99.9_ms": p999, "max_ms": longest, "trouble": seen.trouble, "optimised": IS_OPTIMISED,
+                "clients": self.clients, "connections": self.connection_count(), "value_size": self.value_size,
+                "keys": self.keys, "reads_percent": self.reads, "puts": self.puts,
+                "seconds": results.took.as_secs_f64(), "answered": results.answered, "writes": results.acknowledged,
+                "not_done": results.failed, "unknown": results.unknown, "operations_per_second": results.rate(),
+                "p50_ms": median, "p99_ms": p99, "p99.9_ms": p999, "max_ms": max,
+                "trouble": results.trouble, "optimised": IS_OPTIMISED,
             }));
         }
-        if seen.answered == 0 {
-            let (seconds, Seen { failed, unknown, .. }) = (seen.took.as_secs_f64(), seen);
+
+        if results.answered == 0 {
+            let seconds = results.took.as_secs_f64();
+            let Seen { failed, unknown, .. } = results;
             say(format_args!(
                 "No operation completed in {seconds:.1} s. Failed operations: {failed} not executed, {unknown} with \
                  unknown outcome"
             ));
-            return seen.trouble.iter().for_each(|trouble| say(format_args!("last error: {trouble}")));
+            if let Some(last_error) = &results.trouble {
+                say(format_args!("last error: {last_error}"));
+            }
+            return;
         }
+
         say(format_args!(
             "{} completed in {:.1} s ({:.0} per second), including {}; {} not executed, {} with unknown outcome",
-            counted(seen.answered, "operation"),
-            seen.took.as_secs_f64(),
-            seen.rate(),
-            counted(seen.acknowledged, "write"),
-            seen.failed,
-            seen.unknown
+            counted(results.answered, "operation"),
+            results.took.as_secs_f64(),
+            results.rate(),
+            counted(results.acknowledged, "write"),
+            results.failed,
+            results.unknown
         ));
-        let [median, p99, p999, longest] =
-            [median, p99, p999, longest].map(|time| time.map_or("-".into(), |time| format!("{time:.2}")));
-        say(format_args!("latency of all operations in ms: p50 {median}, p99 {p99}, p99.9 {p999}, max {longest}"));
-        if let Some(trouble) = &seen.trouble {
-            say(format_args!("last error: {trouble}"));
+        let [median, p99, p999, max] =
+            [median, p99, p999, max].map(|latency| latency.map_or("-".into(), |ms| format!("{ms:.2}")));
+        say(format_args!("latency of all operations in ms: p50 {median}, p99 {p99}, p99.9 {p999}, max {max}"));
+
+        if let Some(last_error) = &results.trouble {
+            say(format_args!("last error: {last_error}"));
         }
         if !IS_OPTIMISED {
             say(
@@ -154,10 +181,10 @@ impl LoadCommand {
     }
 }
 
-/// The number of clients that share a connection, unless the user sets another one.
-const SHARED: u64 = 256;
+/// How many clients share a connection if the user doesn't pass `--connections`.
+const DEFAULT_CLIENTS_PER_CONNECTION: u64 = 256;
 
-/// The pause between two checks of the clients.
-const TICK: Duration = Duration::from_millis(100);
-/// The pause between two checks after the end of the load, when the clients only wait for their last answers.
-const SOON: Duration = Duration::from_millis(5);
+/// How often to update the progress bar and check whether the load should stop.
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
+/// How often to poll once the time is up and the clients are only waiting for their outstanding responses.
+const DRAIN_POLL_INTERVAL: Duration = Duration::from_millis(5);

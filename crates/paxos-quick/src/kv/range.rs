@@ -1,7 +1,7 @@
-//! `paxos kv range`: prints keys with their values.
+//! `paxos kv range`, which prints a range of keys and their values.
 //!
-//! The nodes return a range in pages, and each page is printed before the next one is read. So this command needs the
-//! same memory for a small store as for a large one.
+//! The nodes return a range one page at a time. Each page is printed before the next one is requested, so the command's
+//! memory use doesn't depend on the size of the store.
 
 use std::{
     io::{self, Write as _},
@@ -16,7 +16,7 @@ use paxos_kv::{
 use paxos_messages::Bytes;
 use serde_json::json;
 
-use super::{Purpose, Target, bytes, client, insert, stale};
+use super::{Purpose, Target, client, insert_bytes, stale, to_bytes};
 use crate::{knowledge, load::runtime, output::on_stderr};
 
 /// Print keys and their values in key order
@@ -52,41 +52,55 @@ pub(super) struct RangeCommand {
 
 impl RangeCommand {
     pub(super) fn run(self) -> anyhow::Result<ExitCode> {
-        let (config, knows) = self.stale.then(|| stale::one_node(&self.target)).transpose()?.unzip();
-        let (client, runtime) = (client(config.map_or_else(|| self.target.config(), Ok)?).stay(), runtime()?);
-        // A store has fewer keys than `u32::MAX`: see `MAX_STORE`.
-        let (mut next, mut left, mut is_first) = (Some(bytes(&self.start)), self.limit.unwrap_or(u32::MAX), true);
+        let (config, readiness) = if self.stale {
+            let (config, readiness) = stale::pick_node(&self.target)?;
+            (config, Some(readiness))
+        } else {
+            (self.target.config()?, None)
+        };
+        let client = client(config).stay();
+        let runtime = runtime()?;
         let purpose = if self.stale { Purpose::Other } else { Purpose::Read };
-        while let Some(start) = next {
-            let page = runtime.block_on(self.page(&client, start, left));
-            let page = page.map_err(|error| self.target.unanswered_for(purpose, &error, client.mismatch()))?;
-            let text = if self.target.json() { json_text(&page, is_first) } else { text(&page) };
-            (left, is_first) = (left.saturating_sub(page.entries.len() as u32), false);
-            next = page.next.filter(|_| 0 < left);
-            let end = if self.target.json() && next.is_none() { "]\n" } else { "" };
-            match io::stdout().lock().write_all((text + end).as_bytes()) {
-                // The reader has closed the pipe, as `| head` does. So it does not need the other pages.
+
+        let mut next_start = Some(to_bytes(&self.start));
+        let mut remaining = self.limit.unwrap_or(u32::MAX); // `MAX_STORE` keeps the number of keys below this
+        let mut is_first_page = true;
+        while let Some(start) = next_start {
+            let result = runtime.block_on(self.read_page(&client, start, remaining));
+            let page = result.map_err(|error| self.target.unanswered_for(purpose, &error, client.mismatch()))?;
+
+            let text = if self.target.json() { format_json(&page, is_first_page) } else { format_lines(&page) };
+            is_first_page = false;
+            remaining = remaining.saturating_sub(page.entries.len() as u32);
+            next_start = if remaining > 0 { page.next } else { None };
+
+            let terminator = if self.target.json() && next_start.is_none() { "]\n" } else { "" };
+            match io::stdout().lock().write_all((text + terminator).as_bytes()) {
+                // The reader has closed the pipe, as `| head` does, and doesn't need the remaining pages.
                 Err(error) if error.kind() == io::ErrorKind::BrokenPipe => break,
-                written => written.context("cannot write to standard output")?,
+                result => result.context("cannot write to standard output")?,
             }
         }
-        if let Some(knows) = knows
-            && let Some(warning) = stale::warning(&knows, &self.target)
+
+        if let Some(readiness) = readiness
+            && let Some(warning) = stale::staleness_warning(&readiness, &self.target)
         {
             on_stderr(warning);
             if self.target.json() {
-                on_stderr(json!({ "knows": knowledge::to_json(&knows) })); // the list on stdout has no place for it
+                // The array on stdout has no place for the readiness report.
+                on_stderr(json!({ "knows": knowledge::to_json(&readiness) }));
             }
         }
         Ok(ExitCode::SUCCESS)
     }
 
-    /// Reads the first page from `start` on, with at most `limit` keys.
-    async fn page(&self, client: &Client, start: Bytes, limit: u32) -> Result<Page, Error> {
-        let end = self.end.as_deref().map(bytes);
+    /// Reads one page of at most `limit` keys, beginning at `start`.
+    async fn read_page(&self, client: &Client, start: Bytes, limit: u32) -> Result<Page, Error> {
+        let end = self.end.as_deref().map(to_bytes);
         if !self.stale {
             return client.range(start, end, limit).await;
         }
+
         match client.read_stale(Query::Range { start, end, limit }).await? {
             Found::Page(page) => Ok(page),
             Found::Value(_) => Err(Error::Unknown("the node sent an unexpected response".into())),
@@ -94,28 +108,30 @@ impl RangeCommand {
     }
 }
 
-/// A line for each key.
-fn text(page: &Page) -> String {
-    let line = |(key, value): &(Bytes, Bytes)| format!("{}\t{}\n", escaped(key.as_slice()), escaped(value.as_slice()));
-    page.entries.iter().map(line).collect()
+/// Formats a page as one line per key, with a tab between the key and its value.
+fn format_lines(page: &Page) -> String {
+    let format_entry =
+        |(key, value): &(Bytes, Bytes)| format!("{}\t{}\n", escape(key.as_slice()), escape(value.as_slice()));
+    page.entries.iter().map(format_entry).collect()
 }
 
-/// A part of a JSON list, without its end. `is_first` is whether the list begins with this page.
-fn json_text(page: &Page, is_first: bool) -> String {
-    let mut text = String::from(if is_first { "[" } else { "" });
-    for (number, (key, value)) in page.entries.iter().enumerate() {
+/// Formats a page as part of a JSON array. The first page includes the opening bracket, and the caller adds the closing
+/// one.
+fn format_json(page: &Page, is_first_page: bool) -> String {
+    let mut text = String::from(if is_first_page { "[" } else { "" });
+    for (index, (key, value)) in page.entries.iter().enumerate() {
         let mut entry = json!({});
-        insert(&mut entry, "key", key);
-        insert(&mut entry, "value", value);
-        text += if is_first && number == 0 { "" } else { "," };
+        insert_bytes(&mut entry, "key", key);
+        insert_bytes(&mut entry, "value", value);
+        text += if is_first_page && index == 0 { "" } else { "," };
         text += &entry.to_string();
     }
     text
 }
 
-/// Text without tabs, line breaks and other control characters. A backslash begins an escape sequence, as in the text
-/// format of PostgreSQL's `COPY` and in the batch mode of MySQL.
-fn escaped(bytes: &[u8]) -> String {
+/// Escapes backslashes, control characters such as tabs and line breaks, and invalid UTF-8. Escape sequences start with
+/// a backslash, as in the text format of PostgreSQL's `COPY` and in MySQL's batch mode.
+fn escape(bytes: &[u8]) -> String {
     let mut text = String::with_capacity(bytes.len());
     for chunk in bytes.utf8_chunks() {
         for character in chunk.valid().chars() {
@@ -135,36 +151,41 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_bytes_that_would_be_misread_are_escaped() {
-        let check = |bytes: &[u8], expected: &str| assert_eq!(escaped(bytes), expected);
-        for ordinary in ["", "light blue", "\"it's\", 5 € 😀", "a,b;c=#1", " x "] {
-            check(ordinary.as_bytes(), ordinary);
+    fn only_ambiguous_bytes_are_escaped() {
+        let assert_escapes_to = |bytes: &[u8], expected: &str| assert_eq!(escape(bytes), expected);
+
+        for plain_text in ["", "light blue", "\"it's\", 5 € 😀", "a,b;c=#1", " x "] {
+            assert_escapes_to(plain_text.as_bytes(), plain_text);
         }
-        check(b"two\nlines\r\n", r"two\nlines\r\n");
-        check(b"a\tb", r"a\tb");
-        check(br"C:\temp", r"C:\\temp");
-        check(b"\x1b[1m\0\x7f", r"\x1b[1m\x00\x7f");
-        check(b"caf\xe9 \xe2\x82", r"caf\xe9 \xe2\x82");
-        check("\u{85}".as_bytes(), r"\xc2\x85");
+
+        assert_escapes_to(b"two\nlines\r\n", r"two\nlines\r\n");
+        assert_escapes_to(b"a\tb", r"a\tb");
+        assert_escapes_to(br"C:\temp", r"C:\\temp");
+        assert_escapes_to(b"\x1b[1m\0\x7f", r"\x1b[1m\x00\x7f");
+        assert_escapes_to(b"caf\xe9 \xe2\x82", r"caf\xe9 \xe2\x82");
+        assert_escapes_to("\u{85}".as_bytes(), r"\xc2\x85");
     }
 
     #[test]
-    fn the_pages_are_one_json_list_and_no_byte_is_lost() {
+    fn pages_form_one_json_array_without_losing_bytes() {
         let page = |entries: &[(&[u8], &[u8])]| {
             let entries = entries.iter().map(|(key, value)| ((*key).into(), (*value).into())).collect();
             Page { entries, next: None }
         };
-        let check = |pages: &[Page], expected: serde_json::Value| {
-            let pages = pages.iter().enumerate().map(|(number, page)| json_text(page, number == 0));
-            let whole = pages.collect::<String>() + "]";
-            assert_eq!(serde_json::from_str::<serde_json::Value>(&whole).expect("valid JSON"), expected);
+        let assert_json = |pages: &[Page], expected: serde_json::Value| {
+            let fragments = pages.iter().enumerate().map(|(index, page)| format_json(page, index == 0));
+            let array = fragments.collect::<String>() + "]";
+            assert_eq!(serde_json::from_str::<serde_json::Value>(&array).expect("valid JSON"), expected);
         };
-        let (a, b) =
-            (json!({ "key": "a", "value": "\t" }), json!({ "key": "b", "value": "\u{fffd}x", "value_hex": "ff78" }));
-        check(&[page(&[])], json!([]));
-        check(&[page(&[(b"a", b"\t"), (b"b", b"\xffx")])], json!([a, b]));
-        check(&[page(&[(b"a", b"\t")]), page(&[(b"b", b"\xffx")])], json!([a, b]));
-        // All keys after the first page can be deleted before the second one is read.
-        check(&[page(&[(b"a", b"\t")]), page(&[])], json!([a]));
+
+        let entry_a = json!({ "key": "a", "value": "\t" });
+        let entry_b = json!({ "key": "b", "value": "\u{fffd}x", "value_hex": "ff78" });
+
+        assert_json(&[page(&[])], json!([]));
+        assert_json(&[page(&[(b"a", b"\t"), (b"b", b"\xffx")])], json!([entry_a, entry_b]));
+        assert_json(&[page(&[(b"a", b"\t")]), page(&[(b"b", b"\xffx")])], json!([entry_a, entry_b]));
+
+        // A later page can be empty if the remaining keys were deleted after the first page was read.
+        assert_json(&[page(&[(b"a", b"\t")]), page(&[])], json!([entry_a]));
     }
 }

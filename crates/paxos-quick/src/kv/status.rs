@@ -1,4 +1,4 @@
-//! `paxos kv status` and `paxos kv transfer`: show the state of the nodes, and change the leader.
+//! `paxos kv status`, which shows the state of every node, and `paxos kv transfer`, which transfers leadership.
 
 use std::{
     process::ExitCode,
@@ -25,16 +25,14 @@ use crate::{
     voters::{self, both},
 };
 
-mod behind;
-
+mod catch_up;
 mod table;
-
 mod versions;
 mod warnings;
 
-use behind::{Behind, behind};
-use table::table;
-use warnings::{Warning, alarm, not_compared, warnings};
+use catch_up::{LaggingNode, find_lagging_nodes};
+use table::format_table;
+use warnings::{Warning, data_loss_warnings, divergence_alarm, uncompared_nodes_note};
 
 /// Show which node is the leader, and the state of each node's log, queues and disk
 #[derive(clap::Args)]
@@ -76,7 +74,7 @@ The transfer is rejected immediately if the node can't lead because it is a lear
 
 Exit code: 0 the node is the leader; 2 invalid arguments; 4 the command failed: another node is the leader, or there \
 is no leader.")]
-pub(super) struct Transfer {
+pub(super) struct TransferCommand {
     /// ID of the new leader
     #[arg(value_parser = args::node_id)]
     node: NodeId,
@@ -86,121 +84,167 @@ pub(super) struct Transfer {
 
 impl StatusCommand {
     pub(super) fn run(self) -> anyhow::Result<ExitCode> {
-        let (mut named, deadline) = (self.target.find()?, self.target.deadline());
-        let (mut inspected, members) = inspect_members(&mut named.config, deadline);
-        name_silent_nodes(&mut named, &mut inspected);
-        let config = &named.config;
-        let running = inspected.iter().filter(|(_, found)| found.is_ok()).map(|(node, _)| *node).collect();
-        // A silent node can use up a deadline. The others would then seem silent too, so each round gets its own.
+        let mut cluster = self.target.find()?;
         let deadline = self.target.deadline();
-        let ((overview, mut warnings), (states, versions)) = both(
-            || both(|| Overview::of(config, &inspected), || warnings(&named, &inspected, members.as_ref(), deadline)),
-            || both(|| compare(config, &inspected, deadline), || versions(config, running, deadline)),
+        let (mut inspections, members) = inspect_members(&mut cluster.config, deadline);
+        merge_silent_nodes(&mut cluster, &mut inspections);
+        let config = &cluster.config;
+        let running_nodes = inspections.iter().filter(|(_, result)| result.is_ok()).map(|(node, _)| *node).collect();
+
+        // Run the follow-up queries in parallel. Each round of queries gets a fresh deadline, because an unresponsive
+        // node can use up the previous one, which would make the other nodes look unresponsive too.
+        let deadline = self.target.deadline();
+        let ((overview, mut warnings), (comparison, versions)) = both(
+            || {
+                both(
+                    || Overview::of(config, &inspections),
+                    || data_loss_warnings(&cluster, &inspections, members.as_ref(), deadline),
+                )
+            },
+            || both(|| compare(config, &inspections, deadline), || versions(config, running_nodes, deadline)),
         );
         let members = members.map(|chosen| voters::in_use(chosen, &overview));
-        let behind = behind(config, &mut inspected, &overview, self.target.deadline());
-        let leader = leader(&inspected);
-        warnings.splice(..0, alarm(&inspected, &states));
+        let lagging_nodes = find_lagging_nodes(config, &mut inspections, &overview, self.target.deadline());
+        let leader = leader(&inspections);
+        warnings.splice(..0, divergence_alarm(&inspections, &comparison));
+
         if self.target.json() {
-            let silent = |(address, why)| json!({ "node": null, "address": address, "error": why });
-            let known = inspected.iter().map(|(node, found)| {
-                let mut fields = voters::with_vote(to_json(*node, config, found, &states), *node, &overview);
-                if let Some(it) = versions.get(node) {
-                    fields["version"] = json!({ "program": it.program, "in_effect": it.in_effect });
+            let silent_node_json = |(address, reason)| json!({ "node": null, "address": address, "error": reason });
+            let known_nodes = inspections.iter().map(|(node, result)| {
+                let mut fields = voters::with_vote(node_to_json(*node, config, result, &comparison), *node, &overview);
+                if let Some(version) = versions.get(node) {
+                    fields["version"] = json!({ "program": version.program, "in_effect": version.in_effect });
                 }
                 fields
             });
-            let nodes: Vec<_> = known.chain(named.silent.iter().map(silent)).collect();
+            let nodes: Vec<_> = known_nodes.chain(cluster.silent.iter().map(silent_node_json)).collect();
             say(json!({
                 "cluster": config.cluster, "leader": leader.map(|leader| leader.to_string()), "nodes": nodes,
-                "members": members.as_ref().map(|now| voters::to_json(now, &overview)),
-                "behind": behind.iter().map(Behind::to_json).collect::<Vec<_>>(),
+                "members": members.as_ref().map(|current| voters::to_json(current, &overview)),
+                "behind": lagging_nodes.iter().map(LaggingNode::to_json).collect::<Vec<_>>(),
                 "warnings": warnings.iter().map(Warning::to_json).collect::<Vec<_>>(),
             }));
         } else {
-            show(&named, &inspected, &states, leader, &warnings);
-            let is_news =
-                |now: &&Configuration| 0 < now.members.number || overview.can_vote(now.nodes()) != now.nodes();
-            members.iter().filter(is_news).for_each(|now| say(voters::summary(now, &overview)));
-            show_obstacles(&overview, &warnings);
-            versions::summary(inspected.keys().copied().collect(), &versions).into_iter().for_each(say);
-            behind.iter().for_each(|behind| say(format_args!("{behind}.")));
+            print_status(&cluster, &inspections, &comparison, leader, &warnings);
+            if let Some(current) = &members {
+                // Mention the members only if they have ever changed, or if some of them can't vote.
+                if current.members.number > 0 || overview.can_vote(current.nodes()) != current.nodes() {
+                    say(voters::summary(current, &overview));
+                }
+            }
+            print_nodes_unable_to_vote(&overview, &warnings);
+            if let Some(version_summary) = versions::upgrade_summary(inspections.keys().copied().collect(), &versions) {
+                say(version_summary);
+            }
+            for lagging_node in &lagging_nodes {
+                say(format_args!("{lagging_node}."));
+            }
         }
-        let serves = leader.is_some() || is_leaderless(&inspected);
-        if !serves && !self.target.json() {
-            self.target.remedies(Purpose::Other, config, &inspected, members.as_ref()).into_iter().for_each(on_stderr);
+
+        let is_available = leader.is_some() || is_leaderless(&inspections);
+        if !is_available && !self.target.json() {
+            for remedy in self.target.remedies(Purpose::Other, config, &inspections, members.as_ref()) {
+                on_stderr(remedy);
+            }
         }
-        Ok(ExitCode::from(u8::from(!serves || warnings.iter().any(|warning| warning.is_alarm))))
+
+        let has_alarm = warnings.iter().any(|warning| warning.is_alarm);
+        Ok(ExitCode::from(u8::from(!is_available || has_alarm)))
     }
 }
 
-/// An address of the user that turns out to be that of a member needs no line of its own. The first look at it has the
-/// better words for a refusal.
-fn name_silent_nodes(named: &mut Named, inspected: &mut Inspected) {
-    for (node, found) in inspected {
-        let address = named.config.nodes[node];
+/// Removes the unresponsive addresses that turn out to belong to known members, so that they aren't listed twice. If
+/// such a member rejected the connection, this keeps the reason from the first attempt, which is more informative.
+fn merge_silent_nodes(cluster: &mut Named, inspections: &mut Inspected) {
+    for (node, result) in inspections {
+        let address = cluster.config.nodes[node];
         for name in [address.to_string(), Address::behind(address).to_string()] {
-            if let (Some(first), Err(ClientError::Refused(why))) = (named.silent.remove(&name), &mut *found) {
-                // `first` is a displayed error, and displaying `why` adds the same prefix again.
+            if let (Some(first_error), Err(ClientError::Refused(reason))) = (cluster.silent.remove(&name), &mut *result)
+            {
+                // `first_error` is already formatted. Strip its prefix, or displaying the error would repeat it.
                 let prefix = ClientError::Refused(String::new()).to_string();
-                *why = first.strip_prefix(&prefix).unwrap_or(&first).to_owned();
+                *reason = first_error.strip_prefix(&prefix).unwrap_or(&first_error).to_owned();
             }
         }
     }
 }
 
-fn show(named: &Named, inspected: &Inspected, states: &Comparison, leader: Option<NodeId>, warnings: &[Warning]) {
-    table(named, inspected, states, leader).into_iter().for_each(say);
-    if inspected.values().any(Result::is_ok) {
-        let has_slots = inspected.values().flatten().any(|found| !found.status.leaderless);
-        let slots =
+/// Prints the status table and its legend, followed by the leader and any warnings.
+fn print_status(
+    cluster: &Named,
+    inspections: &Inspected,
+    comparison: &Comparison,
+    leader: Option<NodeId>,
+    warnings: &[Warning],
+) {
+    for line in format_table(cluster, inspections, comparison, leader) {
+        say(line);
+    }
+    if inspections.values().any(Result::is_ok) {
+        let has_slots = inspections.values().flatten().any(|inspection| !inspection.status.leaderless);
+        let slot_legend =
             if has_slots { "chosen, applied: number of log slots; " } else { "ballot, chosen, applied: not used; " };
-        say(format_args!("({slots}queue: waiting commands + batches in flight + waiting reads;"));
+        say(format_args!("({slot_legend}queue: waiting commands + batches in flight + waiting reads;"));
         say(" sync: average / longest fsync; log: size on disk; digest: hash of the node's state)");
     }
+
     match leader {
         Some(leader) => say(format_args!("{leader} is the leader.")),
-        None if inspected.values().all(Result::is_err) => say("No node reported its status."),
-        None if is_leaderless(inspected) => say("This store has no leader: every node serves clients."),
-        None if inspected.values().flatten().any(|found| found.status.leaderless) => {
+        None if inspections.values().all(Result::is_err) => say("No node reported its status."),
+        None if is_leaderless(inspections) => say("This store has no leader: every node serves clients."),
+        None if inspections.values().flatten().any(|inspection| inspection.status.leaderless) => {
             say("Too few nodes responded. More than half of all nodes must be running, and you must specify all of \
                  them.");
         }
-        None if let Some(silent) = silent_leader(inspected) => say(format_args!("{silent}.")),
+        None if let Some(message) = silent_leader(inspections) => say(format_args!("{message}.")),
         None => say("None of the nodes that responded is the leader."),
     }
-    not_compared(inspected, states).into_iter().for_each(say);
-    warnings.iter().for_each(|warning| say(format_args!("{}.", warning.text)));
+
+    if let Some(note) = uncompared_nodes_note(inspections, comparison) {
+        say(note);
+    }
+    for warning in warnings {
+        say(format_args!("{}.", warning.text));
+    }
 }
 
-/// Names the running nodes that cannot vote. Without a leader, also says how old their lines in the table may be.
-fn show_obstacles(overview: &Overview, warnings: &[Warning]) {
-    for (node, knows) in &overview.nodes {
+/// Lists the running nodes that can't vote. If there is no leader, this also reports how stale their rows in the table
+/// may be.
+fn print_nodes_unable_to_vote(overview: &Overview, warnings: &[Warning]) {
+    for (node, readiness) in &overview.nodes {
         let has_lost_data = warnings.iter().any(|warning| !warning.is_alarm && warning.nodes.contains(node));
         match overview.obstacle(*node) {
-            // A warning has already said why this node can't vote.
+            // A warning has already explained why this node can't vote.
             Some(_) if has_lost_data => {
                 say(format_args!("{node}'s row may be out of date, because it has lost its data."));
             }
-            Some(_) if overview.leader.is_none() => say(knows),
+            Some(_) if overview.leader.is_none() => say(readiness),
             Some(obstacle) => say(format_args!("{node} cannot vote now because it {obstacle}.")),
             None => {}
         }
     }
 }
 
-fn mean_sync(inspection: &Inspection) -> Duration {
+fn mean_sync_time(inspection: &Inspection) -> Duration {
     inspection.sync_time.div_f64((inspection.syncs as f64).max(1.0))
 }
 
-fn to_json(node: NodeId, config: &Config, found: &Result<Inspection, ClientError>, states: &Comparison) -> Value {
-    let (name, address) = (node.to_string(), config.nodes[&node]);
-    let inspection = match found {
+/// Converts one node's status, or the error from querying it, to the format of `--json`.
+fn node_to_json(
+    node: NodeId,
+    config: &Config,
+    result: &Result<Inspection, ClientError>,
+    comparison: &Comparison,
+) -> Value {
+    let name = node.to_string();
+    let address = config.nodes[&node];
+    let inspection = match result {
         Ok(inspection) => inspection,
         Err(error) => return json!({ "node": name, "address": address, "error": error.to_string() }),
     };
+
     let status = &inspection.status;
-    let compared = states.compared.get(&node);
+    let compared = comparison.compared.get(&node);
     let compared = compared.map(|(slot, digest)| json!({ "slot": slot.0, "digest": format!("{digest:016x}") }));
     let peers = inspection.peers.iter().map(|peer| {
         json!({
@@ -209,6 +253,7 @@ fn to_json(node: NodeId, config: &Config, found: &Result<Inspection, ClientError
             "bytes_received": peer.bytes_received,
         })
     });
+
     json!({
         "node": name, "address": address, "leaderless": status.leaderless, "leads": status.leads,
         "leader": status.leader.map(|leader| leader.to_string()),
@@ -217,7 +262,7 @@ fn to_json(node: NodeId, config: &Config, found: &Result<Inspection, ClientError
         "keys": status.keys, "bytes": status.bytes, "sessions": status.sessions, "compared": compared,
         "queued": status.queued, "under_way": status.under_way, "reads": status.reads,
         "records": inspection.records, "bytes_appended": inspection.bytes_appended, "log_bytes": inspection.log_bytes,
-        "syncs": inspection.syncs, "mean_sync_ms": mean_sync(inspection).as_secs_f64() * 1e3,
+        "syncs": inspection.syncs, "mean_sync_ms": mean_sync_time(inspection).as_secs_f64() * 1e3,
         "longest_sync_ms": inspection.longest_sync.as_secs_f64() * 1e3, "checkpoints": inspection.checkpoints,
         "checkpoint_seconds": inspection.checkpoint_time.as_secs_f64(), "dropped": inspection.dropped,
         "clients": inspection.clients, "strangers_refused": inspection.strangers_refused,
@@ -225,45 +270,58 @@ fn to_json(node: NodeId, config: &Config, found: &Result<Inspection, ClientError
     })
 }
 
-impl Transfer {
+impl TransferCommand {
     pub(super) fn run(self) -> anyhow::Result<ExitCode> {
-        let (mut named, of_silent) = self.target.find_with_mismatch()?;
+        let (mut cluster, discovery_mismatch) = self.target.find_with_mismatch()?;
         let deadline = self.target.deadline();
-        let (inspected, members) = inspect_members(&mut named.config, deadline);
-        let mismatch = inspected.values().find_map(|found| found.as_ref().err()?.mismatch());
-        let config = &named.config;
+        let (inspections, members) = inspect_members(&mut cluster.config, deadline);
+        let mismatch = inspections.values().find_map(|result| result.as_ref().err()?.mismatch());
+        let config = &cluster.config;
+
         if !config.nodes.contains_key(&self.node) {
-            return Err(self.no_such_node(&named, of_silent, members.as_ref()).into());
+            return Err(self.report_unknown_node(&cluster, discovery_mismatch, members.as_ref()).into());
         }
-        if deadline <= Instant::now() {
-            let (node, each) = (self.node, each_inspected(&inspected));
-            let problem = format!("leadership was not transferred to {node} before the deadline: {each}");
+        if Instant::now() >= deadline {
+            let node = self.node;
+            let details = each_inspected(&inspections);
+            let problem = format!("leadership was not transferred to {node} before the deadline: {details}");
             return Err(self.target.unavailable(Purpose::Transfer(node), problem, mismatch).into());
         }
-        let from = transfer(config, self.node, deadline).map_err(|error| match error {
+
+        let previous_leader = transfer(config, self.node, deadline).map_err(|error| match error {
             TransferError::Leaderless => invalid(error),
             TransferError::Failed(_) => {
                 self.target.unavailable(Purpose::Transfer(self.node), self.target.advice(error), mismatch)
             }
         })?;
-        let fields = json!({ "leader": self.node.to_string(), "from": from.map(|from| from.to_string()) });
+
+        let fields = json!({ "leader": self.node.to_string(), "from": previous_leader.map(|node| node.to_string()) });
         tell(self.target.json(), &fields, format_args!("{} leads", self.node));
         Ok(ExitCode::SUCCESS)
     }
 
-    fn no_such_node(&self, named: &Named, mismatch: Option<Mismatch>, members: Option<&Configuration>) -> Reported {
+    /// Reports why the client has no address for the requested leader.
+    fn report_unknown_node(
+        &self,
+        cluster: &Named,
+        mismatch: Option<Mismatch>,
+        members: Option<&Configuration>,
+    ) -> Reported {
         let node = self.node;
-        if let Some(address) =
-            members.filter(|now| now.nodes().contains(node)).and_then(|now| now.members.addresses.get(&node))
+        if let Some(current) = members
+            && current.nodes().contains(node)
+            && let Some(address) = current.members.addresses.get(&node)
         {
             return self.target.failed(format_args!("cannot resolve {address}, the address of {node}"), false);
-        } else if members.is_some() || (!named.by_address && named.silent.is_empty()) {
+        }
+        if members.is_some() || (!cluster.by_address && cluster.silent.is_empty()) {
             return invalid(format_args!("{node} is not a member of this cluster"));
         }
-        let missing = format!("none of the nodes at --to is {node}");
-        if named.silent.is_empty() {
-            return invalid(missing);
+        if cluster.silent.is_empty() {
+            return invalid(format!("none of the nodes at --to is {node}"));
         }
+
+        // The node may be at one of the addresses that didn't respond.
         let problem = format!("leadership was not transferred, because none of the nodes that responded is {node}");
         self.target.unavailable(Purpose::Transfer(node), problem, mismatch)
     }

@@ -9,7 +9,7 @@ use paxos_mutants::Mutant;
 use paxos_process::Value;
 use paxos_quick::{
     checks::counted,
-    flags::check::{Own, Search},
+    flags::check::{SearchOptions, SelfDelivery},
     output::{UNDECIDED, grouped, invalid, say},
     progress,
     replay::note_on,
@@ -21,7 +21,7 @@ use crate::search::{self, Line};
 
 /// A search of all runs of a protocol, or of one of its mutants.
 pub(super) struct Searching<'a, Q> {
-    pub(super) search: &'a Search,
+    pub(super) search: &'a SearchOptions,
     pub(super) name: &'static str,
     pub(super) mutant: Option<Mutant>,
     /// The options of this protocol, for the JSON output.
@@ -72,7 +72,8 @@ impl<Q: Value + Display + FromStr<Err: Display> + Send + Sync> Searching<'_, Q> 
         let invariants = if flags.invariants.is_empty() { Invariant::ALL.to_vec() } else { flags.invariants.clone() };
         let stop = progress::stop_on_interrupt()?;
         let (bytes, depth) = (flags.max_memory.saturating_mul(1 << 20), flags.depth.unwrap_or(usize::MAX));
-        let limits = Limits { invariants, states: flags.max_states, bytes, depth, threads: flags.threads.get(), stop };
+        let limits =
+            Limits { invariants, states: flags.max_states, bytes, depth, threads: flags.threads.count(), stop };
         let line = Line::new("checking", flags.json);
         let tell = |progress: &_| line.show(progress);
         let report = match &flags.state_file {
@@ -114,7 +115,7 @@ impl<Q: Value + Display + FromStr<Err: Display> + Send + Sync> Searching<'_, Q> 
 
     fn print<C>(&self, report: &Report<C>, limits: &Limits, script: Option<&str>) {
         let (flags, progress) = (self.search, &report.progress);
-        let own = if self.setting.loopback == Loopback::AtOnce { Own::AtOnce } else { Own::InFlight };
+        let own = if self.setting.loopback == Loopback::AtOnce { SelfDelivery::AtOnce } else { SelfDelivery::InFlight };
         let (verdict, invariant, length, text) = match &report.verdict {
             Verdict::Violated { invariant, path } => {
                 let steps = counted(path.len(), "step");
@@ -123,11 +124,13 @@ impl<Q: Value + Display + FromStr<Err: Display> + Send + Sync> Searching<'_, Q> 
             }
             Verdict::Holds => {
                 let only = match own {
-                    Own::InFlight => String::new(),
-                    Own::AtOnce if self.from.is_some() => {
+                    SelfDelivery::InFlight => String::new(),
+                    SelfDelivery::AtOnce if self.from.is_some() => {
                         format!("\n{AT_ONCE}, as the script's `loopback` line specifies")
                     }
-                    Own::AtOnce => format!("\n{AT_ONCE}\nhelp: use --own in-flight to search the other runs too"),
+                    SelfDelivery::AtOnce => {
+                        format!("\n{AT_ONCE}\nhelp: use --own in-flight to search the other runs too")
+                    }
                 };
                 let which = if flags.invariants.is_empty() { "an invariant" } else { "an invariant that you selected" };
                 ("holds", None, None, format!("holds: no run within the search bounds violates {which}{only}"))
@@ -143,7 +146,7 @@ impl<Q: Value + Display + FromStr<Err: Display> + Send + Sync> Searching<'_, Q> 
                 "verdict": verdict, "invariant": invariant, "length": length, "script": script,
                 "states": progress.states, "choices": progress.choices, "depth": progress.depth,
                 "seconds": progress.elapsed.as_secs_f64(), "states_per_second": progress.states_per_second(),
-                "bytes": progress.bytes, "resident": progress.resident, "state_file_bytes": progress.file_bytes, "threads": flags.threads.get().get(),
+                "bytes": progress.bytes, "resident": progress.resident, "state_file_bytes": progress.file_bytes, "threads": flags.threads.count().get(),
                 "collision_chance": progress.collision_chance(),
             });
             if let (Some(found), Some(about)) = (found.as_object_mut(), self.about.as_object()) {

@@ -97,7 +97,7 @@ pub(super) fn claims(flags: &Claims) -> anyhow::Result<ExitCode> {
     }
     heading(flags);
     let stop = progress::stop_on_interrupt()?;
-    let limits = Limits { threads: flags.threads.get(), stop, ..Limits::default() };
+    let limits = Limits { threads: flags.threads.count(), stop, ..Limits::default() };
     let (mut rows, mut differs, mut undecided) = (Vec::new(), false, false);
     for claim in claims {
         if limits.stop.load(Ordering::Relaxed) {
@@ -164,7 +164,7 @@ fn row(flags: &Claims, claim: &Claim, progress: &Progress, kept: Option<bool>) -
     json!({
         "name": claim.name, "what": what, "states": progress.states, "claimed": claim.states, "depth": depth,
         "depth_limit": claim.depth, "choices": progress.choices, "seconds": seconds, "bytes": progress.bytes,
-        "resident": progress.resident, "state_file_bytes": progress.file_bytes, "threads": flags.threads.get().get(), "as_claimed": kept,
+        "resident": progress.resident, "state_file_bytes": progress.file_bytes, "threads": flags.threads.count().get(), "as_claimed": kept,
         "command": format!("{} check claims {}", called(), claim.name),
     })
 }

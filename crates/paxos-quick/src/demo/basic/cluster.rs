@@ -16,7 +16,7 @@ use paxos_process::NodeId;
 use paxos_server::{Decree, cluster::Nodes};
 
 use super::NODES;
-use crate::client::Asker;
+use crate::client::DecreeClient;
 
 /// Three nodes of `paxos node basic` on this machine.
 pub(super) struct Cluster {
@@ -70,7 +70,7 @@ impl Cluster {
     fn client(&self, client: Option<usize>, node: NodeId, request: Request<Decree>, together: Arc<Barrier>) {
         let (address, cluster, answers) = (self.addresses[&node], self.name.clone(), self.answers.clone());
         thread::spawn(move || {
-            let connected = Asker::connect(address, &cluster, None, deadline());
+            let connected = DecreeClient::connect(address, &cluster, None, deadline());
             together.wait(); // also without a connection, because the other clients wait
             let answer = connected.and_then(|mut asker| asker.ask(&request, deadline()));
             let _ = answers.send((client, answer)); // the demonstration may have ended

@@ -1,4 +1,4 @@
-//! The flags of `paxos check epaxos`.
+//! Flags for `paxos check epaxos`, which runs the model checker on Egalitarian Paxos.
 
 use std::path::PathBuf;
 
@@ -8,10 +8,10 @@ use paxos_quorums::Rule;
 use paxos_server::Protocol;
 use paxos_sim::Setting;
 
-use super::{EXIT_CODES, Search};
+use super::{EXIT_CODES_HELP, SearchOptions};
 use crate::flags::names::{self, Mutant};
 
-const EXAMPLES: &str = "\
+const EPAXOS_HELP: &str = "\
 Examples:
   cargo paxos check epaxos --own at-once            two commands on one key: every run
   cargo paxos check epaxos --commands 1 --crashes 1 --own at-once
@@ -26,7 +26,7 @@ start, so write the first steps as a script.";
 
 /// Search all runs of Egalitarian Paxos or one of its mutants
 #[derive(Args)]
-#[command(after_help = format!("{EXAMPLES}{EXIT_CODES}"))]
+#[command(after_help = format!("{EPAXOS_HELP}{EXIT_CODES_HELP}"))]
 pub struct Epaxos {
     /// Number of nodes
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u8).range(1..=9))]
@@ -46,38 +46,45 @@ pub struct Epaxos {
     pub from: Option<PathBuf>,
     /// An extra request that can arrive at any moment, in script syntax: 'n2 recover c1.1', 'n3 y get' or 'n1 compact'.
     /// You can repeat this option
-    #[arg(long = "request", value_name = "REQUEST", value_parser = request)]
+    #[arg(long = "request", value_name = "REQUEST", value_parser = parse_request)]
     pub requests: Vec<(NodeId, String)>,
     /// Run a mutant (a variant with one deliberate bug) instead of the correct protocol: see `cargo paxos mutants`
     #[arg(long)]
     pub mutant: Option<Mutant>,
     #[command(flatten)]
-    pub search: Search,
+    pub search: SearchOptions,
 }
 
 impl Epaxos {
-    /// The setting of the simulated cluster, unless a script has another one.
+    /// Builds the simulated cluster's configuration from the flags. With `--from`, the script's header takes
+    /// precedence.
     ///
     /// # Errors
     ///
-    /// Returns a message for the user if the flags cannot be combined.
+    /// Returns a message for the user if the flags are incompatible.
     pub fn setting(&self) -> Result<Setting, String> {
         Protocol::Epaxos.entry().allows(self.search.quorums.unwrap_or(Rule::Majority))?;
-        names::check_protocol(self.mutant, "epaxos")?;
-        if self.nodes < self.commands {
+        names::check_mutant_protocol(self.mutant, "epaxos")?;
+
+        if self.commands > self.nodes {
             return Err("--commands must not be larger than --nodes\nhelp: add more commands with --request".to_owned());
         }
-        if self.commands < self.recoveries {
+        if self.recoveries > self.commands {
             return Err(
                 "--recoveries must not be larger than --commands\nhelp: add more recoveries with --request".to_owned()
             );
         }
+
         self.search.setting(self.nodes, Rule::Majority)
     }
 }
 
-fn request(text: &str) -> Result<(NodeId, String), String> {
-    let split = text.trim().strip_prefix(['n', 'N']).and_then(|text| text.split_once(' '));
-    let parsed = split.and_then(|(id, words)| Some((NodeId::try_from(id.parse::<u8>().ok()?).ok()?, words.to_owned())));
-    parsed.ok_or_else(|| "expected a node and its request, such as 'n2 recover c1.1'".to_owned())
+/// Splits a `--request` argument such as `n2 recover c1.1` into the node's ID and the request's text.
+fn parse_request(text: &str) -> Result<(NodeId, String), String> {
+    let parse = || {
+        let (number, request_text) = text.trim().strip_prefix(['n', 'N'])?.split_once(' ')?;
+        let node = NodeId::try_from(number.parse::<u8>().ok()?).ok()?;
+        Some((node, request_text.to_owned()))
+    };
+    parse().ok_or_else(|| "expected a node and its request, such as 'n2 recover c1.1'".to_owned())
 }

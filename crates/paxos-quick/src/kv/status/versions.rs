@@ -1,4 +1,4 @@
-//! The versions of a state machine of your own.
+//! Reports the progress of a rolling upgrade of a user-defined state machine.
 
 use std::collections::BTreeMap;
 
@@ -7,21 +7,30 @@ use paxos_server::versions::Versions;
 
 use crate::voters::names;
 
-/// Says which version is in effect, and which of the `nodes` keep a newer one from taking effect.
-pub(super) fn summary(nodes: NodeSet, versions: &BTreeMap<NodeId, Versions>) -> Option<String> {
-    let in_effect = versions.values().map(|it| it.in_effect).max()?;
-    let newest = versions.values().map(|it| it.program).max()?;
-    let updated: NodeSet = versions.iter().filter(|(_, it)| it.program == newest).map(|(node, _)| *node).collect();
-    let (now, rest) = (format!("Version {in_effect} of the state machine is in effect."), nodes.difference(updated));
-    Some(if newest <= in_effect {
-        now
-    } else if rest.is_empty() {
+/// Describes which version is in effect, and which of `nodes` must be upgraded before a newer one can take effect.
+/// Returns `None` if no node reported a version.
+pub(super) fn upgrade_summary(nodes: NodeSet, versions: &BTreeMap<NodeId, Versions>) -> Option<String> {
+    let in_effect = versions.values().map(|version| version.in_effect).max()?;
+    let newest = versions.values().map(|version| version.program).max()?;
+    let upgraded_nodes: NodeSet =
+        versions.iter().filter(|(_, version)| version.program == newest).map(|(node, _)| *node).collect();
+    let pending_nodes = nodes.difference(upgraded_nodes);
+
+    let current = format!("Version {in_effect} of the state machine is in effect.");
+    let text = if newest <= in_effect {
+        current
+    } else if pending_nodes.is_empty() {
         format!(
-            "{now} Version {newest} will take effect once the leader has confirmed that all members use the same \
+            "{current} Version {newest} will take effect once the leader has confirmed that all members use the same \
              types."
         )
     } else {
-        let (updated, rest) = (names(updated), names(rest));
-        format!("{now} Version {newest} is running on {updated}, and will take effect once it also runs on {rest}.")
-    })
+        let upgraded_names = names(upgraded_nodes);
+        let pending_names = names(pending_nodes);
+        format!(
+            "{current} Version {newest} is running on {upgraded_names}, and will take effect once it also runs on \
+             {pending_names}."
+        )
+    };
+    Some(text)
 }
