@@ -16,10 +16,10 @@
 //! | When is the disk synced, and when may a vote be sent? | [`writer`] |
 //! | Which node should a leader transfer leadership to? | [`successor`] |
 //! | Is a node ready to vote? | [`readiness`] |
-//! | Is a membership change allowed now? | [`changes`], [`reachability`] |
-//! | How does a client carry out a membership change? | [`course`] |
-//! | Which cluster should a client or tool trust? | [`belief`] |
-//! | Which node should a client try next? | [`search`] |
+//! | Is a membership change allowed now? | [`change_gate`], [`reachability`] |
+//! | How does a client perform a membership change? | [`change_operation`] |
+//! | Which cluster should a client or tool trust? | [`trust`] |
+//! | Which node should a client try next? | [`leader_search`] |
 //!
 //! For example, a node started with `--new-cluster` and an empty log doesn't count as new if it already has a file of
 //! known nodes:
@@ -42,18 +42,18 @@
 
 extern crate alloc;
 
-pub mod belief;
-pub mod changes;
+pub mod change_gate;
+pub mod change_operation;
 pub mod cluster_id;
-pub mod course;
 pub mod hex;
+pub mod leader_search;
 pub mod membership;
 pub mod origin;
 pub mod peers;
 pub mod reachability;
 pub mod readiness;
 pub mod routes;
-pub mod search;
 pub mod start;
 pub mod successor;
+pub mod trust;
 pub mod writer;

@@ -1,11 +1,12 @@
-//! Decides what a running node does when the members change, and which addresses it reports.
+//! Decides what a running node does when the membership changes, and which addresses it reports to clients.
 //!
 //! # How to drive it
 //!
-//! 1. Create a [`Membership`] at each start. After each batch of the process, call [`Membership::update`], and do its
-//!    [`Tasks`].
-//! 2. Pass each report for a client through [`Membership::adjust_report`].
-//! 3. Before the leader proposes a change, call [`Membership::check`]. If it returns a [`Check`], make its calls.
+//! 1. Create a [`MembershipTracker`] each time the node starts. After each batch of the process, call
+//!    [`MembershipTracker::update`] and perform the [`Tasks`] that it returns.
+//! 2. Pass each report for a client through [`MembershipTracker::adjust_report`].
+//! 3. Before the leader proposes a change, call [`MembershipTracker::check_change`]. If that returns a
+//!    [`ReachabilityCheck`], make its test calls.
 
 use alloc::string::ToString;
 
@@ -14,155 +15,196 @@ use paxos_messages::Slot;
 use paxos_process::NodeSet;
 
 use crate::{
-    reachability::{Check, Strays, uncorrected},
-    routes::{Address, Roster, parse_all},
+    reachability::{MisaddressedNodes, ReachabilityCheck, still_misaddressed},
+    routes::{Address, Roster, parse_addresses},
 };
 
-/// The changes of members on which a node has acted.
+/// Tracks which membership changes a node has already acted on.
 #[derive(Clone, Debug)]
-pub struct Membership {
-    first: Members,
-    /// The number of the change in the file at the start. A node that reads its log again must not return to older
-    /// addresses.
-    stored: u64,
-    /// The number of the change whose addresses the roster has.
-    located: u64,
-    /// The newest voters.
+pub struct MembershipTracker {
+    founding_members: Members,
+    /// The number of the change that was in the `members` file at startup. A node that replays its log must not go back
+    /// to older addresses.
+    stored_number: u64,
+    /// The number of the change whose addresses are in the roster.
+    roster_number: u64,
+    /// The voters of the newest configuration.
     voters: NodeSet,
-    /// The newest configuration that the roster has.
-    used: Version,
-    /// The newest one that is known to be chosen.
-    chosen: Version,
+    /// The newest configuration that was passed on to the roster.
+    active_version: ConfigurationVersion,
+    /// The newest configuration that is known to be chosen.
+    chosen_version: ConfigurationVersion,
 }
 
-/// The number and the slot of a change, and whether it is settled.
-type Version = (u64, Slot, bool);
+/// Identifies a configuration by the number and slot of its change, and by whether that change has settled.
+type ConfigurationVersion = (u64, Slot, bool);
 
-/// What a node must do after [`Membership::update`].
+/// What a node must do after [`MembershipTracker::update`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[must_use]
 pub struct Tasks {
-    /// Whether it must call [`members_have_changed`](crate::peers::Known::members_have_changed).
+    /// Whether the node must call [`members_have_changed`](crate::peers::Known::members_have_changed).
     pub has_changed: bool,
-    /// A newly chosen configuration, for the file `members`.
-    pub store: Option<Configuration>,
+    /// A newly chosen configuration, which the node must write to the `members` file.
+    pub to_store: Option<Configuration>,
 }
 
-impl Membership {
-    /// `first` is the configuration of a node without records. `stored` is the number of the change in the file
-    /// `members`, or 0.
-    pub fn new(first: &Configuration, stored: u64) -> Self {
-        let used = version(first);
+impl MembershipTracker {
+    /// Creates a tracker. `founding` is the configuration of a node that has no records. `stored_number` is the number
+    /// of the change in the `members` file, or 0 if there is none.
+    pub fn new(founding: &Configuration, stored_number: u64) -> Self {
+        let founding_version = version_of(founding);
         Self {
-            first: first.members.clone(),
-            stored,
-            located: stored,
-            voters: first.members.voters(),
-            used,
-            chosen: used,
+            founding_members: founding.members.clone(),
+            stored_number,
+            roster_number: stored_number,
+            voters: founding.members.voters(),
+            active_version: founding_version,
+            chosen_version: founding_version,
         }
     }
 
     /// The members with which the cluster was created.
-    pub const fn first(&self) -> &Members {
-        &self.first
+    pub const fn founding_members(&self) -> &Members {
+        &self.founding_members
     }
 
-    /// Whether [`update`](Self::update) would do nothing. This is cheap, and true after almost every batch.
-    pub fn is_current(&self, used: &Configuration) -> bool {
-        version(used) == self.used && self.chosen == self.used
+    /// Whether [`update`](Self::update) would do nothing. This check is cheap, and is true after almost every batch.
+    pub fn is_up_to_date(&self, active: &Configuration) -> bool {
+        version_of(active) == self.active_version && self.chosen_version == self.active_version
     }
 
-    /// Passes a change on to the roster. `used` is the configuration of the process, and `chosen` is the one in its
-    /// report.
+    /// Passes any membership change on to the roster. `active` is the configuration that the process is using, and
+    /// `chosen` is the one in its report.
     pub fn update<A: Address>(
         &mut self,
-        used: &Configuration,
+        active: &Configuration,
         chosen: Option<Configuration>,
         roster: &mut Roster<A>,
     ) -> Tasks {
-        let has_changed = version(used) != self.used;
+        let has_changed = version_of(active) != self.active_version;
         if has_changed {
-            self.used = version(used);
-            self.voters = used.members.voters();
-            roster.change([], NodeSet::EMPTY);
-            if self.stored < used.members.number.max(self.located) {
-                // Each change also has the addresses of the nodes that it removes.
-                roster.relocate(&parse_all(&used.members.addresses));
-                self.located = used.members.number;
+            self.active_version = version_of(active);
+            self.voters = active.members.voters();
+            roster.apply_change([], NodeSet::EMPTY);
+            if active.members.number.max(self.roster_number) > self.stored_number {
+                // A change also contains the addresses of the nodes that it removes.
+                roster.set_log_addresses(&parse_addresses(&active.members.addresses));
+                self.roster_number = active.members.number;
             }
         }
-        // Raft uses a configuration before it is chosen. Until then, the log may need the removed nodes.
-        let store = chosen.filter(|chosen| self.chosen != self.used && version(chosen) != self.chosen);
-        if let Some(chosen) = &store {
-            self.chosen = version(chosen);
-            roster.change([], chosen.may_stop());
+
+        // Raft uses a configuration before it is chosen. Until it is chosen, the log may still need the removed nodes.
+        let to_store = chosen
+            .filter(|chosen| self.chosen_version != self.active_version && version_of(chosen) != self.chosen_version);
+        if let Some(chosen) = &to_store {
+            self.chosen_version = version_of(chosen);
+            roster.apply_change([], chosen.may_stop());
         }
-        Tasks { has_changed, store }
+
+        Tasks { has_changed, to_store }
     }
 
-    /// [Locates](Self::locate) the members, and counts only the `linked` peers as alive. A closed connection shows the
-    /// end of a node before the leader misses its answers.
-    pub fn adjust_report<A: Address>(&self, report: &mut Report, linked: NodeSet, roster: &Roster<A>, strays: &Strays) {
-        report.alive = report.alive.intersection(linked.with(roster.node()));
-        self.locate(&mut report.configuration, roster, strays);
+    /// Prepares a report for a client: [fills in the addresses](Self::publish_addresses) and counts only `connected`
+    /// peers as alive. A closed connection reveals that a node has stopped before the leader notices its missing
+    /// replies.
+    pub fn adjust_report<A: Address>(
+        &self,
+        report: &mut Report,
+        connected: NodeSet,
+        roster: &Roster<A>,
+        misaddressed: &MisaddressedNodes,
+    ) {
+        report.alive = report.alive.intersection(connected.with(roster.node()));
+        self.publish_addresses(&mut report.configuration, roster, misaddressed);
     }
 
-    /// Gives the members the addresses that a client may follow. Changes are planned with them, so the first change
-    /// stores the addresses of all nodes, and a change in a copy of a cluster replaces those of the original.
-    pub fn locate<A: Address>(&self, now: &mut Configuration, roster: &Roster<A>, strays: &Strays) {
-        if self.located < now.members.number && !roster.is_elsewhere() {
+    /// Replaces the addresses in `configuration` with the ones that a client should use.
+    ///
+    /// Changes are planned from these addresses. As a result, the first change stores the addresses of all nodes, and a
+    /// change in a copy of a cluster replaces the original's addresses.
+    pub fn publish_addresses<A: Address>(
+        &self,
+        configuration: &mut Configuration,
+        roster: &Roster<A>,
+        misaddressed: &MisaddressedNodes,
+    ) {
+        if configuration.members.number > self.roster_number && !roster.is_elsewhere() {
             return; // the roster gets this change at the end of the batch
         }
-        let mut strays = uncorrected(strays, roster);
-        for node in now.nodes() {
-            // A voter can lead, so clients must find it before the operator has corrected its address.
-            let used = roster.address(node).filter(|_| now.all_voters().contains(node)).map(|at| at.to_string());
-            let stray = strays.remove(&node).filter(|at| Some(at) == used.as_ref());
-            match stray.or_else(|| Some(roster.published(node)?.to_string())) {
-                Some(address) => now.members.addresses.insert(node, address),
-                None => now.members.addresses.remove(&node),
+
+        let mut misaddressed = still_misaddressed(misaddressed, roster);
+        for node in configuration.nodes() {
+            // A voter can become leader, so clients must be able to find it even before the operator has corrected its
+            // address.
+            let voter_address = roster
+                .address(node)
+                .filter(|_| configuration.all_voters().contains(node))
+                .map(|address| address.to_string());
+            let actual_address = misaddressed.remove(&node).filter(|address| Some(address) == voter_address.as_ref());
+            match actual_address.or_else(|| Some(roster.published_address(node)?.to_string())) {
+                Some(address) => configuration.members.addresses.insert(node, address),
+                None => configuration.members.addresses.remove(&node),
             };
         }
     }
 
-    /// Checks the addresses and the versions for a change to `next`. Returns the calls that must succeed too, if there
-    /// are any.
-    pub fn check<A: Address>(
+    /// Checks the addresses and node versions for a change to `next`. If the change also needs test calls, returns the
+    /// check that makes them.
+    pub fn check_change<A: Address>(
         &self,
         next: &Members,
-        linked: NodeSet,
+        connected: NodeSet,
         roster: &Roster<A>,
-    ) -> Result<Option<Check>, Objection> {
-        // Nodes must be able to use each address, because they read them at each start.
-        let is_invalid = |at: &str| at.parse::<A>().ok().is_none_or(|at| at.is_unspecified());
+    ) -> Result<Option<ReachabilityCheck>, Objection> {
+        // Every address must be usable, because nodes read them all each time they start.
+        let is_invalid = |text: &str| text.parse::<A>().ok().is_none_or(|address| address.is_unspecified());
         let mut addresses = next.addresses.iter().filter(|(node, _)| !Roles::is_note(next, **node));
-        if let Some((_, address)) = addresses.find(|(_, at)| is_invalid(at)) {
+        if let Some((_, address)) = addresses.find(|(_, text)| is_invalid(text)) {
             return Err(Objection::InvalidAddress(address.clone()));
         }
-        self.older_nodes(next, linked, roster).map_or_else(|| Ok(Check::new(next, self.voters, roster)), Err)
+
+        match self.version_objection(next, connected, roster) {
+            Some(objection) => Err(objection),
+            None => Ok(ReachabilityCheck::new(next, self.voters, roster)),
+        }
     }
 
-    /// Nodes of an older version must neither get the first change nor continue without it.
+    /// Objects to the first change if some nodes may be too old to support it. Such nodes must neither receive the
+    /// change nor continue without it.
     ///
-    /// A node that is down may have any version. It must not prevent the change, because it may be dead. So it is
-    /// enough that the updated nodes are a quorum. They refuse an older node when it returns.
-    fn older_nodes<A: Address>(&self, next: &Members, linked: NodeSet, roster: &Roster<A>) -> Option<Objection> {
-        let quorums = (next.number == 1).then_some(self.first.quorums)?;
-        let nodes = |understands| {
-            quorums.members().iter().filter(|node| roster.understands(*node) == Some(understands)).collect::<NodeSet>()
-        };
-        let old = nodes(false).intersection(linked);
-        if !old.is_empty() {
-            return Some(Objection::Version(old));
+    /// A node that is down could be running any version, but it must not block the change, because it may be dead. It
+    /// is therefore enough that the upgraded nodes form a quorum. They reject an older node when it returns.
+    fn version_objection<A: Address>(
+        &self,
+        next: &Members,
+        connected: NodeSet,
+        roster: &Roster<A>,
+    ) -> Option<Objection> {
+        if next.number != 1 {
+            return None;
         }
-        let updated = nodes(true);
-        let is_quorum = quorums.is_phase1(updated) && quorums.is_phase2(updated);
-        (!is_quorum).then(|| Objection::Version(quorums.members().difference(updated)))
+        let quorums = self.founding_members.quorums;
+        let nodes_with_support = |is_supported| {
+            quorums
+                .members()
+                .iter()
+                .filter(|node| roster.supports_changes(*node) == Some(is_supported))
+                .collect::<NodeSet>()
+        };
+
+        let outdated = nodes_with_support(false).intersection(connected);
+        if !outdated.is_empty() {
+            return Some(Objection::Version(outdated));
+        }
+
+        let upgraded = nodes_with_support(true);
+        let is_quorum = quorums.is_phase1(upgraded) && quorums.is_phase2(upgraded);
+        (!is_quorum).then(|| Objection::Version(quorums.members().difference(upgraded)))
     }
 }
 
-const fn version(configuration: &Configuration) -> Version {
+const fn version_of(configuration: &Configuration) -> ConfigurationVersion {
     (configuration.members.number, configuration.since, configuration.old.is_none())
 }
 

@@ -1,21 +1,22 @@
-//! Decides from test calls whether the addresses of the members work.
+//! Decides from test calls whether the members' addresses work. A *test call* connects to an address as an operator
+//! would, and reports what it finds there as a [`CallOutcome`].
 //!
-//! Before a learner votes, the leader asks each voter to call all others at the addresses in the change. A working
-//! leader shows only that its own links work, and these can use other addresses. Before a member moves, the voters call
-//! this member. A node to which no voter is connected counts as down and prevents nothing, so that a dead voter can be
-//! replaced.
+//! Before a learner becomes a voter, the leader asks every voter to call all the others at the addresses in the change.
+//! A working leader proves only that its own connections work, and those may use different addresses. Before a member
+//! moves, the voters call that member. A node that no voter is connected to counts as down and doesn't block the
+//! change, so that a dead voter can be replaced.
 //!
 //! # How to drive it
 //!
-//! A test call connects to an address as an operator, and returns an [`Answer`]. `linked` always has the peers to which
-//! the node has an outgoing connection.
+//! Throughout this module, `connected` is the set of peers to which the node has an outgoing connection.
 //!
-//! 1. The leader gets a [`Check`] from [`membership`](crate::membership). It sends [`Check::calls`] to
-//!    [`Check::callers`].
-//! 2. Each of them calls [`Calls::addresses`], and returns [`Calls::results`].
-//! 3. The leader takes [`Check::objection`]. Until then, the objection is `InProgress`.
+//! 1. The leader gets a [`ReachabilityCheck`] from [`membership`](crate::membership), and sends its
+//!    [`calls`](ReachabilityCheck::calls) to its [`callers`](ReachabilityCheck::callers).
+//! 2. Each caller makes test calls to [`Calls::addresses`] and replies with [`Calls::results`].
+//! 3. The leader passes the results to [`ReachabilityCheck::objection`]. Until then, it objects to the change with
+//!    `InProgress`.
 //!
-//! Each node also runs [`find_strays`] regularly, and keeps the result.
+//! Every node also runs [`find_misaddressed_nodes`] periodically and keeps the result.
 
 use alloc::{
     collections::BTreeMap,
@@ -27,211 +28,242 @@ use paxos_members::{Members, Objection};
 use paxos_process::{NodeId, NodeSet};
 use serde::{Deserialize, Serialize};
 
-use crate::routes::{Address, Roster, parse_all};
+use crate::routes::{Address, Roster, parse_addresses};
 
-/// A change of members that needs test calls.
+/// The test calls that must succeed before the leader proposes a membership change.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Check {
+pub struct ReachabilityCheck {
     next: Members,
-    called: NodeSet,
+    /// The members to call.
+    callees: NodeSet,
+    /// The members whose addresses change.
     moved: NodeSet,
 }
 
-/// The members that a node should call. Nodes send this value, so its fields cannot change.
+/// A request to make test calls to some members. This type is sent between nodes, so its fields can't change.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Calls {
-    /// A random number, so that the results of earlier calls do not count.
+    /// A random number that keeps the results of earlier calls from being reused.
     id: u64,
-    /// The address of each member, and the run that the leader knows.
+    /// Each member's address, and its run ID as the leader knows it.
     targets: BTreeMap<NodeId, (String, Option<u64>)>,
+    /// The members to call.
     called: NodeSet,
-    /// The members whose addresses are new.
+    /// The members whose addresses change.
     moved: NodeSet,
 }
 
-/// The members that do not answer at their address, each with the one at which it answers.
-pub type Strays = BTreeMap<NodeId, String>;
+/// The members that don't respond at their published address, each with the address at which it does respond.
+pub type MisaddressedNodes = BTreeMap<NodeId, String>;
 
-/// The results of [`Calls`]. Nodes send this value too.
+/// One node's results for a [`Calls`] request. This type is also sent between nodes.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct CallResults {
     /// The peers to which the node is connected, at any address.
     linked: NodeSet,
     failed: BTreeMap<NodeId, Failure>,
+    /// Whether the new addresses would make the node [take itself for a copy](Roster::is_elsewhere).
     would_be_elsewhere: bool,
 }
 
+/// Why a test call didn't reach the expected member.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 struct Failure {
     why: String,
-    /// Whether another node has answered.
+    /// Whether a node did respond at the address, but rejected the call or wasn't the expected member.
     is_taken: bool,
 }
 
 /// What a test call finds at an address.
 #[derive(Clone, Debug)]
-pub enum Answer {
-    /// This node has accepted the call, and has this [run](Roster::run).
-    Node(NodeId, Option<u64>),
-    /// A node has refused the call, for this reason.
-    Refusal(String),
-    /// No node has answered. The text is the error.
+pub enum CallOutcome {
+    /// The node with this ID and [run ID](Roster::run_id) accepted the call.
+    Accepted(NodeId, Option<u64>),
+    /// A node rejected the call for this reason.
+    Rejected(String),
+    /// No node responded. Holds the error message.
     Unreachable(String),
 }
 
-impl Check {
-    /// `voters` are the current ones. `None` if no member moves or becomes a voter.
-    pub(crate) fn new<A: Address>(next: &Members, voters: NodeSet, roster: &Roster<A>) -> Option<Self> {
+impl ReachabilityCheck {
+    /// Creates the check for a change to `next`, or returns `None` if no member moves or becomes a voter.
+    pub(crate) fn new<A: Address>(next: &Members, current_voters: NodeSet, roster: &Roster<A>) -> Option<Self> {
         let has_moved = |node: &NodeId| {
-            let both = roster.published(*node).zip(next.addresses.get(node));
-            both.is_some_and(|(now, next)| now.text() != next)
+            let addresses = roster.published_address(*node).zip(next.addresses.get(node));
+            addresses.is_some_and(|(current, proposed)| current.text() != proposed)
         };
+
         let moved: NodeSet = next.nodes().iter().filter(has_moved).collect();
-        let called = if next.voters().is_subset(voters) { moved } else { moved.union(next.voters()) };
-        (!called.is_empty()).then(|| Self { next: next.clone(), called, moved })
+        let callees = if next.voters().is_subset(current_voters) { moved } else { moved.union(next.voters()) };
+        (!callees.is_empty()).then(|| Self { next: next.clone(), callees, moved })
     }
 
-    /// The nodes that make the calls. The leader is one of them.
-    pub fn callers(&self, leader: NodeId, linked: NodeSet) -> NodeSet {
-        self.next.voters().intersection(linked).with(leader)
+    /// The nodes that make the calls, which always include the leader.
+    pub fn callers(&self, leader: NodeId, connected: NodeSet) -> NodeSet {
+        self.next.voters().intersection(connected).with(leader)
     }
 
-    /// The request to each caller. `id` is a random number.
+    /// Builds the request to send to each caller. `id` is a random number.
     pub fn calls<A: Address>(&self, id: u64, roster: &Roster<A>) -> Calls {
-        let target = |node| Some((node, (self.next.addresses.get(&node)?.clone(), roster.run(node))));
+        let target = |node| Some((node, (self.next.addresses.get(&node)?.clone(), roster.run_id(node))));
         Calls {
             id,
             targets: self.next.nodes().iter().filter_map(target).collect(),
-            called: self.called,
+            called: self.callees,
             moved: self.moved,
         }
     }
 
-    /// Why the change must wait. `results` has an entry for each caller: an error if the leader could not ask it. With
-    /// `call`, the leader looks for a missing member at other addresses.
+    /// Returns the reason why the change has to wait, if there is one.
+    ///
+    /// `results` has an entry for each caller, which is an error if the leader couldn't query that caller. The leader
+    /// uses `call` to look for an unreachable member at its other addresses.
     pub fn objection<A: Address>(
         &self,
         results: &BTreeMap<NodeId, Result<CallResults, String>>,
         roster: &Roster<A>,
-        strays: &Strays,
-        call: impl Fn(&A) -> Answer,
+        misaddressed: &MisaddressedNodes,
+        call: impl Fn(&A) -> CallOutcome,
     ) -> Option<Objection> {
-        let Self { next, called, moved } = self;
-        let answering: NodeSet = results.keys().copied().chain(uncorrected(strays, roster).into_keys()).collect();
-        let running = results.values().flatten().fold(answering, |all, result| all.union(result.linked));
-        let is_at = |node, address: &A| call(address).failure(node, roster.run(node)).is_none();
-        let unreachable = |from, to, why: &str| {
+        let Self { next, callees, moved } = self;
+        let responding: NodeSet =
+            results.keys().copied().chain(still_misaddressed(misaddressed, roster).into_keys()).collect();
+        let running = results.values().flatten().fold(responding, |nodes, result| nodes.union(result.linked));
+
+        let responds_at = |node, address: &A| call(address).into_failure(node, roster.run_id(node)).is_none();
+        let unreachable = |from, to, reason: &str| {
             let address = next.addresses.get(&to).cloned().unwrap_or_default();
-            let others = [roster.claimed(to), roster.address(to)].into_iter().flatten();
-            let mut others = others.filter(|at| !at.is_unspecified() && at.text() != address);
-            let found = others.find(|at| is_at(to, at)).map(|at| at.to_string());
-            Objection::Unreachable { from, to, address, why: why.into(), found }
+            let alternatives = [roster.claimed_address(to), roster.address(to)].into_iter().flatten();
+            let mut alternatives =
+                alternatives.filter(|candidate| !candidate.is_unspecified() && candidate.text() != address);
+            let found =
+                alternatives.find(|candidate| responds_at(to, candidate)).map(|candidate| candidate.to_string());
+            Objection::Unreachable { from, to, address, why: reason.into(), found }
         };
+
+        // Object if a caller can't reach a member that is running, or finds another node at its address.
         for (&from, result) in results {
             let CallResults { linked, failed, .. } = match result {
                 Ok(result) => result,
                 Err(error) => return Some(unreachable(roster.node(), from, error)),
             };
-            // A node need not reach itself, for example behind a NAT. But a single node has no other witness.
-            for to in called.iter().filter(|to| *to != from || results.len() == 1) {
-                let is_unlinked = to != from && !linked.contains(to) && !moved.contains(to);
-                let runs = || {
-                    let is_found = || roster.claimed(to).is_some_and(|at| is_at(to, &at));
-                    running.contains(to) || moved.contains(to) && is_found()
+
+            // A node doesn't have to reach itself, which may be impossible behind a NAT. A sole caller is the
+            // exception, because no other node can test its address.
+            for to in callees.iter().filter(|to| *to != from || results.len() == 1) {
+                let is_disconnected = to != from && !linked.contains(to) && !moved.contains(to);
+                let is_running = || {
+                    let responds_at_claimed_address =
+                        || roster.claimed_address(to).is_some_and(|address| responds_at(to, &address));
+                    running.contains(to) || moved.contains(to) && responds_at_claimed_address()
                 };
                 match failed.get(&to) {
-                    Some(Failure { why, is_taken }) if *is_taken || runs() => return Some(unreachable(from, to, why)),
-                    None if is_unlinked && runs() => {
+                    Some(Failure { why, is_taken }) if *is_taken || is_running() => {
+                        return Some(unreachable(from, to, why));
+                    }
+                    None if is_disconnected && is_running() => {
                         return Some(unreachable(from, to, "there is no connection between them"));
                     }
                     _ => {}
                 }
             }
         }
+
+        // Object if the new addresses would make the leader or a moved node take itself for a copy.
         let is_affected = |node| moved.contains(node) || node == roster.node() && !moved.is_empty();
         let mut affected = results.iter().filter(|(node, _)| is_affected(**node));
-        let (node, _) = affected.find(|(_, result)| result.as_ref().is_ok_and(|it| it.would_be_elsewhere))?;
+        let (node, _) = affected.find(|(_, result)| result.as_ref().is_ok_and(|result| result.would_be_elsewhere))?;
         Some(Objection::NotStartedAt(*node, next.addresses.get(node)?.clone()))
     }
 }
 
 impl Calls {
-    /// Where a node calls whom. A dead machine can be silent. So a member without a connection is called only if it
-    /// moves.
-    pub fn addresses<A: Address>(&self, linked: NodeSet) -> BTreeMap<NodeId, A> {
-        let due = linked.union(self.moved).intersection(self.called);
-        parse_all(self.texts().filter(|(node, _)| due.contains(**node)))
+    /// The members that a node calls, and their addresses. A dead machine may never respond, so a member that the node
+    /// isn't connected to is called only if it moves.
+    pub fn addresses<A: Address>(&self, connected: NodeSet) -> BTreeMap<NodeId, A> {
+        let callees = connected.union(self.moved).intersection(self.called);
+        parse_addresses(self.address_texts().filter(|(node, _)| callees.contains(**node)))
     }
 
-    /// Judges the `answers` from these addresses. The node had the links `before` and `after` its calls.
+    /// Evaluates the `outcomes` of the calls to these [`addresses`](Self::addresses). The two sets hold the peers that
+    /// the node was connected to before and after making the calls.
     pub fn results<A: Address>(
         &self,
-        answers: BTreeMap<NodeId, Answer>,
-        before: NodeSet,
-        after: NodeSet,
+        outcomes: BTreeMap<NodeId, CallOutcome>,
+        connected_before: NodeSet,
+        connected_after: NodeSet,
         roster: &Roster<A>,
     ) -> CallResults {
-        let failure =
-            |(node, answer): (NodeId, Answer)| Some((node, answer.failure(node, self.targets.get(&node)?.1)?));
+        let failure = |(node, outcome): (NodeId, CallOutcome)| {
+            let (_, run_id) = self.targets.get(&node)?;
+            Some((node, outcome.into_failure(node, *run_id)?))
+        };
+
         CallResults {
-            // A link that has come up in the meantime says nothing about the address.
-            linked: after.intersection(before.union(self.moved)),
-            failed: answers.into_iter().filter_map(failure).collect(),
-            would_be_elsewhere: roster.would_be_elsewhere(&parse_all(self.texts())),
+            // A connection that came up during the calls proves nothing about the address.
+            linked: connected_after.intersection(connected_before.union(self.moved)),
+            failed: outcomes.into_iter().filter_map(failure).collect(),
+            would_be_elsewhere: roster.would_be_elsewhere(&parse_addresses(self.address_texts())),
         }
     }
 
-    fn texts(&self) -> impl Iterator<Item = (&NodeId, &String)> {
+    fn address_texts(&self) -> impl Iterator<Item = (&NodeId, &String)> {
         self.targets.iter().map(|(node, (address, _))| (node, address))
     }
 }
 
 impl CallResults {
-    /// The results of a node of an earlier version, which can only report its connections.
-    pub fn without_calls(linked: NodeSet) -> Self {
-        Self { linked, ..Self::default() }
+    /// The results for a node of an older version, which can only report its connections.
+    pub fn without_calls(connected: NodeSet) -> Self {
+        Self { linked: connected, ..Self::default() }
     }
 }
 
-impl Answer {
-    /// `None` if this is `node`. `run` tells the member from a node with the same ID in another cluster, or in a copy.
-    fn failure(self, node: NodeId, run: Option<u64>) -> Option<Failure> {
-        let why = match self {
-            Self::Node(other, _) if other != node => format!("{other} is running at that address"),
-            Self::Node(_, other) if other != run => format!(
+impl CallOutcome {
+    /// Returns why the call failed, or `None` if it reached `node`. `run_id` distinguishes the member from a node with
+    /// the same ID in another cluster or in a copy of this one.
+    fn into_failure(self, node: NodeId, run_id: Option<u64>) -> Option<Failure> {
+        let reason = match self {
+            Self::Accepted(other, _) if other != node => format!("{other} is running at that address"),
+            Self::Accepted(_, other_run_id) if other_run_id != run_id => format!(
                 "the {node} at that address hasn't connected to the leader, so it belongs to another cluster or has \
                  the wrong --peers"
             ),
-            Self::Node(..) => return None,
-            Self::Refusal(why) => why,
-            Self::Unreachable(why) => return Some(Failure { why, is_taken: false }),
+            Self::Accepted(..) => return None,
+            Self::Rejected(reason) => reason,
+            Self::Unreachable(reason) => return Some(Failure { why: reason, is_taken: false }),
         };
-        Some(Failure { why, is_taken: true })
+        Some(Failure { why: reason, is_taken: true })
     }
 }
 
-/// Finds the `peers` that answer at the address in their hello, but not at the one that clients get.
-pub fn find_strays<A: Address>(
+/// Finds the `peers` that respond at the address they claim in their handshake, but not at the one that is published to
+/// clients.
+pub fn find_misaddressed_nodes<A: Address>(
     peers: NodeSet,
-    linked: NodeSet,
+    connected: NodeSet,
     roster: &Roster<A>,
-    call: impl Fn(&A) -> Answer,
-) -> Strays {
-    let stray = |node| {
-        let is_at = |address| call(address).failure(node, roster.run(node)).is_none();
-        let published = roster.published(node)?;
-        let claimed = roster.claimed(node)?;
-        let works = linked.contains(node) && roster.address(node)? == published;
-        (!works && claimed != published && is_at(&claimed) && !is_at(&published)).then(|| (node, claimed.to_string()))
+    call: impl Fn(&A) -> CallOutcome,
+) -> MisaddressedNodes {
+    let actual_address = |node| {
+        let responds_at = |address| call(address).into_failure(node, roster.run_id(node)).is_none();
+        let published = roster.published_address(node)?;
+        let claimed = roster.claimed_address(node)?;
+        let published_works = connected.contains(node) && roster.address(node)? == published;
+        let is_misaddressed =
+            !published_works && claimed != published && responds_at(&claimed) && !responds_at(&published);
+        is_misaddressed.then(|| (node, claimed.to_string()))
     };
-    peers.iter().filter_map(stray).collect()
+
+    peers.iter().filter_map(actual_address).collect()
 }
 
-/// The `strays` whose address no change has corrected since they were found.
-pub fn uncorrected<A: Address>(strays: &Strays, roster: &Roster<A>) -> Strays {
-    let mut strays = strays.clone();
-    strays.retain(|node, at| roster.published(*node).is_some_and(|published| published.text() != at));
-    strays
+/// Returns the `misaddressed` nodes whose address hasn't been corrected by a membership change since they were found.
+pub fn still_misaddressed<A: Address>(misaddressed: &MisaddressedNodes, roster: &Roster<A>) -> MisaddressedNodes {
+    let mut remaining = misaddressed.clone();
+    remaining
+        .retain(|node, actual| roster.published_address(*node).is_some_and(|published| published.text() != actual));
+    remaining
 }
 
 #[cfg(test)]

@@ -1,22 +1,23 @@
-//! Decides which nodes can vote now, and how old the state of a node may be.
+//! Decides which nodes can vote now, and how stale a node's state may be.
 //!
 //! | file | content |
 //! |---|---|
-//! | `rule.rs` | the definition |
-//! | `report.rs` | [`Readiness`]: what one node says |
-//! | `meter.rs` | [`Meter`]: how a running node measures this |
-//! | `overview.rs` | what an operator concludes from the reports of all nodes |
-//! | `tolerance.rs` | [`tolerated`]: how many more voters may fail |
+//! | `lag.rs` | defines a node's lag, and with it what "can vote now" means |
+//! | `report.rs` | [`Readiness`], the report of a single node |
+//! | `meter.rs` | [`ReadinessMeter`], which takes the measurements on a running node |
+//! | `overview.rs` | combines the reports of all nodes for an operator |
+//! | `tolerance.rs` | [`tolerated`], which counts how many more voters can fail |
 //!
-//! `paxos-server` exports [`Readiness`], [`Obstacle`], [`tolerated`] and [`roughly`], so they cannot change.
+//! `paxos-server` re-exports [`Readiness`], [`Obstacle`], [`tolerated`] and [`roughly`], so they are part of the
+//! released API and can't change.
 
+mod lag;
 mod meter;
 pub mod overview;
 mod report;
-mod rule;
 mod tolerance;
 
-pub use meter::{Links, Meter};
+pub use lag::is_settled;
+pub use meter::{LinkStats, ReadinessMeter};
 pub use report::{Obstacle, Readiness, Verdict, roughly};
-pub use rule::is_settled;
 pub use tolerance::tolerated;

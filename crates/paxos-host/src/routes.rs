@@ -1,17 +1,19 @@
-//! The addresses at which a node calls its peers, and those that it reports to clients.
+//! Tracks the addresses at which a node connects to its peers, and the addresses that it publishes to clients.
 //!
-//! The log has the true address of each member. But a node must reach its peers before it has the newest log, and a
-//! copy of a cluster has the log of the original. So there are two more sources: the operator, and the hello of each
-//! peer.
+//! The log holds each member's authoritative address. However, a node has to reach its peers before it has the latest
+//! log, and a copy of a cluster has the original's log. A node therefore has two more sources: the addresses that the
+//! operator *configured*, and the address that each peer *claims* in its handshake.
 //!
-//! A node that was down during a change can learn about it only from a leader that it may not know. So it accepts every
-//! node of its cluster, and answers at the address in the hello.
+//! A node that was down during a membership change can learn about the change only from a leader that it may not know
+//! yet. For that reason, it accepts connections from any peer in its cluster, and replies at the address that the peer
+//! claims.
 //!
 //! # How to drive it
 //!
-//! Create a [`Roster`] at each start. [`membership`](crate::membership) and the handshakes of [`peers`](crate::peers)
-//! change it. Call each of [`Roster::peers`] at its [`Roster::routes`]. Close the connections of a peer [`FAREWELL`]
-//! after it is [removed](Roster::removed), and at once if it [is too old](Roster::is_too_old). See also [`NEXT_CALL`].
+//! Create a [`Roster`] each time the node starts. [`membership`](crate::membership) and the handshakes in
+//! [`peers`](crate::peers) update it. Connect to each of the [`Roster::peers`] at its [`Roster::addresses_to_try`].
+//! Close the connections to a peer [`REMOVAL_GRACE_PERIOD`] after it is [removed](Roster::removed), or immediately if
+//! it [is too old](Roster::is_too_old). See also [`CALLBACK_TIMEOUT`].
 
 use alloc::{collections::BTreeMap, format, string::String, vec::Vec};
 use core::time::Duration;
@@ -22,204 +24,226 @@ use serde::{Deserialize, Serialize};
 mod address;
 
 pub use address::Address;
-pub(crate) use address::parse_all;
+pub(crate) use address::parse_addresses;
 
-/// The peers of one node, and their addresses.
+/// One node's list of peers and their addresses.
 #[derive(Clone, Debug)]
 pub struct Roster<A> {
     node: NodeId,
     /// The addresses of this node and of its peers.
     routes: BTreeMap<NodeId, Route<A>>,
-    /// See [`Roster::run`].
-    runs: BTreeMap<NodeId, u64>,
+    /// See [`Roster::run_id`].
+    run_ids: BTreeMap<NodeId, u64>,
     removed: NodeSet,
-    has_changed: bool,
-    /// The peers that have called this node since its start.
+    members_have_changed: bool,
+    /// The peers that have connected to this node since it started.
     callers: NodeSet,
-    /// See [`Roster::call_first`]. Empty if all peers are equal.
-    first: NodeSet,
-    /// Whether each peer has said in its last handshake that it understands changes of members.
-    understands: BTreeMap<NodeId, bool>,
+    /// See [`Roster::call_first`]. Empty if no peer is preferred.
+    preferred_peers: NodeSet,
+    /// Whether each peer supports membership changes, according to its last handshake.
+    supports_changes: BTreeMap<NodeId, bool>,
 }
 
-/// What a node says about its process and its address in a handshake.
+/// What a node says in a handshake about its current run and its address.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub struct Presence {
-    /// See [`Roster::run`].
+    /// See [`Roster::run_id`].
     pub run: u64,
-    /// Whether its log has the address in its hello.
+    /// Whether the node's own log confirms the address that it claims.
     pub is_confirmed: bool,
 }
 
+/// The known addresses of one member, by source.
 #[derive(Clone, Debug)]
 struct Route<A> {
-    /// From the operator. It can be a relay, or out of date.
-    given: Option<A>,
-    logged: Option<A>,
-    /// From the last hello of the member.
+    /// The address from the operator, which may be a relay or out of date.
+    configured: Option<A>,
+    /// The address in this node's log.
+    from_log: Option<A>,
+    /// The address in the member's last handshake.
     claimed: Option<A>,
-    /// Whether the log of the member has the claimed address. This log can be newer than that of this node.
+    /// Whether the member's own log confirms the claimed address. That log can be newer than this node's.
     is_confirmed: bool,
-    /// Where the last call has reached the member.
-    reached: Option<A>,
+    /// The address at which this node last connected to the member.
+    last_reached: Option<A>,
 }
 
 impl<A: Address> Roster<A> {
-    /// `given` has the addresses from the operator, also that of `node` itself. `run` is a random number.
-    pub fn new(node: NodeId, given: BTreeMap<NodeId, A>, run: u64) -> Self {
-        let route = |(id, address)| (id, Route { given: Some(address), ..Route::UNKNOWN });
+    /// Creates the roster of `node`. `configured` holds the addresses from the operator, including the node's own.
+    /// `run_id` is a random number.
+    pub fn new(node: NodeId, configured: BTreeMap<NodeId, A>, run_id: u64) -> Self {
+        let route = |(id, address)| (id, Route { configured: Some(address), ..Route::UNKNOWN });
         Self {
             node,
-            routes: given.into_iter().map(route).collect(),
-            runs: [(node, run)].into(),
+            routes: configured.into_iter().map(route).collect(),
+            run_ids: [(node, run_id)].into(),
             removed: NodeSet::EMPTY,
-            has_changed: false,
+            members_have_changed: false,
             callers: NodeSet::EMPTY,
-            first: NodeSet::EMPTY,
-            understands: BTreeMap::new(),
+            preferred_peers: NodeSet::EMPTY,
+            supports_changes: BTreeMap::new(),
         }
     }
 
-    /// The node that has this roster.
+    /// The node that this roster belongs to.
     pub const fn node(&self) -> NodeId {
         self.node
     }
 
-    /// The members have changed. From now on, the node refuses the `removed` nodes, and versions that cannot read
-    /// changes.
-    pub fn change(&mut self, members: impl IntoIterator<Item = (NodeId, A)>, removed: NodeSet) {
-        members.into_iter().for_each(|(node, address)| update(&mut self.route(node).logged, Some(address)));
+    /// Records a membership change. From now on, this node rejects the `removed` nodes, and any node whose version
+    /// doesn't support membership changes.
+    pub fn apply_change(&mut self, members: impl IntoIterator<Item = (NodeId, A)>, removed: NodeSet) {
+        for (node, address) in members {
+            set_if_changed(&mut self.route_mut(node).from_log, Some(address));
+        }
         self.removed = self.removed.union(removed);
-        self.has_changed = true;
+        self.members_have_changed = true;
     }
 
-    /// Replaces all addresses from the log in one step. A member that is not named has no such address afterwards.
-    pub fn relocate(&mut self, members: &BTreeMap<NodeId, A>) {
-        members.keys().for_each(|node| _ = self.route(*node));
-        self.routes.iter_mut().for_each(|(node, route)| update(&mut route.logged, members.get(node).cloned()));
+    /// Replaces all the addresses from the log at once. A node that isn't in `members` is left without one.
+    pub fn set_log_addresses(&mut self, members: &BTreeMap<NodeId, A>) {
+        // Create the routes of any new members.
+        for node in members.keys() {
+            self.route_mut(*node);
+        }
+
+        for (node, route) in &mut self.routes {
+            set_if_changed(&mut route.from_log, members.get(node).cloned());
+        }
     }
 
-    /// A node without data takes its cluster ID from the first peer that it reaches. But the address of a dead member
-    /// may now belong to another cluster. So for a few seconds, such a node calls only these `peers`, which are known
-    /// to run.
+    /// Names the `peers` that are known to be running. For its first few seconds, a node without data connects only to
+    /// them.
+    ///
+    /// Such a node takes its cluster ID from the first peer that it reaches, and a dead member's address may by now
+    /// belong to another cluster.
     pub fn call_first(&mut self, peers: NodeSet) {
-        self.first = peers.without(self.node);
+        self.preferred_peers = peers.without(self.node);
     }
 
-    /// The nodes that this node calls.
+    /// The nodes that this node connects to.
     pub fn peers(&self) -> NodeSet {
         let nodes = self.routes.keys().copied().filter(|node| self.address(*node).is_some());
         nodes.collect::<NodeSet>().difference(self.removed).without(self.node)
     }
 
-    /// Whether this node has ever had an address of `peer`.
+    /// Whether this node has ever had an address for `peer`.
     pub fn knows(&self, peer: NodeId) -> bool {
         self.routes.contains_key(&peer)
     }
 
-    /// The addresses at which `node` is called, in this order.
-    pub fn routes(&self, node: NodeId) -> Vec<A> {
+    /// Returns the addresses of `node` in the order in which to try them.
+    pub fn addresses_to_try(&self, node: NodeId) -> Vec<A> {
         let Some(route) = self.routes.get(&node) else { return Vec::new() };
-        let mut all = Vec::new();
-        let claimed = route.claimed.as_ref().filter(|_| route.is_confirmed || route.given.is_none());
-        for address in [route.given.as_ref(), claimed, self.logged(node)].into_iter().flatten() {
-            if !all.contains(address) {
-                all.push(address.clone());
+
+        let mut addresses = Vec::new();
+        let claimed = route.claimed.as_ref().filter(|_| route.is_confirmed || route.configured.is_none());
+        for address in [route.configured.as_ref(), claimed, self.log_address(node)].into_iter().flatten() {
+            if !addresses.contains(address) {
+                addresses.push(address.clone());
             }
         }
-        all
+
+        addresses
     }
 
-    /// A call has reached `peer` at this address.
-    pub fn reached(&mut self, peer: NodeId, address: A) {
-        self.route(peer).reached = Some(address);
+    /// Records that a connection to `peer` succeeded at `address`.
+    pub fn on_connected(&mut self, peer: NodeId, address: A) {
+        self.route_mut(peer).last_reached = Some(address);
     }
 
-    /// The address that has worked last, or else the first one to try.
+    /// Returns the address of `node` that last worked, or else the first one to try.
     pub fn address(&self, node: NodeId) -> Option<A> {
-        let all = self.routes(node);
-        self.routes.get(&node)?.reached.as_ref().filter(|reached| all.contains(reached)).or(all.first()).cloned()
+        let addresses = self.addresses_to_try(node);
+        let last_reached = self.routes.get(&node)?.last_reached.as_ref();
+        last_reached.filter(|address| addresses.contains(address)).or(addresses.first()).cloned()
     }
 
-    /// The address of a member for clients: that of the log. If there is none, or if this node
-    /// [is elsewhere](Self::is_elsewhere), it is the one that this node uses.
-    pub fn published(&self, node: NodeId) -> Option<A> {
-        self.logged(node).cloned().or_else(|| self.address(node))
+    /// Returns the address of `node` to give to clients, which is normally the one in the log. If the log has none, or
+    /// if this node [is elsewhere](Self::is_elsewhere), it is the address that this node uses itself.
+    pub fn published_address(&self, node: NodeId) -> Option<A> {
+        self.log_address(node).cloned().or_else(|| self.address(node))
     }
 
-    /// The address that a member names as its own in its hello.
-    pub fn claimed(&self, node: NodeId) -> Option<A> {
+    /// Returns the address that `node` claims as its own in its handshake.
+    pub fn claimed_address(&self, node: NodeId) -> Option<A> {
         if node != self.node {
             return self.routes.get(&node)?.claimed.clone();
         }
-        self.address(node).filter(|own| !own.is_unspecified()).or_else(|| self.published(node))
+        self.address(node).filter(|address| !address.is_unspecified()).or_else(|| self.published_address(node))
     }
 
-    /// Whether the operator contradicts the log about some member, and agrees with it about none. This node may then
-    /// belong to a copy, which no handshake can tell from the original. So it does not use the addresses in the log.
+    /// Whether this node seems to run somewhere other than where its log says: a configured address contradicts the log
+    /// for some member, and agrees with it for none.
+    ///
+    /// The node may then be part of a copy of the cluster, which no handshake can distinguish from the original, so it
+    /// ignores the addresses in the log.
     pub fn is_elsewhere(&self) -> bool {
         let members = self.routes.iter().filter(|(node, _)| !self.removed.contains(**node));
-        let both = members.filter_map(|(_, route)| route.given.as_ref().zip(route.logged.as_ref()));
-        let mut both =
-            both.filter(|(given, logged)| !given.is_unspecified() || given.port() != logged.port()).peekable();
-        both.peek().is_some() && both.all(|(given, logged)| given != logged)
+        let pairs = members.filter_map(|(_, route)| route.configured.as_ref().zip(route.from_log.as_ref()));
+        // Skip an unspecified host such as `0.0.0.0` if its port matches the log. It neither agrees nor disagrees.
+        let mut pairs = pairs
+            .filter(|(configured, from_log)| !configured.is_unspecified() || configured.port() != from_log.port())
+            .peekable();
+        pairs.peek().is_some() && pairs.all(|(configured, from_log)| configured != from_log)
     }
 
     /// Whether this node would [be elsewhere](Self::is_elsewhere) if the log had these addresses.
     pub fn would_be_elsewhere(&self, members: &BTreeMap<NodeId, A>) -> bool {
         let mut moved = Self { removed: NodeSet::EMPTY, ..self.clone() };
-        moved.relocate(members);
+        moved.set_log_addresses(members);
         moved.is_elsewhere()
     }
 
-    /// The random number for the current run of this node, or of a peer in its last handshake.
-    pub fn run(&self, node: NodeId) -> Option<u64> {
-        self.runs.get(&node).copied()
+    /// Returns the random number that identifies the current run of `node`. For a peer, it comes from the last
+    /// handshake.
+    pub fn run_id(&self, node: NodeId) -> Option<u64> {
+        self.run_ids.get(&node).copied()
     }
 
     /// What this node says about itself in a handshake.
     pub fn presence(&self) -> Presence {
         Presence {
-            run: self.runs[&self.node],
-            is_confirmed: self.logged(self.node) == self.claimed(self.node).as_ref(),
+            run: self.run_ids[&self.node],
+            is_confirmed: self.log_address(self.node) == self.claimed_address(self.node).as_ref(),
         }
     }
 
-    /// The peers that have called this node since its start.
+    /// The peers that have connected to this node since it started.
     pub const fn callers(&self) -> NodeSet {
         self.callers
     }
 
-    /// Whether a node has said in its last handshake that it understands changes of members. `None` if there was no
-    /// handshake since this node has started.
-    pub fn understands(&self, node: NodeId) -> Option<bool> {
-        if node == self.node { Some(true) } else { self.understands.get(&node).copied() }
+    /// Whether `node` supports membership changes, according to its last handshake. `None` if there has been no
+    /// handshake with it since this node started.
+    pub fn supports_changes(&self, node: NodeId) -> Option<bool> {
+        if node == self.node { Some(true) } else { self.supports_changes.get(&node).copied() }
     }
 
-    /// Whether the members have changed, and the version of `peer` cannot read this.
+    /// Whether the membership has changed and `peer` runs a version that doesn't support that.
     pub fn is_too_old(&self, peer: NodeId) -> bool {
-        self.has_changed && self.understands(peer) == Some(false)
+        self.members_have_changed && self.supports_changes(peer) == Some(false)
     }
 
-    /// The nodes that are refused permanently.
+    /// The nodes that have been removed, and are therefore rejected permanently.
     pub const fn removed(&self) -> NodeSet {
         self.removed
     }
 
-    /// Whether this node was removed from the cluster, according to its own process or to a peer.
+    /// Whether this node has been removed from the cluster, according to its own process or to a peer.
     pub fn is_removed(&self) -> bool {
         self.removed.contains(self.node)
     }
 
     pub(crate) fn is_called_first(&self, peer: NodeId) -> bool {
-        self.first.is_empty() || self.first.contains(peer)
+        self.preferred_peers.is_empty() || self.preferred_peers.contains(peer)
     }
 
-    /// Checks a peer in the handshake. An error is the reason for a refusal.
-    pub(crate) fn check(&self, peer: NodeId, understands: bool) -> Result<(), String> {
+    /// Checks a peer during the handshake. An error holds the reason for rejecting it.
+    pub(crate) fn check_peer(&self, peer: NodeId, supports_changes: bool) -> Result<(), String> {
         if self.removed.contains(peer) {
-            Err(removal(peer))
-        } else if self.has_changed && !understands {
+            Err(removal_message(peer))
+        } else if self.members_have_changed && !supports_changes {
             Err(format!(
                 "the cluster's membership has changed, but {peer} runs a version that doesn't support membership \
                  changes. Upgrade {peer}"
@@ -229,64 +253,74 @@ impl<A: Address> Roster<A> {
         }
     }
 
-    /// A handshake with a peer was successful.
-    pub(crate) fn met(&mut self, peer: NodeId, understands: bool, address: Option<A>, presence: Option<Presence>) {
-        self.understands.insert(peer, understands);
-        self.runs.remove(&peer);
-        self.runs.extend(presence.map(|presence| (peer, presence.run)));
+    /// Records what `peer` said in a successful handshake.
+    pub(crate) fn on_handshake(
+        &mut self,
+        peer: NodeId,
+        supports_changes: bool,
+        address: Option<A>,
+        presence: Option<Presence>,
+    ) {
+        self.supports_changes.insert(peer, supports_changes);
+        self.run_ids.remove(&peer);
+        self.run_ids.extend(presence.map(|presence| (peer, presence.run)));
+
         if address.is_some() {
-            let route = self.route(peer);
-            update(&mut route.claimed, address);
+            let route = self.route_mut(peer);
+            set_if_changed(&mut route.claimed, address);
             route.is_confirmed = presence.is_some_and(|presence| presence.is_confirmed);
         }
     }
 
-    pub(crate) fn called_by(&mut self, peer: NodeId) {
+    pub(crate) fn on_incoming_connection(&mut self, peer: NodeId) {
         self.callers.insert(peer);
     }
 
-    /// A peer has refused this node for this reason.
-    pub(crate) fn refused(&mut self, reason: &str) {
-        if reason == removal(self.node) {
+    /// Records that a peer rejected this node, which is how a node can learn that it has been removed.
+    pub(crate) fn on_rejected(&mut self, reason: &str) {
+        if reason == removal_message(self.node) {
             self.removed.insert(self.node);
         }
     }
 
-    fn logged(&self, node: NodeId) -> Option<&A> {
-        self.routes.get(&node)?.logged.as_ref().filter(|_| !self.is_elsewhere())
+    /// The address of `node` in the log, unless this node [is elsewhere](Self::is_elsewhere).
+    fn log_address(&self, node: NodeId) -> Option<&A> {
+        self.routes.get(&node)?.from_log.as_ref().filter(|_| !self.is_elsewhere())
     }
 
-    fn route(&mut self, node: NodeId) -> &mut Route<A> {
+    fn route_mut(&mut self, node: NodeId) -> &mut Route<A> {
         self.routes.entry(node).or_insert(Route::UNKNOWN)
     }
 }
 
 impl<A> Route<A> {
-    const UNKNOWN: Self = Self { given: None, logged: None, claimed: None, is_confirmed: false, reached: None };
+    const UNKNOWN: Self =
+        Self { configured: None, from_log: None, claimed: None, is_confirmed: false, last_reached: None };
 }
 
-/// An unchanged address is kept, because it remembers its last lookup.
-fn update<A: Address>(known: &mut Option<A>, address: Option<A>) {
-    if *known != address {
-        *known = address;
+/// Stores `address` only if it differs from the `current` one, because an address caches its last host name lookup.
+fn set_if_changed<A: Address>(current: &mut Option<A>, address: Option<A>) {
+    if *current != address {
+        *current = address;
     }
 }
 
-/// The refusal for a removed node.
-fn removal(node: NodeId) -> String {
-    format!("{node} {REMOVED}")
+/// The reason with which a removed node is rejected.
+fn removal_message(node: NodeId) -> String {
+    format!("{node} {REMOVED_MESSAGE}")
 }
 
-/// The words after the name of a removed node. Released nodes compare the whole refusal to learn that they were
-/// removed, so it cannot change.
-const REMOVED: &str = "was removed from the cluster";
+/// The text that follows the name of a removed node. It can't change, because released versions compare the whole
+/// message to find out that they have been removed.
+const REMOVED_MESSAGE: &str = "was removed from the cluster";
 
-/// A peer that knows the address of this node calls within this time. So if the address was not
-/// [confirmed](Presence::is_confirmed) in a hello, and the peer has not called this long after the confirmation,
-/// connect again.
-pub const NEXT_CALL: Duration = Duration::from_millis(1500);
-/// How long a removed node and its connections remain.
-pub const FAREWELL: Duration = Duration::from_secs(1);
+/// A peer that knows this node's address connects to it within this time.
+///
+/// If the address wasn't yet [confirmed](Presence::is_confirmed) in a handshake, and the peer still hasn't connected
+/// this long after the confirmation, reconnect to the peer.
+pub const CALLBACK_TIMEOUT: Duration = Duration::from_millis(1500);
+/// How long a removed node keeps running and its connections stay open.
+pub const REMOVAL_GRACE_PERIOD: Duration = Duration::from_secs(1);
 
 #[cfg(test)]
 mod tests {
@@ -298,47 +332,59 @@ mod tests {
     const N2: NodeId = NodeId(2);
     const N3: NodeId = NodeId(3);
 
-    fn at(host: &str) -> String {
+    fn address(host: &str) -> String {
         format!("{host}:1")
     }
 
-    /// The roster of n1, whose operator has named n1 and n2.
-    fn roster(own: &str, second: &str) -> Roster<String> {
-        let mut roster = Roster::new(N1, [(N1, at(own)), (N2, at(second))].into(), 0);
-        roster.change([(N1, at("a")), (N2, at("b")), (N3, at("c"))], NodeSet::EMPTY);
+    /// The roster of n1, whose operator configured these hosts for n1 and n2. In the log, n1 to n3 are at a, b and c.
+    fn roster(n1_host: &str, n2_host: &str) -> Roster<String> {
+        let mut roster = Roster::new(N1, [(N1, address(n1_host)), (N2, address(n2_host))].into(), 0);
+        roster.apply_change([(N1, address("a")), (N2, address("b")), (N3, address("c"))], NodeSet::EMPTY);
         roster
     }
 
     #[test]
-    fn a_node_tries_the_address_of_the_operator_then_that_of_the_hello_and_then_that_of_the_log() {
+    fn addresses_are_tried_in_the_order_configured_claimed_logged() {
         let mut roster = roster("a", "given");
-        [N2, N3].into_iter().for_each(|node| roster.met(node, true, Some(at("hello")), None));
-        assert_eq!([N2, N3].map(|node| roster.routes(node)), [["given", "b"].map(at), ["hello", "c"].map(at)]);
-        roster.met(N2, true, Some(at("hello")), Some(Presence { run: 1, is_confirmed: true }));
-        assert_eq!(roster.routes(N2), ["given", "hello", "b"].map(at));
-        assert_eq!(roster.published(N2), Some(at("b")));
+        for node in [N2, N3] {
+            roster.on_handshake(node, true, Some(address("hello")), None);
+        }
+        assert_eq!(
+            [N2, N3].map(|node| roster.addresses_to_try(node)),
+            [["given", "b"].map(address), ["hello", "c"].map(address)]
+        );
+
+        // A node with a configured address is tried at its claimed one only once that is confirmed.
+        roster.on_handshake(N2, true, Some(address("hello")), Some(Presence { run: 1, is_confirmed: true }));
+        assert_eq!(roster.addresses_to_try(N2), ["given", "hello", "b"].map(address));
+        assert_eq!(roster.published_address(N2), Some(address("b")));
     }
 
     #[test]
-    fn a_copy_neither_calls_nor_reports_the_original() {
-        for own in ["x", "0.0.0.0"] {
-            let copy = roster(own, "y");
-            assert_eq!((copy.routes(N2), copy.published(N2)), (vec![at("y")], Some(at("y"))));
-            assert_eq!((copy.routes(N3), copy.published(N3)), (vec![], None));
-            assert_eq!(roster(own, "b").routes(N3), [at("c")], "only this node has moved");
+    fn a_copy_neither_uses_nor_publishes_the_addresses_of_the_original() {
+        for n1_host in ["x", "0.0.0.0"] {
+            let copy = roster(n1_host, "y");
+            assert_eq!(
+                (copy.addresses_to_try(N2), copy.published_address(N2)),
+                (vec![address("y")], Some(address("y")))
+            );
+            assert_eq!((copy.addresses_to_try(N3), copy.published_address(N3)), (vec![], None));
+            assert_eq!(roster(n1_host, "b").addresses_to_try(N3), [address("c")], "only this node has moved");
         }
     }
 
     #[test]
-    fn old_versions_are_refused_after_a_change_and_a_removed_node_is_told() {
-        let [mut first, mut third] = [N1, N3].map(|node| Roster::<String>::new(node, BTreeMap::new(), 0));
-        assert_eq!(first.check(N2, false), Ok(()));
-        first.change([], NodeSet::only(N3));
-        assert_eq!(first.check(N2, true), Ok(()));
-        third.refused(&first.check(N2, false).unwrap_err());
-        third.refused(&removal(N2));
-        assert!(!third.is_removed());
-        third.refused(&first.check(N3, true).unwrap_err());
-        assert!(third.is_removed() && !first.is_removed());
+    fn a_change_shuts_out_old_versions_and_a_removed_node_learns_of_its_removal() {
+        let [mut n1, mut n3] = [N1, N3].map(|node| Roster::<String>::new(node, BTreeMap::new(), 0));
+        assert_eq!(n1.check_peer(N2, false), Ok(()));
+
+        n1.apply_change([], NodeSet::only(N3));
+        assert_eq!(n1.check_peer(N2, true), Ok(()));
+        n3.on_rejected(&n1.check_peer(N2, false).unwrap_err());
+        n3.on_rejected(&removal_message(N2));
+        assert!(!n3.is_removed());
+
+        n3.on_rejected(&n1.check_peer(N3, true).unwrap_err());
+        assert!(n3.is_removed() && !n1.is_removed());
     }
 }

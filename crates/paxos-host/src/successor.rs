@@ -1,52 +1,56 @@
-//! Chooses the node to which a leader hands over, before it stops or because its disk hangs.
+//! Chooses the node to which a leader transfers leadership, either before it stops or because its disk has stalled.
 
 use core::time::Duration;
 
 use paxos_process::{NodeId, NodeSet, Syncs};
 
-/// Another voter that can vote now, as its leader has measured it.
+/// A follower that can vote now, with the leader's measurements of it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Follower {
-    /// Its ID.
+    /// The follower's ID.
     pub node: NodeId,
-    /// See [`readiness`](crate::readiness). A follower of Multi-Paxos learns slots before its disk has them, so a slow
-    /// disk does not show here.
+    /// The follower's lag, as defined in [`readiness`](crate::readiness). A Multi-Paxos follower learns slots before
+    /// they are on its disk, so the lag doesn't reveal a slow disk.
     pub lag: Duration,
-    /// The time of its last sync, or of the running one if this is longer.
+    /// The duration of the follower's last sync, or of its current one if that has already taken longer.
     pub last_sync: Duration,
 }
 
-/// Why a leader wants to hand over.
+/// Why a leader wants to transfer leadership.
 #[derive(Clone, Copy)]
-pub enum Reason<'a> {
-    /// It will stop, so any successor is better than none. It has already asked these nodes in vain.
-    Stop(NodeSet),
-    /// Its disk is [behind](Syncs::is_behind). The function says whether some nodes can elect a leader and choose
-    /// values.
-    Disk(&'a dyn Fn(NodeSet) -> bool),
+pub enum TransferReason<'a> {
+    /// The leader is about to stop, so any successor is better than none. Holds the nodes that it has already tried
+    /// without success.
+    Stopping(NodeSet),
+    /// The leader's disk is [behind](Syncs::is_behind). The function returns whether a set of nodes can elect a leader
+    /// and choose values.
+    SlowDisk(&'a dyn Fn(NodeSet) -> bool),
 }
 
-/// The follower that can serve first. `None` if the leader should stay.
+/// Returns the follower that could start serving soonest, or `None` if the leader should keep its role.
 ///
-/// A leader flees from its disk only if the disks of a quorum work. Otherwise no successor could be elected before the
-/// stall ends, and the change would only cost an election, and restart the leases of all clients.
+/// A leader with a slow disk transfers leadership only if a quorum has working disks. Otherwise no successor could be
+/// elected before the stall ends, and the transfer would only cost an election and restart all the clients' leases.
 #[must_use]
-pub fn successor(reason: Reason<'_>, followers: &[Follower]) -> Option<Follower> {
-    // A successor must catch up, and then sync its ballot and its first vote.
-    let delay = |follower: &Follower| follower.lag.saturating_add(follower.last_sync.saturating_mul(2));
+pub fn choose_successor(reason: TransferReason<'_>, followers: &[Follower]) -> Option<Follower> {
+    // A successor has to catch up, and then sync twice: once for its ballot and once for its first vote.
+    let takeover_time = |follower: &Follower| follower.lag.saturating_add(follower.last_sync.saturating_mul(2));
     let followers = followers.iter().copied();
+
     match reason {
-        Reason::Stop(asked) => followers.min_by_key(|follower| (asked.contains(follower.node), delay(follower))),
-        Reason::Disk(is_quorum) => {
-            let working = followers.filter(|follower| follower.last_sync < TOO_SLOW);
+        TransferReason::Stopping(already_tried) => {
+            followers.min_by_key(|follower| (already_tried.contains(follower.node), takeover_time(follower)))
+        }
+        TransferReason::SlowDisk(is_quorum) => {
+            let working = followers.filter(|follower| follower.last_sync < SLOW_SYNC_THRESHOLD);
             let nodes = working.clone().map(|follower| follower.node).collect();
-            working.min_by_key(delay).filter(|_| is_quorum(nodes))
+            working.min_by_key(takeover_time).filter(|_| is_quorum(nodes))
         }
     }
 }
 
-/// A disk works if its last sync is shorter than this.
-pub(crate) const TOO_SLOW: Duration = Syncs::LONG.checked_div(2).unwrap();
+/// A disk counts as working if its last sync took less than this.
+pub(crate) const SLOW_SYNC_THRESHOLD: Duration = Syncs::LONG.checked_div(2).unwrap();
 
 #[cfg(test)]
 mod tests {
@@ -54,28 +58,28 @@ mod tests {
 
     use super::*;
 
-    /// The successor among n2, n3 and so on, which have these lags and syncs in milliseconds.
-    fn among(reason: Reason<'_>, times: &[(u64, u64)]) -> Option<u8> {
+    /// Chooses a successor among n2, n3 and so on, given each one's lag and sync duration in milliseconds.
+    fn successor_among(reason: TransferReason<'_>, times: &[(u64, u64)]) -> Option<u8> {
         let follower = |(node, (lag, sync)): (u8, &(u64, u64))| Follower {
             node: NodeId(node),
             lag: Duration::from_millis(*lag),
             last_sync: Duration::from_millis(*sync),
         };
-        successor(reason, &(2..).zip(times).map(follower).collect::<Vec<_>>()).map(|best| best.node.0)
+        choose_successor(reason, &(2..).zip(times).map(follower).collect::<Vec<_>>()).map(|best| best.node.0)
     }
 
     #[test]
-    fn a_leader_that_stops_prefers_a_quick_disk_but_takes_any() {
-        let first = Reason::Stop(NodeSet::EMPTY);
-        assert_eq!(among(first, &[(0, 900), (40, 1), (30, 1), (2_000, 0)]), Some(4));
-        assert_eq!(among(first, &[(0, 900), (0, 800)]), Some(3));
-        assert_eq!(among(Reason::Stop(NodeSet::only(NodeId(2))), &[(0, 1), (40, 1)]), Some(3));
+    fn a_stopping_leader_prefers_a_fast_disk_but_accepts_any() {
+        let first_attempt = TransferReason::Stopping(NodeSet::EMPTY);
+        assert_eq!(successor_among(first_attempt, &[(0, 900), (40, 1), (30, 1), (2_000, 0)]), Some(4));
+        assert_eq!(successor_among(first_attempt, &[(0, 900), (0, 800)]), Some(3));
+        assert_eq!(successor_among(TransferReason::Stopping(NodeSet::only(NodeId(2))), &[(0, 1), (40, 1)]), Some(3));
     }
 
     #[test]
-    fn a_leader_flees_from_its_disk_only_to_a_quorum_of_working_ones() {
-        let of_five = Reason::Disk(&|nodes| 3 <= nodes.len());
-        assert_eq!(among(of_five, &[(0, 500), (2_000, 1), (1_500, 1), (2_000, 1)]), Some(4));
-        assert_eq!(among(of_five, &[(0, 800), (0, 800), (0, 1), (0, 1)]), None);
+    fn a_leader_with_a_slow_disk_transfers_only_if_a_quorum_of_disks_works() {
+        let three_of_five = TransferReason::SlowDisk(&|nodes| nodes.len() >= 3);
+        assert_eq!(successor_among(three_of_five, &[(0, 500), (2_000, 1), (1_500, 1), (2_000, 1)]), Some(4));
+        assert_eq!(successor_among(three_of_five, &[(0, 800), (0, 800), (0, 1), (0, 1)]), None);
     }
 }

@@ -1,8 +1,8 @@
-//! Decides when the disk of a node works, and keeps each vote until all earlier records are stable.
+//! Schedules a node's disk work, and holds each vote back until all earlier records are durable.
 //!
-//! The disk works in *rounds*. A round appends the waiting records, and syncs them. If the log is long, it then writes
-//! a piece of a new log, and at last replaces the old one. Nothing is appended during a round, so a sync covers exactly
-//! the records from before it:
+//! The disk works in *rounds*. A round appends the waiting records and syncs them. If the log has grown too long, the
+//! round then writes one chunk of a new log, which replaces the old log after its last chunk. Nothing is appended
+//! during a round, so a sync covers exactly the records that came before it:
 //!
 //! ```text
 //! records   r1  r2 │ r3        r4 │
@@ -11,342 +11,372 @@
 //! sent                            v1             v2
 //! ```
 //!
-//! [`Syncs`] decides whether the process goes on during a round. The records and the votes stay with the driver, which
-//! is `paxos-node` or `paxos-sim`. After each batch, it reports them, calls [`Writer::end_batch`], and carries out each
-//! [`Order`] of [`Writer::next`].
+//! [`Syncs`] decides whether the process keeps running during a round. The records and votes themselves stay with the
+//! driver, which is `paxos-node` or `paxos-sim`. After each batch, the driver reports them, calls
+//! [`Writer::end_batch`], and performs each [`Action`] that [`Writer::next_action`] returns.
 
 use core::{mem, time::Duration};
 
 use paxos_process::{NodeId, NodeSet, QUIET, Syncs};
 
-/// What waits for the disk of one node, and what the disk does.
+/// Tracks the records and votes that are waiting for one node's disk, and what the disk is doing.
 #[derive(Debug)]
 pub struct Writer {
     node: NodeId,
-    /// Whether the process can go on during a job.
-    has_thread: bool,
+    /// Whether the disk has its own thread, so that the process can keep running during a job.
+    has_disk_thread: bool,
     syncs: Syncs,
-    /// What the running sync covers. Without one, these votes can leave.
-    current: Group,
-    /// What the next sync must cover.
-    next: Group,
+    /// The records that the running sync covers, and their votes. If no sync is running, these votes can be sent.
+    current_group: SyncGroup,
+    /// The records that the next sync must cover, and their votes.
+    next_group: SyncGroup,
     stage: Stage,
-    /// How long the process waits for each job of this round. `None` means until its end.
-    patience: Option<Duration>,
-    /// The last batch, until it has had its chance to begin a round.
-    batch: Option<Activity>,
-    /// The end of the [pause](Syncs::pause) before the next sync.
-    pause: Option<Duration>,
-    /// Whether this round begins a new log, and the driver has not taken its checkpoint yet.
+    /// How long the process waits for each job of this round. `None` means until the job finishes.
+    wait_timeout: Option<Duration>,
+    /// The activity of the last batch, until that batch has had its chance to start a round.
+    pending_batch: Option<Activity>,
+    /// When the [pause](Syncs::pause) before the next sync ends.
+    pause_until: Option<Duration>,
+    /// Whether this round starts a new log for which the driver has yet to take the checkpoint.
     needs_checkpoint: bool,
-    /// Whether a new log is being written.
-    is_copying: bool,
+    is_writing_new_log: bool,
     must_raise_format: bool,
     wants_snapshot: bool,
-    /// When the node was last advised to hand over.
-    advised: Option<Duration>,
-    /// When it was last advised to warn of its disk.
-    warned: Option<Duration>,
+    /// When the node was last advised to transfer leadership.
+    last_transfer_advice: Option<Duration>,
+    /// When the node was last advised to warn about its disk.
+    last_warning: Option<Duration>,
 }
 
-/// Records that share a sync, and the votes that wait for it.
+/// Records that share one sync, and the votes that wait for that sync.
 #[derive(Debug, Default)]
-struct Group {
-    /// `None` without records. Otherwise, the time since which a sync could have begun.
-    since: Option<Duration>,
+struct SyncGroup {
+    /// The earliest time at which a sync of these records could have started. `None` if there are no unsynced records.
+    unsynced_since: Option<Duration>,
     bytes: u64,
     votes: usize,
-    /// When the first vote has begun to wait.
-    first_vote: Option<Duration>,
-    /// Whether another node waits for one of the votes.
+    /// When the first vote started waiting.
+    first_vote_at: Option<Duration>,
+    /// Whether another node is waiting for one of the votes.
     is_urgent: bool,
 }
 
+/// How far the current round has got.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Stage {
-    /// No round runs.
-    Resting,
-    /// The driver will get this job next.
-    Before(Job),
-    /// The disk has had this job since this time.
-    During(Job, Duration),
+    BetweenRounds,
+    /// This job is the next one to be given to the driver.
+    Ready(Job),
+    /// The disk has been working on this job since this time.
+    Running(Job, Duration),
 }
 
-/// What the process has done in a turn of its driver.
+/// What the process did in one iteration of its driver's loop.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Activity {
-    /// It has handled events.
+    /// The process handled events.
     Busy,
-    /// It had no events. A sync that no vote needs would delay a request, so it waits for such a moment.
+    /// The process had no events. A sync that no vote needs is put off until such a moment, so that it doesn't delay a
+    /// request.
     Idle,
-    /// All records must become stable now.
-    Ending,
+    /// The process is stopping, so all records must be made durable now.
+    Stopping,
 }
 
 /// What a driver must do next.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Order {
-    /// Send this many of the waiting votes, the oldest ones.
-    Send(usize),
-    /// Raise the format of the log.
+pub enum Action {
+    /// Send this many of the waiting votes, oldest first.
+    SendVotes(usize),
+    /// Raise the log's format version.
     RaiseFormat,
-    /// Append the waiting records, and call [`Writer::appended`].
+    /// Append the waiting records, then call [`Writer::on_appended`].
     Append,
-    /// Take a checkpoint of the process, for the next [`Job::Copy`]. It must have the same state as the appended
-    /// records, so it cannot be taken after the sync.
+    /// Take a checkpoint of the process for the next [`Job::WriteChunk`]. The checkpoint must match the appended
+    /// records exactly, so it can't wait until after the sync.
     TakeCheckpoint,
-    /// Give the disk this job, and wait for it up to this time, or without a limit. Call [`Writer::ended`] at its end.
-    Run(Job, Option<Duration>),
+    /// Give this job to the disk and wait for it for at most this long, or until it finishes if the timeout is `None`.
+    /// Call [`Writer::on_job_finished`] when it finishes.
+    RunJob(Job, Option<Duration>),
 }
 
-/// The work of a disk that can take long.
+/// A disk operation that can take a long time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Job {
-    /// Makes the appended records stable.
+    /// Makes the appended records durable.
     Sync,
-    /// Writes one piece of a new log, so that no vote waits for long.
-    Copy,
-    /// Replaces the old log by the new one.
-    Replace,
+    /// Writes one chunk of a new log. Writing in chunks keeps any vote from waiting for long.
+    WriteChunk,
+    /// Replaces the old log with the new one.
+    ReplaceLog,
 }
 
 /// The result of a [`Job`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Done {
-    /// The sync has taken this long.
+pub enum JobOutcome {
+    /// The sync took this long.
     Synced(Duration),
-    /// A piece of the new log is written.
-    Copied {
-        /// Whether it was the last one.
+    /// A chunk of the new log was written.
+    ChunkWritten {
+        /// Whether it was the last chunk.
         is_complete: bool,
-        /// Whether the disk has too little room, so that the process should make a snapshot.
+        /// Whether the disk is so short of space that the process should take a snapshot.
         wants_snapshot: bool,
     },
-    /// The new log is in use.
-    Replaced,
+    /// The new log is now in use.
+    LogReplaced,
 }
 
-/// What a driver knows after [`Order::Append`].
+/// What the driver reports about the log after [`Action::Append`].
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Appended {
-    /// Whether the log should be replaced by a checkpoint.
+pub struct LogStatus {
+    /// Whether the log is long enough to be replaced with a checkpoint.
     pub is_long: bool,
-    /// Whether the disk has given up the new log, if it was writing one.
-    pub has_given_up: bool,
-    /// Whether this node is a quorum, so that each decision waits for its sync.
+    /// Whether the disk has abandoned the new log, if it was writing one.
+    pub has_abandoned_new_log: bool,
+    /// Whether this node is a quorum on its own, so that every decision waits for its sync.
     pub decides_alone: bool,
 }
 
-/// How the process can help its disk.
+/// What the node should do about a disk that is slow or short of space.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Advice {
-    /// It should make a snapshot.
-    pub snapshot: bool,
-    /// It should hand over to a [successor](crate::successor), if it leads.
-    pub hand_over: bool,
-    /// The node should warn that the job of its disk has lasted this long.
+    /// Whether the process should take a snapshot.
+    pub take_snapshot: bool,
+    /// Whether the process, if it leads, should transfer leadership to a [successor](crate::successor).
+    pub transfer_leadership: bool,
+    /// If set, the node should log a warning that the disk's job has been running for this long.
     pub warning: Option<Duration>,
 }
 
 impl Writer {
-    /// The writer of a node that has just started. Without a second thread, its process waits for each job.
+    /// Creates the writer for a node that has just started. Without a disk thread, the process waits for every job.
     #[must_use]
-    pub fn new(node: NodeId, has_thread: bool) -> Self {
+    pub fn new(node: NodeId, has_disk_thread: bool) -> Self {
         Self {
             node,
-            has_thread,
+            has_disk_thread,
             syncs: Syncs::default(),
-            current: Group::default(),
-            next: Group::default(),
-            stage: Stage::Resting,
-            patience: None,
-            batch: None,
-            pause: None,
+            current_group: SyncGroup::default(),
+            next_group: SyncGroup::default(),
+            stage: Stage::BetweenRounds,
+            wait_timeout: None,
+            pending_batch: None,
+            pause_until: None,
             needs_checkpoint: false,
-            is_copying: false,
+            is_writing_new_log: false,
             must_raise_format: false,
             wants_snapshot: false,
-            advised: None,
-            warned: None,
+            last_transfer_advice: None,
+            last_warning: None,
         }
     }
 
-    /// The process has made records of this size. Report the records of a batch before its votes.
+    /// Reports that the process has produced records with a total size of `bytes`. Report a batch's records before its
+    /// votes.
     pub fn add_records(&mut self, now: Duration, bytes: u64) {
-        self.next.since.get_or_insert(now);
-        self.next.bytes += bytes;
+        self.next_group.unsynced_since.get_or_insert(now);
+        self.next_group.bytes += bytes;
     }
 
-    /// The process has made a vote for these nodes. It waits for all records so far, also those of earlier batches.
+    /// Reports that the process has produced a vote for the nodes in `to`. The vote waits for all records so far,
+    /// including those from earlier batches.
     pub fn add_vote(&mut self, now: Duration, to: NodeSet) {
-        let group = if self.next.since.is_some() { &mut self.next } else { &mut self.current };
+        let group =
+            if self.next_group.unsynced_since.is_some() { &mut self.next_group } else { &mut self.current_group };
         group.votes += 1;
-        group.first_vote.get_or_insert(now);
+        group.first_vote_at.get_or_insert(now);
         group.is_urgent |= to != NodeSet::only(self.node);
-        self.pause = None;
+        self.pause_until = None;
     }
 
-    /// The format of the log must be raised before the next record is appended.
-    pub const fn raise_format(&mut self) {
+    /// Requests that the log's format version be raised before the next record is appended.
+    pub const fn request_format_raise(&mut self) {
         self.must_raise_format = true;
     }
 
-    /// All records and votes of a batch are reported. At most one round begins after each batch.
+    /// Marks the end of a batch, once all its records and votes have been reported. At most one round starts after each
+    /// batch.
     pub const fn end_batch(&mut self, activity: Activity) {
-        self.batch = Some(activity);
-        if matches!(activity, Activity::Ending) {
-            self.patience = None;
+        self.pending_batch = Some(activity);
+        if matches!(activity, Activity::Stopping) {
+            self.wait_timeout = None;
         }
     }
 
-    /// The next order, if there is one before the next batch or the end of the running job.
-    pub fn next(&mut self, now: Duration) -> Option<Order> {
-        if self.current.since.is_none() && 0 < self.current.votes {
-            return Some(Order::Send(mem::take(&mut self.current).votes));
+    /// Returns the next action, or `None` if there is nothing to do until the next batch or until the running job
+    /// finishes.
+    pub fn next_action(&mut self, now: Duration) -> Option<Action> {
+        if self.current_group.unsynced_since.is_none() && self.current_group.votes > 0 {
+            return Some(Action::SendVotes(mem::take(&mut self.current_group).votes));
         }
+
         match self.stage {
-            Stage::Resting if mem::take(&mut self.must_raise_format) => Some(Order::RaiseFormat),
-            Stage::Resting => self.batch.map(|_| Order::Append),
-            Stage::Before(_) if mem::take(&mut self.needs_checkpoint) => Some(Order::TakeCheckpoint),
-            Stage::Before(job) => {
-                self.stage = Stage::During(job, now);
-                Some(Order::Run(job, self.patience))
+            Stage::BetweenRounds if mem::take(&mut self.must_raise_format) => Some(Action::RaiseFormat),
+            Stage::BetweenRounds => self.pending_batch.map(|_| Action::Append),
+            Stage::Ready(_) if mem::take(&mut self.needs_checkpoint) => Some(Action::TakeCheckpoint),
+            Stage::Ready(job) => {
+                self.stage = Stage::Running(job, now);
+                Some(Action::RunJob(job, self.wait_timeout))
             }
-            Stage::During(..) => {
-                self.batch = None;
+            Stage::Running(..) => {
+                self.pending_batch = None;
                 None
             }
         }
     }
 
-    /// The driver has appended all records. A round begins, if it is time for one.
+    /// Reports that the driver has appended all waiting records, and starts a round if one is due.
     ///
     /// # Panics
     ///
-    /// If the last order was not [`Order::Append`].
-    pub fn appended(&mut self, now: Duration, log: Appended) {
-        assert_eq!(self.stage, Stage::Resting, "nothing is appended during a round");
-        assert!(self.current.since.is_none() && self.current.votes == 0, "the last sync has released its votes");
-        let activity = self.batch.take().expect("records are appended after a batch");
-        self.is_copying &= !log.has_given_up;
-        if !self.is_due(now, activity, log.is_long) {
+    /// Panics if the last action wasn't [`Action::Append`].
+    pub fn on_appended(&mut self, now: Duration, log: LogStatus) {
+        assert_eq!(self.stage, Stage::BetweenRounds, "nothing is appended during a round");
+        assert!(
+            self.current_group.unsynced_since.is_none() && self.current_group.votes == 0,
+            "the last sync has released its votes"
+        );
+
+        let activity = self.pending_batch.take().expect("records are appended after a batch");
+        self.is_writing_new_log &= !log.has_abandoned_new_log;
+        if !self.is_round_due(now, activity, log.is_long) {
             return;
         }
-        let can_go_on = self.has_thread && activity != Activity::Ending;
-        self.patience = self.syncs.patience(self.next.is_urgent || log.decides_alone).filter(|_| can_go_on);
+
+        let can_keep_running = self.has_disk_thread && activity != Activity::Stopping;
+        self.wait_timeout =
+            self.syncs.patience(self.next_group.is_urgent || log.decides_alone).filter(|_| can_keep_running);
         self.needs_checkpoint = log.is_long;
-        self.is_copying |= log.is_long;
-        self.pause = None;
-        self.current = mem::take(&mut self.next);
-        assert!(self.current.since.is_some() || self.is_copying, "a round starts only if there is something to write");
-        self.stage = Stage::Before(if self.current.since.is_some() { Job::Sync } else { Job::Copy });
+        self.is_writing_new_log |= log.is_long;
+        self.pause_until = None;
+        self.current_group = mem::take(&mut self.next_group);
+
+        assert!(
+            self.current_group.unsynced_since.is_some() || self.is_writing_new_log,
+            "a round starts only if there is something to write"
+        );
+        self.stage =
+            Stage::Ready(if self.current_group.unsynced_since.is_some() { Job::Sync } else { Job::WriteChunk });
     }
 
-    fn is_due(&self, now: Duration, activity: Activity, is_long: bool) -> bool {
+    fn is_round_due(&self, now: Duration, activity: Activity, is_log_long: bool) -> bool {
         match activity {
-            Activity::Ending => self.next.since.is_some(),
-            _ if 0 < self.next.votes => self.pause.is_none_or(|end| end <= now),
-            _ if Syncs::MANY / 4 <= self.next.bytes => true,
-            Activity::Idle => self.next.since.is_some_and(|since| since + QUIET <= now),
-            // An idle process begins no round for a new log, because the end of each round would begin the next one.
-            Activity::Busy => is_long || self.is_copying && self.next.since.is_none(),
+            Activity::Stopping => self.next_group.unsynced_since.is_some(),
+            _ if self.next_group.votes > 0 => self.pause_until.is_none_or(|end| now >= end),
+            _ if self.next_group.bytes >= Syncs::MANY / 4 => true,
+            Activity::Idle => self.next_group.unsynced_since.is_some_and(|since| now >= since + QUIET),
+            // Only a busy process starts a round for a new log. If an idle one did, the end of each round would start
+            // the next.
+            Activity::Busy => is_log_long || self.is_writing_new_log && self.next_group.unsynced_since.is_none(),
         }
     }
 
-    /// The running job has succeeded. After a failure, the driver ends, and no vote leaves any more.
+    /// Reports that the running job has succeeded. If a job fails, the driver stops instead, and no more votes are
+    /// sent.
     ///
     /// # Panics
     ///
-    /// If the disk had no such job.
-    pub fn ended(&mut self, now: Duration, done: Done) {
-        self.stage = match (self.stage, done) {
-            (Stage::During(Job::Sync, _), Done::Synced(time)) => {
-                self.syncs.synced(time);
-                self.current.since = None;
-                self.current.bytes = 0;
-                self.next.since = self.next.since.map(|_| now);
-                self.pause = (0 < self.next.votes).then(|| now + self.syncs.pause());
-                if self.is_copying { Stage::Before(Job::Copy) } else { Stage::Resting }
+    /// Panics if `outcome` doesn't belong to the running job.
+    pub fn on_job_finished(&mut self, now: Duration, outcome: JobOutcome) {
+        self.stage = match (self.stage, outcome) {
+            (Stage::Running(Job::Sync, _), JobOutcome::Synced(duration)) => {
+                self.syncs.synced(duration);
+                self.current_group.unsynced_since = None;
+                self.current_group.bytes = 0;
+                self.next_group.unsynced_since = self.next_group.unsynced_since.map(|_| now);
+                self.pause_until = (self.next_group.votes > 0).then(|| now + self.syncs.pause());
+                if self.is_writing_new_log { Stage::Ready(Job::WriteChunk) } else { Stage::BetweenRounds }
             }
-            (Stage::During(Job::Copy, _), Done::Copied { is_complete, wants_snapshot }) => {
-                // Under load, a job always runs when the driver looks for advice. It cannot ask the disk then.
+            (Stage::Running(Job::WriteChunk, _), JobOutcome::ChunkWritten { is_complete, wants_snapshot }) => {
+                // Save the request for `advice`. Under load, a job is always running when the driver asks for advice,
+                // so the driver can't query the disk itself.
                 self.wants_snapshot |= wants_snapshot;
-                if is_complete { Stage::Before(Job::Replace) } else { Stage::Resting }
+                if is_complete { Stage::Ready(Job::ReplaceLog) } else { Stage::BetweenRounds }
             }
-            (Stage::During(Job::Replace, _), Done::Replaced) => {
-                self.is_copying = false;
-                Stage::Resting
+            (Stage::Running(Job::ReplaceLog, _), JobOutcome::LogReplaced) => {
+                self.is_writing_new_log = false;
+                Stage::BetweenRounds
             }
-            (stage, done) => panic!("unexpected result {done:?} in the stage {stage:?}"),
+            (stage, outcome) => panic!("unexpected result {outcome:?} in the stage {stage:?}"),
         };
     }
 
-    /// Whether the disk has a job.
+    /// Whether the disk is working on a job.
     #[must_use]
     pub const fn has_job(&self) -> bool {
-        matches!(self.stage, Stage::During(..))
+        matches!(self.stage, Stage::Running(..))
     }
 
-    /// Whether the process must handle no event until the running job has ended.
+    /// Whether the process must stop handling events until the running job finishes.
     #[must_use]
     pub fn must_wait(&self, now: Duration) -> bool {
-        self.job_time(now).is_some_and(|time| self.patience.is_none() || Syncs::must_wait(time, self.unstable_bytes()))
+        self.job_duration(now)
+            .is_some_and(|elapsed| self.wait_timeout.is_none() || Syncs::must_wait(elapsed, self.unsynced_bytes()))
     }
 
-    /// What the process should do for its disk before its next batch.
+    /// Returns what the node should do about its disk before the next batch.
     pub fn advice(&mut self, now: Duration) -> Advice {
-        let mut advice = Advice { snapshot: mem::take(&mut self.wants_snapshot), ..Advice::default() };
-        let bytes = self.unstable_bytes();
-        let Some(time) = self.job_time(now).filter(|time| Syncs::is_behind(*time, bytes)) else { return advice };
-        advice.warning = has_passed(&mut self.warned, now, BETWEEN_WARNINGS).then_some(time);
-        // The followers have got the proposal when the first vote was made. Only since then can their disks have shown
-        // that they do not hang too.
-        let first_vote = self.current.first_vote.or(self.next.first_vote);
-        let waited = first_vote.map_or(Duration::ZERO, |first| now.saturating_sub(first));
-        advice.hand_over = Syncs::is_behind(waited, bytes) && has_passed(&mut self.advised, now, BETWEEN_ADVICE);
+        let mut advice = Advice { take_snapshot: mem::take(&mut self.wants_snapshot), ..Advice::default() };
+
+        let bytes = self.unsynced_bytes();
+        let Some(elapsed) = self.job_duration(now).filter(|elapsed| Syncs::is_behind(*elapsed, bytes)) else {
+            return advice;
+        };
+        advice.warning = restart_if_elapsed(&mut self.last_warning, now, WARNING_INTERVAL).then_some(elapsed);
+
+        // Measure from the first waiting vote, which is when the followers received the proposal. Only since then can
+        // their disks have shown that they haven't stalled too.
+        let first_vote_at = self.current_group.first_vote_at.or(self.next_group.first_vote_at);
+        let vote_wait = first_vote_at.map_or(Duration::ZERO, |start| now.saturating_sub(start));
+        advice.transfer_leadership = Syncs::is_behind(vote_wait, bytes)
+            && restart_if_elapsed(&mut self.last_transfer_advice, now, TRANSFER_ADVICE_INTERVAL);
         advice
     }
 
-    /// The time at which an idle driver must take its next turn. The end of a job also begins one.
+    /// Returns when an idle driver must next run its loop. A job that finishes also wakes the driver.
     #[must_use]
-    pub fn next_turn(&self, now: Duration) -> Option<Duration> {
+    pub fn next_wakeup(&self, now: Duration) -> Option<Duration> {
         match self.stage {
-            Stage::During(_, since) => Some((since + Syncs::LONG).max(now + BETWEEN_ADVICE)),
-            Stage::Resting | Stage::Before(_) => self.pause.or(self.next.since.map(|since| since + QUIET)),
+            Stage::Running(_, since) => Some((since + Syncs::LONG).max(now + TRANSFER_ADVICE_INTERVAL)),
+            Stage::BetweenRounds | Stage::Ready(_) => {
+                self.pause_until.or(self.next_group.unsynced_since.map(|since| since + QUIET))
+            }
         }
     }
 
-    /// The number of waiting votes.
+    /// The number of votes that are waiting to be sent.
     #[must_use]
-    pub const fn votes(&self) -> usize {
-        self.current.votes + self.next.votes
+    pub const fn waiting_votes(&self) -> usize {
+        self.current_group.votes + self.next_group.votes
     }
 
-    /// The size of the records that are not stable.
+    /// The total size of the records that aren't durable yet.
     #[must_use]
-    pub const fn unstable_bytes(&self) -> u64 {
-        self.current.bytes + self.next.bytes
+    pub const fn unsynced_bytes(&self) -> u64 {
+        self.current_group.bytes + self.next_group.bytes
     }
 
-    /// How long the running job has lasted.
+    /// How long the running job has taken so far, or `None` if there is none.
     #[must_use]
-    pub const fn job_time(&self, now: Duration) -> Option<Duration> {
-        if let Stage::During(_, since) = self.stage { Some(now.saturating_sub(since)) } else { None }
+    pub const fn job_duration(&self, now: Duration) -> Option<Duration> {
+        if let Stage::Running(_, since) = self.stage { Some(now.saturating_sub(since)) } else { None }
     }
 }
 
-/// Whether `time` has passed since `last`. If so, the time begins again.
-fn has_passed(last: &mut Option<Duration>, now: Duration, time: Duration) -> bool {
-    let has_passed = last.is_none_or(|last| last + time <= now);
-    if has_passed {
+/// A rate limit: returns whether `interval` has elapsed since `last`, and if so restarts it at `now`.
+fn restart_if_elapsed(last: &mut Option<Duration>, now: Duration, interval: Duration) -> bool {
+    let has_elapsed = last.is_none_or(|last| now >= last + interval);
+    if has_elapsed {
         *last = Some(now);
     }
-    has_passed
+    has_elapsed
 }
 
-/// A leader drops the advice to hand over if its successor does not catch up soon. So the advice is repeated.
-const BETWEEN_ADVICE: Duration = Duration::from_millis(100);
-const BETWEEN_WARNINGS: Duration = Duration::from_secs(60);
+/// How often the advice to transfer leadership is repeated. A leader drops the advice if its successor doesn't catch up
+/// soon.
+const TRANSFER_ADVICE_INTERVAL: Duration = Duration::from_millis(100);
+const WARNING_INTERVAL: Duration = Duration::from_secs(60);
 
 #[cfg(test)]
 mod tests;

@@ -95,7 +95,7 @@ pub(crate) fn run_event_loop<P: Process, D: Disk<P::Record, Error: Into<E>>, E>(
         context.local.update_timers(&mut out.timers, process);
 
         if context.local.is_stopping() || process.missing_past().is_some() {
-            return writer.advance(Activity::Ending, process, &mut context);
+            return writer.advance(Activity::Stopping, process, &mut context);
         }
 
         // Build the next batch, starting with the process's messages to itself. Block only if there is nothing to do.

@@ -1,8 +1,8 @@
 //! What a node does with a request before and after its process, as in `paxos-server/src/node`.
 
 use paxos_host::{
-    changes::Refusal,
-    reachability::{Answer, find_strays},
+    change_gate::ChangeRejection,
+    reachability::{CallOutcome, find_misaddressed_nodes},
 };
 use paxos_kv::{Ask, Reply, Request};
 use paxos_members::{Members, Objection};
@@ -21,7 +21,7 @@ pub(crate) fn request(world: &World, server: &Server, ask: Ask, caller: Caller) 
             refusal(world, server, next).or_else(|| objection(world, server, next).map(Reply::Objection))
         }
         Ask::Founding => Some(Reply::Founding {
-            members: server.memory.borrow().membership.first().clone().into(),
+            members: server.memory.borrow().membership.founding_members().clone().into(),
             protocol: String::new(),
         }),
         _ => None,
@@ -49,7 +49,7 @@ pub(crate) fn reply(world: &World, memory: &mut Memory, token: u64, mut reply: R
 pub(crate) fn update_strays(world: &World, server: &Server) {
     let strays = {
         let Memory { roster, connections, .. } = &*server.memory.borrow();
-        find_strays(roster.peers(), connections.peers(), roster, |at| test_call(world, server, at))
+        find_misaddressed_nodes(roster.peers(), connections.peers(), roster, |at| test_call(world, server, at))
     };
     server.memory.borrow_mut().strays = strays;
 }
@@ -59,9 +59,9 @@ fn refusal(world: &World, server: &Server, next: &Members) -> Option<Reply> {
     let requested = *evidence.requested.entry(next.clone()).or_insert(world.now());
     mutant::before_gate(world.setup.mutant, gate, last_change, next);
     match gate.check(next, replica.report(), meter, &connections.links(), world.now()) {
-        Err(Refusal::NotLeader(leader)) => return Some(Reply::NotLeader { leader }),
-        Err(Refusal::Objection(objection)) => return Some(Reply::Objection(objection)),
-        Err(Refusal::Busy) => return Some(Reply::Busy),
+        Err(ChangeRejection::NotLeader(leader)) => return Some(Reply::NotLeader { leader }),
+        Err(ChangeRejection::Objection(objection)) => return Some(Reply::Objection(objection)),
+        Err(ChangeRejection::Busy) => return Some(Reply::Busy),
         Ok(()) => {}
     }
     let heard = evidence.heard.iter().filter(|(_, time)| requested <= **time).map(|(node, _)| *node);
@@ -81,7 +81,7 @@ fn refusal(world: &World, server: &Server, next: &Members) -> Option<Reply> {
 /// Lets the voters call each other. These calls take no time.
 fn objection(world: &World, leader: &Server, next: &Members) -> Option<Objection> {
     let Memory { membership, roster, strays, connections, .. } = &*leader.memory.borrow();
-    let check = match membership.check(next, connections.peers(), roster) {
+    let check = match membership.check_change(next, connections.peers(), roster) {
         Ok(check) => check?,
         Err(objection) => return Some(objection),
     };
@@ -99,10 +99,10 @@ fn objection(world: &World, leader: &Server, next: &Members) -> Option<Objection
     check.objection(&results, roster, strays, |at| test_call(world, leader, at))
 }
 
-fn test_call(world: &World, from: &Server, to: &str) -> Answer {
+fn test_call(world: &World, from: &Server, to: &str) -> CallOutcome {
     match world.reach(&from.address, to) {
-        Ok(other) => Answer::Node(other.node.id, other.memory.borrow().roster.run(other.node.id)),
-        Err(_) => Answer::Unreachable(NO_ANSWER.into()),
+        Ok(other) => CallOutcome::Accepted(other.node.id, other.memory.borrow().roster.run_id(other.node.id)),
+        Err(_) => CallOutcome::Unreachable(NO_ANSWER.into()),
     }
 }
 

@@ -7,8 +7,8 @@ use std::{
 };
 
 use paxos_host::{
-    belief::{Belief, Era, Fate, Survey, View},
-    search::Search,
+    leader_search::LeaderSearch,
+    trust::{ClusterView, Era, Survey, TrustedCluster, WriteAction},
 };
 use paxos_kv::{Ask, Query, Reply};
 use paxos_process::NodeId;
@@ -24,11 +24,11 @@ use crate::{
 pub(crate) struct Client {
     pub(crate) world: Rc<World>,
     machine: String,
-    pub(crate) view: View<String>,
+    pub(crate) view: ClusterView<String>,
     /// The belief of a tool.
-    bound: Option<Belief>,
+    bound: Option<TrustedCluster>,
     connections: BTreeMap<NodeId, (Rc<Server>, Era)>,
-    search: Search,
+    search: LeaderSearch,
     /// Only for the judge: the clusters that have had enough of the answers in a survey. `None` while no node had a
     /// cluster ID.
     entitled: Option<BTreeSet<Cluster>>,
@@ -43,11 +43,11 @@ pub(crate) struct Answer {
 
 impl Client {
     pub(crate) fn new(world: &Rc<World>, machine: &str, given: Addresses) -> Self {
-        let search = Search::at(*given.keys().next().expect("a client has an address"));
+        let search = LeaderSearch::starting_at(*given.keys().next().expect("a client has an address"));
         Self {
             world: Rc::clone(world),
             machine: machine.into(),
-            view: View::new(given),
+            view: ClusterView::new(given),
             bound: None,
             connections: BTreeMap::new(),
             search,
@@ -57,10 +57,11 @@ impl Client {
 
     /// The client of a tool whose user means this `cluster`. `None` if it believes no cluster.
     pub(crate) async fn of_tool(world: &Rc<World>, given: &Addresses, cluster: Cluster) -> Option<Self> {
-        let mut client = Self { view: View::with_bound_key(given.clone()), ..Self::new(world, DESK, given.clone()) };
+        let mut client =
+            Self { view: ClusterView::with_bound_key(given.clone()), ..Self::new(world, DESK, given.clone()) };
         let survey =
-            client.survey(Survey::of_tool(given.keys().copied(), world.now(), world.now() + DEADLINE), None).await;
-        client.bound = Some(mutant::belief_of_tool(world.setup.mutant, survey.belief().ok()?));
+            client.survey(Survey::for_tool(given.keys().copied(), world.now(), world.now() + DEADLINE), None).await;
+        client.bound = Some(mutant::belief_of_tool(world.setup.mutant, survey.trusted_cluster().ok()?));
         if client.entitled.iter().flatten().any(|other| *other != cluster) {
             world.judge.end_at(Limit::ToolMeetsStrangers);
         }
@@ -73,11 +74,11 @@ impl Client {
         let deadline = self.world.now() + DEADLINE;
         let mut pause = ms(4);
         while self.world.now() < deadline {
-            let node = self.search.node();
+            let node = self.search.next_node();
             let server = self.connection(node).await;
             let era = self.view.era();
             if session.is_some_and(|session| {
-                mutant::fate(self.world.setup.mutant, Fate::of_write(session, era, true)) != Fate::Send
+                mutant::fate(self.world.setup.mutant, WriteAction::decide(session, era, true)) != WriteAction::Send
             }) {
                 self.world.judge.count("sessions ended with their cluster");
                 return None;
@@ -122,7 +123,7 @@ impl Client {
     pub(crate) async fn ask_on(&mut self, server: &Server, ask: Ask) -> Option<Reply> {
         let reply = self.world.ask(&self.machine, server, ask, ATTEMPT).await;
         match &reply {
-            Some(Reply::Members(report)) => self.view.follow(report, self.view.era()),
+            Some(Reply::Members(report)) => self.view.update_members(report, self.view.era()),
             Some(_) => {}
             None => _ = self.connections.remove(&server.node.id),
         }
@@ -150,13 +151,14 @@ impl Client {
         }
         if self.view.needs_survey() {
             let survey = self.survey(self.survey_for(node), None).await;
-            self.view.choose(&survey).ok()?;
+            self.view.choose_cluster(&survey).ok()?;
         }
         for address in self.view.addresses(node) {
             let reached = self.world.call(&self.machine, &address, ATTEMPT).await.ok().filter(|it| it.node.id == node);
-            let Some(server) = reached.filter(|it| self.bound.iter().all(|belief| belief.check(&it.claim()).is_ok()))
+            let Some(server) =
+                reached.filter(|it| self.bound.iter().all(|belief| belief.check_for_client(&it.claim()).is_ok()))
             else {
-                self.view.miss(node, &address, era);
+                self.view.on_connect_failure(node, &address, era);
                 continue;
             };
             let Err(refusal) = self.view.admit(node, &address, &server.claim(), era) else {
@@ -164,16 +166,16 @@ impl Client {
                 return Some(server);
             };
             if refusal.needs_survey {
-                let survey = self.survey(self.survey_for(node), Some(self.view.given().len())).await;
-                self.view.reconsider(&survey, era);
+                let survey = self.survey(self.survey_for(node), Some(self.view.configured_addresses().len())).await;
+                self.view.switch_if_replaced(&survey, era);
             }
         }
         None
     }
 
     fn survey_for(&self, node: NodeId) -> Survey<NodeId> {
-        Survey::of_client(
-            self.view.given().keys().copied(),
+        Survey::for_client(
+            self.view.configured_addresses().keys().copied(),
             node,
             ATTEMPT,
             self.world.now(),
@@ -187,7 +189,7 @@ impl Client {
         let world = &self.world;
         world.clock.sleep(4 * world.delay()).await;
         let mut calls: Vec<_> =
-            self.view.given().iter().map(|(node, at)| (*node, world.reach(&self.machine, at))).collect();
+            self.view.configured_addresses().iter().map(|(node, at)| (*node, world.reach(&self.machine, at))).collect();
         calls.retain(|(_, reached)| reached.as_ref().err() != Some(&Miss::Silent));
         calls.sort_by_cached_key(|_| world.random());
         let mut votes = Vec::new();
@@ -196,8 +198,8 @@ impl Client {
             votes.extend(
                 server.iter().filter(|it| !it.memory.borrow().known.cluster_id().is_empty()).map(|it| it.node.cluster),
             );
-            if survey.wait_until().is_some() {
-                survey.note(node, server.map(|it| it.claim()), world.now());
+            if survey.wait_deadline().is_some() {
+                survey.record_result(node, server.map(|it| it.claim()), world.now());
             }
         }
         if self.entitled.is_some() || (total.is_none() && !votes.is_empty()) {
@@ -205,7 +207,7 @@ impl Client {
                 |cluster: &&Cluster| total.unwrap_or(votes.len()) < 2 * votes.iter().filter(|it| it == cluster).count();
             self.entitled.get_or_insert_default().extend(votes.iter().find(wins));
         }
-        world.clock.sleep(survey.wait_until().unwrap_or_default().saturating_sub(world.now())).await;
+        world.clock.sleep(survey.wait_deadline().unwrap_or_default().saturating_sub(world.now())).await;
         survey
     }
 }

@@ -2,7 +2,7 @@
 
 use std::{convert::Infallible, iter, mem, rc::Rc, time::Duration};
 
-use paxos_host::{routes::FAREWELL, start::End};
+use paxos_host::{routes::REMOVAL_GRACE_PERIOD, start::End};
 use paxos_kv::{Output, Request};
 use paxos_process::{Event, NodeSet};
 
@@ -71,7 +71,7 @@ fn end(server: &Server, now: Duration) -> Option<Result<End, Exit>> {
 fn turn(world: &World, server: &Server, events: Vec<Event<Packet, Infallible, Request>>) {
     let memory = &mut *server.memory.borrow_mut();
     world.judge.count_turn();
-    memory.meter.begin_batch(world.now());
+    memory.meter.start_batch(world.now());
     for event in &events {
         let Event::Receive { from, message } = event else { continue };
         if *from != server.node.id {
@@ -129,18 +129,18 @@ fn send(world: &World, server: &Server, memory: &mut Memory, to: NodeSet, packet
 
 fn follow_members(world: &World, server: &Server, memory: &mut Memory) {
     let Memory { replica, known, roster, membership, farewells, .. } = memory;
-    if !membership.is_current(replica.configuration()) {
+    if !membership.is_up_to_date(replica.configuration()) {
         let tasks = membership.update(replica.configuration(), Some(replica.report().configuration), roster);
         if tasks.has_changed {
             known.members_have_changed();
         }
-        if let Some(chosen) = tasks.store {
-            server.node.disk.borrow_mut().store_members(membership.first().quorums, &chosen);
+        if let Some(chosen) = tasks.to_store {
+            server.node.disk.borrow_mut().store_members(membership.founding_members().quorums, &chosen);
             world.judge.see_members(server.node.cluster, &chosen);
         }
     }
     for node in roster.removed() {
-        farewells.entry(node).or_insert(world.now() + FAREWELL);
+        farewells.entry(node).or_insert(world.now() + REMOVAL_GRACE_PERIOD);
     }
 }
 

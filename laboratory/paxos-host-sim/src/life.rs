@@ -3,10 +3,10 @@
 use std::{collections::BTreeMap, convert::Infallible, rc::Rc, time::Duration};
 
 use paxos_host::{
-    changes::Gate,
-    membership::Membership,
+    change_gate::ChangeGate,
+    membership::MembershipTracker,
     peers::{Files, Known, Pasts},
-    readiness::Meter,
+    readiness::ReadinessMeter,
     routes::Roster,
     start::{
         self, ANSWER_TIMEOUT, Answers, Guide, LeaderAnswer, Next, Opened, Options, Plan, Question, REPLACEMENT_TIMEOUT,
@@ -165,7 +165,7 @@ impl<'a> Life<'a> {
     fn roster(&self) -> Roster<String> {
         let mut roster = Roster::new(self.node.id, self.peers.clone(), self.world.random());
         if let Some(file) = &self.node.disk.borrow().members {
-            roster.change(file.peers.clone(), file.stored.removed);
+            roster.apply_change(file.peers.clone(), file.stored.removed);
         }
         roster
     }
@@ -290,8 +290,10 @@ impl<'a> Life<'a> {
             .create(&world.setup)
         };
         let mut empty = Log::default();
-        let membership =
-            Membership::new(create(&mut empty).configuration(), disk.members.as_ref().map_or(0, |file| file.changes));
+        let membership = MembershipTracker::new(
+            create(&mut empty).configuration(),
+            disk.members.as_ref().map_or(0, |file| file.changes),
+        );
         let replica = create(&mut disk.log);
         let mut pasts = Pasts::new(node.id, world.random());
         pasts.replayed(&|peer| replica.past(peer), (0..NodeId::LIMIT).map(NodeId).collect());
@@ -301,8 +303,8 @@ impl<'a> Life<'a> {
             roster,
             pasts,
             membership,
-            meter: Meter::new(node.id, None, Some(Timeouts::default().heartbeat), world.now()),
-            gate: Gate::default(),
+            meter: ReadinessMeter::new(node.id, None, Some(Timeouts::default().heartbeat), world.now()),
+            gate: ChangeGate::default(),
             last_change: None,
             strays: BTreeMap::new(),
             contradiction: None,
@@ -338,7 +340,7 @@ async fn watch(world: Rc<World>, server: Rc<Server>, mut watch: Watch) {
         };
         match watch.judge(&round) {
             Verdict::Continue | Verdict::Warn(_) => {}
-            Verdict::Removed => memory.roster.change([], NodeSet::only(server.node.id)),
+            Verdict::Removed => memory.roster.apply_change([], NodeSet::only(server.node.id)),
             Verdict::Contradiction(peer) => memory.contradiction = Some(peer),
         }
         world.clock.post(&server.inbox, world.now(), Input::News);
@@ -352,12 +354,12 @@ async fn look(world: &World, node: &Rc<Node>, from: &str, addresses: &Addresses,
     let sighting = |server: Rc<Server>| {
         let memory = server.memory.borrow();
         let mut report = memory.replica.report();
-        memory.membership.locate(&mut report.configuration, &memory.roster, &memory.strays);
+        memory.membership.publish_addresses(&mut report.configuration, &memory.roster, &memory.strays);
         Sighting {
             node: report.node,
             address: server.address.clone(),
             protocol: String::new(),
-            first: memory.membership.first().quorums,
+            first: memory.membership.founding_members().quorums,
             now: report.configuration,
             has_begun: 0 < report.learned.0,
             is_same_cluster: own.is_same(memory.known.cluster_id()),

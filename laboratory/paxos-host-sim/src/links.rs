@@ -4,7 +4,7 @@ use std::{rc::Rc, time::Duration};
 
 use paxos_host::{
     peers::{Files, Handshake, Identity, OWN_PEERS_ONLY},
-    routes::NEXT_CALL,
+    routes::CALLBACK_TIMEOUT,
 };
 use paxos_process::{NodeId, NodeSet};
 
@@ -35,7 +35,7 @@ async fn connect(world: &World, server: &Rc<Server>, peer: NodeId) -> Option<Rc<
     if !handshake(world, server, &mut server.memory.borrow_mut()).may_call(peer) {
         return None;
     }
-    let routes = server.memory.borrow().roster.routes(peer);
+    let routes = server.memory.borrow().roster.addresses_to_try(peer);
     for address in routes.into_iter().filter(|address| *address != server.address) {
         let Ok(other) = world.call(&server.address, &address, CONNECT_TIMEOUT).await else { continue };
         let met = handshake(world, server, &mut server.memory.borrow_mut()).call(
@@ -45,7 +45,7 @@ async fn connect(world: &World, server: &Rc<Server>, peer: NodeId) -> Option<Rc<
         );
         [server, &other].iter().for_each(|it| world.clock.post(&it.inbox, world.now(), Input::News));
         if met.is_ok() {
-            server.memory.borrow_mut().roster.reached(peer, address);
+            server.memory.borrow_mut().roster.on_connected(peer, address);
             let both = [(server, &other), (&other, server)];
             both.iter().for_each(|(one, other)| judge(world, one, other));
             both.iter().for_each(|(one, other)| _ = one.node.disk.borrow_mut().history.met.insert(other.node.id));
@@ -87,7 +87,8 @@ fn judge(world: &World, server: &Server, peer: &Server) {
             world.judge.end_at(Limit::UnseenOldCopy);
         }
     } else if own.has_founded && own.met.is_empty() && its.has_founded && !its.met.contains(node.id) {
-        let has_wrong_members = server.memory.borrow().membership.first().quorums != world.judge.first(node.cluster);
+        let has_wrong_members =
+            server.memory.borrow().membership.founding_members().quorums != world.judge.first(node.cluster);
         if own.replaces_lost || has_wrong_members {
             world.judge.end_at(Limit::FalseFounders);
         }
@@ -117,7 +118,7 @@ async fn until_closed(world: &World, server: &Server, peer: &Server) {
         world.clock.sleep(HEARTBEAT).await;
         let now = world.now();
         unconfirmed = unconfirmed.map(|last| if is_confirmed() { last } else { now });
-        let is_missed = unconfirmed.is_some_and(|last| last + NEXT_CALL <= now)
+        let is_missed = unconfirmed.is_some_and(|last| last + CALLBACK_TIMEOUT <= now)
             && !server.memory.borrow().roster.callers().contains(peer.node.id);
         if is_missed || heard + LONGEST_SILENCE <= now || server.has_left(peer.node.id, now) {
             return;

@@ -1,8 +1,8 @@
 //! Three mistakes that the host once had. Each is a wrapper around a rule of `paxos-host`.
 
 use paxos_host::{
-    belief::{Belief, Claim, Fate},
-    changes::Gate,
+    change_gate::ChangeGate,
+    trust::{ClusterClaim, TrustedCluster, WriteAction},
 };
 use paxos_members::Members;
 
@@ -18,16 +18,16 @@ pub enum Mutant {
 }
 
 /// Prepares `gate` for a request. `last` is the change of the request before.
-pub(crate) fn before_gate(mutant: Option<Mutant>, gate: &mut Gate, last: &mut Option<Members>, next: &Members) {
+pub(crate) fn before_gate(mutant: Option<Mutant>, gate: &mut ChangeGate, last: &mut Option<Members>, next: &Members) {
     if mutant == Some(Mutant::OneMeasurement) && last.replace(next.clone()).as_ref() != Some(next) {
-        *gate = Gate::default();
+        *gate = ChangeGate::default();
     }
 }
 
-pub(crate) fn fate(mutant: Option<Mutant>, right: Fate) -> Fate {
-    if mutant == Some(Mutant::KeptSession) { Fate::Send } else { right }
+pub(crate) fn fate(mutant: Option<Mutant>, right: WriteAction) -> WriteAction {
+    if mutant == Some(Mutant::KeptSession) { WriteAction::Send } else { right }
 }
 
-pub(crate) fn belief_of_tool(mutant: Option<Mutant>, right: Belief) -> Belief {
-    if mutant == Some(Mutant::TrustingTool) { Belief::of(&Claim(None)) } else { right }
+pub(crate) fn belief_of_tool(mutant: Option<Mutant>, right: TrustedCluster) -> TrustedCluster {
+    if mutant == Some(Mutant::TrustingTool) { TrustedCluster::from_claim(&ClusterClaim(None)) } else { right }
 }

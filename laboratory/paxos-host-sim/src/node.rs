@@ -9,14 +9,14 @@ use std::{
 };
 
 use paxos_host::{
-    belief::Claim,
-    changes::Gate,
-    membership::Membership,
+    change_gate::ChangeGate,
+    membership::MembershipTracker,
     peers::{Files, Known, Pasts},
-    reachability::Strays,
-    readiness::{Links, Meter},
+    reachability::MisaddressedNodes,
+    readiness::{LinkStats, ReadinessMeter},
     routes::Roster,
     start::{Intent, Refusal, Sighting, StoredMembers},
+    trust::ClusterClaim,
 };
 use paxos_kv::{Ask, Reply};
 use paxos_members::{Configuration, Members};
@@ -129,12 +129,12 @@ pub(crate) struct Memory {
     pub(crate) known: Known<Files>,
     pub(crate) roster: Roster<String>,
     pub(crate) pasts: Pasts,
-    pub(crate) membership: Membership,
-    pub(crate) meter: Meter,
-    pub(crate) gate: Gate,
+    pub(crate) membership: MembershipTracker,
+    pub(crate) meter: ReadinessMeter,
+    pub(crate) gate: ChangeGate,
     /// Only for a mutant.
     pub(crate) last_change: Option<Members>,
-    pub(crate) strays: Strays,
+    pub(crate) strays: MisaddressedNodes,
     pub(crate) contradiction: Option<Sighting>,
     pub(crate) connections: Connections,
     /// When the connections with each removed node end.
@@ -174,15 +174,15 @@ impl Connections {
         self.0.keys().copied().collect()
     }
 
-    pub(crate) fn links(&self) -> Links {
-        Links { connections: self.0.iter().map(|(peer, it)| (*peer, it.number)).collect(), ..Links::default() }
+    pub(crate) fn links(&self) -> LinkStats {
+        LinkStats { connections: self.0.iter().map(|(peer, it)| (*peer, it.number)).collect(), ..LinkStats::default() }
     }
 }
 
 impl Server {
     /// The cluster ID in its handshake with a client.
-    pub(crate) fn claim(&self) -> Claim {
-        Claim(Some(self.memory.borrow().known.cluster_id().clone()))
+    pub(crate) fn claim(&self) -> ClusterClaim {
+        ClusterClaim(Some(self.memory.borrow().known.cluster_id().clone()))
     }
 
     /// Whether the connections with this removed node have ended.

@@ -3,9 +3,9 @@
 use std::{fmt, rc::Rc, time::Duration};
 
 use paxos_host::{
-    belief::tool,
-    course::{Answer, Course, Failure, Move, Step, towards},
+    change_operation::{ChangeFailure, ChangeOperation, MovePlanner, ProposalOutcome, Step, plan_towards},
     readiness::{is_settled, overview, tolerated},
+    trust::tool,
 };
 use paxos_kv::{Ask, Reply};
 use paxos_members::{Configuration, Goal};
@@ -44,46 +44,46 @@ pub(crate) struct Overview {
 
 impl Tool {
     /// Changes the members, and asks for no further change after `limit`.
-    pub(crate) async fn change(&self, change: &Change, limit: Duration) -> Result<(), Failure> {
+    pub(crate) async fn change(&self, change: &Change, limit: Duration) -> Result<(), ChangeFailure> {
         let world = &self.world;
-        let no_leader = || Failure::NotDone("no leader responded".into());
+        let no_leader = || ChangeFailure::NotDone("no leader responded".into());
         let mut client = Client::of_tool(world, &self.given, self.cluster).await.ok_or_else(no_leader)?;
         let begin = world.now();
-        let mut course = Course::new(limit, DEADLINE);
+        let mut course = ChangeOperation::new(limit, DEADLINE);
         let mut moving = None;
-        let mut step = Step::Ask;
+        let mut step = Step::FetchMembers;
         loop {
             step = match step {
-                Step::Ask => match client.ask_about_members(Ask::Members).await.map(|it| (it.reply, it.era)) {
+                Step::FetchMembers => match client.ask_about_members(Ask::Members).await.map(|it| (it.reply, it.era)) {
                     Some((Reply::Members(report), era)) => course.on_report(*report, era),
                     _ => course.on_failure(no_leader()),
                 },
                 Step::Plan(report) => {
                     let plan = match change {
-                        Change::To(goal) => towards(goal, &report.configuration),
+                        Change::To(goal) => plan_towards(goal, &report.configuration),
                         Change::Move(to) => {
-                            moving.get_or_insert_with(|| Move::to(to.clone())).plan(&report.configuration)
+                            moving.get_or_insert_with(|| MovePlanner::new(to.clone())).plan(&report.configuration)
                         }
                     };
                     course.on_plan(plan, world.now() - begin)
                 }
                 Step::Propose { leader, next, .. } => {
                     let answer = match client.connection(leader).await {
-                        None => Answer::NotDone,
+                        None => ProposalOutcome::NotDone,
                         Some(server) => match client.ask_on(&server, Ask::Change(next.into())).await {
-                            Some(Reply::Members(report)) => Answer::Members(*report),
-                            Some(Reply::Objection(objection)) => Answer::Objection(objection),
-                            Some(Reply::Busy | Reply::NotLeader { .. }) => Answer::NotDone,
-                            _ => Answer::Unknown,
+                            Some(Reply::Members(report)) => ProposalOutcome::Chosen(*report),
+                            Some(Reply::Objection(objection)) => ProposalOutcome::Rejected(objection),
+                            Some(Reply::Busy | Reply::NotLeader { .. }) => ProposalOutcome::NotDone,
+                            _ => ProposalOutcome::Unknown,
                         },
                     };
-                    course.on_answer(answer, world.now() - begin)
+                    course.on_proposal_outcome(answer, world.now() - begin)
                 }
-                Step::Pause { time, .. } => {
+                Step::Wait { delay: time, .. } => {
                     world.clock.sleep(time).await;
                     course.resume()
                 }
-                Step::End(result) => return result.map(drop),
+                Step::Finish(result) => return result.map(drop),
             };
         }
     }
@@ -116,7 +116,7 @@ impl Tool {
                 .flat_map(|it| it.followers.values())
                 .all(|verdict| is_settled(*verdict, world.now() - begin))
             {
-                let leader = overview::leader(&reports, newest)?;
+                let leader = overview::working_leader(&reports, newest)?;
                 let members = reports[&leader].members.clone()?;
                 let can_vote = members
                     .nodes()
@@ -142,7 +142,7 @@ async fn inspect(client: &mut Client) -> (Vec<Rc<Server>>, Option<NodeId>) {
             servers.push(server);
         }
     }
-    (servers, tool::leader(claimants))
+    (servers, tool::newest_leader(claimants))
 }
 
 impl fmt::Display for Change {

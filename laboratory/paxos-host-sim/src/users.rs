@@ -2,7 +2,7 @@
 
 use std::rc::Rc;
 
-use paxos_host::belief::Era;
+use paxos_host::trust::Era;
 use paxos_kv::{Ask, Command, Found, Operation, Outcome, Query, Reply, SessionId};
 
 use crate::{

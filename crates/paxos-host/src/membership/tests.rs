@@ -1,4 +1,4 @@
-//! Tests of n1, in a cluster that began with n1, n2 and n3 at the addresses a, b and c.
+//! Tests of how n1 tracks the membership of a cluster that was founded by n1, n2 and n3 at the addresses a, b and c.
 
 use alloc::{collections::BTreeMap, string::String};
 
@@ -8,89 +8,100 @@ use paxos_quorums::Quorums;
 use super::*;
 
 #[test]
-fn a_node_is_refused_only_when_its_removal_is_chosen_and_settled() {
-    let (mut membership, mut roster) = start(0, "a b c");
-    let settled = Configuration { removed: set(&[3]), ..change(1, 2, "a b c") };
-    let joint = Configuration { old: Some(first().members.quorums), ..settled.clone() };
-    for (used, chosen, has_changed, is_stored, removed) in [
-        (&first(), &first(), false, false, set(&[])),
-        (&joint, &first(), true, false, set(&[])),
-        (&joint, &joint, false, true, set(&[])),
-        (&settled, &joint, true, false, set(&[])),
-        (&settled, &settled, false, true, set(&[3])),
+fn a_node_is_rejected_only_once_its_removal_is_chosen_and_settled() {
+    let (mut tracker, mut roster) = start_node(0, "a b c");
+    let settled = Configuration { removed: node_set(&[3]), ..change(1, 2, "a b c") };
+    let joint = Configuration { old: Some(founding().members.quorums), ..settled.clone() };
+
+    for (active, chosen, has_changed, is_stored, removed) in [
+        (&founding(), &founding(), false, false, node_set(&[])),
+        (&joint, &founding(), true, false, node_set(&[])),
+        (&joint, &joint, false, true, node_set(&[])),
+        (&settled, &joint, true, false, node_set(&[])),
+        (&settled, &settled, false, true, node_set(&[3])),
     ] {
-        let tasks = membership.update(used, Some(chosen.clone()), &mut roster);
-        assert_eq!(tasks, Tasks { has_changed, store: is_stored.then(|| chosen.clone()) });
+        let tasks = tracker.update(active, Some(chosen.clone()), &mut roster);
+        assert_eq!(tasks, Tasks { has_changed, to_store: is_stored.then(|| chosen.clone()) });
         assert_eq!(roster.removed(), removed);
-        assert_eq!(membership.is_current(used), used == chosen);
+        assert_eq!(tracker.is_up_to_date(active), active == chosen);
     }
 }
 
 #[test]
-fn a_replay_keeps_the_stored_addresses_but_an_undone_change_does_not_keep_its_own() {
-    let (mut membership, mut roster) = start(2, "a b c");
-    for (number, logged, published) in
+fn a_replay_keeps_the_stored_addresses_and_undoing_a_change_restores_them() {
+    let (mut tracker, mut roster) = start_node(2, "a b c");
+    for (number, log_addresses, expected_address) in
         [(1, "a b old", "c"), (2, "a b c", "c"), (3, "a b new", "new"), (2, "a b c", "c")]
     {
-        assert!(membership.update(&change(number, 3, logged), None, &mut roster).has_changed);
-        assert_eq!(roster.published(NodeId(3)).unwrap(), published);
+        assert!(tracker.update(&change(number, 3, log_addresses), None, &mut roster).has_changed);
+        assert_eq!(roster.published_address(NodeId(3)).unwrap(), expected_address);
     }
 }
 
+/// In the case names, a "stray" node is one that responds at an address other than the one in the log.
 #[test]
-fn clients_get_addresses_that_they_may_follow() {
-    for (case, given, voters, stray, expected) in [
+fn clients_get_addresses_that_are_safe_to_use() {
+    for (case, configured, voter_count, actual_address, expected) in [
         ("a relay stays private", "a b z", 3, None, "a b c"),
         ("a copy hides the original", "x y", 3, None, "x y"),
         ("a stray voter can lead", "a b z", 3, Some("z"), "a b z"),
         ("a stray learner cannot", "a b z", 2, Some("z"), "a b c"),
         ("this node does not use the address", "a b c", 3, Some("z"), "a b c"),
     ] {
-        let (mut membership, mut roster) = start(0, given);
-        let mut now = change(1, voters, "a b c");
-        now.members.learners = set(&[3]).difference(now.members.voters());
-        assert!(membership.update(&now, None, &mut roster).has_changed);
-        membership.locate(&mut now, &roster, &stray.map(|at| (NodeId(3), at.into())).into_iter().collect());
-        assert_eq!(now.members.addresses, addresses(expected), "{case}");
+        let (mut tracker, mut roster) = start_node(0, configured);
+        let mut configuration = change(1, voter_count, "a b c");
+        configuration.members.learners = node_set(&[3]).difference(configuration.members.voters());
+        assert!(tracker.update(&configuration, None, &mut roster).has_changed);
+
+        let misaddressed = actual_address.map(|address| (NodeId(3), address.into())).into_iter().collect();
+        tracker.publish_addresses(&mut configuration, &roster, &misaddressed);
+        assert_eq!(configuration.members.addresses, addresses(expected), "{case}");
     }
 }
 
 #[test]
-fn a_change_needs_usable_addresses_and_the_first_one_an_updated_quorum() {
-    let version = |nodes| Err(Objection::Version(set(nodes)));
-    for (number, logged, understands, linked, expected) in [
-        (1, "a b c", &[true][..], set(&[2]), Ok(None)),
-        (1, "a b c", &[true, false], set(&[2]), Ok(None)),
-        (1, "a b c", &[true, false], set(&[2, 3]), version(&[3])),
-        (1, "a b c", &[], set(&[]), version(&[2, 3])),
-        (2, "a b c", &[], set(&[]), Ok(None)),
-        (2, "a b 0.0.0.0:1", &[], set(&[]), Err(Objection::InvalidAddress("0.0.0.0:1".into()))),
+fn changes_need_usable_addresses_and_the_first_needs_an_upgraded_quorum() {
+    let version_objection = |nodes| Err(Objection::Version(node_set(nodes)));
+
+    // `peer_support` says for n2 and n3, as far as they have completed a handshake, whether they support changes.
+    for (number, log_addresses, peer_support, connected, expected) in [
+        (1, "a b c", &[true][..], node_set(&[2]), Ok(None)),
+        (1, "a b c", &[true, false], node_set(&[2]), Ok(None)),
+        (1, "a b c", &[true, false], node_set(&[2, 3]), version_objection(&[3])),
+        (1, "a b c", &[], node_set(&[]), version_objection(&[2, 3])),
+        (2, "a b c", &[], node_set(&[]), Ok(None)),
+        (2, "a b 0.0.0.0:1", &[], node_set(&[]), Err(Objection::InvalidAddress("0.0.0.0:1".into()))),
     ] {
-        let (membership, mut roster) = start(0, "a b c");
-        (2..).zip(understands).for_each(|(id, understands)| roster.met(NodeId(id), *understands, None, None));
-        assert_eq!(membership.check(&change(number, 3, logged).members, linked, &roster), expected);
+        let (tracker, mut roster) = start_node(0, "a b c");
+        for (id, supports_changes) in (2..).zip(peer_support) {
+            roster.on_handshake(NodeId(id), *supports_changes, None, None);
+        }
+
+        assert_eq!(tracker.check_change(&change(number, 3, log_addresses).members, connected, &roster), expected);
     }
 }
 
-fn start(stored: u64, given: &str) -> (Membership, Roster<String>) {
-    (Membership::new(&first(), stored), Roster::new(NodeId(1), addresses(given), 0))
+/// Starts n1 with change number `stored_number` in its `members` file and these configured addresses.
+fn start_node(stored_number: u64, configured: &str) -> (MembershipTracker, Roster<String>) {
+    (MembershipTracker::new(&founding(), stored_number), Roster::new(NodeId(1), addresses(configured), 0))
 }
 
-fn first() -> Configuration {
+fn founding() -> Configuration {
     Configuration::first(Quorums::majority(NodeSet::first(3)).unwrap(), 1)
 }
 
-fn change(number: u64, voters: u8, logged: &str) -> Configuration {
-    let quorums = Quorums::majority(NodeSet::first(voters)).unwrap();
-    let members = Members { number, quorums, addresses: addresses(logged), ..first().members };
-    Configuration { members, since: Slot(number), ..first() }
+/// The configuration after change `number`, in which the first `voter_count` nodes are voters.
+fn change(number: u64, voter_count: u8, log_addresses: &str) -> Configuration {
+    let quorums = Quorums::majority(NodeSet::first(voter_count)).unwrap();
+    let members = Members { number, quorums, addresses: addresses(log_addresses), ..founding().members };
+    Configuration { members, since: Slot(number), ..founding() }
 }
 
-fn set(nodes: &[u8]) -> NodeSet {
+fn node_set(nodes: &[u8]) -> NodeSet {
     nodes.iter().copied().map(NodeId).collect()
 }
 
-/// The addresses of n1, n2 and so on.
+/// Assigns space-separated addresses to n1, n2 and so on.
 fn addresses(texts: &str) -> BTreeMap<NodeId, String> {
     (1..).map(NodeId).zip(texts.split(' ').map(String::from)).collect()
 }

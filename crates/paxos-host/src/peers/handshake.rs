@@ -71,7 +71,7 @@ impl<A: Address, D: Directory> Handshake<'_, A, D> {
 
     /// Step 1: what the caller says.
     pub fn hello(&self, to: NodeId) -> Statement<A> {
-        let address = self.roster.as_ref().and_then(|roster| roster.claimed(self.identity.node));
+        let address = self.roster.as_ref().and_then(|roster| roster.claimed_address(self.identity.node));
         Statement { knows_changes: address.is_some(), address, ..self.answer(Some(to)) }
     }
 
@@ -105,7 +105,7 @@ impl<A: Address, D: Directory> Handshake<'_, A, D> {
             return Err(Unmet::Refused(format!("{peer} is not a peer of {}", self.identity.node)));
         }
         self.check(peer, hello, false)?;
-        self.roster.iter_mut().for_each(|roster| roster.called_by(peer));
+        self.roster.iter_mut().for_each(|roster| roster.on_incoming_connection(peer));
         Ok(())
     }
 
@@ -120,7 +120,7 @@ impl<A: Address, D: Directory> Handshake<'_, A, D> {
 
     /// Instead of step 4: the caller was refused. If there is a key, the expected peer must have proved it.
     pub fn refused(&mut self, peer: NodeId, reason: &str) {
-        self.roster.iter_mut().for_each(|roster| roster.refused(reason));
+        self.roster.iter_mut().for_each(|roster| roster.on_rejected(reason));
         self.known.iter_mut().for_each(|known| known.refused(peer, reason));
     }
 
@@ -141,7 +141,10 @@ impl<A: Address, D: Directory> Handshake<'_, A, D> {
             known.meet(&contact, &mut self.notices)?;
         }
         // This comes second, because a removed node stops. A node of another cluster with the same name must not.
-        self.roster.iter().try_for_each(|roster| roster.check(peer, said.knows_changes)).map_err(Unmet::Refused)?;
+        self.roster
+            .iter()
+            .try_for_each(|roster| roster.check_peer(peer, said.knows_changes))
+            .map_err(Unmet::Refused)?;
         match self.pasts.meet(peer, said.testimony, new_disks) {
             Ok(missing) => self.notices.extend(missing.map(|missing| Notice::PeerHasOldCopy(peer, missing))),
             Err(why) => {
@@ -150,7 +153,7 @@ impl<A: Address, D: Directory> Handshake<'_, A, D> {
             }
         }
         if let Some(roster) = &mut self.roster {
-            roster.met(peer, said.knows_changes, said.usable_address().cloned(), said.presence);
+            roster.on_handshake(peer, said.knows_changes, said.usable_address().cloned(), said.presence);
         }
         Ok(())
     }

@@ -1,4 +1,4 @@
-//! Tests of the leader n1. The log has n1, n2 and n3 at the addresses a, b and c.
+//! Tests of the reachability check on the leader n1. In the log, n1, n2 and n3 have the addresses a, b and c.
 
 use paxos_quorums::Quorums;
 
@@ -6,35 +6,41 @@ use super::*;
 use crate::routes::Presence;
 
 #[test]
-fn a_new_voter_needs_calls_to_all_linked_voters_and_a_move_only_to_the_member() {
-    for (voters, next, linked, called) in [
-        (3, "a b c", set(&[2, 3]), None),
-        (2, "a b c", set(&[2, 3]), Some(set(&[2, 3]))),
-        (2, "a b c", set(&[3]), Some(set(&[3]))),
-        (3, "a b z", set(&[2]), Some(set(&[3]))),
+fn a_promotion_calls_all_connected_voters_and_a_move_only_the_moved_member() {
+    for (voter_count, next_addresses, connected, expected_callees) in [
+        (3, "a b c", node_set(&[2, 3]), None),
+        (2, "a b c", node_set(&[2, 3]), Some(node_set(&[2, 3]))),
+        (2, "a b c", node_set(&[3]), Some(node_set(&[3]))),
+        (3, "a b z", node_set(&[2]), Some(node_set(&[3]))),
     ] {
-        let calls = check(voters, next).map(|check| check.calls(0, &roster("c")));
-        assert_eq!(calls.map(|calls| calls.addresses::<String>(linked).into_keys().collect()), called);
+        let calls = check_for_change(voter_count, next_addresses).map(|check| check.calls(0, &roster("c")));
+        assert_eq!(calls.map(|calls| calls.addresses::<String>(connected).into_keys().collect()), expected_callees);
     }
 }
 
 #[test]
-fn a_member_can_move_to_where_it_answers_or_while_it_is_down() {
-    for (at_new, at_old, objection) in [
-        (member(3), no_answer(), None),
-        (no_answer(), no_answer(), None),
-        (no_answer(), member(3), Some(("silence", Some("c")))),
-        (member(2), no_answer(), Some(("n2 is running at that address", None))),
-        (Answer::Node(N3, Some(99)), no_answer(), Some(("another cluster", None))),
-        (Answer::Refusal("wrong key".into()), no_answer(), Some(("wrong key", None))),
+fn a_member_can_move_if_it_responds_at_the_new_address_or_is_down() {
+    for (at_new_address, at_old_address, expected) in [
+        (accepted_by(3), no_response(), None),
+        (no_response(), no_response(), None),
+        (no_response(), accepted_by(3), Some(("silence", Some("c")))),
+        (accepted_by(2), no_response(), Some(("n2 is running at that address", None))),
+        (CallOutcome::Accepted(N3, Some(99)), no_response(), Some(("another cluster", None))),
+        (CallOutcome::Rejected("wrong key".into()), no_response(), Some(("wrong key", None))),
     ] {
         let roster = roster("c");
-        let check = check(3, "a b z").unwrap();
-        let results = check.calls(0, &roster).results([(N3, at_new)].into(), set(&[]), set(&[]), &roster);
-        match (check.objection(&[(N1, Ok(results))].into(), &roster, &Strays::new(), |_| at_old.clone()), objection) {
+        let check = check_for_change(3, "a b z").unwrap();
+        let results =
+            check.calls(0, &roster).results([(N3, at_new_address)].into(), node_set(&[]), node_set(&[]), &roster);
+
+        match (
+            check
+                .objection(&[(N1, Ok(results))].into(), &roster, &MisaddressedNodes::new(), |_| at_old_address.clone()),
+            expected,
+        ) {
             (None, None) => {}
-            (Some(Objection::Unreachable { why, found, .. }), Some((words, at))) => {
-                assert!(why.contains(words) && found.as_deref() == at, "{why}, {found:?}");
+            (Some(Objection::Unreachable { why, found, .. }), Some((expected_reason, expected_address))) => {
+                assert!(why.contains(expected_reason) && found.as_deref() == expected_address, "{why}, {found:?}");
             }
             other => panic!("{other:?}"),
         }
@@ -42,80 +48,92 @@ fn a_member_can_move_to_where_it_answers_or_while_it_is_down() {
 }
 
 #[test]
-fn before_a_promotion_all_running_voters_must_be_linked() {
+fn all_running_voters_must_be_connected_before_a_promotion() {
     let roster = roster("c");
-    let check = check(2, "a b c").unwrap();
-    let links = |before, after| Ok(check.calls(0, &roster).results(BTreeMap::new(), set(before), set(after), &roster));
-    for (case, of_leader, of_second, stray, expected) in [
-        ("all are linked", &[2, 3][..], links(&[1, 3], &[1, 3]), None, None),
-        ("n3 is down", &[2], links(&[1], &[1]), None, None),
-        ("n3 runs elsewhere", &[2], links(&[1], &[1]), Some("z"), Some((N1, N3))),
-        ("only the leader has n3", &[2, 3], links(&[1], &[1]), None, Some((N2, N3))),
-        ("the link came too late", &[2, 3], links(&[1], &[1, 3]), None, Some((N2, N3))),
+    let check = check_for_change(2, "a b c").unwrap();
+    let results_with_peers = |before, after| {
+        Ok(check.calls(0, &roster).results(BTreeMap::new(), node_set(before), node_set(after), &roster))
+    };
+
+    for (case, leader_peers, n2_results, n3_actual_address, expected) in [
+        ("all are linked", &[2, 3][..], results_with_peers(&[1, 3], &[1, 3]), None, None),
+        ("n3 is down", &[2], results_with_peers(&[1], &[1]), None, None),
+        ("n3 runs elsewhere", &[2], results_with_peers(&[1], &[1]), Some("z"), Some((N1, N3))),
+        ("only the leader has n3", &[2, 3], results_with_peers(&[1], &[1]), None, Some((N2, N3))),
+        ("the link came too late", &[2, 3], results_with_peers(&[1], &[1, 3]), None, Some((N2, N3))),
         ("n2 cannot be asked", &[2, 3], Err("silence".into()), None, Some((N1, N2))),
     ] {
-        let results = [(N1, links(of_leader, of_leader)), (N2, of_second)].into();
-        let strays = stray.map(|at| (N3, at.into())).into_iter().collect();
-        let link = check.objection(&results, &roster, &strays, |_| no_answer()).map(|objection| {
+        let results = [(N1, results_with_peers(leader_peers, leader_peers)), (N2, n2_results)].into();
+        let misaddressed = n3_actual_address.map(|address| (N3, address.into())).into_iter().collect();
+
+        let broken_link = check.objection(&results, &roster, &misaddressed, |_| no_response()).map(|objection| {
             let Objection::Unreachable { from, to, .. } = objection else { panic!("{objection:?}") };
             (from, to)
         });
-        assert_eq!(link, expected, "{case}");
+        assert_eq!(broken_link, expected, "{case}");
     }
 }
 
 #[test]
 fn a_move_must_not_make_the_leader_look_like_a_copy() {
     let roster = roster("c");
-    for (next, expected) in [("x y c", None), ("x y z", Some(Objection::NotStartedAt(N1, "x".into())))] {
-        let check = check(3, next).unwrap();
-        let results = check.calls(0, &roster).results(BTreeMap::new(), set(&[]), set(&[]), &roster);
-        assert_eq!(check.objection(&[(N1, Ok(results))].into(), &roster, &Strays::new(), |_| no_answer()), expected);
+    for (next_addresses, expected) in [("x y c", None), ("x y z", Some(Objection::NotStartedAt(N1, "x".into())))] {
+        let check = check_for_change(3, next_addresses).unwrap();
+        let results = check.calls(0, &roster).results(BTreeMap::new(), node_set(&[]), node_set(&[]), &roster);
+        assert_eq!(
+            check.objection(&[(N1, Ok(results))].into(), &roster, &MisaddressedNodes::new(), |_| no_response()),
+            expected
+        );
     }
 }
 
 #[test]
-fn a_stray_answers_only_at_the_address_in_its_hello() {
-    for (answers_at, linked, is_stray) in
-        [("z", set(&[]), true), ("z", set(&[3]), false), ("c z", set(&[]), false), ("", set(&[]), false)]
-    {
+fn a_misaddressed_node_responds_only_at_its_claimed_address() {
+    for (responds_at, connected, is_misaddressed) in [
+        ("z", node_set(&[]), true),
+        ("z", node_set(&[3]), false),
+        ("c z", node_set(&[]), false),
+        ("", node_set(&[]), false),
+    ] {
         let mut roster = roster("z");
-        let call = |at: &String| if answers_at.contains(at) { member(3) } else { no_answer() };
-        let strays = find_strays(set(&[2, 3]), linked, &roster, call);
-        assert_eq!(uncorrected(&strays, &roster).contains_key(&N3), is_stray, "{answers_at}");
-        roster.relocate(&addresses("a b z"));
-        assert!(uncorrected(&strays, &roster).is_empty());
+        let call = |address: &String| if responds_at.contains(address) { accepted_by(3) } else { no_response() };
+        let misaddressed = find_misaddressed_nodes(node_set(&[2, 3]), connected, &roster, call);
+        assert_eq!(still_misaddressed(&misaddressed, &roster).contains_key(&N3), is_misaddressed, "{responds_at}");
+
+        roster.set_log_addresses(&addresses("a b z"));
+        assert!(still_misaddressed(&misaddressed, &roster).is_empty());
     }
 }
 
-/// The hello of n3 has the address `claimed`. The run of each node is its number.
+/// The roster of n1, to which n3 has `claimed` this address in a handshake. Each node's run ID equals its node ID.
 fn roster(claimed: &str) -> Roster<String> {
     let mut roster = Roster::new(N1, addresses("a b c"), 1);
-    roster.relocate(&addresses("a b c"));
-    roster.met(N3, true, Some(claimed.into()), Some(Presence { run: 3, is_confirmed: false }));
+    roster.set_log_addresses(&addresses("a b c"));
+    roster.on_handshake(N3, true, Some(claimed.into()), Some(Presence { run: 3, is_confirmed: false }));
     roster
 }
 
-/// The check for a change from this number of voters to three.
-fn check(voters: u8, next: &str) -> Option<Check> {
+/// The check for a change from `voter_count` voters to three voters at `next_addresses`.
+fn check_for_change(voter_count: u8, next_addresses: &str) -> Option<ReachabilityCheck> {
     let quorums = Quorums::majority(NodeSet::first(3)).unwrap();
-    let next = Members { number: 2, quorums, learners: NodeSet::EMPTY, window: 1, addresses: addresses(next) };
-    Check::new(&next, NodeSet::first(voters), &roster("c"))
+    let next =
+        Members { number: 2, quorums, learners: NodeSet::EMPTY, window: 1, addresses: addresses(next_addresses) };
+    ReachabilityCheck::new(&next, NodeSet::first(voter_count), &roster("c"))
 }
 
-fn member(id: u8) -> Answer {
-    Answer::Node(NodeId(id), Some(id.into()))
+fn accepted_by(id: u8) -> CallOutcome {
+    CallOutcome::Accepted(NodeId(id), Some(id.into()))
 }
 
-fn no_answer() -> Answer {
-    Answer::Unreachable("silence".into())
+fn no_response() -> CallOutcome {
+    CallOutcome::Unreachable("silence".into())
 }
 
-fn set(nodes: &[u8]) -> NodeSet {
+fn node_set(nodes: &[u8]) -> NodeSet {
     nodes.iter().copied().map(NodeId).collect()
 }
 
-/// The addresses of n1, n2 and so on.
+/// Assigns space-separated addresses to n1, n2 and so on.
 fn addresses(texts: &str) -> BTreeMap<NodeId, String> {
     (1..).map(NodeId).zip(texts.split(' ').map(String::from)).collect()
 }

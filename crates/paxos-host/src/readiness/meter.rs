@@ -1,9 +1,9 @@
-//! Measures the lag of a running node, and on the leader that of its followers. In a protocol without a leader, each
-//! node measures all others.
+//! Measures the lag of a running node and, on the leader, the lag of each follower. In a leaderless protocol, every
+//! node measures all the others.
 //!
-//! The protocols have no clock, so the node notes when their messages arrive. This needs no further messages, and works
-//! with peers of any version. A driver reports each batch of the process with the `on_` methods, between
-//! [`Meter::begin_batch`] and [`Meter::end_batch`].
+//! The protocols have no clock, so the node records when their messages arrive. This needs no extra messages and works
+//! with peers of any version. For each batch of the process, the driver calls [`ReadinessMeter::start_batch`], reports
+//! what happens through the `on_` methods, and then calls [`ReadinessMeter::end_batch`].
 
 use alloc::collections::BTreeMap;
 use core::time::Duration;
@@ -14,224 +14,246 @@ use paxos_process::{NodeId, NodeSet};
 use paxos_quorums::Quorums;
 
 use super::{
+    lag::{LagTracker, Timeline, max_lag},
     report::{Obstacle, Readiness, Verdict},
-    rule::{Lag, Timeline, limit},
 };
 
-/// The measurements of one node. The times that it gets must never decrease.
-pub struct Meter {
+/// Takes one node's lag measurements. The times passed to it must never decrease.
+pub struct ReadinessMeter {
     node: NodeId,
-    /// The quorums of a protocol without a leader.
-    leaderless: Option<Quorums>,
-    /// The time between two reports of a node. CASPaxos has no reports.
-    heartbeat: Option<Duration>,
-    limit: Duration,
-    started: Duration,
-    /// When the process has last begun or ended a batch.
-    active: Duration,
-    /// When the connections were last looked at.
-    looked: Duration,
-    recovers: bool,
+    /// The quorums if the protocol is leaderless, and otherwise `None`.
+    leaderless_quorums: Option<Quorums>,
+    /// The interval between a node's progress reports. `None` for CASPaxos, which doesn't send any.
+    heartbeat_interval: Option<Duration>,
+    max_lag: Duration,
+    started_at: Duration,
+    /// When the process last started or finished a batch.
+    last_active_at: Duration,
+    links_checked_at: Duration,
+    is_recovering: bool,
     leader: Option<NodeId>,
-    members: Option<Configuration>,
+    configuration: Option<Configuration>,
     applied: Slot,
     timeline: Timeline,
-    own: Lag,
-    /// The connected peers, each with the number of its connection.
-    peers: BTreeMap<NodeId, (u64, Lag)>,
+    own_lag: LagTracker,
+    /// The connection number and the lag of each connected peer.
+    peers: BTreeMap<NodeId, (u64, LagTracker)>,
 }
 
-/// The connections of a node, and the delays that it has measured.
+/// A node's connections and the delays that it has measured.
 #[derive(Clone, Debug, Default)]
-pub struct Links {
-    /// The connected peers, each with the number of its connection.
+pub struct LinkStats {
+    /// The connected peers, each with a number that changes when the peer reconnects.
     pub connections: BTreeMap<NodeId, u64>,
-    /// The time of a round trip.
+    /// The network round-trip time.
     pub round_trip: Duration,
-    /// The time of a sync.
+    /// The duration of a disk sync.
     pub sync: Duration,
 }
 
-impl Meter {
-    /// `leaderless` has the quorums if the protocol has no leader. `heartbeat` is the time between two reports of a
-    /// node.
-    pub fn new(node: NodeId, leaderless: Option<Quorums>, heartbeat: Option<Duration>, now: Duration) -> Self {
+impl ReadinessMeter {
+    /// Creates the meter for `node`. Pass `leaderless_quorums` only if the protocol has no leader. `heartbeat_interval`
+    /// is the interval between a node's progress reports.
+    pub fn new(
+        node: NodeId,
+        leaderless_quorums: Option<Quorums>,
+        heartbeat_interval: Option<Duration>,
+        now: Duration,
+    ) -> Self {
         Self {
             node,
-            leaderless,
-            heartbeat,
-            limit: limit(heartbeat.unwrap_or_default(), Duration::ZERO, Duration::ZERO),
-            started: now,
-            active: now,
-            looked: now,
-            recovers: false,
+            leaderless_quorums,
+            heartbeat_interval,
+            max_lag: max_lag(heartbeat_interval.unwrap_or_default(), Duration::ZERO, Duration::ZERO),
+            started_at: now,
+            last_active_at: now,
+            links_checked_at: now,
+            is_recovering: false,
             leader: None,
-            members: None,
+            configuration: None,
             applied: Slot(0),
             timeline: Timeline::new(now),
-            own: Lag::new(now),
+            own_lag: LagTracker::new(now),
             peers: BTreeMap::new(),
         }
     }
 
-    /// The readiness now. Only the driver can fill in `unconfirmed` and `last_write`.
-    pub fn readiness(&mut self, now: Duration, links: &Links) -> Readiness {
-        self.look(now, links);
-        let followers = match self.leaderless {
-            Some(quorums) => self.has_news().then_some(quorums.members()),
-            None => self.members.as_ref().filter(|_| self.leads()).map(Configuration::nodes),
+    /// Returns the node's current readiness. The driver has to fill in `unconfirmed` and `last_write`.
+    pub fn readiness(&mut self, now: Duration, links: &LinkStats) -> Readiness {
+        self.refresh_links(now, links);
+
+        let measured_nodes = match self.leaderless_quorums {
+            Some(quorums) => self.knows_chosen_slots().then_some(quorums.members()),
+            None => self.configuration.as_ref().filter(|_| self.is_leader()).map(Configuration::nodes),
         };
-        let followers = followers.unwrap_or_default().without(self.node).iter();
+        let followers = measured_nodes.unwrap_or_default().without(self.node).iter();
+
         Readiness {
             node: self.node,
             leader: self.leader,
             obstacle: self.obstacle(now),
             applied: self.applied,
             unconfirmed: 0,
-            age: self.own.at(now),
-            running: Some(now - self.started),
+            age: self.own_lag.lag_at(now),
+            running: Some(now - self.started_at),
             last_write: None,
-            members: self.members.clone(),
-            connected: self.reached().without(self.node),
+            members: self.configuration.clone(),
+            connected: self.connected_nodes().without(self.node),
             followers: followers.map(|node| (node, self.verdict(node, now))).collect(),
         }
     }
 
-    /// The longest lag of a node that can vote.
-    pub const fn limit(&self) -> Duration {
-        self.limit
+    /// The highest lag at which a node can still vote.
+    pub const fn max_lag(&self) -> Duration {
+        self.max_lag
     }
 
-    /// Whether the process has done nothing for too long. An idle one may have nothing to do, so send it a request
-    /// before.
+    /// Whether the process has been inactive for too long. An idle process may have had nothing to do, so send it a
+    /// request before checking this.
     pub fn is_stuck(&self, now: Duration) -> bool {
-        self.active + self.limit < now
+        now > self.last_active_at + self.max_lag
     }
 
-    /// The process gets its next events.
-    pub fn begin_batch(&mut self, now: Duration) {
-        assert!(self.active <= now, "the time never decreases");
-        self.active = now;
+    /// Records that the process is about to handle a batch of events.
+    pub fn start_batch(&mut self, now: Duration) {
+        assert!(now >= self.last_active_at, "the time never decreases");
+        self.last_active_at = now;
     }
 
-    /// The node has applied all slots below `upto`.
+    /// Records that the node has applied all slots below `upto`.
     pub const fn on_applied(&mut self, upto: Slot) {
         self.applied = upto;
     }
 
-    /// The node has sent a report of its own progress. Egalitarian Paxos shows its applied commands in no other way.
-    pub const fn on_own_report(&mut self, has: Slot) {
-        if self.leaderless.is_some() {
-            self.applied = has;
+    /// Records that the node has sent a report of its own progress. This is the only way in which Egalitarian Paxos
+    /// reveals how much it has applied.
+    pub const fn on_own_report(&mut self, progress: Slot) {
+        if self.leaderless_quorums.is_some() {
+            self.applied = progress;
         }
     }
 
-    /// The node has begun or ended its recovery from a lost disk.
-    pub const fn on_recovery(&mut self, goes_on: bool) {
-        self.recovers = goes_on;
+    /// Records that the node has started or finished recovering from a lost disk.
+    pub const fn on_recovery(&mut self, is_recovering: bool) {
+        self.is_recovering = is_recovering;
     }
 
-    /// The node knows this leader now.
+    /// Records which node, if any, this node now considers the leader.
     pub fn on_leader(&mut self, leader: Option<NodeId>) {
-        self.leader = leader.filter(|_| self.leaderless.is_none());
-        if self.leads() {
-            self.timeline.note(self.active, self.applied);
-            self.peers.values_mut().for_each(|(_, lag)| *lag = Lag::new(self.active));
-        }
-    }
-
-    /// A node has reported that all slots below `chosen` are chosen.
-    pub fn on_chosen(&mut self, from: NodeId, chosen: Slot) {
-        // Without a leader, a peer in the same minority knows no more than this node.
-        if from != self.node && self.leaderless.is_none_or(|quorums| quorums.is_phase2(self.reached())) {
-            self.timeline.note(self.active, chosen.max(self.applied));
-            if let Some((_, lag)) = self.peers.get_mut(&from).filter(|_| self.leaderless.is_some()) {
-                lag.note(&self.timeline, chosen);
+        self.leader = leader.filter(|_| self.leaderless_quorums.is_none());
+        if self.is_leader() {
+            self.timeline.record_chosen(self.last_active_at, self.applied);
+            for (_, lag) in self.peers.values_mut() {
+                *lag = LagTracker::new(self.last_active_at);
             }
         }
     }
 
-    /// A follower has reported that it has all slots below `has`.
-    pub fn on_progress(&mut self, from: NodeId, has: Slot) {
-        if self.leads()
+    /// Records that node `from` has reported all slots below `chosen` as chosen.
+    pub fn on_chosen(&mut self, from: NodeId, chosen: Slot) {
+        // In a leaderless protocol, ignore reports while in a minority, where the peers know no more than this node.
+        if from != self.node && self.leaderless_quorums.is_none_or(|quorums| quorums.is_phase2(self.connected_nodes()))
+        {
+            self.timeline.record_chosen(self.last_active_at, chosen.max(self.applied));
+            if let Some((_, lag)) = self.peers.get_mut(&from).filter(|_| self.leaderless_quorums.is_some()) {
+                lag.record_progress(&self.timeline, chosen);
+            }
+        }
+    }
+
+    /// Records that follower `from` has reported having all slots below `progress`.
+    pub fn on_progress(&mut self, from: NodeId, progress: Slot) {
+        if self.is_leader()
             && let Some((_, lag)) = self.peers.get_mut(&from)
         {
-            self.timeline.note(self.active, self.applied);
-            lag.note(&self.timeline, has);
+            self.timeline.record_chosen(self.last_active_at, self.applied);
+            lag.record_progress(&self.timeline, progress);
         }
     }
 
-    /// The process has handled its events, and uses these `members`. `links` is rarely called, because it can be
-    /// expensive.
-    pub fn end_batch(&mut self, now: Duration, members: Option<&Configuration>, links: &dyn Fn() -> Links) {
-        if self.members.as_ref() != members {
-            self.members = members.cloned();
+    /// Records that the process has handled its batch and now uses `configuration`. `links` can be expensive, so it is
+    /// called only occasionally.
+    pub fn end_batch(&mut self, now: Duration, configuration: Option<&Configuration>, links: &dyn Fn() -> LinkStats) {
+        if self.configuration.as_ref() != configuration {
+            self.configuration = configuration.cloned();
         }
-        // A leader gets its news with the answers of its followers, unless it needs none.
-        if self.leads() && self.chooses(NodeSet::only(self.node)) {
-            self.timeline.note(self.active, self.applied);
+
+        // A leader normally updates its timeline when its followers reply. If it is a quorum on its own, it needs no
+        // replies.
+        if self.is_leader() && self.can_choose(NodeSet::only(self.node)) {
+            self.timeline.record_chosen(self.last_active_at, self.applied);
         }
-        self.own.note(&self.timeline, self.applied);
-        self.active = now;
-        if BETWEEN_LOOKS <= now - self.looked {
-            self.look(now, &links());
+        self.own_lag.record_progress(&self.timeline, self.applied);
+
+        self.last_active_at = now;
+        if now - self.links_checked_at >= LINK_CHECK_INTERVAL {
+            self.refresh_links(now, &links());
         }
     }
 
-    /// A peer with a new connection may have restarted, also with an empty disk. So its measurement begins again.
-    fn look(&mut self, now: Duration, links: &Links) {
-        self.peers.retain(|node, (number, _)| links.connections.get(node) == Some(number));
-        for (node, number) in &links.connections {
-            self.peers.entry(*node).or_insert((*number, Lag::new(now)));
+    /// Updates the connected peers and the lag limit. A peer that has reconnected may have restarted, possibly with an
+    /// empty disk, so its measurement starts over.
+    fn refresh_links(&mut self, now: Duration, links: &LinkStats) {
+        self.peers.retain(|node, (connection, _)| links.connections.get(node) == Some(connection));
+        for (node, connection) in &links.connections {
+            self.peers.entry(*node).or_insert((*connection, LagTracker::new(now)));
         }
-        self.limit = limit(self.heartbeat.unwrap_or_default(), links.round_trip, links.sync);
-        self.looked = now;
+
+        self.max_lag = max_lag(self.heartbeat_interval.unwrap_or_default(), links.round_trip, links.sync);
+        self.links_checked_at = now;
     }
 
-    fn leads(&self) -> bool {
+    fn is_leader(&self) -> bool {
         self.leader == Some(self.node)
     }
 
-    /// Whether this node has heard how far the log is chosen. Until then, it cannot know what a node lacks.
-    fn has_news(&self) -> bool {
-        self.started < self.timeline.known
+    /// Whether this node has heard how much of the log is chosen. Until then, it can't tell what any node is missing.
+    fn knows_chosen_slots(&self) -> bool {
+        self.timeline.updated_at > self.started_at
     }
 
-    fn reached(&self) -> NodeSet {
+    /// This node and the peers that it is connected to.
+    fn connected_nodes(&self) -> NodeSet {
         self.peers.keys().copied().chain([self.node]).collect()
     }
 
-    fn chooses(&self, nodes: NodeSet) -> bool {
-        self.members.as_ref().is_none_or(|now| now.voters(self.applied).is_phase2(nodes))
+    /// Whether `nodes` are enough to choose a value in the next slot.
+    fn can_choose(&self, nodes: NodeSet) -> bool {
+        self.configuration.as_ref().is_none_or(|configuration| configuration.voters(self.applied).is_phase2(nodes))
     }
 
+    /// Why this node can't vote now, if it can't.
     fn obstacle(&self, now: Duration) -> Option<Obstacle> {
-        let reached = self.reached();
-        let lags = self.own.verdict(now, self.limit).err();
-        if let Some(quorums) = self.leaderless {
-            // CASPaxos has no reports, and its nodes vote without catching up.
-            let expects_news = self.heartbeat.is_some() && !self.peers.is_empty();
-            return if !quorums.is_phase1(reached) || !quorums.is_phase2(reached) {
-                Some(Obstacle::NoQuorum(reached))
-            } else if expects_news && !self.has_news() {
+        let connected = self.connected_nodes();
+        let lag_obstacle = self.own_lag.verdict(now, self.max_lag).err();
+
+        if let Some(quorums) = self.leaderless_quorums {
+            // CASPaxos sends no progress reports, and its nodes vote without catching up.
+            let expects_reports = self.heartbeat_interval.is_some() && !self.peers.is_empty();
+            return if !quorums.is_phase1(connected) || !quorums.is_phase2(connected) {
+                Some(Obstacle::NoQuorum(connected))
+            } else if expects_reports && !self.knows_chosen_slots() {
                 Some(Obstacle::Unmeasured)
             } else {
-                lags.filter(|_| self.timeline.moment_of(self.applied) < self.timeline.known)
+                // The lag counts only if this node is missing slots that it knows to be chosen.
+                lag_obstacle.filter(|_| self.timeline.last_up_to_date(self.applied) < self.timeline.updated_at)
             };
         }
+
         match self.leader {
-            _ if self.recovers => Some(Obstacle::Recovers),
-            Some(_) if self.leads() && !self.chooses(reached) => Some(Obstacle::NoQuorum(reached)),
-            Some(leader) if !reached.contains(leader) => Some(Obstacle::Unconnected(leader)),
-            Some(_) if lags != Some(Obstacle::Silent) => lags,
+            _ if self.is_recovering => Some(Obstacle::Recovers),
+            Some(_) if self.is_leader() && !self.can_choose(connected) => Some(Obstacle::NoQuorum(connected)),
+            Some(leader) if !connected.contains(leader) => Some(Obstacle::Unconnected(leader)),
+            Some(_) if lag_obstacle != Some(Obstacle::Silent) => lag_obstacle,
             Some(_) | None => Some(Obstacle::NoLeader),
         }
     }
 
     fn verdict(&self, follower: NodeId, now: Duration) -> Verdict {
-        self.peers.get(&follower).ok_or(Obstacle::Silent)?.1.verdict(now, self.limit)
+        let (_, lag) = self.peers.get(&follower).ok_or(Obstacle::Silent)?;
+        lag.verdict(now, self.max_lag)
     }
 }
 
-/// The pause between two looks at the connections.
-const BETWEEN_LOOKS: Duration = Duration::from_millis(10);
+/// The minimum interval between checks of the connections at the end of a batch.
+const LINK_CHECK_INTERVAL: Duration = Duration::from_millis(10);

@@ -1,4 +1,4 @@
-//! Combines the reports of all nodes, for the commands of an operator.
+//! Combines the readiness reports of all nodes into the overview that an operator's commands show.
 
 use alloc::collections::BTreeMap;
 
@@ -6,33 +6,41 @@ use paxos_process::NodeId;
 
 use super::report::{Obstacle, Readiness};
 
-/// The report of each node that has answered.
+/// The report of each node that responded.
 pub type Reports = BTreeMap<NodeId, Readiness>;
 
-/// The leader, if it has a quorum. Of several, this is the `newest` one.
-pub fn leader(reports: &Reports, newest: Option<NodeId>) -> Option<NodeId> {
-    let serves = |node: &NodeId| reports.get(node).is_some_and(|it| it.leads() && it.obstacle.is_none());
-    newest.into_iter().chain(reports.keys().copied()).find(serves)
+/// Returns a leader that has a quorum, if there is one. If there are several, `newest` is preferred.
+pub fn working_leader(reports: &Reports, newest: Option<NodeId>) -> Option<NodeId> {
+    let is_working =
+        |node: &NodeId| reports.get(node).is_some_and(|report| report.leads() && report.obstacle.is_none());
+    newest.into_iter().chain(reports.keys().copied()).find(is_working)
 }
 
-/// Why `node` cannot vote now. Of two followers without a connection, only one counts, because they are no help to each
-/// other when the leader fails.
+/// Returns the reason why `node` can't vote now, if there is one.
+///
+/// If two followers aren't connected to each other, only one of them counts as able to vote, because they couldn't help
+/// each other if the leader failed.
 pub fn obstacle(reports: &Reports, leader: Option<NodeId>, node: NodeId) -> Option<Obstacle> {
-    let leader = leader.and_then(|leader| reports.get(&leader));
-    measured(reports, leader, node).or_else(|| {
-        let followers = leader?.members.as_ref()?.all_voters().without(leader?.node);
-        let lacks = |from, to| reports.get(&from).is_some_and(|it| !it.connected.contains(to));
-        let is_cut = |other: &NodeId| lacks(node, *other) && (*other < node || !lacks(*other, node));
-        let mut others = followers.without(node).iter().filter(|other| measured(reports, leader, *other).is_none());
-        others.find(is_cut).filter(|_| followers.contains(node)).map(Obstacle::Unconnected)
+    let leader_report = leader.and_then(|id| reports.get(&id));
+    measured_obstacle(reports, leader_report, node).or_else(|| {
+        let followers = leader_report?.members.as_ref()?.all_voters().without(leader_report?.node);
+        let is_disconnected = |from, to| reports.get(&from).is_some_and(|report| !report.connected.contains(to));
+
+        // If both followers report the missing connection, the one with the higher ID gets the obstacle.
+        let is_cut_off_from =
+            |other: &NodeId| is_disconnected(node, *other) && (*other < node || !is_disconnected(*other, node));
+        let mut ready_followers =
+            followers.without(node).iter().filter(|other| measured_obstacle(reports, leader_report, *other).is_none());
+        ready_followers.find(is_cut_off_from).filter(|_| followers.contains(node)).map(Obstacle::Unconnected)
     })
 }
 
-/// The leader decides, because the operator may not reach every node. But a node knows the better reason.
-fn measured(reports: &Reports, leader: Option<&Readiness>, node: NodeId) -> Option<Obstacle> {
-    let own = reports.get(&node).map(|it| it.obstacle);
-    match leader.and_then(|leader| leader.followers.get(&node)) {
-        Some(verdict) => verdict.err().map(|obstacle| own.flatten().unwrap_or(obstacle)),
-        None => own.unwrap_or(Some(Obstacle::Silent)),
+/// The obstacle that the measurements show for `node`. The leader's verdict decides whether there is one, because the
+/// operator may not reach every node, but the node's own report gives the better reason.
+fn measured_obstacle(reports: &Reports, leader_report: Option<&Readiness>, node: NodeId) -> Option<Obstacle> {
+    let self_reported = reports.get(&node).map(|report| report.obstacle);
+    match leader_report.and_then(|report| report.followers.get(&node)) {
+        Some(verdict) => verdict.err().map(|obstacle| self_reported.flatten().unwrap_or(obstacle)),
+        None => self_reported.unwrap_or(Some(Obstacle::Silent)),
     }
 }

@@ -1,4 +1,4 @@
-//! What a node says about its vote and about the age of its state.
+//! A node's report on whether it can vote and on how stale its state may be.
 
 use alloc::{
     collections::BTreeMap,
@@ -13,67 +13,72 @@ use paxos_messages::Slot;
 use paxos_process::{NodeId, NodeSet};
 use serde::{Deserialize, Serialize};
 
-use crate::successor::{Follower, TOO_SLOW};
+use crate::successor::{Follower, SLOW_SYNC_THRESHOLD};
 
-/// Whether a node can vote now, what it knows, and how old this may be. `Display` says this in sentences.
-// Nodes of different versions exchange this type, so another field needs another question.
+/// A node's report on whether it can vote now, how much of the log it has, and how stale that may be.
+///
+/// The `Display` implementation describes the report in full sentences.
+// Nodes of different versions exchange this type, so adding a field would require a new kind of request.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Readiness {
-    /// The node that reports.
+    /// The node that made the report.
     pub node: NodeId,
     /// The leader, as far as this node knows.
     pub leader: Option<NodeId>,
-    /// Why the node cannot vote now. `None` if it can, or if it is a learner that could.
+    /// Why the node can't vote now. `None` if it can, or if it is a learner that could vote if it were promoted.
     pub obstacle: Option<Obstacle>,
-    /// The first slot that the node has not applied.
+    /// The first slot that the node hasn't applied.
     pub applied: Slot,
-    /// The number of later entries that it stores, but does not know to be chosen.
+    /// The number of later entries that the node stores but doesn't know to be chosen.
     pub unconfirmed: u64,
-    /// The time since the node last had all slots that were reported to it as chosen. `None` if this was not so since
-    /// its start, and with CASPaxos.
+    /// The staleness of the node's state: the time since it last had all the slots that were reported to it as chosen.
+    /// `None` if that hasn't happened since it started, and always `None` for CASPaxos.
     pub age: Option<Duration>,
-    /// The time since its start. `None` if its program is too old to report times, or if its leader contradicts them.
+    /// The node's uptime. `None` if its version is too old to report times, or if its leader's measurement contradicts
+    /// them.
     pub running: Option<Duration>,
-    /// The time since the last write to its log before this start.
+    /// The time since the node last wrote to its log before its current run.
     pub last_write: Option<Duration>,
-    /// The newest members in its log. With Raft, their change may not be chosen.
+    /// The newest configuration in the node's log. In Raft, that configuration may not be chosen yet.
     pub members: Option<Configuration>,
-    /// The peers to which it has a connection.
+    /// The peers that the node is connected to.
     #[doc(hidden)]
     pub connected: NodeSet,
-    /// What a leader, or a node of a protocol without one, has measured about each other member.
+    /// The node's measurements of the other members, if it is the leader or the protocol is leaderless.
     #[doc(hidden)]
     pub followers: BTreeMap<NodeId, Verdict>,
 }
 
-/// The lag of a node that can vote, or the reason why it cannot.
+/// The result of measuring a node: its lag if it can vote, and otherwise the reason why it can't.
 pub type Verdict = Result<Duration, Obstacle>;
 
-/// Why a node cannot vote now. `Display` continues a sentence that begins with the node.
+/// The reason why a node can't vote now.
+///
+/// The `Display` implementation completes a sentence that starts with the node's name, as in "n2 is catching up".
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum Obstacle {
-    /// It is down, or its messages do not arrive.
+    /// The node is down, or its messages aren't arriving.
     Silent,
-    /// Its process has not finished a step for seconds.
+    /// The node's process hasn't finished a step for several seconds.
     Stuck,
-    /// It has lost its data, and has not recovered yet.
+    /// The node has lost its data and is still recovering.
     Recovers,
-    /// It knows no leader.
+    /// The node doesn't know of a leader.
     NoLeader,
-    /// It needs a quorum, but only these nodes are connected.
+    /// The node needs a quorum, but only these nodes are connected.
     NoQuorum(NodeSet),
-    /// It has no connection to this node.
+    /// The node has no connection to this peer.
     Unconnected(NodeId),
-    /// It has connected a moment ago, or there was too little time for the measurement.
+    /// The node connected only a moment ago, or there wasn't enough time to measure it.
     Unmeasured,
-    /// It lacks slots that were chosen seconds ago.
+    /// The node is missing slots that were chosen several seconds ago.
     Behind,
 }
 
 impl Readiness {
-    /// The report of a node that has measured nothing.
+    /// Creates the report of a node that hasn't measured anything.
     #[doc(hidden)]
     pub const fn unmeasured(node: NodeId) -> Self {
         Self {
@@ -91,7 +96,7 @@ impl Readiness {
         }
     }
 
-    /// If this node leads, only the nodes that can vote count as alive in its `report`.
+    /// If this node is the leader, marks only itself and the nodes that can vote as alive in `report`.
     #[doc(hidden)]
     pub fn set_alive(&self, report: &mut Report) {
         if self.leads() {
@@ -99,35 +104,41 @@ impl Readiness {
         }
     }
 
-    /// The nodes that can vote now. A follower knows this only about itself.
+    /// Returns the nodes that can vote now. A follower knows this only about itself.
     #[must_use]
     pub fn can_vote(&self) -> NodeSet {
         let followers = self.followers.iter().filter(|(_, verdict)| verdict.is_ok()).map(|(node, _)| *node);
         followers.chain(self.obstacle.is_none().then_some(self.node)).collect()
     }
 
-    /// If this node leads: the other voters that can vote now. `last_sync` has what each has reported about its disk. A
-    /// disk without a report does not count as working.
+    /// Returns the other voters that can vote now, to which this node could transfer leadership if it is the leader.
+    ///
+    /// `last_sync` returns the sync duration that a node has reported. If a node hasn't reported one, its disk doesn't
+    /// count as working.
     #[doc(hidden)]
     pub fn possible_successors(&self, last_sync: impl Fn(NodeId) -> Option<Duration>) -> Vec<Follower> {
-        let voters = self.members.as_ref().map(|now| now.members.voters()).unwrap_or_default();
+        let voters = self.members.as_ref().map(|configuration| configuration.members.voters()).unwrap_or_default();
         let follower = |node| {
             let lag = self.followers.get(&node)?.ok()?;
-            Some(Follower { node, lag, last_sync: last_sync(node).unwrap_or(TOO_SLOW) })
+            Some(Follower { node, lag, last_sync: last_sync(node).unwrap_or(SLOW_SYNC_THRESHOLD) })
         };
         voters.iter().filter_map(follower).collect()
     }
 
-    /// Adds what the `leader` has measured. If the news of this node have waited in a queue, its own age is too low.
+    /// Corrects this report with the `leader`'s measurement of the node. If messages to the node have been waiting in a
+    /// queue, the node underestimates its own age.
     #[doc(hidden)]
     pub fn add_verdict_of(&mut self, leader: &Self) {
         if let (None, Some(Err(Obstacle::Behind | Obstacle::Silent))) =
             (self.obstacle, leader.followers.get(&self.node))
         {
-            (self.obstacle, self.age, self.running) = (Some(Obstacle::Behind), None, None);
+            self.obstacle = Some(Obstacle::Behind);
+            self.age = None;
+            self.running = None;
         }
     }
 
+    /// Whether the node considers itself the leader.
     #[doc(hidden)]
     pub fn leads(&self) -> bool {
         self.leader == Some(self.node)
@@ -136,25 +147,27 @@ impl Readiness {
 
 impl fmt::Display for Readiness {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { node, applied: Slot(slots), unconfirmed, .. } = self;
-        let slots = if *slots == 1 { "1 slot".into() } else { format!("{slots} slots") };
+        let Self { node, applied: Slot(slot_count), unconfirmed, .. } = self;
+        let slots = if *slot_count == 1 { "1 slot".into() } else { format!("{slot_count} slots") };
         let Some(obstacle) = self.obstacle else { return write!(f, "{node} can vote and has applied {slots}.") };
+
         write!(f, "{node} {obstacle}. It has applied {slots}. ")?;
         match (self.age, self.running) {
             (Some(age), _) => write!(f, "Its state may be {} old, or older if its link is slow.", roughly(age))?,
             (None, None) => f.write_str("Its state could be arbitrarily old.")?,
-            (None, Some(running)) => {
+            (None, Some(uptime)) => {
                 write!(
                     f,
                     "Its state could be arbitrarily old, because it hasn't been confirmed since the node started {} \
                      ago.",
-                    roughly(running)
+                    roughly(uptime)
                 )?;
                 if let Some(time) = self.last_write {
                     write!(f, " Before that start, its log was last written {} ago.", roughly(time))?;
                 }
             }
         }
+
         match unconfirmed {
             0 => Ok(()),
             1 => f.write_str(" It stores 1 more slot but doesn't know whether it is chosen."),
@@ -183,11 +196,14 @@ impl fmt::Display for Obstacle {
     }
 }
 
-/// An age as a text such as `5 min`, rounded up.
+/// Formats an age as an approximate text such as `5 min`, rounding up.
 #[must_use]
 pub fn roughly(age: Duration) -> String {
     let seconds = age.as_secs().saturating_add(1);
     let units = [(86_400, "days"), (3_600, "h"), (60, "min")];
-    let (length, unit) = units.into_iter().find(|(length, _)| 2 * length <= seconds).unwrap_or((1, "s"));
-    format!("{} {unit}", seconds.div_ceil(length))
+
+    // Use the largest unit that fits at least twice.
+    let (unit_seconds, unit) =
+        units.into_iter().find(|(unit_seconds, _)| seconds >= 2 * unit_seconds).unwrap_or((1, "s"));
+    format!("{} {unit}", seconds.div_ceil(unit_seconds))
 }

@@ -1,16 +1,18 @@
-//! What the decisions need to know about an address.
+//! The [`Address`] trait, which covers what the host logic needs to know about a network address.
 
 use alloc::{collections::BTreeMap, string::String};
 use core::{fmt::Display, net::SocketAddr, str::FromStr};
 
 use paxos_process::NodeId;
 
-/// The address of a node. The log has it as text. A real one also remembers the last lookup of its host name.
+/// A node's network address, which the log stores as text. The implementation on a real node also caches the last
+/// lookup of the host name.
 pub trait Address: Clone + PartialEq + Display + FromStr {
-    /// The text, usually `HOST:PORT`.
+    /// The address as text, usually `HOST:PORT`.
     fn text(&self) -> &str;
 
-    /// Whether the host is `0.0.0.0` or `[::]`. A node can listen at such an address, but other machines cannot use it.
+    /// Whether the host is `0.0.0.0` or `[::]`. A node can listen on such an address, but other machines can't connect
+    /// to it.
     fn is_unspecified(&self) -> bool {
         self.text().parse::<SocketAddr>().is_ok_and(|address| address.ip().is_unspecified())
     }
@@ -27,8 +29,8 @@ impl Address for String {
     }
 }
 
-/// The valid addresses among these texts.
-pub(crate) fn parse_all<'a, A: Address>(
+/// Parses each node's address, and skips the invalid ones.
+pub(crate) fn parse_addresses<'a, A: Address>(
     texts: impl IntoIterator<Item = (&'a NodeId, &'a String)>,
 ) -> BTreeMap<NodeId, A> {
     texts.into_iter().filter_map(|(node, text)| Some((*node, text.parse().ok()?))).collect()

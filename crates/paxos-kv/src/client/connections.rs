@@ -6,9 +6,9 @@
 //! no data has arrived on the connection in the meantime, the caller therefore [discards](Connections::discard) the
 //! connection, and the next request to that node opens a new one.
 //!
-//! All connections lead to the same cluster, which [`View`] selects with a *survey*: a handshake with every configured
-//! address. If another cluster replaces the selected one, a new [`Era`] starts and the client forgets everything that
-//! it knows about the nodes.
+//! All connections lead to the same cluster, which [`ClusterView`] selects with a *survey*: a handshake with every
+//! configured address. If another cluster replaces the selected one, a new [`Era`] starts and the client forgets
+//! everything that it knows about the nodes.
 
 use std::{
     boxed::Box,
@@ -18,7 +18,7 @@ use std::{
     sync::{Arc, Mutex, MutexGuard},
 };
 
-use paxos_host::belief::{Era, View};
+use paxos_host::trust::{ClusterView, Era};
 use paxos_members::Report;
 use paxos_node::{Address, ClientError, Key};
 use paxos_process::{NodeId, NodeSet};
@@ -51,7 +51,7 @@ pub(super) struct ConnectError {
 
 /// The client's view of its cluster, and an entry for each member.
 struct Cluster {
-    view: View<Address>,
+    view: ClusterView<Address>,
     nodes: BTreeMap<NodeId, Arc<NodeEntry>>,
 }
 
@@ -83,7 +83,7 @@ struct ConnectionState {
 impl Connections {
     pub(super) fn new(config: &Config, addresses: BTreeMap<NodeId, Address>) -> Self {
         let is_key_bound = config.key.as_ref().is_some_and(Key::is_bound);
-        let view = if is_key_bound { View::with_bound_key(addresses) } else { View::new(addresses) };
+        let view = if is_key_bound { ClusterView::with_bound_key(addresses) } else { ClusterView::new(addresses) };
         let mut cluster = Cluster { view, nodes: BTreeMap::new() };
         cluster.update_entries();
 
@@ -104,7 +104,7 @@ impl Connections {
 
     /// Prevents the client from ever switching to another cluster.
     pub(super) fn pin_cluster(&self) {
-        self.lock().view.stay();
+        self.lock().view.pin_cluster();
     }
 
     fn entry(&self, node: NodeId) -> Result<Arc<NodeEntry>, ClientError> {
@@ -119,7 +119,7 @@ impl Connections {
     /// Adds new members, records their addresses and forgets removed members, according to a report received in `era`.
     pub(super) fn update_members(&self, report: &Report, era: Era) {
         let mut cluster = self.lock();
-        cluster.view.follow(report, era);
+        cluster.view.update_members(report, era);
         cluster.update_entries();
     }
 
@@ -227,7 +227,7 @@ impl Connections {
     async fn choose_cluster(&self, node: NodeId, timeouts: ConnectTimeouts) -> Result<NodeConnection, ClientError> {
         let mut handshakes = self.run_survey(node, timeouts).await;
         let mut cluster = self.lock();
-        let choice = cluster.view.choose(&handshakes.survey);
+        let choice = cluster.view.choose_cluster(&handshakes.survey);
         if choice.is_ok() {
             cluster.adopt_connections(&mut handshakes);
         }
@@ -238,7 +238,7 @@ impl Connections {
     }
 
     async fn run_survey(&self, wanted_node: NodeId, timeouts: ConnectTimeouts) -> Handshakes {
-        let addresses = self.lock().view.given().clone();
+        let addresses = self.lock().view.configured_addresses().clone();
         self.connector.survey(&addresses, wanted_node, timeouts).await
     }
 
@@ -254,7 +254,7 @@ impl Connections {
 
         let mut result = Err(not_a_member_error());
         for address in addresses {
-            let is_configured = self.lock().view.is_given(node, &address);
+            let is_configured = self.lock().view.is_configured(node, &address);
             let survey_connection = if is_configured { entry.finish_pending_handshake(deadline).await } else { None };
             result = match survey_connection {
                 Some(connection) => Ok(connection),
@@ -263,7 +263,7 @@ impl Connections {
 
             match result {
                 Ok(connection) => result = self.admit(connection, &address, entry.era, timeouts).await,
-                Err(_) => self.lock().view.miss(node, &address, entry.era),
+                Err(_) => self.lock().view.on_connect_failure(node, &address, entry.era),
             }
             if matches!(result, Ok(_) | Err(ClientError::TimedOut)) || entry.era != self.era() {
                 break;
@@ -294,12 +294,12 @@ impl Connections {
         if rejection.needs_survey {
             let mut handshakes = self.run_survey(node, timeouts).await;
             let mut cluster = self.lock();
-            if cluster.view.reconsider(&handshakes.survey, era) {
+            if cluster.view.switch_if_replaced(&handshakes.survey, era) {
                 cluster.update_entries();
                 cluster.adopt_connections(&mut handshakes);
             }
         }
-        Err(ClientError::Refused(rejection.why))
+        Err(ClientError::Refused(rejection.reason))
     }
 
     /// Removes `connection` from the pool, so that the next caller opens a new one. Does nothing if another caller has

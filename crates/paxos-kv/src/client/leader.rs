@@ -11,8 +11,8 @@ use std::{
 };
 
 use paxos_host::{
-    belief::{Era, Fate, REPLACED},
-    search::Search,
+    leader_search::LeaderSearch,
+    trust::{CLUSTER_REPLACED_ERROR, Era, WriteAction},
 };
 use paxos_members::Objection;
 use paxos_node::{Address, ClientError, Connection, Mismatch};
@@ -39,7 +39,7 @@ pub(super) struct Router {
     /// The node that runs in this process, if any. It is reached without a connection.
     local_node: Option<LocalNode>,
     timeouts: Mutex<AdaptiveTimeouts>,
-    search: Mutex<Search>,
+    search: Mutex<LeaderSearch>,
     /// The task that periodically refreshes the membership. It stops when the router is dropped, or when the runtime
     /// that it was spawned on shuts down.
     refresh_task: Mutex<Option<JoinHandle<()>>>,
@@ -72,7 +72,7 @@ struct FailedAttempt {
 impl Router {
     pub(super) fn new(config: &Config, addresses: BTreeMap<NodeId, Address>, local_node: Option<LocalNode>) -> Self {
         let first_node = local_node.as_ref().map(|local| &local.node).or(addresses.keys().next());
-        let search = Mutex::new(Search::at(*first_node.expect("a cluster has a node")));
+        let search = Mutex::new(LeaderSearch::starting_at(*first_node.expect("a cluster has a node")));
 
         Self {
             connections: Connections::new(config, addresses),
@@ -95,7 +95,7 @@ impl Router {
             sleep(MEMBERSHIP_REFRESH_INTERVAL).await;
             let Some(router) = router.upgrade() else { return };
 
-            let first_node = router.search().node();
+            let first_node = router.search().next_node();
             for node in [first_node].into_iter().chain(router.connections.nodes().without(first_node)) {
                 let deadline = Instant::now() + router.timeouts().max_timeout();
                 if router.attempt(node, &Ask::Members, deadline).await.is_ok() {
@@ -118,7 +118,7 @@ impl Router {
         self.connections.pin_cluster();
     }
 
-    fn search(&self) -> MutexGuard<'_, Search> {
+    fn search(&self) -> MutexGuard<'_, LeaderSearch> {
         self.search.lock().expect("the lock is never poisoned")
     }
 
@@ -149,14 +149,14 @@ impl Router {
         let mut failures = FailureLog::default();
 
         loop {
-            let node = self.search().node();
+            let node = self.search().next_node();
             let start = Instant::now();
             let link = self.establish_link(node, deadline).await;
             let link_era = link.as_ref().map_or_else(|_| self.era(), Link::era);
-            match era.map_or(Fate::Send, |era| Fate::of_write(era, link_era, may_have_executed)) {
-                Fate::Send => {}
-                Fate::NewSession => return Ok(None),
-                Fate::Unknown => return Err(Error::Unknown(REPLACED.into())),
+            match era.map_or(WriteAction::Send, |era| WriteAction::decide(era, link_era, may_have_executed)) {
+                WriteAction::Send => {}
+                WriteAction::RetryInNewSession => return Ok(None),
+                WriteAction::ReportUnknown => return Err(Error::Unknown(CLUSTER_REPLACED_ERROR.into())),
             }
 
             let failure = match link {

@@ -2,7 +2,7 @@
 
 use std::{boxed::Box, string::ToString, sync::Arc};
 
-use paxos_host::belief::Era;
+use paxos_host::trust::Era;
 use paxos_node::{AskError, ClientError, Connection};
 use paxos_process::NodeId;
 use tokio::sync::oneshot;

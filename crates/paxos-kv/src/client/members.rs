@@ -1,7 +1,7 @@
 //! The client's methods for membership changes, which add, replace and remove nodes.
 //!
-//! `Goal` in `paxos-members` plans each change, and the leader validates it. `Course` in `paxos-host` decides which
-//! request to send next, and this file sends it.
+//! `Goal` in `paxos-members` plans each change, and the leader validates it. `ChangeOperation` in `paxos-host` decides
+//! which request to send next, and this file sends it.
 
 use std::{
     boxed::Box,
@@ -12,8 +12,10 @@ use std::{
 };
 
 use paxos_host::{
-    belief::Era,
-    course::{Answer, Course, Failure, Move, PAUSE, Step, towards},
+    change_operation::{
+        CHANGE_RETRY_DELAY, ChangeFailure, ChangeOperation, MovePlanner, ProposalOutcome, Step, plan_towards,
+    },
+    trust::Era,
 };
 use paxos_members::{Configuration, Goal, Members, Objection, Report};
 use paxos_messages::Bytes;
@@ -79,7 +81,7 @@ impl Client {
         timeout: Duration,
         on_progress: impl FnMut(&Report, Option<&Objection>),
     ) -> Result<Report, ChangeError> {
-        self.change_members_by(|current| towards(goal, current), timeout, on_progress).await
+        self.change_members_by(|current| plan_towards(goal, current), timeout, on_progress).await
     }
 
     /// Changes the addresses of some members in a single membership change, trying for at most `timeout`. First start
@@ -94,7 +96,7 @@ impl Client {
         addresses: &BTreeMap<NodeId, String>,
         timeout: Duration,
     ) -> Result<Report, ChangeError> {
-        let mut change = Move::to(addresses.clone());
+        let mut change = MovePlanner::new(addresses.clone());
         self.change_members_by(|current| change.plan(current), timeout, |_, _| {}).await
     }
 
@@ -111,12 +113,12 @@ impl Client {
         mut on_progress: impl FnMut(&Report, Option<&Objection>),
     ) -> Result<Report, ChangeError> {
         let start = Instant::now();
-        let mut course = Course::new(timeout, self.0.timeout);
-        let mut step = Step::Ask;
+        let mut course = ChangeOperation::new(timeout, self.0.timeout);
+        let mut step = Step::FetchMembers;
 
         loop {
             step = match step {
-                Step::Ask => match self.members_and_era().await {
+                Step::FetchMembers => match self.members_and_era().await {
                     Ok((report, era)) => course.on_report(report, era),
                     Err(error) => course.on_failure(error.into_failure()),
                 },
@@ -125,33 +127,33 @@ impl Client {
                     course.on_plan(plan(&report.configuration), start.elapsed())
                 }
                 Step::Propose { leader, next, era } => {
-                    course.on_answer(self.propose_change(leader, next, era).await, start.elapsed())
+                    course.on_proposal_outcome(self.propose_change(leader, next, era).await, start.elapsed())
                 }
-                Step::Pause { time, report, obstacle } => {
+                Step::Wait { delay: time, report, obstacle } => {
                     on_progress(&report, obstacle.as_ref());
                     if !time.is_zero() {
                         sleep(time).await;
                     }
                     course.resume()
                 }
-                Step::End(result) => return result.map_err(ChangeError::from_failure),
+                Step::Finish(result) => return result.map_err(ChangeError::from_failure),
             };
         }
     }
 
     /// Asks `node`, the leader in `era`, to change the membership to `next_members`.
-    async fn propose_change(&self, node: NodeId, next_members: Members, era: Era) -> Answer {
+    async fn propose_change(&self, node: NodeId, next_members: Members, era: Era) -> ProposalOutcome {
         let deadline = Instant::now() + self.0.timeout;
         let link = match self.0.router.link_to(node, deadline).await {
             Ok(link) if link.era() == era => link,
-            _ => return Answer::NotDone,
+            _ => return ProposalOutcome::NotDone,
         };
 
         match self.0.router.send_on_link(node, &link, &Ask::Change(Box::new(next_members)), deadline).await {
-            Ok(Reply::Members(report)) => Answer::Members(*report),
-            Ok(Reply::Objection(objection)) => Answer::Objection(objection),
-            Err(Error::NotDone(_)) => Answer::NotDone,
-            _ => Answer::Unknown,
+            Ok(Reply::Members(report)) => ProposalOutcome::Chosen(*report),
+            Ok(Reply::Objection(objection)) => ProposalOutcome::Rejected(objection),
+            Err(Error::NotDone(_)) => ProposalOutcome::NotDone,
+            _ => ProposalOutcome::Unknown,
         }
     }
 
@@ -165,7 +167,7 @@ impl Client {
         loop {
             let read = router.send(&Ask::Read(Query::Get { key: Bytes::default() }), deadline).await?;
             match router.send_on_link(read.node, &read.link, request, deadline).await {
-                Err(_) if Instant::now() + PAUSE < deadline => sleep(PAUSE).await,
+                Err(_) if Instant::now() + CHANGE_RETRY_DELAY < deadline => sleep(CHANGE_RETRY_DELAY).await,
                 result => return Ok((result?, read.link.era())),
             }
         }
@@ -181,20 +183,20 @@ impl ChangeError {
         }
     }
 
-    fn from_failure(failure: Failure) -> Self {
+    fn from_failure(failure: ChangeFailure) -> Self {
         match failure {
-            Failure::Refusal(objection) => Self::Refused(objection),
-            Failure::NotDone(reason) => Error::NotDone(reason).into(),
-            Failure::Unknown(reason) => Error::Unknown(reason).into(),
+            ChangeFailure::Rejected(objection) => Self::Refused(objection),
+            ChangeFailure::NotDone(reason) => Error::NotDone(reason).into(),
+            ChangeFailure::Unknown(reason) => Error::Unknown(reason).into(),
         }
     }
 
-    fn into_failure(self) -> Failure {
+    fn into_failure(self) -> ChangeFailure {
         match self {
-            Self::Refused(objection) => Failure::Refusal(objection),
-            Self::Unanswered(Error::NotDone(reason)) => Failure::NotDone(reason),
-            Self::Unanswered(Error::Failed(failure)) => Failure::NotDone(failure.to_string()),
-            Self::Unanswered(Error::Unknown(reason)) => Failure::Unknown(reason),
+            Self::Refused(objection) => ChangeFailure::Rejected(objection),
+            Self::Unanswered(Error::NotDone(reason)) => ChangeFailure::NotDone(reason),
+            Self::Unanswered(Error::Failed(failure)) => ChangeFailure::NotDone(failure.to_string()),
+            Self::Unanswered(Error::Unknown(reason)) => ChangeFailure::Unknown(reason),
         }
     }
 }

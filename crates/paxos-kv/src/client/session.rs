@@ -16,7 +16,7 @@ use std::{
     vec::Vec,
 };
 
-use paxos_host::belief::Era;
+use paxos_host::trust::Era;
 use tokio::{
     sync::Mutex as AsyncMutex,
     time::{Instant, timeout_at},

@@ -5,7 +5,7 @@
 
 use std::{format, time::Duration};
 
-use paxos_host::belief::REPLACED;
+use paxos_host::trust::CLUSTER_REPLACED_ERROR;
 use paxos_messages::{Bytes, Slot};
 use paxos_process::NodeId;
 use tokio::time::{Instant, sleep};
@@ -43,7 +43,7 @@ impl Client {
         // The node may have stopped since it responded, so fall back to the current leader.
         let unknown_slot_error = |_| Error::Unknown("the command was executed, but no leader reported its slot".into());
         let slot = self.current_slot().await.map_err(unknown_slot_error)?;
-        if link.era() == self.0.router.era() { Ok(slot) } else { Err(Error::Unknown(REPLACED.into())) }
+        if link.era() == self.0.router.era() { Ok(slot) } else { Err(Error::Unknown(CLUSTER_REPLACED_ERROR.into())) }
     }
 
     /// Sends a request to `node` once it has applied all slots below `slot`.

@@ -3,7 +3,7 @@
 
 use std::{boxed::Box, collections::BTreeMap, string::String, time::Duration};
 
-use paxos_host::belief::Survey;
+use paxos_host::trust::Survey;
 use paxos_node::{Address, ClientError, Connection, Key};
 use paxos_process::NodeId;
 use tokio::{
@@ -74,8 +74,8 @@ impl Connector {
         let start = Instant::now();
         let time_left = timeouts.operation_deadline.saturating_duration_since(start);
         let survey =
-            Survey::of_client(addresses.keys().copied(), wanted_node, timeouts.per_node, Duration::ZERO, time_left);
-        let handshake_deadline = start + survey.end_of_handshakes();
+            Survey::for_client(addresses.keys().copied(), wanted_node, timeouts.per_node, Duration::ZERO, time_left);
+        let handshake_deadline = start + survey.handshake_deadline();
         let mut handshakes = Handshakes { survey, results: BTreeMap::new(), pending: BTreeMap::new() };
 
         // Each handshake sends its result to the shared channel, or to its own channel if the survey is already over.
@@ -94,7 +94,7 @@ impl Connector {
         }
         drop(result_sender);
 
-        while let Some(until) = handshakes.survey.wait_until()
+        while let Some(until) = handshakes.survey.wait_deadline()
             && let Ok(Some((node, result))) = timeout_at(start + until, result_receiver.recv()).await
         {
             handshakes.record(node, result, start.elapsed());
@@ -111,7 +111,11 @@ impl Connector {
 
 impl Handshakes {
     fn record(&mut self, node: NodeId, result: Result<NodeConnection, ClientError>, elapsed: Duration) {
-        self.survey.note(node, result.as_ref().ok().map(|connection| connection.fingerprint().claim()), elapsed);
+        self.survey.record_result(
+            node,
+            result.as_ref().ok().map(|connection| connection.fingerprint().claim()),
+            elapsed,
+        );
         self.results.insert(node, result);
         self.pending.remove(&node);
     }

@@ -6,7 +6,7 @@
 use std::time::{Duration, Instant};
 
 use paxos_codec::MAX_PAYLOAD;
-use paxos_host::writer::{self, Activity, Appended, Order};
+use paxos_host::writer::{self, Action, Activity, LogStatus};
 use paxos_process::{EventOf, NodeId, NodeSet, Outgoing, Process};
 use tracing::warn;
 
@@ -100,7 +100,7 @@ impl<'a, 'd, P: Process, D: Disk<P::Record, Error: Into<E>>, E> Writer<'a, 'd, P
         process: &P,
         context: &mut DriverContext<'_, P, impl Outbox<P::Message>, impl Answers<P>, impl Observer<P>>,
     ) -> Result<(), E> {
-        self.scheduler.raise_format();
+        self.scheduler.request_format_raise();
         self.execute_instructions(process, context)
     }
 
@@ -110,17 +110,17 @@ impl<'a, 'd, P: Process, D: Disk<P::Record, Error: Into<E>>, E> Writer<'a, 'd, P
         process: &P,
         context: &mut DriverContext<'_, P, impl Outbox<P::Message>, impl Answers<P>, impl Observer<P>>,
     ) -> Result<(), E> {
-        while let Some(instruction) = self.scheduler.next(self.now()) {
+        while let Some(instruction) = self.scheduler.next_action(self.now()) {
             match instruction {
-                Order::Send(count) => {
+                Action::SendVotes(count) => {
                     let mut still_waiting = self.pending_votes.split_off(count);
                     context.send_messages(&mut self.pending_votes);
                     self.pending_votes.append(&mut still_waiting);
                 }
-                Order::RaiseFormat => self.shared_disk.lock().disk.raise_version().map_err(Into::into)?,
-                Order::Append => self.append_pending_records(process, context.observer).map_err(Into::into)?,
-                Order::TakeCheckpoint => self.checkpoint = Some(process.checkpoint()),
-                Order::Run(job, timeout) => self.run_job(job, timeout, context.observer)?,
+                Action::RaiseFormat => self.shared_disk.lock().disk.raise_version().map_err(Into::into)?,
+                Action::Append => self.append_pending_records(process, context.observer).map_err(Into::into)?,
+                Action::TakeCheckpoint => self.checkpoint = Some(process.checkpoint()),
+                Action::RunJob(job, timeout) => self.run_job(job, timeout, context.observer)?,
             }
         }
         Ok(())
@@ -139,12 +139,12 @@ impl<'a, 'd, P: Process, D: Disk<P::Record, Error: Into<E>>, E> Writer<'a, 'd, P
             disk.expect_shorter_checkpoint();
         }
 
-        let log_status = Appended {
+        let log_status = LogStatus {
             is_long: disk.is_long(),
-            has_given_up: !disk.has_checkpoint(),
+            has_abandoned_new_log: !disk.has_checkpoint(),
             decides_alone: process.is_quorum(NodeSet::only(self.id)),
         };
-        self.scheduler.appended(self.now(), log_status);
+        self.scheduler.on_appended(self.now(), log_status);
         Ok(())
     }
 
@@ -158,8 +158,8 @@ impl<'a, 'd, P: Process, D: Disk<P::Record, Error: Into<E>>, E> Writer<'a, 'd, P
     ) -> Result<(), E> {
         self.shared_disk.lock().pending_job = Some(match job {
             writer::Job::Sync => Job::Sync,
-            writer::Job::Copy => Job::WriteChunk(self.checkpoint.take()),
-            writer::Job::Replace => {
+            writer::Job::WriteChunk => Job::WriteChunk(self.checkpoint.take()),
+            writer::Job::ReplaceLog => {
                 let (count, records) = self.completed_log.take().expect("the new log is complete");
                 Job::ReplaceLog(count, records)
             }
@@ -187,20 +187,20 @@ impl<'a, 'd, P: Process, D: Disk<P::Record, Error: Into<E>>, E> Writer<'a, 'd, P
         let report = match outcome {
             JobOutcome::Synced(duration) => {
                 observer.synced();
-                writer::Done::Synced(duration)
+                writer::JobOutcome::Synced(duration)
             }
             JobOutcome::ChunkWritten(completed_log) => {
                 self.completed_log = completed_log.inspect(|(count, _)| observer.checkpointing(*count));
                 let wants_snapshot = self.shared_disk.lock().disk.wants_snapshot();
-                writer::Done::Copied { is_complete: self.completed_log.is_some(), wants_snapshot }
+                writer::JobOutcome::ChunkWritten { is_complete: self.completed_log.is_some(), wants_snapshot }
             }
             JobOutcome::LogReplaced(count) => {
                 observer.checkpointed(count);
-                writer::Done::Replaced
+                writer::JobOutcome::LogReplaced
             }
         };
 
-        self.scheduler.ended(self.now(), report);
+        self.scheduler.on_job_finished(self.now(), report);
         Ok(())
     }
 
@@ -208,19 +208,19 @@ impl<'a, 'd, P: Process, D: Disk<P::Record, Error: Into<E>>, E> Writer<'a, 'd, P
     /// transfer to `batch`, and log a warning.
     pub(super) fn apply_disk_advice(&mut self, local: &mut Local<P, impl Answers<P>>, batch: &mut Vec<EventOf<P>>) {
         let advice = self.scheduler.advice(self.now());
-        if advice.snapshot || (!self.scheduler.has_job() && self.shared_disk.lock().disk.wants_snapshot()) {
+        if advice.take_snapshot || (!self.scheduler.has_job() && self.shared_disk.lock().disk.wants_snapshot()) {
             local.request_snapshot(batch);
         }
 
         if let Some(job_duration) = advice.warning {
             warn!(
-                target: "paxos::node", node = %self.id, sync_ms = job_duration.as_millis() as u64, unsynced_bytes = self.scheduler.unstable_bytes(),
+                target: "paxos::node", node = %self.id, sync_ms = job_duration.as_millis() as u64, unsynced_bytes = self.scheduler.unsynced_bytes(),
                 "the disk is very slow or has hung. If this continues, the node will stop responding until the sync \
                  completes"
             );
         }
 
-        if advice.hand_over {
+        if advice.transfer_leadership {
             local.request_leadership_transfer(batch);
         }
     }
@@ -230,7 +230,7 @@ impl<'a, 'd, P: Process, D: Disk<P::Record, Error: Into<E>>, E> Writer<'a, 'd, P
     /// the loop by sending it an input.
     pub(super) fn time_until_next_action(&self) -> Option<Duration> {
         let now = self.now();
-        self.scheduler.next_turn(now).map(|deadline| deadline.saturating_sub(now))
+        self.scheduler.next_wakeup(now).map(|deadline| deadline.saturating_sub(now))
     }
 
     fn now(&self) -> Duration {

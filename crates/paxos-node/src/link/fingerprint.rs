@@ -3,7 +3,7 @@
 
 use std::path::Path;
 
-use paxos_host::{belief::Claim, cluster_id::ClusterId};
+use paxos_host::{cluster_id::ClusterId, trust::ClusterClaim};
 
 use crate::store::cluster_file;
 
@@ -49,8 +49,8 @@ impl Fingerprint {
     /// Returns the cluster ID that the node claims, in the form that the rules in `paxos-host` expect.
     #[doc(hidden)]
     #[must_use]
-    pub fn claim(&self) -> Claim {
-        Claim(self.cluster_id.clone())
+    pub fn claim(&self) -> ClusterClaim {
+        ClusterClaim(self.cluster_id.clone())
     }
 
     fn non_empty_cluster_id(&self) -> Option<&ClusterId> {

@@ -18,8 +18,8 @@ use std::{
 
 use hmac::{Hmac, Mac};
 use paxos_host::{
-    belief::Belief,
     hex::{from_hex, to_hex},
+    trust::TrustedCluster,
 };
 use sha2::Sha256;
 
@@ -44,7 +44,7 @@ pub struct Key {
 #[derive(Clone, PartialEq, Eq)]
 enum ClusterBinding {
     /// The cluster that the belief describes.
-    Fixed(Belief),
+    Fixed(TrustedCluster),
     /// The cluster of the node that owns this data directory. The directory is read for every connection, because a new
     /// node gets its cluster ID only after it has started.
     Directory(PathBuf),
@@ -120,7 +120,7 @@ impl Key {
     /// Binds `key` to the cluster that `belief` describes, so that a client or tool rejects nodes of any other cluster.
     #[doc(hidden)]
     #[must_use]
-    pub fn bound(key: Option<Self>, belief: Belief) -> Self {
+    pub fn bound(key: Option<Self>, belief: TrustedCluster) -> Self {
         Self { binding: Some(ClusterBinding::Fixed(belief)), ..key.unwrap_or(Self::EMPTY) }
     }
 
@@ -155,10 +155,12 @@ impl Key {
         let belief = match key.and_then(|key| key.binding.as_ref()) {
             None => return Ok(()),
             Some(ClusterBinding::Fixed(belief)) => belief,
-            Some(ClusterBinding::Directory(path)) => &Belief::of(&Fingerprint::of_directory(path).claim()),
+            Some(ClusterBinding::Directory(path)) => {
+                &TrustedCluster::from_claim(&Fingerprint::of_directory(path).claim())
+            }
         };
 
-        let check = if is_operator { Belief::check_for_operator } else { Belief::check };
+        let check = if is_operator { TrustedCluster::check_for_operator } else { TrustedCluster::check_for_client };
         check(belief, &fingerprint.claim()).map_err(ClientError::Refused)
     }
 

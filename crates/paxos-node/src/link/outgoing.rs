@@ -218,10 +218,10 @@ impl Link {
         };
 
         let mut best_error = None;
-        for address in roster.snapshot().routes(self.peer) {
+        for address in roster.snapshot().addresses_to_try(self.peer) {
             match self.connect_to_host(&address, key).await {
                 Ok(connection) => {
-                    roster.modify(|roster| roster.reached(self.peer, address));
+                    roster.modify(|roster| roster.on_connected(self.peer, address));
                     return Ok(connection);
                 }
                 Err(ReadError::Io(_)) if best_error.is_some() => {}

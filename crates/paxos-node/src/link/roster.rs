@@ -8,7 +8,7 @@ use std::{
     hash::{BuildHasher, RandomState},
 };
 
-use paxos_host::routes::{self, FAREWELL, NEXT_CALL};
+use paxos_host::routes::{self, CALLBACK_TIMEOUT, REMOVAL_GRACE_PERIOD};
 use paxos_process::{NodeId, NodeSet};
 use tokio::{sync::watch, time::sleep};
 
@@ -42,13 +42,13 @@ impl Roster {
     /// node itself has been removed, it stops. From then on, it also rejects nodes whose version doesn't support
     /// membership changes.
     pub fn change(&self, members: impl IntoIterator<Item = (NodeId, Address)>, removed: NodeSet) {
-        self.modify(|state| state.change(members, removed));
+        self.modify(|state| state.apply_change(members, removed));
     }
 
     /// Atomically replaces all the addresses that came from the log. A member that is missing from `members` no longer
     /// has such an address.
     pub fn relocate(&self, members: &BTreeMap<NodeId, Address>) {
-        self.modify(|state| state.relocate(members));
+        self.modify(|state| state.set_log_addresses(members));
     }
 
     /// Restricts a node without data to connecting to `peers`, which are known to be running, for its first few
@@ -70,13 +70,13 @@ impl Roster {
     /// has none, or if this node [is elsewhere](Self::is_elsewhere), it is the address that this node uses.
     #[must_use]
     pub fn published(&self, node: NodeId) -> Option<Address> {
-        self.0.borrow().published(node)
+        self.0.borrow().published_address(node)
     }
 
     /// Returns the address that a member advertises for itself in its handshake.
     #[must_use]
     pub fn claimed(&self, node: NodeId) -> Option<Address> {
-        self.0.borrow().claimed(node)
+        self.0.borrow().claimed_address(node)
     }
 
     /// Whether the cluster appears to have been copied or moved, because all the member addresses that the operator
@@ -97,14 +97,14 @@ impl Roster {
     /// handshake.
     #[must_use]
     pub fn run(&self, node: NodeId) -> Option<u64> {
-        self.0.borrow().run(node)
+        self.0.borrow().run_id(node)
     }
 
     /// Whether a node announced support for membership changes in its last handshake. Returns `None` if there hasn't
     /// been a handshake with it since this node started.
     #[must_use]
     pub fn understands(&self, node: NodeId) -> Option<bool> {
-        self.0.borrow().understands(node)
+        self.0.borrow().supports_changes(node)
     }
 
     /// Whether this node has been removed from the cluster, according to either its own process or a peer.
@@ -144,7 +144,7 @@ impl Roster {
     /// moved, the peer may be unable to get the log until a new handshake confirms the address.
     pub(crate) async fn wait_until_peer_needs_address(&self, peer: NodeId) {
         self.wait_until(|state| state.presence().is_confirmed).await;
-        sleep(NEXT_CALL).await;
+        sleep(CALLBACK_TIMEOUT).await;
         self.wait_until(|state| !state.callers().contains(peer)).await;
     }
 
@@ -158,7 +158,7 @@ impl Roster {
     /// transfer leadership, and lets clients ask a removed node for the new members.
     pub(crate) async fn wait_for_removal(&self, node: NodeId) {
         self.wait_until(|state| state.removed().contains(node)).await;
-        sleep(FAREWELL).await;
+        sleep(REMOVAL_GRACE_PERIOD).await;
     }
 
     /// Waits until the connections with `peer` must be closed because a new handshake with it would fail.

@@ -24,7 +24,7 @@ use tracing::{error, info};
 use crate::{
     node::{owner::StoreHandle, responder::Responder, settings::Settings},
     operator::{
-        inspect::{SLOW_NODE, ask, query_node},
+        inspect::{SLOW_NODE_TIMEOUT, ask, query_node},
         samples::{Sampler, Samples},
         states::{ADVICE, confirmed_log_end},
         wire::{Question, unpack},
@@ -159,7 +159,7 @@ impl StateComparer {
     fn compare_with(&self, own_samples: &Samples, peer: NodeId) -> Result<Option<(Slot, bool)>, ClientError> {
         let Some(address) = self.roster.address(peer) else { return Ok(None) };
         // Each request gets a fresh deadline, because it needs its own handshake of up to four round trips.
-        let next_deadline = || Instant::now() + SLOW_NODE;
+        let next_deadline = || Instant::now() + SLOW_NODE_TIMEOUT;
 
         address.reach(next_deadline(), |address, deadline| {
             let config = Config { nodes: [(peer, address)].into(), ..self.client_config.clone() };

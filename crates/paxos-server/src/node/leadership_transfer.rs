@@ -5,7 +5,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use paxos_host::successor::{Follower, Reason, successor};
+use paxos_host::successor::{Follower, TransferReason, choose_successor};
 use paxos_kv::{Ask, Status};
 use paxos_process::NodeSet;
 use tokio::{
@@ -84,7 +84,8 @@ async fn transfer_leadership(monitor: &Monitor, handle: &dyn StoreHandle, electi
             followers.retain(has_caught_up);
         }
 
-        let best_follower = successor(Reason::Stop(tried_successors), &followers).filter(has_caught_up);
+        let best_follower =
+            choose_successor(TransferReason::Stopping(tried_successors), &followers).filter(has_caught_up);
         if let Some(Follower { node: to, .. }) = best_follower
             && is_leader
             && Instant::now() >= next_attempt

@@ -60,7 +60,7 @@ pub(crate) struct Membership {
     pub(crate) roster: Roster,
     pub(crate) known_nodes: Option<KnownNodes>,
     pub(crate) reachability: Arc<Reachability>,
-    state: Arc<Mutex<membership::Membership>>,
+    state: Arc<Mutex<membership::MembershipTracker>>,
     node: NodeId,
     protocol: String,
     members_file: PathBuf,
@@ -86,7 +86,7 @@ impl Membership {
             reachability: Reachability::new(settings, roster.clone()),
             roster,
             known_nodes: None,
-            state: Arc::new(Mutex::new(membership::Membership::new(initial, stored_change_number))),
+            state: Arc::new(Mutex::new(membership::MembershipTracker::new(initial, stored_change_number))),
             node,
             protocol: protocol_id(settings.protocol, settings.machine.as_deref()),
             members_file: settings.data_dir.join(MEMBERS_FILE),
@@ -98,7 +98,7 @@ impl Membership {
     /// after each batch of events.
     pub(crate) fn update(&self, process: &impl StoreNode) -> bool {
         let Some(active) = process.configuration() else { return false };
-        if !self.state().is_current(active) {
+        if !self.state().is_up_to_date(active) {
             self.apply(active, process.report().map(|report| report.configuration));
         }
         active.members.number > 0
@@ -107,7 +107,7 @@ impl Membership {
     /// Updates the roster from the process's `active` configuration. If `chosen` is new, also logs it, writes it to the
     /// members file and reports it to the node's owner.
     fn apply(&self, active: &Configuration, chosen: Option<Configuration>) {
-        let Tasks { has_changed, store } = {
+        let Tasks { has_changed, to_store: store } = {
             let mut state = self.state(); // always locked before the roster
             self.roster.modify(|roster| state.update(active, chosen, roster))
         };
@@ -117,7 +117,7 @@ impl Membership {
 
         let Some(mut configuration) = store else { return };
         info!(target: "paxos::node", node = %self.node, "{}", describe_configuration(&configuration));
-        let initial_quorums = self.state().first().quorums;
+        let initial_quorums = self.state().founding_members().quorums;
         if let Err(error) = update_members(&self.members_file, &initial_quorums, &configuration) {
             warn!(target: "paxos::node", node = %self.node, "{error:#}"); // not fatal: the log also has the members
         }
@@ -138,25 +138,25 @@ impl Membership {
 
     /// Sets each member's address in `configuration` to the one that clients should use.
     pub(crate) fn resolve_addresses(&self, configuration: &mut Configuration) {
-        self.state().locate(configuration, &self.roster.snapshot(), &self.reachability.strays());
+        self.state().publish_addresses(configuration, &self.roster.snapshot(), &self.reachability.strays());
     }
 
     /// Returns the response to `Ask::Founding`, which holds the cluster's initial members and its protocol.
     pub(crate) fn founding_reply(&self) -> Reply {
-        Reply::Founding { members: Box::new(self.state().first().clone()), protocol: self.protocol.clone() }
+        Reply::Founding { members: Box::new(self.state().founding_members().clone()), protocol: self.protocol.clone() }
     }
 
     /// Returns the reason to reject a change to `next_members`, if there is one. This checks the nodes' addresses and
     /// versions, which the protocol knows nothing about.
     pub(crate) fn check_change(&self, next_members: &Members, counts: &Counts) -> Option<Objection> {
-        let result = self.state().check(next_members, connected_peers(counts), &self.roster.snapshot());
+        let result = self.state().check_change(next_members, connected_peers(counts), &self.roster.snapshot());
         match result {
             Ok(check) => self.reachability.poll_check(check?),
             Err(objection) => Some(objection),
         }
     }
 
-    fn state(&self) -> MutexGuard<'_, membership::Membership> {
+    fn state(&self) -> MutexGuard<'_, membership::MembershipTracker> {
         self.state.lock().expect("the lock is never poisoned")
     }
 }

@@ -1,8 +1,8 @@
 //! Tracks a running node's readiness: whether it and its peers can currently vote.
 //!
-//! The monitor passes the node's events to the [`Meter`] from `paxos-host`, along with the current time and the state
-//! of the connections. It also runs the [`Gate`], which checks membership changes against these measurements. Other
-//! threads can read the results even while the process is waiting for its disk.
+//! The monitor passes the node's events to the [`ReadinessMeter`] from `paxos-host`, along with the current time and
+//! the state of the connections. It also runs the [`ChangeGate`], which checks membership changes against these
+//! measurements. Other threads can read the results even while the process is waiting for its disk.
 
 use std::{
     sync::{Arc, Mutex, MutexGuard, PoisonError},
@@ -11,8 +11,8 @@ use std::{
 
 use paxos_catalogue::StoreNode;
 use paxos_host::{
-    changes::{Gate, Refusal},
-    readiness::{Links, Meter, Obstacle, Readiness},
+    change_gate::{ChangeGate, ChangeRejection},
+    readiness::{LinkStats, Obstacle, Readiness, ReadinessMeter},
 };
 use paxos_kv::{
     Output, Reply,
@@ -32,8 +32,8 @@ pub(crate) struct Monitor {
 }
 
 struct MonitorState {
-    meter: Meter,
-    gate: Gate,
+    meter: ReadinessMeter,
+    gate: ChangeGate,
     stats: Option<Stats>,
     /// The origin of the monitor's clock. Keeping it behind the lock ensures that timestamps from different threads
     /// reach the meter in order.
@@ -49,8 +49,8 @@ impl Monitor {
         heartbeat: Option<Duration>,
         last_write: Option<SystemTime>,
     ) -> Self {
-        let meter = Meter::new(node, leaderless_quorums, heartbeat, Duration::ZERO);
-        let state = MonitorState { meter, gate: Gate::default(), stats: None, started: Instant::now() };
+        let meter = ReadinessMeter::new(node, leaderless_quorums, heartbeat, Duration::ZERO);
+        let state = MonitorState { meter, gate: ChangeGate::default(), stats: None, started: Instant::now() };
         Self { state: Arc::new(Mutex::new(state)), last_write, is_in_batch: false }
     }
 
@@ -86,9 +86,9 @@ impl Monitor {
         let refusal =
             gate.check(next_members, report, meter, &current_links(stats.as_ref()), started.elapsed()).err()?;
         Some(match refusal {
-            Refusal::NotLeader(leader) => Reply::NotLeader { leader },
-            Refusal::Objection(objection) => Reply::Objection(objection),
-            Refusal::Busy => Reply::Busy,
+            ChangeRejection::NotLeader(leader) => Reply::NotLeader { leader },
+            ChangeRejection::Objection(objection) => Reply::Objection(objection),
+            ChangeRejection::Busy => Reply::Busy,
         })
     }
 
@@ -107,7 +107,7 @@ impl<R: StoreNode> Observer<R> for Monitor {
     fn stepping(&mut self, event: &EventOf<R>) {
         if !std::mem::replace(&mut self.is_in_batch, true) {
             let MonitorState { meter, started, .. } = &mut *self.lock();
-            meter.begin_batch(started.elapsed());
+            meter.start_batch(started.elapsed());
         }
 
         let Event::Receive { from, message } = event else { return };
@@ -149,10 +149,10 @@ impl<R: StoreNode> Observer<R> for Monitor {
 }
 
 /// Returns the node's open connections and its measured round-trip and sync times.
-fn current_links(stats: Option<&Stats>) -> Links {
-    let Some(stats) = stats else { return Links::default() };
+fn current_links(stats: Option<&Stats>) -> LinkStats {
+    let Some(stats) = stats else { return LinkStats::default() };
     let connected_peers = stats.counts().peers.into_iter().filter(|(_, peer)| peer.connected);
     let connections = connected_peers.map(|(node, peer)| (node, peer.connections)).collect();
     let delay = stats.delay();
-    Links { connections, round_trip: delay.round_trip, sync: delay.sync }
+    LinkStats { connections, round_trip: delay.round_trip, sync: delay.sync }
 }

@@ -15,7 +15,7 @@ use paxos_process::NodeId;
 
 use crate::{
     operator::{
-        inspect::{SLOW_NODE, query_node},
+        inspect::{SLOW_NODE_TIMEOUT, query_node},
         readiness::{Obstacle, Readiness},
         wire::Question,
     },
@@ -74,7 +74,7 @@ impl ReadinessProbe {
         let (sender, receiver) = channel();
 
         let query = move || {
-            let reply = address.reach(Instant::now() + SLOW_NODE, |address, deadline| {
+            let reply = address.reach(Instant::now() + SLOW_NODE_TIMEOUT, |address, deadline| {
                 let config = Config { nodes: [(leader, address)].into(), ..client_config.clone() };
                 query_node(&config, leader, Question::Readiness, deadline)
             });

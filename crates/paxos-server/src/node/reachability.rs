@@ -12,7 +12,9 @@ use std::{
     time::{Duration, Instant},
 };
 
-use paxos_host::reachability::{Answer, CallResults, Calls, Check, Strays, find_strays, uncorrected};
+use paxos_host::reachability::{
+    CallOutcome, CallResults, Calls, MisaddressedNodes, ReachabilityCheck, find_misaddressed_nodes, still_misaddressed,
+};
 use paxos_kv::{Ask, Reply, members::Objection};
 use paxos_node::{Address, Client, ClientError, Key, Roster, Stats};
 use paxos_process::{NodeId, NodeSet};
@@ -39,10 +41,10 @@ pub(crate) struct Reachability {
     stats: OnceLock<Stats>,
     /// On the leader, the running and recent checks of membership changes. Each yields the reason to reject its change,
     /// if any.
-    checks: Jobs<Check, Option<Objection>>,
+    checks: Jobs<ReachabilityCheck, Option<Objection>>,
     /// The running and recent calls that the leader has requested from this node.
     calls: Jobs<Calls, CallResults>,
-    strays: Mutex<Strays>,
+    strays: Mutex<MisaddressedNodes>,
     /// The result of the last check. Each new rejection is logged, because older clients cannot decode it.
     last_rejection: Mutex<Option<Objection>>,
 }
@@ -80,9 +82,9 @@ impl Reachability {
     }
 
     /// Returns the known strays, except those whose address has since been corrected.
-    pub(crate) fn strays(&self) -> Strays {
+    pub(crate) fn strays(&self) -> MisaddressedNodes {
         let roster = self.roster.snapshot();
-        uncorrected(&self.strays.lock().expect("the lock is never poisoned"), &roster)
+        still_misaddressed(&self.strays.lock().expect("the lock is never poisoned"), &roster)
     }
 
     /// Looks for strays, and logs a warning for each new one.
@@ -90,10 +92,10 @@ impl Reachability {
         let previous_strays = self.strays();
         let roster = self.roster.snapshot();
         let peers = self.peers().map(|(node, _)| node).collect();
-        let strays = find_strays(peers, self.connected_peers(), &roster, |address| self.call(address));
+        let strays = find_misaddressed_nodes(peers, self.connected_peers(), &roster, |address| self.call(address));
 
         for (node, claimed) in strays.iter().filter(|(node, _)| !previous_strays.contains_key(node)) {
-            let published = roster.published(*node).expect("a stray has an address");
+            let published = roster.published_address(*node).expect("a stray has an address");
             warn!(
                 target: "paxos::node", node = %self.node,
                 "{node} is reachable at {claimed}, but not at its registered address {published}. Run `paxos members \
@@ -107,7 +109,7 @@ impl Reachability {
 
     /// Checks the addresses in a membership change, and returns the reason to reject it, if any. Returns `InProgress`
     /// while the calls are still running.
-    pub(crate) fn poll_check(self: &Arc<Self>, check: Check) -> Option<Objection> {
+    pub(crate) fn poll_check(self: &Arc<Self>, check: ReachabilityCheck) -> Option<Objection> {
         let this = Arc::clone(self);
         let check_and_log = move |check| {
             let rejection = this.run_check(&check);
@@ -128,7 +130,7 @@ impl Reachability {
     }
 
     /// Has the voters make their test calls, and evaluates the results. Blocks until all the calls have finished.
-    fn run_check(&self, check: &Check) -> Option<Objection> {
+    fn run_check(&self, check: &ReachabilityCheck) -> Option<Objection> {
         let calls = check.calls(RandomState::new().hash_one(self.node), &self.roster.snapshot());
         let results = map_in_parallel(check.callers(self.node, self.connected_peers()), |node| {
             if node == self.node {
@@ -175,11 +177,11 @@ impl Reachability {
     }
 
     /// Makes one test call, which finds out which node responds at `address`.
-    fn call(&self, address: &Address) -> Answer {
+    fn call(&self, address: &Address) -> CallOutcome {
         match self.connect(address) {
-            Ok(client) => Answer::Node(client.node(), client.fingerprint().run()),
-            Err(ClientError::Refused(reason)) => Answer::Refusal(reason),
-            Err(error) => Answer::Unreachable(error.to_string()),
+            Ok(client) => CallOutcome::Accepted(client.node(), client.fingerprint().run()),
+            Err(ClientError::Refused(reason)) => CallOutcome::Rejected(reason),
+            Err(error) => CallOutcome::Unreachable(error.to_string()),
         }
     }
 

@@ -7,7 +7,7 @@ use std::{
 };
 
 use paxos_catalogue::StoreNode;
-use paxos_host::successor::{Reason, successor};
+use paxos_host::successor::{TransferReason, choose_successor};
 use paxos_kv::{
     Ask, Inspection, Output, PeerConnection, Program, Reply, Request, Status,
     members::{Configuration, Objection},
@@ -186,7 +186,7 @@ impl<P: StoreNode> Answers<P> for Responder {
         let voters = readiness.members.as_ref()?.voters(readiness.applied);
         let is_quorum = |nodes| voters.is_phase1(nodes) && voters.is_phase2(nodes);
         let followers = readiness.possible_successors(|node| stats.last_sync_of(node));
-        let to = successor(Reason::Disk(&is_quorum), &followers)?.node;
+        let to = choose_successor(TransferReason::SlowDisk(&is_quorum), &followers)?.node;
 
         // A Raft leader keeps leading for a moment, so the driver may call this several times in a row. Warn only the
         // first time.

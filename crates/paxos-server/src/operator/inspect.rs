@@ -9,8 +9,8 @@ use std::{
     time::{Duration, Instant},
 };
 
-pub(crate) use paxos_host::belief::SLOW_NODE;
-use paxos_host::belief::{NEAR_NODE, tool};
+pub(crate) use paxos_host::trust::SLOW_NODE_TIMEOUT;
+use paxos_host::trust::{NEAR_NODE_TIMEOUT, tool};
 use paxos_kv::{Ask, Reply, client::Config, members::Configuration};
 use paxos_node::{Address, ClientError};
 use paxos_process::{NodeId, NodeSet};
@@ -22,7 +22,7 @@ use crate::{
     operator::{
         readiness::{Obstacle, Readiness, is_settled},
         survey::bind,
-        wire::{Question, Strays, WireRequest, unpack},
+        wire::{MisaddressedNodes, Question, WireRequest, unpack},
     },
     os::threads::map_in_parallel,
 };
@@ -152,7 +152,7 @@ pub fn inspect_patiently(config: &Config, deadline: Instant) -> Inspected {
     if leader(&inspected).is_none() && !is_leaderless(&inspected) {
         let slow_nodes = config.nodes.keys().copied().filter(has_timed_out).collect();
         // Leave some of the remaining time for the caller's later requests.
-        let timeout = SLOW_NODE.min(deadline.saturating_duration_since(Instant::now()) * 2 / 3);
+        let timeout = SLOW_NODE_TIMEOUT.min(deadline.saturating_duration_since(Instant::now()) * 2 / 3);
         inspected.extend(inspect_until(config, slow_nodes, Instant::now() + timeout));
     }
     inspected
@@ -200,7 +200,7 @@ pub fn inspect_members(config: &mut Config, deadline: Instant) -> (Inspected, Op
             config,
             nodes_to_query,
             &Ask::Members,
-            deadline.min(Instant::now() + SLOW_NODE),
+            deadline.min(Instant::now() + SLOW_NODE_TIMEOUT),
         ));
 
         let reported_memberships = responses.values().filter_map(|response| match response {
@@ -208,7 +208,7 @@ pub fn inspect_members(config: &mut Config, deadline: Instant) -> (Inspected, Op
             _ => None,
         });
         // On a tie, the last candidate wins. The search therefore ends once no node knows a later change.
-        let candidate = tool::newest(reported_memberships.chain(newest_membership.clone()));
+        let candidate = tool::newest_configuration(reported_memberships.chain(newest_membership.clone()));
         let Some(membership) = candidate.filter(|candidate| newest_membership.as_ref() != Some(candidate)) else {
             return (inspected, newest_membership);
         };
@@ -235,7 +235,7 @@ pub fn inspect_others(config: &mut Config, inspected: &mut Inspected, membership
     let has_leader = leader(inspected).is_some();
     let results = if has_leader { inspect(&new_config, deadline) } else { inspect_patiently(&new_config, deadline) };
     for (node, result) in results {
-        if tool::adopt(&mut config.nodes, node, new_config.nodes[&node], result.is_ok()) {
+        if tool::adopt_address(&mut config.nodes, node, new_config.nodes[&node], result.is_ok()) {
             inspected.insert(node, result);
         }
     }
@@ -253,7 +253,7 @@ pub fn strays(config: &Config, inspected: &Inspected, deadline: Instant) -> BTre
         // Skip older versions, whose handshake has no run number, because they would log this request as an error.
         let mut operator =
             connect(config, node, query_deadline).ok().filter(|client| client.fingerprint().run().is_some())?;
-        unpack::<Strays>(&operator.ask(&Question::Strays.into(), query_deadline).ok()?).ok()
+        unpack::<MisaddressedNodes>(&operator.ask(&Question::Strays.into(), query_deadline).ok()?).ok()
     };
     map_in_parallel(responding_nodes(inspected), query_strays).into_values().flatten().flatten().collect()
 }
@@ -261,7 +261,7 @@ pub fn strays(config: &Config, inspected: &Inspected, deadline: Instant) -> BTre
 /// Resolves the addresses of the nodes in `membership`, except for those in `known_nodes`. Omits any node whose host
 /// name can't be resolved within one second.
 pub fn resolved(membership: &Configuration, known_nodes: NodeSet, deadline: Instant) -> BTreeMap<NodeId, SocketAddr> {
-    let resolve_deadline = deadline.min(Instant::now() + NEAR_NODE);
+    let resolve_deadline = deadline.min(Instant::now() + NEAR_NODE_TIMEOUT);
     let resolve = |node| {
         let address: Address = membership.members.addresses.get(&node)?.parse().ok()?;
         Some((node, *address.resolve(resolve_deadline).ok()?.first()?))
@@ -275,7 +275,7 @@ pub fn leader(inspected: &Inspected) -> Option<NodeId> {
         let status = result.as_ref().ok()?.status;
         status.leads.then_some((status.ballot, *node))
     });
-    tool::leader(claimed_leaders)
+    tool::newest_leader(claimed_leaders)
 }
 
 /// Returns a hint for the user if no node claims to be the leader, but some node follows a leader that didn't respond.
@@ -318,7 +318,7 @@ pub fn same_state(inspected: &Inspected) -> Option<(u64, u64)> {
 
 /// How long to wait for one node's response. The tools raise `attempt` when the nodes are far away.
 pub(crate) fn node_timeout(config: &Config) -> Duration {
-    config.attempt.clamp(NEAR_NODE, SLOW_NODE)
+    config.attempt.clamp(NEAR_NODE_TIMEOUT, SLOW_NODE_TIMEOUT)
 }
 
 /// How often to poll a leader for its verdicts on its followers.

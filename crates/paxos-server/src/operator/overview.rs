@@ -12,7 +12,7 @@ use paxos_process::{NodeId, NodeSet};
 
 use crate::{
     operator::{
-        inspect::{Inspected, SLOW_NODE, ask, leader, measure_readiness, resolved},
+        inspect::{Inspected, SLOW_NODE_TIMEOUT, ask, leader, measure_readiness, resolved},
         readiness::{Obstacle, Readiness},
     },
     os::threads::map_in_parallel,
@@ -64,7 +64,7 @@ impl Overview {
             }
         }
 
-        Self { leader: overview::leader(&nodes, inspected_leader), nodes }
+        Self { leader: overview::working_leader(&nodes, inspected_leader), nodes }
     }
 
     /// Returns the reason why `node` can't currently vote, or `None` if it can. If two followers aren't connected to
@@ -127,7 +127,7 @@ fn leader_readiness(config: &Config, follower: &Readiness, deadline: Instant) ->
 /// Estimates a node's readiness from its status. This is the fallback for older versions, which don't measure any
 /// times.
 fn estimate_readiness(config: &Config, node: NodeId, Inspection { status, peers, .. }: &Inspection) -> Readiness {
-    let send = |request| ask(config, node, &request, Instant::now() + SLOW_NODE);
+    let send = |request| ask(config, node, &request, Instant::now() + SLOW_NODE_TIMEOUT);
     let obstacle = if matches!(send(Ask::Recovery), Ok(Reply::Recovery { goes_on: true })) {
         Some(Obstacle::Recovers)
     } else if status.leader.is_none() && !status.leaderless {

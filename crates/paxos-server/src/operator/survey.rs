@@ -8,7 +8,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use paxos_host::belief::Survey;
+use paxos_host::trust::Survey;
 use paxos_kv::{Ask, Reply, client::Config};
 use paxos_node::{Address, Client, ClientError, Fingerprint, Key};
 use paxos_process::NodeId;
@@ -46,7 +46,7 @@ pub fn bind(config: &mut Config, deadline: Instant) -> Result<(), BTreeMap<NodeI
 
     let addresses: Vec<_> = config.nodes.values().copied().map(Address::from).collect();
     let timeout = deadline.saturating_duration_since(Instant::now());
-    let handshakes = Handshakes::run(Survey::of_tool(0..addresses.len(), Duration::ZERO, timeout), &addresses, config);
+    let handshakes = Handshakes::run(Survey::for_tool(0..addresses.len(), Duration::ZERO, timeout), &addresses, config);
 
     let Err(reason) = handshakes.bind(config) else { return Ok(()) };
     let errors = handshakes
@@ -60,7 +60,7 @@ impl Handshakes {
     /// Connects to all `addresses` in parallel. The times in `survey` are measured from the start of this call.
     pub(crate) fn run(mut survey: Survey<usize>, addresses: &[Address], config: &Config) -> Self {
         let start = Instant::now();
-        let deadline = start + survey.end_of_handshakes();
+        let deadline = start + survey.handshake_deadline();
         let (sender, receiver) = mpsc::channel();
         let mut results: Vec<_> = addresses.iter().map(|_| Err(ClientError::TimedOut)).collect();
 
@@ -77,16 +77,20 @@ impl Handshakes {
                 let _ = sender.send((index, contact)); // the survey may already be over
             });
             if let Err(error) = spawned {
-                survey.note(index, None, start.elapsed());
+                survey.record_result(index, None, start.elapsed());
                 results[index] = Err(ClientError::Unreachable(error));
             }
         }
         drop(sender);
 
-        while let Some(wait_limit) = survey.wait_until()
+        while let Some(wait_limit) = survey.wait_deadline()
             && let Ok((index, result)) = receiver.recv_timeout(wait_limit.saturating_sub(start.elapsed()))
         {
-            survey.note(index, result.as_ref().ok().map(|contact| contact.fingerprint.claim()), start.elapsed());
+            survey.record_result(
+                index,
+                result.as_ref().ok().map(|contact| contact.fingerprint.claim()),
+                start.elapsed(),
+            );
             results[index] = result;
         }
         Self { survey, results }
@@ -95,7 +99,7 @@ impl Handshakes {
     /// Binds `config` to the cluster that responded, or returns the reason why no cluster could be identified. Also
     /// raises the timeout for each attempt if the nodes are far away.
     pub(crate) fn bind(&self, config: &mut Config) -> Result<(), String> {
-        let belief = self.survey.belief()?;
+        let belief = self.survey.trusted_cluster()?;
         let min_latency =
             self.results.iter().flatten().map(|contact| contact.latency).min().expect("a belief needs an answer");
         config.attempt = config.attempt.max(3 * min_latency);

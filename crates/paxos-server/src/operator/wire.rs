@@ -9,7 +9,7 @@ use std::fmt;
 
 use paxos_codec::{decode, encode};
 use paxos_host::reachability::Calls;
-pub(crate) use paxos_host::reachability::Strays;
+pub(crate) use paxos_host::reachability::MisaddressedNodes;
 use paxos_kv::{Ask, Found, Reply, Survey};
 use paxos_node::ClientError;
 use paxos_process::NodeSet;

@@ -5,8 +5,8 @@
 use std::time::Duration;
 
 use paxos_host::{
-    successor::{Follower, Reason, successor},
-    writer::{Activity, Appended, Done, Job, Order},
+    successor::{Follower, TransferReason, choose_successor},
+    writer::{Action, Activity, Job, JobOutcome, LogStatus},
 };
 use paxos_process::{NodeSet, Process};
 use rand::RngExt;
@@ -26,14 +26,14 @@ impl<S: System + ?Sized> Engine<'_, S> {
         self.report_votes(position);
         self.nodes[position].writer.end_batch(activity);
         let (now, mut end) = (self.time(), self.leaves);
-        while let Some(order) = self.nodes[position].writer.next(now) {
+        while let Some(order) = self.nodes[position].writer.next_action(now) {
             let node = &mut self.nodes[position];
             match order {
-                Order::Append => {
+                Action::Append => {
                     let decides_alone = self.world.process(node.id).is_quorum(NodeSet::only(node.id));
-                    node.writer.appended(now, Appended { decides_alone, ..Appended::default() });
+                    node.writer.on_appended(now, LogStatus { decides_alone, ..LogStatus::default() });
                 }
-                Order::Run(Job::Sync, patience) => end = self.begin_sync(position, patience.map(nanoseconds)),
+                Action::RunJob(Job::Sync, patience) => end = self.begin_sync(position, patience.map(nanoseconds)),
                 _ => unreachable!("{order:?}: votes leave only after a sync, and the log is never long"),
             }
         }
@@ -48,7 +48,7 @@ impl<S: System + ?Sized> Engine<'_, S> {
     /// one.
     pub(super) fn report_votes(&mut self, position: usize) {
         let (now, node) = (self.time(), &mut self.nodes[position]);
-        for vote in self.world.waiting(node.id).skip(node.writer.votes()) {
+        for vote in self.world.waiting(node.id).skip(node.writer.waiting_votes()) {
             node.writer.add_vote(now, vote.to);
         }
     }
@@ -56,7 +56,7 @@ impl<S: System + ?Sized> Engine<'_, S> {
     /// Returns the time at which the node goes on.
     fn begin_sync(&mut self, position: usize, patience: Option<Time>) -> Time {
         let (node, begin) = (&mut self.nodes[position], self.leaves);
-        let ((least, most), bytes) = (self.conditions.costs.sync, node.writer.unstable_bytes());
+        let ((least, most), bytes) = (self.conditions.costs.sync, node.writer.unsynced_bytes());
         let usual = if least < most { self.rng.random_range(least..=most) } else { least };
         let slow = if self.now < node.slow_disk.0 { node.slow_disk.1 } else { 0 };
         let stall = node.stalled_until.saturating_sub(begin);
@@ -94,13 +94,13 @@ impl<S: System + ?Sized> Engine<'_, S> {
         let Some(sync) = node.sync.take_if(|sync| sync.is_awaited || sync.has_ended) else { return };
         let time = Duration::from_nanos(sync.time);
         node.pace.synced(time);
-        node.writer.ended(now, Done::Synced(time));
-        let released = if let Some(Order::Send(count)) = node.writer.next(now) { count } else { 0 };
+        node.writer.on_job_finished(now, JobOutcome::Synced(time));
+        let released = if let Some(Action::SendVotes(count)) = node.writer.next_action(now) { count } else { 0 };
         // With `Loopback::AtOnce`, one choice has several steps, and the writer does not learn the order of their votes
         // and records.
         let is_compared = self.world.setting().loopback == Loopback::InFlight;
         assert!(!is_compared || released == self.world.covered(node.id), "a sync releases the votes that it covers");
-        if let Some(end_of_pause) = node.writer.next_turn(now).filter(|_| 0 < node.writer.votes()) {
+        if let Some(end_of_pause) = node.writer.next_wakeup(now).filter(|_| 0 < node.writer.waiting_votes()) {
             self.agenda.enter(nanoseconds(end_of_pause), Due::Quiet(position, node.life));
         }
         self.sync(position);
@@ -131,18 +131,19 @@ impl<S: System + ?Sized> Engine<'_, S> {
     /// sure that it has batches.
     pub(super) fn advise(&mut self, position: usize) {
         let (now, id) = (self.time(), self.nodes[position].id);
-        if !self.nodes[position].writer.advice(now).hand_over || self.new.proposer != Some(id) {
+        if !self.nodes[position].writer.advice(now).transfer_leadership || self.new.proposer != Some(id) {
             return;
         }
         let follower = |peer: usize| {
             let node = &self.nodes[peer];
-            let last_sync = node.pace.last_sync().max(node.writer.job_time(now).unwrap_or_default());
+            let last_sync = node.pace.last_sync().max(node.writer.job_duration(now).unwrap_or_default());
             // The replica itself refuses a successor that lags too much.
             let follower = Follower { node: node.id, lag: Duration::ZERO, last_sync };
             (peer != position && self.answers(position, peer) && self.voters().contains(node.id)).then_some(follower)
         };
         let followers: Vec<_> = (0..self.nodes.len()).filter_map(follower).collect();
-        let best = successor(Reason::Disk(&|nodes| self.world.process(id).is_quorum(nodes)), &followers);
+        let best =
+            choose_successor(TransferReason::SlowDisk(&|nodes| self.world.process(id).is_quorum(nodes)), &followers);
         if let Some(request) = best.and_then(|best| self.load.hand_over(best.node)) {
             self.nodes[position].inbox.push_back(machine::Job::Request(request, 0));
         }
@@ -173,6 +174,6 @@ impl<S: System + ?Sized> Engine<'_, S> {
     /// When an idle node begins its next sync.
     fn idle_until(&self, position: usize) -> Option<Time> {
         let node = &self.nodes[position];
-        node.writer.next_turn(self.time()).filter(|_| !node.is_busy && node.sync.is_none()).map(nanoseconds)
+        node.writer.next_wakeup(self.time()).filter(|_| !node.is_busy && node.sync.is_none()).map(nanoseconds)
     }
 }

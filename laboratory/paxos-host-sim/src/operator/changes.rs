@@ -3,7 +3,7 @@
 
 use std::{rc::Rc, time::Duration};
 
-use paxos_host::{course::Failure, start::Intent};
+use paxos_host::{change_operation::ChangeFailure, start::Intent};
 use paxos_members::{Configuration, Goal};
 use paxos_process::{NodeId, NodeSet};
 use paxos_quorums::Rule;
@@ -98,8 +98,8 @@ impl Operator {
                     }
                     (true, "done".into())
                 }
-                Err(Failure::Refusal(objection)) => (!objection.may_pass(), format!("rejected: {objection}")),
-                Err(Failure::NotDone(why) | Failure::Unknown(why)) => (false, why),
+                Err(ChangeFailure::Rejected(objection)) => (!objection.may_pass(), format!("rejected: {objection}")),
+                Err(ChangeFailure::NotDone(why) | ChangeFailure::Unknown(why)) => (false, why),
             };
             judge.tell(format_args!("  {change}: {result}"));
             open.borrow_mut().retain(|other| !has_ended || *other != change);

@@ -21,7 +21,7 @@ fn only_its_own_cluster_can_remove_a_node() {
     let [mut node, own] = cluster(10);
     let [_, other] = cluster(20);
     for (mut peer, is_believed) in [(other, false), (own, true)] {
-        peer.roster.change([], NodeSet::only(N1));
+        peer.roster.apply_change([], NodeSet::only(N1));
         node.refusal_by(&mut peer);
         assert_eq!(node.roster.is_removed(), is_believed);
     }
@@ -36,7 +36,7 @@ fn only_a_member_of_its_own_cluster_can_mark_a_node_as_an_old_copy() {
         let [_, mut witness] = cluster(ids);
         witness.pasts.heard(N1, Past::proposed(5));
         let mut node = Node { known: before.known, ..Node::new(1, Origin::Earlier, 0) };
-        node.roster.change([], removed);
+        node.roster.apply_change([], removed);
         witness.refusal_by(&mut node);
         let restart = |origin| Known::open(node.known.directory().clone(), N1, origin, [0; 16]);
         assert_eq!(restart(Origin::Earlier).is_err(), is_believed);
@@ -72,7 +72,7 @@ fn refusals_have_the_words_that_released_versions_compare() {
     let [mut node, mut peer] = cluster(10);
     let why = Node::new(1, Origin::NewCluster, 30).refusal_by(&mut peer);
     assert!(why.starts_with("n1 has other data than before"), "{why}");
-    peer.roster.change([], NodeSet::only(N1));
+    peer.roster.apply_change([], NodeSet::only(N1));
     assert_eq!(node.refusal_by(&mut peer), "n1 was removed from the cluster");
     node.identity.cluster = "other";
     let why = node.refusal_by(&mut peer);

@@ -12,9 +12,9 @@ use std::{
 };
 
 use clap::{ArgMatches, FromArgMatches, error::ErrorKind, parser::ValueSource};
-use paxos_host::belief::{
-    NEAR_NODE, Survey,
-    tool::{Rejection, Roll},
+use paxos_host::trust::{
+    NEAR_NODE_TIMEOUT, Survey,
+    tool::{DiscoveredNodes, Rejection},
 };
 use paxos_kv::{
     Ask, Reply,
@@ -358,7 +358,7 @@ impl Target {
             cluster: Some(directory.to_owned()),
             name: String::new(),
             key: None,
-            deadline: NEAR_NODE,
+            deadline: NEAR_NODE_TIMEOUT,
             has_default_deadline: false,
             has_default_cluster: false,
             context: Box::default(),
@@ -385,11 +385,11 @@ impl Target {
         let all_addresses: Vec<_> =
             addresses.iter().cloned().chain(config.nodes.values().copied().map(Address::from)).collect();
         let handshakes =
-            Handshakes::run(Survey::roll_call(0..all_addresses.len(), self.0.deadline), &all_addresses, &config);
+            Handshakes::run(Survey::for_discovery(0..all_addresses.len(), self.0.deadline), &all_addresses, &config);
         let unbound_config = config.clone();
         let _ = handshakes.bind(&mut config); // on failure, `roll` rejects every node for the same reason
 
-        let mut roll = Roll::new(&handshakes.survey);
+        let mut roll = DiscoveredNodes::new(&handshakes.survey);
         let mut silent = BTreeMap::new();
         let mut was_rejected = false;
         let mismatch = handshakes.results.iter().find_map(|result| result.as_ref().err()?.mismatch());
@@ -403,10 +403,10 @@ impl Target {
                             config.nodes.insert(peer.node, peer.address);
                             continue;
                         }
-                        Err(Rejection::Stranger(reason)) => {
+                        Err(Rejection::ForeignCluster(reason)) => {
                             format!("{reason}. {}", describe_foreign_node(&peer, &unbound_config))
                         }
-                        Err(Rejection::Copy(problem)) => anyhow::bail!(problem),
+                        Err(Rejection::DuplicateNode(problem)) => anyhow::bail!(problem),
                     }
                 }
             };
@@ -441,7 +441,7 @@ fn describe_handshake_error(error: &ClientError) -> String {
 /// Describes a node of another cluster, to help the user recognise it.
 fn describe_foreign_node(&Contact { node, address, .. }: &Contact, config: &Config) -> String {
     let single_node_config = Config { nodes: [(node, address)].into(), ..config.clone() };
-    let members = match ask(&single_node_config, node, &Ask::Members, Instant::now() + NEAR_NODE) {
+    let members = match ask(&single_node_config, node, &Ask::Members, Instant::now() + NEAR_NODE_TIMEOUT) {
         Ok(Reply::Members(report)) => {
             format!(", whose cluster has the members {}", names(report.configuration.nodes()))
         }

@@ -1,0 +1,179 @@
+//! Decides which cluster a client or an operator's tool trusts.
+//!
+//! Two clusters can share a name and a key, and another node can take over a dead member's address. To avoid talking to
+//! the wrong cluster, a client or tool compares the cluster IDs that nodes send in their handshakes. A
+//! [cluster ID](crate::cluster_id) is a set of random numbers called *marks*.
+//!
+//! 1. The client or tool first connects to all the addresses that its user configured, and trusts the cluster that
+//!    accounts for more than half of the responses.
+//! 2. From then on, it rejects any node that has none of that cluster's marks.
+//! 3. A client switches to another cluster only if the other cluster responds at more than half of the configured
+//!    addresses, as happens after a restore.
+//!
+//! Nodes up to version 0.3.0 don't send a cluster ID, so they are always trusted.
+//!
+//! A [`Survey`] collects the responses. A client then keeps a [`ClusterView`], while a [`tool`] keeps a single
+//! [`TrustedCluster`].
+
+mod era;
+mod survey;
+#[cfg(test)]
+pub(crate) mod tests;
+pub mod tool;
+mod view;
+
+use alloc::{collections::BTreeSet, format, string::String, vec::Vec};
+
+pub use self::{
+    era::{CLUSTER_REPLACED_ERROR, Era, WriteAction},
+    survey::{NEAR_NODE_TIMEOUT, SLOW_NODE_TIMEOUT, Survey},
+    view::{ClusterView, ConnectionRejection},
+};
+use crate::cluster_id::ClusterId;
+
+/// The cluster ID that a node sent in its handshake, or `None` if the node's version predates cluster IDs.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ClusterClaim(pub Option<ClusterId>);
+
+/// The cluster that a client or tool has decided to trust.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct TrustedCluster {
+    /// `None` if no node has sent a cluster ID.
+    id: Option<ClusterId>,
+    /// The IDs from the first survey if none of them had a majority, and otherwise empty. They may come from nodes that
+    /// haven't connected to each other yet, or from different clusters.
+    undecided_ids: Vec<ClusterId>,
+}
+
+impl TrustedCluster {
+    /// Trusts the cluster of the node that sent `claim`.
+    #[must_use]
+    pub fn from_claim(claim: &ClusterClaim) -> Self {
+        Self { id: claim.0.clone(), undecided_ids: Vec::new() }
+    }
+
+    /// Chooses the cluster that a new client or tool trusts. Returns `None` if there are no `claims`, or if they come
+    /// from several clusters and none of those has a majority. Nodes without marks don't count towards the majority.
+    fn choose_initial(claims: &[ClusterClaim]) -> Option<Self> {
+        let ids: Vec<_> = claims.iter().filter_map(ClusterClaim::marks).collect();
+        if ids.is_empty() {
+            return claims.first().map(Self::from_claim);
+        }
+
+        // The founding members of a new cluster have no mark in common until they have connected to each other.
+        let may_be_one_cluster = ids.iter().all(|id| ids.iter().all(|other| id.may_join(other)));
+        majority_cluster(&ids, ids.len()).or_else(|| {
+            may_be_one_cluster
+                .then(|| Self { undecided_ids: ids.iter().copied().cloned().collect(), ..Self::from_union(ids) })
+        })
+    }
+
+    /// Whether a majority of all addresses has responded alike, so that there is no need to wait for the others.
+    fn is_decided(claims: &[ClusterClaim], address_count: usize) -> bool {
+        let ids: Vec<_> = claims.iter().filter_map(ClusterClaim::marks).collect();
+        let unmarked_count = claims.len() - ids.len();
+        majority_cluster(&ids, address_count).is_some() || 2 * unmarked_count > address_count
+    }
+
+    /// Whether the addresses that haven't responded deserve much more time, because they could outvote `claims` or
+    /// break a tie. Without the extra time, a nearby node of another cluster would beat distant or busy nodes of the
+    /// right one.
+    fn needs_long_wait(claims: &[ClusterClaim], pending_count: usize) -> bool {
+        pending_count > claims.len() || Self::choose_initial(claims).is_none()
+    }
+
+    /// Explains why [`choose_initial`](Self::choose_initial) found no cluster even though some nodes responded.
+    fn tie_error(claims: &[ClusterClaim]) -> String {
+        let seeds: BTreeSet<_> = claims.iter().filter_map(|claim| claim.marks()?.seed()).collect();
+        let origins: String = seeds.iter().map(|seed| format!("; one was restored from the backup {seed}")).collect();
+        format!("the addresses belong to different clusters{origins}. Specify the addresses of only one cluster")
+    }
+
+    /// Returns the cluster that has replaced this one, if another cluster responded at a majority of all addresses.
+    fn find_replacement(&self, claims: &[ClusterClaim], address_count: usize) -> Option<Self> {
+        let foreign_claims = claims.iter().filter(|claim| self.check_for_client(claim).is_err());
+        majority_cluster(&foreign_claims.filter_map(ClusterClaim::marks).collect::<Vec<_>>(), address_count)
+    }
+
+    /// Adopts the marks in `claim` if the trusted cluster has none yet.
+    ///
+    /// Returns whether sessions must end, because the node that sent `claim` may belong to a different cluster than the
+    /// nodes seen so far. If those nodes merely ran a version without cluster IDs, the cluster is assumed to be the
+    /// same.
+    fn adopt_first_marks(&mut self, claim: &ClusterClaim) -> bool {
+        if self.marks().is_some() || claim.marks().is_none() {
+            return false;
+        }
+        let previous = core::mem::replace(self, Self::from_claim(claim));
+        previous.id.is_some()
+    }
+
+    /// Checks that a client may send its requests to the node that sent `claim`.
+    ///
+    /// # Errors
+    ///
+    /// Returns the reason if the node may belong to another cluster.
+    pub fn check_for_client(&self, claim: &ClusterClaim) -> Result<(), String> {
+        self.check_for_role(false, claim)
+    }
+
+    /// Checks that an operator may send requests to the node that sent `claim`.
+    ///
+    /// Unlike a client, an operator may also use a node without marks, which has just joined or has lost its data.
+    /// Clients avoid such a node because it may still turn out to belong to another cluster.
+    ///
+    /// # Errors
+    ///
+    /// Returns the reason if the node only has the marks of another cluster.
+    pub fn check_for_operator(&self, claim: &ClusterClaim) -> Result<(), String> {
+        self.check_for_role(true, claim)
+    }
+
+    fn check_for_role(&self, is_operator: bool, claim: &ClusterClaim) -> Result<(), String> {
+        let (Some(trusted_id), Some(claimed_id)) = (self.marks(), &claim.0) else { return Ok(()) };
+
+        // Only one cluster can ever collect the marks of a majority of the undecided IDs. A client waits for that
+        // cluster, so it never uses two.
+        let matches_majority = self.undecided_ids.is_empty()
+            || 2 * self.undecided_ids.iter().filter(|id| id.may_match(claimed_id)).count() > self.undecided_ids.len();
+
+        if (trusted_id.may_match(claimed_id) && (matches_majority || is_operator))
+            || (claimed_id.is_empty() && is_operator)
+        {
+            Ok(())
+        } else if trusted_id.may_join(claimed_id) {
+            Err("it hasn't connected to the other nodes yet, so it may belong to another cluster".into())
+        } else {
+            let origins =
+                claimed_id.origins("the node", trusted_id, "this client's cluster").map(|text| format!(": {text}"));
+            Err(format!("it belongs to another cluster with the same name{}", origins.unwrap_or_default()))
+        }
+    }
+
+    /// The cluster ID, unless it is missing or empty.
+    fn marks(&self) -> Option<&ClusterId> {
+        self.id.as_ref().filter(|id| !id.is_empty())
+    }
+
+    /// Trusts the cluster that has the marks of all these `ids`.
+    fn from_union<'a>(ids: impl IntoIterator<Item = &'a ClusterId>) -> Self {
+        let mut merged = ClusterId::default();
+        for id in ids {
+            merged.inherit(id);
+        }
+        Self::from_claim(&ClusterClaim(Some(merged)))
+    }
+}
+
+impl ClusterClaim {
+    /// The cluster ID, unless it is missing or empty.
+    fn marks(&self) -> Option<&ClusterId> {
+        self.0.as_ref().filter(|id| !id.is_empty())
+    }
+}
+
+/// Returns the cluster, if any, to which more than `total / 2` of the `ids` belong.
+fn majority_cluster(ids: &[&ClusterId], total: usize) -> Option<TrustedCluster> {
+    let groups = ids.iter().map(|id| ids.iter().copied().filter(|other| id.is_same(other)).collect::<Vec<_>>());
+    groups.max_by_key(Vec::len).filter(|group| 2 * group.len() > total).map(TrustedCluster::from_union)
+}
