@@ -1,9 +1,9 @@
-//! The ID of a cluster: a set of random numbers, its *marks*.
+//! The cluster ID, which lets nodes and clients tell clusters apart. It is a set of random numbers called *marks*.
 //!
-//! One number would need an agreement, and two groups of nodes that start apart could each choose their own. So each
-//! first member adds a mark of its own, which is the beginning of its data ID, and nodes pass on the marks that they
-//! have. A node that joins or has lost its disk only inherits marks. No mark is ever removed, so old copies of the set
-//! stay valid.
+//! A single number would require agreement, and two groups of nodes that start out of contact could each choose their
+//! own. Instead, each initial member contributes its own mark, which is a prefix of its [`DataId`], and nodes pass on
+//! the marks that they hold. A node that joins later or has lost its disk only inherits marks. Marks are never removed,
+//! so old copies of the set stay valid.
 //!
 //! | two sets have | the nodes belong to |
 //! |---|---|
@@ -11,13 +11,13 @@
 //! | no common mark, but marks of the same node | different clusters |
 //! | marks of different nodes only | groups that have never met. They become one cluster |
 //!
-//! Any two majorities have a common node. So the last case ends when a majority of each cluster has met.
+//! Any two majorities overlap, so the last case no longer arises once a majority of each cluster has been in contact.
 //!
-//! After a restore, all first members also share a mark that comes from the backup. So clusters from the same backup
-//! have a common mark. Their nodes refuse each other by their data IDs, and clients tell them apart by their other
-//! marks.
+//! After a restore, all initial members also share a mark that is derived from the backup. Two clusters restored from
+//! the same backup therefore have a mark in common. Their nodes reject each other because of their data IDs, and
+//! clients tell the clusters apart by their other marks.
 //!
-//! The marks are in the file [`FILE`] beside the log. The file is valid on every node of the cluster:
+//! The marks are stored next to the log, in [`CLUSTER_ID_FILE`]. The same file is valid on every node of the cluster:
 //!
 //! ```text
 //! paxos-cluster-id/1
@@ -32,106 +32,119 @@ use serde::{Deserialize, Serialize};
 
 use crate::hex::{from_hex, to_hex};
 
-/// The random number of a data directory.
+/// A random number that identifies one data directory.
 pub type DataId = [u8; 16];
 
-/// The marks of a cluster that one node has.
+/// A cluster's ID as one node knows it: a set of marks, each paired with the node that it belongs to.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ClusterId(BTreeSet<(NodeId, [u8; 8])>);
 
 impl ClusterId {
-    /// The ID in which all `members` have the same mark: see `Seed` in `paxos-node`.
-    pub fn common(members: NodeSet, mark: [u8; 8]) -> Self {
-        Self(members.iter().take(MARKS).map(|node| (node, mark)).collect())
+    /// Creates an ID in which all `members` have the same mark, as they do after a restore. See `Seed` in `paxos-node`.
+    pub fn with_shared_mark(members: NodeSet, mark: [u8; 8]) -> Self {
+        Self(members.iter().take(MAX_MARKS).map(|node| (node, mark)).collect())
     }
 
-    /// Adds the mark of a node with this data ID, if there is room.
-    pub fn add(&mut self, node: NodeId, data: DataId) {
-        self.inherit(&Self([(node, *data.first_chunk().expect("a data ID is longer than a mark"))].into()));
+    /// Adds the mark that `node` derives from its data ID, unless the set is full.
+    pub fn add_mark(&mut self, node: NodeId, data_id: DataId) {
+        let mark = *data_id.first_chunk().expect("a data ID is longer than a mark");
+        self.merge(&Self([(node, mark)].into()));
     }
 
-    /// Adds the marks of `other`, as far as there is room.
-    pub fn inherit(&mut self, other: &Self) {
-        let new: Vec<_> = other.0.difference(&self.0).take(MARKS.saturating_sub(self.0.len())).copied().collect();
-        self.0.extend(new);
+    /// Adds as many of the marks in `other` as fit.
+    pub fn merge(&mut self, other: &Self) {
+        let free_space = MAX_MARKS.saturating_sub(self.0.len());
+        let new_marks: Vec<_> = other.0.difference(&self.0).take(free_space).copied().collect();
+        self.0.extend(new_marks);
     }
 
-    /// The nodes that have a mark.
+    /// The nodes that have a mark in this ID.
     pub fn nodes(&self) -> NodeSet {
         self.0.iter().map(|(node, _)| *node).collect()
     }
 
-    /// Whether both have a common mark.
-    pub fn matches(&self, other: &Self) -> bool {
+    /// Whether the two IDs have a mark in common.
+    pub fn shares_mark_with(&self, other: &Self) -> bool {
         !self.0.is_disjoint(&other.0)
     }
 
-    /// Whether both certainly belong to different clusters.
+    /// Whether the two IDs definitely belong to different clusters: they share no mark, although both have a mark for
+    /// the same node.
     pub fn contradicts(&self, other: &Self) -> bool {
-        !self.matches(other) && !self.nodes().intersection(other.nodes()).is_empty()
+        !self.shares_mark_with(other) && !self.nodes().intersection(other.nodes()).is_empty()
     }
 
-    /// Whether there is no mark.
+    /// Whether this ID has no marks.
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
-    /// Whether both have only the mark of a backup in common, and different marks of the same node beside it.
-    pub fn is_twin(&self, other: &Self) -> bool {
-        let common: BTreeSet<_> = self.0.intersection(&other.0).map(|(_, mark)| mark).collect();
-        let [own, its] = [(self, other), (other, self)].map(|(one, other)| Self(&one.0 - &other.0));
-        common.len() == 1 && own.contradicts(&its)
+    /// Whether the two IDs belong to separate clusters that were restored from the same backup. Such IDs share only the
+    /// backup's mark, and their remaining marks contradict each other.
+    pub fn is_separate_restore(&self, other: &Self) -> bool {
+        let shared_marks: BTreeSet<_> = self.0.intersection(&other.0).map(|(_, mark)| mark).collect();
+        let only_ours = Self(&self.0 - &other.0);
+        let only_theirs = Self(&other.0 - &self.0);
+        shared_marks.len() == 1 && only_ours.contradicts(&only_theirs)
     }
 
-    /// Whether both certainly belong to the same cluster, and not only to the same backup.
-    pub fn is_same(&self, other: &Self) -> bool {
-        self.matches(other) && !self.is_twin(other)
+    /// Whether the two IDs definitely belong to the same cluster. Sharing a backup isn't enough.
+    pub fn is_same_cluster(&self, other: &Self) -> bool {
+        self.shares_mark_with(other) && !self.is_separate_restore(other)
     }
 
-    /// Whether both can belong to nodes that have met. They then have a common mark, unless one had no room for it.
-    pub fn may_match(&self, other: &Self) -> bool {
-        if self.matches(other) {
-            return self.is_same(other);
+    /// Whether the two IDs could belong to nodes that have been in contact. Such IDs share a mark, unless one of them
+    /// was already full.
+    pub fn may_have_met(&self, other: &Self) -> bool {
+        if self.shares_mark_with(other) {
+            return self.is_same_cluster(other);
         }
-        MARKS <= self.0.len().max(other.0.len()) && !self.is_empty() && !other.is_empty() && !self.contradicts(other)
+
+        let is_either_full = self.0.len().max(other.0.len()) >= MAX_MARKS;
+        is_either_full && !self.is_empty() && !other.is_empty() && !self.contradicts(other)
     }
 
-    /// Whether both can belong to the same cluster, also because one of the nodes has not met another one yet.
-    pub fn may_join(&self, other: &Self) -> bool {
-        self.may_match(other) || (self.0.len().min(other.0.len()) < 2 && !self.contradicts(other))
+    /// Whether the two IDs could belong to the same cluster, allowing for a node that hasn't contacted any peer yet.
+    pub fn may_be_same_cluster(&self, other: &Self) -> bool {
+        self.may_have_met(other) || (self.0.len().min(other.0.len()) < 2 && !self.contradicts(other))
     }
 
-    /// Says from which backups two clusters come, if one of them was restored. `name` and `other_name` are the
-    /// subjects.
-    pub fn origins(&self, name: &str, other: &Self, other_name: &str) -> Option<String> {
-        Some(match (self.seed(), other.seed()) {
-            (Some(own), Some(its)) if own == its => format!("both were restored from the backup {own}, but separately"),
-            (Some(own), Some(its)) => {
-                format!("{name} was restored from the backup {own}, and {other_name} from the backup {its}")
+    /// Describes which backups two clusters were restored from, or returns `None` if neither was restored. The message
+    /// refers to the clusters as `name` and `other_name`.
+    pub fn describe_backups(&self, name: &str, other: &Self, other_name: &str) -> Option<String> {
+        Some(match (self.backup_mark(), other.backup_mark()) {
+            (Some(ours), Some(theirs)) if ours == theirs => {
+                format!("both were restored from the backup {ours}, but separately")
             }
-            (Some(own), None) => format!("{name} was restored from the backup {own}, but {other_name} wasn't"),
-            (None, Some(its)) => format!("{other_name} was restored from the backup {its}, but {name} wasn't"),
+            (Some(ours), Some(theirs)) => {
+                format!("{name} was restored from the backup {ours}, and {other_name} from the backup {theirs}")
+            }
+            (Some(ours), None) => format!("{name} was restored from the backup {ours}, but {other_name} wasn't"),
+            (None, Some(theirs)) => format!("{other_name} was restored from the backup {theirs}, but {name} wasn't"),
             (None, None) => return None,
         })
     }
 
-    /// The mark that several nodes share, because they were restored from the same backup.
-    pub fn seed(&self) -> Option<String> {
-        let mut seen = BTreeSet::new();
-        self.0.iter().find(|(_, mark)| !seen.insert(mark)).map(|(_, mark)| to_hex(mark))
+    /// The mark that several nodes share because they were restored from the same backup, in hexadecimal.
+    pub fn backup_mark(&self) -> Option<String> {
+        let mut seen_marks = BTreeSet::new();
+        self.0.iter().find(|(_, mark)| !seen_marks.insert(mark)).map(|(_, mark)| to_hex(mark))
     }
 
-    /// The content of the file.
-    pub fn text(&self) -> String {
+    /// Formats this ID as the contents of its file.
+    pub fn to_text(&self) -> String {
         let lines: String = self.0.iter().map(|(node, mark)| format!("{node} {}\n", to_hex(mark))).collect();
-        format!("{HEADING}\n{lines}")
+        format!("{FILE_HEADER}\n{lines}")
     }
 
-    /// Reads a [`text`](Self::text). `None` if it is damaged.
+    /// Parses the output of [`to_text`](Self::to_text). Returns `None` if the text is damaged.
     pub fn parse(text: &str) -> Option<Self> {
         let mut lines = text.lines();
-        lines.next().filter(|first| *first == HEADING)?;
-        let marks = lines.take(MARKS).map(|line| {
+        if lines.next()? != FILE_HEADER {
+            return None;
+        }
+
+        let marks = lines.take(MAX_MARKS).map(|line| {
             let (node, mark) = line.strip_prefix('n')?.split_once(' ')?;
             Some((NodeId::try_from(node.parse::<u8>().ok()?).ok()?, from_hex(mark)?))
         });
@@ -139,22 +152,22 @@ impl ClusterId {
     }
 }
 
-/// The name of the file in the data directory.
-pub const FILE: &str = "cluster-id";
+/// The name of the file in the data directory that stores the cluster ID.
+pub const CLUSTER_ID_FILE: &str = "cluster-id";
 /// The first line of the file.
-const HEADING: &str = "paxos-cluster-id/1";
-/// Maximum number of marks, so that they fit into a hello.
-const MARKS: usize = 12;
+const FILE_HEADER: &str = "paxos-cluster-id/1";
+/// Limits the size of an ID, so that it fits in the first message of a handshake.
+const MAX_MARKS: usize = 12;
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[test]
-    fn the_file_has_its_released_format() {
-        let id = ClusterId::common(NodeSet::first(2), [0xab; 8]);
+    fn file_format_matches_released_versions() {
+        let id = ClusterId::with_shared_mark(NodeSet::first(2), [0xab; 8]);
         let text = "paxos-cluster-id/1\nn1 abababababababab\nn2 abababababababab\n";
-        assert_eq!(id.text(), text);
+        assert_eq!(id.to_text(), text);
         assert_eq!(ClusterId::parse(text), Some(id));
     }
 }

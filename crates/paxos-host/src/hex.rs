@@ -1,16 +1,16 @@
-//! Bytes as hexadecimal digits, for keys and data IDs.
+//! Hexadecimal encoding, used for cluster keys and data IDs.
 
 use alloc::{format, string::String, vec::Vec};
 
-/// Two digits for each byte.
+/// Encodes each byte as two lowercase hexadecimal digits.
 pub fn to_hex(bytes: &[u8]) -> String {
     bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
-/// Returns `None` if the text is not exactly two digits for each byte.
+/// Decodes `N` bytes. Returns `None` unless `text` consists of exactly two hexadecimal digits per byte.
 pub fn from_hex<const N: usize>(text: &str) -> Option<[u8; N]> {
     let digits: Vec<u32> = text.chars().map(|digit| digit.to_digit(16)).collect::<Option<_>>()?;
-    let (pairs, rest) = digits.as_chunks::<2>();
+    let (pairs, leftover) = digits.as_chunks::<2>();
     let bytes: Vec<u8> = pairs.iter().map(|[high, low]| (high << 4 | low) as u8).collect();
-    if rest.is_empty() { bytes.try_into().ok() } else { None }
+    if leftover.is_empty() { bytes.try_into().ok() } else { None }
 }

@@ -1,12 +1,15 @@
-//! Whether a node is new, has its data, or has lost them. `paxos-node` exports this type, so it cannot change.
+//! Whether a node is new, still has its data, or has lost it. `paxos-node` re-exports [`Origin`], so the type must not
+//! change.
 
-/// The reason why a node has created a data ID. It shows whether peers may have stored an earlier ID of this node.
+/// The state of a node's data when the node created its data ID. This determines whether peers may have stored an
+/// earlier ID for the node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Origin {
-    /// The node is a member of a new cluster, and has never been connected to a peer.
+    /// The node is an initial member of a new cluster and has never been connected to a peer.
     NewCluster,
-    /// The node has lost its earlier data. Its peers may still know the earlier data ID.
+    /// The node has lost its previous data. Its peers may still know its old data ID.
     Lost,
-    /// The node has data from an earlier start, and may have been connected to peers that are not in the file.
+    /// The node has data from an earlier run. It may have been connected to peers that its `known-nodes` file doesn't
+    /// list.
     Earlier,
 }

@@ -1,20 +1,24 @@
-//! Decides whether two nodes may exchange messages: they must belong to the same cluster, and each must have its own
-//! data.
+//! Decides whether two nodes may exchange messages. They must belong to the same cluster, and each must be running on
+//! its own data directory.
 //!
-//! A node has three values for this:
+//! A node keeps the state for these checks in three places:
 //!
-//! - [`Known`] has its data IDs and its cluster ID, and writes them to a [`Directory`]. [`Files`] is one in memory.
-//! - [`Pasts`] has what it and its peers have stored, to find an old copy of a directory.
-//! - A [`Roster`](crate::routes::Roster) has the addresses, and the removed nodes.
+//! - [`KnownIds`] holds the data IDs and the cluster ID, and writes them to a [`DataDirectory`]. [`InMemoryDirectory`]
+//!   implements that trait without a disk.
+//! - [`PastTracker`] tracks what the node and its peers have stored, in order to detect an old copy of a data
+//!   directory.
+//! - [`Roster`](crate::routes::Roster) holds the peers' addresses and the set of removed nodes.
 //!
-//! # How to drive it
+//! # Usage
 //!
-//! 1. At a start, call [`Known::open`] and [`Pasts::new`], and after the replay [`Pasts::replayed`].
-//! 2. For a connection, each node lends its values to a [`Handshake`]. [`Handshake::call`] shows the steps, and does
-//!    them all.
-//! 3. Call [`Pasts::proves`] before messages leave, and [`Pasts::heard`] when messages or heartbeats arrive.
-//! 4. Stop the node if [`Known::lost`] or [`Pasts::old_copy`] has an explanation, or if its roster says that it is
-//!    removed.
+//! 1. At startup, call [`KnownIds::open`] and [`PastTracker::new`]. Once the records have been replayed, call
+//!    [`PastTracker::on_replayed`].
+//! 2. For each connection, both nodes lend their state to a [`Handshake`]. [`Handshake::connect_in_memory`] performs
+//!    all the steps, and shows their order.
+//! 3. Call [`PastTracker::on_send`] before sending messages, and [`PastTracker::on_receive`] when messages or
+//!    heartbeats arrive.
+//! 4. Stop the node if [`KnownIds::data_loss_reason`] or [`PastTracker::old_copy_reason`] returns a reason, or if the
+//!    roster reports that the node has been removed.
 
 mod handshake;
 
@@ -24,16 +28,16 @@ mod identity;
 
 mod data_ids;
 
-mod known;
+mod known_ids;
 
 mod directory;
 
-mod pasts;
+mod past_tracker;
 
 pub use data_ids::{DataIds, Introduction};
-pub use directory::{Directory, Files};
-pub use handshake::{Handshake, Statement};
-pub use identity::{Identity, OTHER_NAME, WITH_LEASES, without_leases};
-pub use known::{Known, OWN_PEERS_ONLY};
-pub use outcome::{Notice, Unmet};
-pub use pasts::{Entries, OLD_COPY, Pasts, Testimony};
+pub use directory::{DataDirectory, InMemoryDirectory};
+pub use handshake::{Handshake, HandshakeInfo};
+pub use identity::{Identity, LEASE_WAIT_SEPARATOR, WRONG_CLUSTER_PREFIX, without_leases};
+pub use known_ids::{KnownIds, OWN_PEERS_ONLY_PERIOD};
+pub use outcome::{HandshakeError, Notice};
+pub use past_tracker::{OLD_COPY_MESSAGE, PastTracker, Testimony, TestimonyEntries};

@@ -1,156 +1,180 @@
-//! The start of a node: does it create a cluster, continue with its data, join, recover, wait, or refuse to run?
+//! Decides how a node starts: whether it founds a cluster, resumes with its data, joins, recovers, waits or refuses to
+//! run.
 //!
-//! The danger is a node that has lost its disk and takes itself for new. It could vote twice in the same ballot.
+//! The main danger is a node that has lost its disk and believes that it is new, because it could vote twice in the
+//! same ballot.
 //!
-//! To drive a start, read the [`Options`] and the [`Disk`] once, and begin with empty [`Answers`]. Then call [`start`]
-//! in a loop, and do what each [`Step`] says. While the node runs, drive its [`Watch`]. When the run has ended, call
-//! [`after_run`].
+//! To start a node, read the [`Options`] and the [`DiskState`] once and create empty [`StepResults`]. Then call
+//! [`next_step`] in a loop and perform each [`Step`] that it returns. While the node runs, drive its
+//! [`LeaderWatchdog`]. When the run ends, call [`after_run`].
 
-mod facts;
+mod inputs;
 mod step;
 
 pub mod data;
 mod join;
 
-mod end;
-mod watch;
+mod run_outcome;
+mod watchdog;
 
 #[cfg(test)]
 mod tests;
 
 use core::time::Duration;
 
-pub use end::{End, Next, REPLACEMENT_TIMEOUT, after_run, is_replaced};
-pub use facts::{
-    Answers, Disk, Intent, LeaderAnswer, Log, Opened, Options, Sighting, StoredMembers, first_members, membership,
-    quorum_rule,
+pub use inputs::{
+    DiskState, Intent, LeaderResponse, LogState, OpenedData, Options, PeerStatus, StepResults, StoredMembers,
+    assumed_initial_members, membership_text, quorum_rule,
 };
 use paxos_quorums::Quorums;
-pub use step::{Guide, Plan, Question, Refusal, Remedy, Run, Step, Wait};
-pub use watch::{Rejection, Round, Verdict, WATCH_INTERVAL, Warning, Watch};
+pub use run_outcome::{NextAction, REPLACEMENT_CHECK_TIMEOUT, RunOutcome, after_run, is_replaced};
+pub use step::{DiscoveredPeer, LeaderRequest, OpenPlan, Refusal, Remedy, RunPlan, Step, WaitReason};
+pub use watchdog::{LeaderWatchdog, QueryRound, Rejection, Verdict, WATCHDOG_INTERVAL, Warning};
 
 use crate::{
     origin::Origin,
     start::data::{Beginning, Records},
 };
 
-/// The next step of a node that starts.
-pub fn start(options: &Options, disk: &Disk, answers: &Answers) -> Step {
+/// Decides what a starting node does next, given the results of the steps so far.
+pub fn next_step(options: &Options, disk: &DiskState, results: &StepResults) -> Step {
     assert!(
-        disk.members.is_none_or(|stored| stored.first == options.first),
+        disk.members.is_none_or(|stored| stored.initial_members == options.initial_members),
         "the initial members in a members file take precedence over --peers"
     );
-    if let Some(refusal) = ban(options, disk) {
+
+    if let Some(refusal) = refusal_from_earlier_run(options, disk) {
         return Step::Refuse(refusal);
     }
-    if let Some((peer, is_log_removed)) = &answers.contradiction {
+    if let Some((peer, is_log_removed)) = &results.contradiction {
         return match is_log_removed {
-            true => join::despite_options(options, answers, peer),
-            false => Step::Refuse(Refusal::UsedLog(peer.clone())),
+            true => join::start_with_mismatched_peer(options, results, peer),
+            false => Step::Refuse(Refusal::ConflictingLog(peer.clone())),
         };
     }
-    let lacks_data = options.expects_data && disk.log == Log::Absent;
-    if options.intent == Intent::FromBackup && !answers.is_restored {
-        return if lacks_data { Step::Refuse(Refusal::DataExpected) } else { Step::Restore };
+
+    let is_expected_data_missing = options.expects_data && disk.log == LogState::Absent;
+    if options.intent == Intent::FromBackup && !results.is_restored {
+        return if is_expected_data_missing { Step::Refuse(Refusal::DataExpected) } else { Step::Restore };
     }
-    // The first members are a part of the identity of a node, but --peers may name those of today.
-    let doubts_first = options.has_leader && disk.members.is_none();
+
+    // The initial members are part of a node's identity, but `--peers` may list the current members instead.
+    let must_verify_members = options.has_leader && disk.members.is_none();
     match &disk.log {
-        Log::Absent if options.intent == Intent::Join || disk.members.is_some() => join::join(options, answers, None),
-        Log::Absent if doubts_first && lacks_data => Step::Refuse(Refusal::DataExpected),
-        Log::Absent if doubts_first => without_log(options, disk, answers),
-        Log::Of(stored) if doubts_first && *stored != membership(&options.first) => {
-            with_other_log(options, disk, answers, stored)
+        LogState::Absent if options.intent == Intent::Join || disk.members.is_some() => {
+            join::start_via_leader(options, results, None)
         }
-        Log::Absent | Log::Unreadable | Log::Of(_) => as_member(options, disk, answers, options.first),
+        LogState::Absent if must_verify_members && is_expected_data_missing => Step::Refuse(Refusal::DataExpected),
+        LogState::Absent if must_verify_members => start_without_log(options, disk, results),
+        LogState::Present(log_membership)
+            if must_verify_members && *log_membership != membership_text(&options.initial_members) =>
+        {
+            start_with_mismatched_log(options, disk, results, log_membership)
+        }
+        LogState::Absent | LogState::Unreadable | LogState::Present(_) => {
+            start_as_member(options, disk, results, options.initial_members)
+        }
     }
 }
 
-/// Why an earlier run forbids this start. A disagreement comes first, because a removed node is told to delete its
-/// data.
-fn ban(options: &Options, disk: &Disk) -> Option<Refusal> {
-    let removal = disk.members.filter(|stored| stored.excludes(options.node)).map(|_| Refusal::Removed);
+/// Returns the refusal if an earlier run has made it unsafe to start. A disagreement takes priority over a removal,
+/// because the message for a removed node tells the operator to delete its data.
+fn refusal_from_earlier_run(options: &Options, disk: &DiskState) -> Option<Refusal> {
+    let removal = disk.members.filter(|stored| stored.has_removed(options.node)).map(|_| Refusal::Removed);
     let disagreement = disk.disagreement.clone().map(Refusal::Disagreement);
     disagreement.or(removal).or_else(|| disk.second_cluster.clone().map(Refusal::SecondCluster))
 }
 
-/// A node without data compares its options with the cluster that runs at its addresses.
-fn without_log(options: &Options, disk: &Disk, answers: &Answers) -> Step {
-    if !answers.has_all_peers {
-        // A node that can start asks again while it runs.
-        let can_start = options.recovers || options.intent == Intent::NewCluster;
-        return Step::AskPeers(if can_start { SHORT_ANSWER_TIMEOUT } else { ANSWER_TIMEOUT });
+/// Starts a node that has no log, by comparing its options with the cluster that is running at its peers' addresses.
+fn start_without_log(options: &Options, disk: &DiskState, results: &StepResults) -> Step {
+    if !results.is_peer_query_done {
+        // A node that can start without the responses queries its peers again once it is running.
+        let can_start = options.can_recover || options.intent == Intent::NewCluster;
+        return Step::QueryPeers(if can_start { SHORT_RESPONSE_TIMEOUT } else { RESPONSE_TIMEOUT });
     }
-    let peers = options.peers_among(&answers.peers).filter(|peer| peer.has_begun && peer.address != options.address);
-    // The address of a dead member may now belong to another cluster.
-    let newest = peers.max_by_key(|peer| (peer.first == options.first, peer.now.members.number));
-    match newest {
-        Some(peer) if peer.first != options.first => join::despite_options(options, answers, peer),
+
+    let peers =
+        options.compatible_peers(&results.peers).filter(|peer| peer.has_chosen_slot && peer.address != options.address);
+    // A dead member's address may now belong to another cluster, so prefer peers with the same initial members.
+    let best_peer =
+        peers.max_by_key(|peer| (peer.initial_members == options.initial_members, peer.configuration.members.number));
+    match best_peer {
+        Some(peer) if peer.initial_members != options.initial_members => {
+            join::start_with_mismatched_peer(options, results, peer)
+        }
         Some(peer) if options.intent == Intent::Member && peer.has_removed(options.node) => {
             Step::Refuse(Refusal::Removed)
         }
-        Some(_) | None => as_member(options, disk, answers, options.first),
+        Some(_) | None => start_as_member(options, disk, results, options.initial_members),
     }
 }
 
-/// The log has other first members than the options. The node may have been down during all changes. Before the first
-/// change, other --peers are a mistake, and the log does not open.
-fn with_other_log(options: &Options, disk: &Disk, answers: &Answers, stored: &str) -> Step {
-    match options.peers_among(&answers.peers).find(|peer| peer.has_changed() && membership(&peer.first) == stored) {
-        Some(peer) => as_member(options, disk, answers, peer.first),
-        None if answers.has_all_peers => as_member(options, disk, answers, options.first),
-        None => Step::AskPeers(ANSWER_TIMEOUT),
+/// Starts a node whose log has different initial members from its options. The node may have been down during all
+/// membership changes. If there hasn't been a change, a different `--peers` is a configuration error and the log fails
+/// to open.
+fn start_with_mismatched_log(options: &Options, disk: &DiskState, results: &StepResults, log_membership: &str) -> Step {
+    match options
+        .compatible_peers(&results.peers)
+        .find(|peer| peer.has_changed_membership() && membership_text(&peer.initial_members) == log_membership)
+    {
+        Some(peer) => start_as_member(options, disk, results, peer.initial_members),
+        None if results.is_peer_query_done => start_as_member(options, disk, results, options.initial_members),
+        None => Step::QueryPeers(RESPONSE_TIMEOUT),
     }
 }
 
-/// Starts without the leader. The checks come before the log is opened, so that a refused command leaves nothing
-/// behind.
-fn as_member(options: &Options, disk: &Disk, answers: &Answers, first: Quorums) -> Step {
-    if options.intent != Intent::NewCluster && !options.recovers && disk.is_empty {
+/// Starts a node without consulting the leader. The checks run before the log is opened, so that a refused start leaves
+/// no files behind.
+fn start_as_member(options: &Options, disk: &DiskState, results: &StepResults, initial_members: Quorums) -> Step {
+    if options.intent != Intent::NewCluster && !options.can_recover && disk.is_empty {
         return Step::Refuse(Refusal::NoData);
     }
-    if options.expects_data && disk.log == Log::Absent {
+    if options.expects_data && disk.log == LogState::Absent {
         return Step::Refuse(Refusal::DataExpected);
     }
-    let has_changed = disk.members.is_some();
-    let beginning = answers.beginning(options.intent == Intent::NewCluster && !has_changed);
-    open_and_run(options, answers, Plan { first, beginning, guide: None, report: None }, has_changed)
+
+    let has_members_file = disk.members.is_some();
+    let startup_mode = results.startup_mode(options.intent == Intent::NewCluster && !has_members_file);
+    let plan = OpenPlan { initial_members, startup_mode, discovered_peer: None, report: None };
+    open_and_run(options, results, plan, has_members_file)
 }
 
-/// The last two steps of each start. With `has_changed`, the node has a file of members.
-fn open_and_run(options: &Options, answers: &Answers, plan: Plan, has_changed: bool) -> Step {
-    let Some(Opened { origin, records }) = answers.opened else {
-        // After a loss, the last run has stored the report, and perhaps newer members.
-        let report = plan.report.filter(|_| plan.beginning != Beginning::Lost);
-        return Step::Open(Plan { report, ..plan });
+/// The last two steps of every start: open the log, then choose how to run based on its contents.
+fn open_and_run(options: &Options, results: &StepResults, plan: OpenPlan, has_members_file: bool) -> Step {
+    let Some(OpenedData { origin, records }) = results.opened else {
+        // After a data loss, the previous run has already stored the report, and perhaps a newer membership too.
+        let report = plan.report.filter(|_| plan.startup_mode != Beginning::Lost);
+        return Step::Open(OpenPlan { report, ..plan });
     };
     assert!(
-        origin != Origin::NewCluster || plan.beginning == Beginning::NewCluster,
+        origin != Origin::NewCluster || plan.startup_mode == Beginning::NewCluster,
         "a node can be new only if its plan says so"
     );
+
     let is_learner = plan.report.is_some_and(|report| report.configuration.members.learners.contains(options.node));
-    let may_found = matches!(options.intent, Intent::NewCluster | Intent::FromBackup);
-    let is_sole_founder = may_found && !has_changed && plan.first.members().len() == 1;
-    let run = Run {
-        first: plan.first,
-        // Peers may know a learner with an earlier disk. And a new learner cannot know which of its peers are new.
+    let may_be_founder = matches!(options.intent, Intent::NewCluster | Intent::FromBackup);
+    let is_sole_founder = may_be_founder && !has_members_file && plan.initial_members.members().len() == 1;
+    let run = RunPlan {
+        initial_members: plan.initial_members,
+        // Peers may remember a learner from an earlier disk, and a new learner can't know which of its peers are new.
         origin: if is_learner { Origin::Lost } else { origin },
-        founds_alone: is_sole_founder && (records == Records::None || answers.is_log_from_backup),
+        founds_alone: is_sole_founder && (records == Records::None || results.is_log_from_backup),
         is_sole_founder,
-        is_unused: !has_changed && records.are_unused(),
+        is_unused: !has_members_file && records.are_unused(),
     };
+
     match origin {
         Origin::NewCluster if is_learner => Step::Join(run),
-        Origin::NewCluster => Step::Found(run),
+        Origin::NewCluster => Step::FoundCluster(run),
         Origin::Earlier => Step::Resume(run),
-        Origin::Lost if options.recovers => Step::Recover(run),
+        Origin::Lost if options.can_recover => Step::Recover(run),
         Origin::Lost => Step::Refuse(Refusal::NoData),
     }
 }
 
-/// The time for the answer of a peer or of the leader, also on a slow network.
-pub const ANSWER_TIMEOUT: Duration = Duration::from_secs(10);
-/// The time for the answers of the peers, if the node can start without them.
-const SHORT_ANSWER_TIMEOUT: Duration = Duration::from_millis(500);
-/// The length of a [`Step::Wait`].
-pub const RETRY_PAUSE: Duration = Duration::from_millis(100);
+/// How long to wait for a response from a peer or the leader, allowing for a slow network.
+pub const RESPONSE_TIMEOUT: Duration = Duration::from_secs(10);
+/// How long to wait for the peers' responses if the node can start without them.
+const SHORT_RESPONSE_TIMEOUT: Duration = Duration::from_millis(500);
+/// How long a node that has to wait sleeps before it asks the leader again.
+pub const RETRY_DELAY: Duration = Duration::from_millis(100);

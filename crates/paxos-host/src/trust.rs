@@ -61,7 +61,7 @@ impl TrustedCluster {
         }
 
         // The founding members of a new cluster have no mark in common until they have connected to each other.
-        let may_be_one_cluster = ids.iter().all(|id| ids.iter().all(|other| id.may_join(other)));
+        let may_be_one_cluster = ids.iter().all(|id| ids.iter().all(|other| id.may_be_same_cluster(other)));
         majority_cluster(&ids, ids.len()).or_else(|| {
             may_be_one_cluster
                 .then(|| Self { undecided_ids: ids.iter().copied().cloned().collect(), ..Self::from_union(ids) })
@@ -84,7 +84,7 @@ impl TrustedCluster {
 
     /// Explains why [`choose_initial`](Self::choose_initial) found no cluster even though some nodes responded.
     fn tie_error(claims: &[ClusterClaim]) -> String {
-        let seeds: BTreeSet<_> = claims.iter().filter_map(|claim| claim.marks()?.seed()).collect();
+        let seeds: BTreeSet<_> = claims.iter().filter_map(|claim| claim.marks()?.backup_mark()).collect();
         let origins: String = seeds.iter().map(|seed| format!("; one was restored from the backup {seed}")).collect();
         format!("the addresses belong to different clusters{origins}. Specify the addresses of only one cluster")
     }
@@ -135,17 +135,19 @@ impl TrustedCluster {
         // Only one cluster can ever collect the marks of a majority of the undecided IDs. A client waits for that
         // cluster, so it never uses two.
         let matches_majority = self.undecided_ids.is_empty()
-            || 2 * self.undecided_ids.iter().filter(|id| id.may_match(claimed_id)).count() > self.undecided_ids.len();
+            || 2 * self.undecided_ids.iter().filter(|id| id.may_have_met(claimed_id)).count()
+                > self.undecided_ids.len();
 
-        if (trusted_id.may_match(claimed_id) && (matches_majority || is_operator))
+        if (trusted_id.may_have_met(claimed_id) && (matches_majority || is_operator))
             || (claimed_id.is_empty() && is_operator)
         {
             Ok(())
-        } else if trusted_id.may_join(claimed_id) {
+        } else if trusted_id.may_be_same_cluster(claimed_id) {
             Err("it hasn't connected to the other nodes yet, so it may belong to another cluster".into())
         } else {
-            let origins =
-                claimed_id.origins("the node", trusted_id, "this client's cluster").map(|text| format!(": {text}"));
+            let origins = claimed_id
+                .describe_backups("the node", trusted_id, "this client's cluster")
+                .map(|text| format!(": {text}"));
             Err(format!("it belongs to another cluster with the same name{}", origins.unwrap_or_default()))
         }
     }
@@ -159,7 +161,7 @@ impl TrustedCluster {
     fn from_union<'a>(ids: impl IntoIterator<Item = &'a ClusterId>) -> Self {
         let mut merged = ClusterId::default();
         for id in ids {
-            merged.inherit(id);
+            merged.merge(id);
         }
         Self::from_claim(&ClusterClaim(Some(merged)))
     }
@@ -174,6 +176,6 @@ impl ClusterClaim {
 
 /// Returns the cluster, if any, to which more than `total / 2` of the `ids` belong.
 fn majority_cluster(ids: &[&ClusterId], total: usize) -> Option<TrustedCluster> {
-    let groups = ids.iter().map(|id| ids.iter().copied().filter(|other| id.is_same(other)).collect::<Vec<_>>());
+    let groups = ids.iter().map(|id| ids.iter().copied().filter(|other| id.is_same_cluster(other)).collect::<Vec<_>>());
     groups.max_by_key(Vec::len).filter(|group| 2 * group.len() > total).map(TrustedCluster::from_union)
 }

@@ -10,7 +10,7 @@ use std::{
 };
 
 pub use paxos_host::start::data::Beginning;
-use paxos_host::start::data::{Change, Files, KnownFile, Records, before_log, open};
+use paxos_host::start::data::{Change, Files, KnownFile, Records, change_before_opening_log, open};
 use paxos_process::{NodeId, Process};
 use paxos_wal::{WalError, create_directory, dangling_link, private_file, sync_directory};
 use serde::{Serialize, de::DeserializeOwned};
@@ -96,13 +96,14 @@ impl<R: Serialize + DeserializeOwned> NodeData<R> {
         let marker_file = directory.join(FOUNDING_MARKER_FILE);
         let write_error = |error| WalError::Io { action: "write", path: marker_file.clone(), error };
 
-        if before_log(marker_file.exists(), directory.join("wal").exists()) == Some(Change::RemoveMark) {
+        if change_before_opening_log(marker_file.exists(), directory.join("wal").exists()) == Some(Change::RemoveMarker)
+        {
             remove_durably(&directory, FOUNDING_MARKER_FILE).map_err(write_error)?;
         }
         let (mut store, mut records) = Store::open(&directory, identity)?;
 
         let files = Files {
-            records: Records::of(&records, is_recovery_record),
+            records: Records::classify(&records, is_recovery_record),
             has_mark: marker_file.exists(),
             known: known_nodes_file_status(&directory),
         };
@@ -114,8 +115,8 @@ impl<R: Serialize + DeserializeOwned> NodeData<R> {
                     store.checkpoint(Vec::new())?;
                     records.clear();
                 }
-                Change::RemoveMark => remove_durably(&directory, FOUNDING_MARKER_FILE).map_err(write_error)?,
-                Change::WriteMark => found(&directory).map_err(write_error)?,
+                Change::RemoveMarker => remove_durably(&directory, FOUNDING_MARKER_FILE).map_err(write_error)?,
+                Change::WriteMarker => found(&directory).map_err(write_error)?,
             }
         }
 
@@ -129,7 +130,7 @@ impl<R: Serialize + DeserializeOwned> NodeData<R> {
     ///
     /// If a file cannot be removed.
     pub fn remove_if_unused(self, is_recovery_record: impl Fn(&R) -> bool) -> io::Result<bool> {
-        if !Records::of(&self.records, is_recovery_record).are_unused() {
+        if !Records::classify(&self.records, is_recovery_record).are_unused() {
             return Ok(false);
         }
 
@@ -235,7 +236,7 @@ pub fn known_nodes(directory: impl AsRef<Path>, node: NodeId, origin: Origin) ->
 fn known_nodes_file_status(directory: &Path) -> KnownFile {
     match KnownNodes::exist_in(directory) {
         false => KnownFile::Absent,
-        true if KnownNodes::is_loss_unproved_in(directory) => KnownFile::WithoutProof,
+        true if KnownNodes::is_loss_unproved_in(directory) => KnownFile::LossUnproved,
         true => KnownFile::Present,
     }
 }

@@ -26,7 +26,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use paxos_host::peers::WITH_LEASES;
+use paxos_host::peers::LEASE_WAIT_SEPARATOR;
 use paxos_process::{NodeId, Process};
 use paxos_text::duration;
 use paxos_wal::replace_file;
@@ -108,7 +108,7 @@ impl Leases {
     /// Appends this node's lease duration to the identity that it sends to its peers.
     pub(crate) fn append_duration_to(&self, mut identity: Identity) -> Identity {
         if !self.0.own_duration.is_zero() {
-            identity.membership += &format!("{WITH_LEASES}{:?}", self.0.own_duration);
+            identity.membership += &format!("{LEASE_WAIT_SEPARATOR}{:?}", self.0.own_duration);
         }
         identity
     }
@@ -145,7 +145,7 @@ impl Leases {
     /// that lasts longer than the peer's own lease duration.
     pub(crate) fn register_peer(&self, connection: u64, membership: &str) -> (FollowerGuard, Option<Instant>) {
         let peer_duration =
-            membership.split_once(WITH_LEASES).and_then(|(_, text)| duration(text).ok()).unwrap_or_default();
+            membership.split_once(LEASE_WAIT_SEPARATOR).and_then(|(_, text)| duration(text).ok()).unwrap_or_default();
         let mut followers = self.followers();
         followers.durations.insert(connection, peer_duration);
 
@@ -245,7 +245,7 @@ mod tests {
         assert!(start + 200 * MS <= hold_until.unwrap(), "its messages must not confirm a longer lease that has begun");
         assert_eq!(leases.wait(), 90 * MS);
 
-        for no_leases in [membership_text(Duration::ZERO), format!("2 of 3{WITH_LEASES}soon")] {
+        for no_leases in [membership_text(Duration::ZERO), format!("2 of 3{LEASE_WAIT_SEPARATOR}soon")] {
             let _peer = leases.register_peer(3, &no_leases);
             assert_eq!(leases.wait(), Duration::ZERO, "{no_leases}");
         }

@@ -330,7 +330,7 @@ impl Listener {
         writer: &mut &Stream,
         mut outbound: Outbound,
     ) -> Result<(), ReadError> {
-        let peer_reads_past = self.context.pasts.lock().is_read_by(peer);
+        let peer_reads_past = self.context.pasts.lock().peer_supports_pasts(peer);
         let mut reported_past = Past::NONE;
         let mut ticker = interval(self.heartbeat_interval);
         ticker.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -351,7 +351,7 @@ impl Listener {
                 }
             }
 
-            let past = self.context.pasts.lock().proved();
+            let past = self.context.pasts.lock().proved_past();
             if peer_reads_past && past != reported_past {
                 reported_past = past;
                 outbound.push(&past).expect("a `Past` fits into a frame");

@@ -67,7 +67,7 @@ impl Seed {
             // Register the node as a new member, so that its peers will tell it if it had other data in this cluster
             // before.
             KnownNodes::open(&staging, node, Origin::NewCluster).map_err(write_error)?;
-            cluster_file::write(&ClusterId::common(members, self.0), &staging).map_err(write_error)?;
+            cluster_file::write(&ClusterId::with_shared_mark(members, self.0), &staging).map_err(write_error)?;
             Ok(found(&staging).map_err(write_error)?)
         });
 
@@ -79,7 +79,7 @@ impl Seed {
     #[must_use]
     pub fn contradicts(self, directory: &Path) -> bool {
         let stored_id = cluster_file::read(directory).ok().flatten();
-        stored_id.is_some_and(|id| id.contradicts(&ClusterId::common(id.nodes(), self.0)))
+        stored_id.is_some_and(|id| id.contradicts(&ClusterId::with_shared_mark(id.nodes(), self.0)))
     }
 }
 

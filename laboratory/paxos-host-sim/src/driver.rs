@@ -2,7 +2,7 @@
 
 use std::{convert::Infallible, iter, mem, rc::Rc, time::Duration};
 
-use paxos_host::{routes::REMOVAL_GRACE_PERIOD, start::End};
+use paxos_host::{routes::REMOVAL_GRACE_PERIOD, start::RunOutcome};
 use paxos_kv::{Output, Request};
 use paxos_process::{Event, NodeSet};
 
@@ -14,7 +14,7 @@ use crate::{
 };
 
 /// Runs a node until it finds a reason to end.
-pub(crate) async fn run(world: &Rc<World>, server: &Rc<Server>) -> Result<End, Exit> {
+pub(crate) async fn run(world: &Rc<World>, server: &Rc<Server>) -> Result<RunOutcome, Exit> {
     world.servers.borrow_mut().insert(server.address.clone(), Rc::clone(server));
     let mut events = vec![Event::Start];
     let mut called = NodeSet::EMPTY;
@@ -53,16 +53,16 @@ pub(crate) fn close(world: &World, server: &Server) {
     server.node.disk.borrow_mut().files = memory.known.directory().clone();
 }
 
-fn end(server: &Server, now: Duration) -> Option<Result<End, Exit>> {
+fn end(server: &Server, now: Duration) -> Option<Result<RunOutcome, Exit>> {
     let Memory { known, roster, pasts, contradiction, .. } = &*server.memory.borrow();
-    if pasts.old_copy().is_some() {
+    if pasts.old_copy_reason().is_some() {
         return Some(Err(Exit::OldCopy));
     }
-    let ends = server.has_left(server.node.id, now) || known.lost().is_some() || contradiction.is_some();
+    let ends = server.has_left(server.node.id, now) || known.data_loss_reason().is_some() || contradiction.is_some();
     ends.then(|| {
-        Ok(End {
+        Ok(RunOutcome {
             is_removed: roster.is_removed(),
-            lost: known.lost().map(Into::into),
+            data_loss_reason: known.data_loss_reason().map(Into::into),
             contradiction: contradiction.clone(),
         })
     })
@@ -75,7 +75,7 @@ fn turn(world: &World, server: &Server, events: Vec<Event<Packet, Infallible, Re
     for event in &events {
         let Event::Receive { from, message } = event else { continue };
         if *from != server.node.id {
-            memory.pasts.heard(*from, message.past);
+            memory.pasts.on_receive(*from, message.past);
             memory.evidence.heard.insert(*from, world.now());
         }
         if let Some(chosen) = message.chosen {
@@ -109,13 +109,13 @@ fn turn(world: &World, server: &Server, events: Vec<Event<Packet, Infallible, Re
     memory.meter.end_batch(world.now(), Some(memory.replica.configuration()), &|| memory.connections.links());
     follow_members(world, server, memory);
     if let Some(missing) = memory.replica.missing_past() {
-        memory.known.mark_old_copy(memory.pasts.found(missing));
+        memory.known.mark_old_copy(memory.pasts.on_missing_past(missing));
     }
 }
 
 fn send(world: &World, server: &Server, memory: &mut Memory, to: NodeSet, packet: &Packet) {
     let input = || Input::Message(server.node.id, packet.clone());
-    memory.pasts.proves(packet.past);
+    memory.pasts.on_send(packet.past);
     if to.contains(server.node.id) {
         world.clock.post(&server.inbox, world.now(), input());
     }
@@ -132,7 +132,7 @@ fn follow_members(world: &World, server: &Server, memory: &mut Memory) {
     if !membership.is_up_to_date(replica.configuration()) {
         let tasks = membership.update(replica.configuration(), Some(replica.report().configuration), roster);
         if tasks.has_changed {
-            known.members_have_changed();
+            known.on_membership_change();
         }
         if let Some(chosen) = tasks.to_store {
             server.node.disk.borrow_mut().store_members(membership.founding_members().quorums, &chosen);

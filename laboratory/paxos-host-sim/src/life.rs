@@ -5,14 +5,15 @@ use std::{collections::BTreeMap, convert::Infallible, rc::Rc, time::Duration};
 use paxos_host::{
     change_gate::ChangeGate,
     membership::MembershipTracker,
-    peers::{Files, Known, Pasts},
+    peers::{InMemoryDirectory, KnownIds, PastTracker},
     readiness::ReadinessMeter,
     routes::Roster,
     start::{
-        self, ANSWER_TIMEOUT, Answers, Guide, LeaderAnswer, Next, Opened, Options, Plan, Question, REPLACEMENT_TIMEOUT,
-        RETRY_PAUSE, Refusal, Round, Run, Sighting, Step, Verdict, WATCH_INTERVAL, Watch, after_run,
+        self, DiscoveredPeer, LeaderRequest, LeaderResponse, LeaderWatchdog, NextAction, OpenPlan, OpenedData, Options,
+        PeerStatus, QueryRound, REPLACEMENT_CHECK_TIMEOUT, RESPONSE_TIMEOUT, RETRY_DELAY, Refusal, RunPlan, Step,
+        StepResults, Verdict, WATCHDOG_INTERVAL, after_run, assumed_initial_members,
         data::{self, Change, KnownFile},
-        first_members, is_replaced, membership,
+        is_replaced, membership_text,
     },
 };
 use paxos_kv::{Ask, Command, Reply};
@@ -59,8 +60,8 @@ struct Life<'a> {
     node: &'a Rc<Node>,
     peers: Addresses,
     options: Options,
-    disk: start::Disk,
-    answers: Answers,
+    disk: start::DiskState,
+    answers: StepResults,
     leader: Option<Client>,
     /// The members that answer the leader, if the node has asked it.
     alive: NodeSet,
@@ -76,27 +77,37 @@ impl<'a> Life<'a> {
             node: node.id,
             address: peers[&node.id].clone(),
             knows_peers: 1 < peers.len() || files.members.as_ref().is_some_and(|file| 1 < file.peers.len()),
-            first: first_members(rule, peers.keys().copied().collect(), members).map_err(|_| Exit::InvalidOptions)?,
+            initial_members: assumed_initial_members(rule, peers.keys().copied().collect(), members)
+                .map_err(|_| Exit::InvalidOptions)?,
             intent,
             expects_data,
             protocol: String::new(),
             has_leader: true,
-            recovers: world.setup.protocol.recalls(),
+            can_recover: world.setup.protocol.recalls(),
         };
-        let disk = start::Disk {
-            is_empty: files.identity.is_none() && members.is_none() && files.files == Files::default(),
-            log: files.identity.clone().map_or(start::Log::Absent, start::Log::Of),
+        let disk = start::DiskState {
+            is_empty: files.identity.is_none() && members.is_none() && files.files == InMemoryDirectory::default(),
+            log: files.identity.clone().map_or(start::LogState::Absent, start::LogState::Present),
             members,
             disagreement: None,
             second_cluster: files.second_cluster.clone(),
         };
-        Ok(Self { world, node, peers, options, disk, answers: Answers::default(), leader: None, alive: NodeSet::EMPTY })
+        Ok(Self {
+            world,
+            node,
+            peers,
+            options,
+            disk,
+            answers: StepResults::default(),
+            leader: None,
+            alive: NodeSet::EMPTY,
+        })
     }
 
     async fn run(mut self) -> Result<Infallible, Exit> {
         loop {
-            match start::start(&self.options, &self.disk, &self.answers) {
-                Step::Found(run) => {
+            match start::next_step(&self.options, &self.disk, &self.answers) {
+                Step::FoundCluster(run) => {
                     self.judge_founder(run);
                     self.serve(run, false, "as a founding member").await?;
                 }
@@ -116,20 +127,20 @@ impl<'a> Life<'a> {
                     return Err(refused(refusal));
                 }
                 Step::Wait(_) => {
-                    self.world.clock.sleep(RETRY_PAUSE).await;
-                    self.answers.leader.clear();
+                    self.world.clock.sleep(RETRY_DELAY).await;
+                    self.answers.leader_responses.clear();
                 }
                 Step::Restore => unreachable!("the simulated operator never restores a backup"),
-                Step::AskPeers(limit) => {
+                Step::QueryPeers(limit) => {
                     self.answers.peers = self.look(limit).await;
-                    self.answers.has_all_peers = true;
+                    self.answers.is_peer_query_done = true;
                 }
-                Step::AskLeader(question, guide) => {
+                Step::QueryLeader(question, guide) => {
                     let answer = self.ask_leader(question, guide).await;
-                    self.answers.leader.push(answer.unwrap_or(LeaderAnswer::Failed(String::new())));
+                    self.answers.leader_responses.push(answer.unwrap_or(LeaderResponse::Failed(String::new())));
                 }
                 Step::Open(_) if self.world.servers.borrow().contains_key(&self.options.address) => {
-                    let peers = self.look(REPLACEMENT_TIMEOUT).await;
+                    let peers = self.look(REPLACEMENT_CHECK_TIMEOUT).await;
                     return Err(if is_replaced(&self.options, || peers) {
                         refused(Refusal::Removed)
                     } else {
@@ -141,21 +152,23 @@ impl<'a> Life<'a> {
         }
     }
 
-    fn judge_founder(&self, run: Run) {
+    fn judge_founder(&self, run: RunPlan) {
         let history = &mut self.node.disk.borrow_mut().history;
         history.has_founded = true;
-        if run.founds_alone && (history.replaces_lost || run.first != self.world.judge.first(self.node.cluster)) {
+        if run.founds_alone
+            && (history.replaces_lost || run.initial_members != self.world.judge.first(self.node.cluster))
+        {
             self.world.judge.end_at(Limit::FalseFounders);
         }
     }
 
     /// A first member without votes cannot tell a stranger that it has never met from its own cluster.
     fn judge_refusal(&self, refusal: &Refusal) {
-        let Refusal::OtherFirstMembers(peer, _) = refusal else { return };
+        let Refusal::OtherInitialMembers(peer, _) = refusal else { return };
         let is_stranger =
             self.world.servers.borrow().get(&peer.address).is_some_and(|it| it.node.cluster != self.node.cluster);
         if is_stranger
-            && self.options.first == self.world.judge.first(self.node.cluster)
+            && self.options.initial_members == self.world.judge.first(self.node.cluster)
             && !self.node.disk.borrow().history.met.contains(peer.node)
         {
             self.world.judge.end_at(Limit::NodeMeetsStranger);
@@ -170,70 +183,76 @@ impl<'a> Life<'a> {
         roster
     }
 
-    async fn look(&self, limit: Duration) -> Vec<Sighting> {
+    async fn look(&self, limit: Duration) -> Vec<PeerStatus> {
         look(self.world, self.node, &self.options.address, &addresses(&self.roster()), limit).await
     }
 
-    async fn ask_leader(&mut self, question: Question, guide: Option<Guide>) -> Option<LeaderAnswer> {
+    async fn ask_leader(&mut self, question: LeaderRequest, guide: Option<DiscoveredPeer>) -> Option<LeaderResponse> {
         self.peers.extend(guide);
         let mut others = addresses(&self.roster());
         others.remove(&self.node.id);
         let client = self.leader.get_or_insert_with(|| Client::new(self.world, &self.options.address, others));
         let answer = match question {
-            Question::Members => client.ask_about_members(Ask::Members).await?,
-            Question::Founding => client.ask_about_members(Ask::Founding).await?,
-            Question::Command => client.ask(Ask::Execute(Command::Open { nonce: self.world.random() }), None).await?,
+            LeaderRequest::Members => client.ask_about_members(Ask::Members).await?,
+            LeaderRequest::InitialMembers => client.ask_about_members(Ask::Founding).await?,
+            LeaderRequest::AnyCommand => {
+                client.ask(Ask::Execute(Command::Open { nonce: self.world.random() }), None).await?
+            }
         };
         if answer.server.node.cluster != self.node.cluster {
             self.world.judge.end_at(Limit::NodeMeetsStranger);
         }
         Some(match answer.reply {
-            Reply::Members(report) => LeaderAnswer::Members(*report),
-            Reply::Founding { members, protocol } => LeaderAnswer::Founding(members.quorums, protocol),
-            _ => LeaderAnswer::Chosen,
+            Reply::Members(report) => LeaderResponse::Members(*report),
+            Reply::Founding { members, protocol } => LeaderResponse::InitialMembers(members.quorums, protocol),
+            _ => LeaderResponse::Chosen,
         })
     }
 
-    fn open(&mut self, plan: Plan) -> Result<Opened, Exit> {
+    fn open(&mut self, plan: OpenPlan) -> Result<OpenedData, Exit> {
         let disk = &mut *self.node.disk.borrow_mut();
         self.leader = None;
         if let Some(report) = plan.report {
-            disk.store_members(plan.first, &report.configuration);
+            disk.store_members(plan.initial_members, &report.configuration);
             self.alive = report.alive;
         }
-        if data::before_log(disk.has_founding_mark, disk.identity.is_some()) == Some(Change::RemoveMark) {
+        if data::change_before_opening_log(disk.has_founding_mark, disk.identity.is_some())
+            == Some(Change::RemoveMarker)
+        {
             disk.has_founding_mark = false;
         }
-        if *disk.identity.get_or_insert_with(|| membership(&plan.first)) != membership(&plan.first) {
+        if *disk.identity.get_or_insert_with(|| membership_text(&plan.initial_members))
+            != membership_text(&plan.initial_members)
+        {
             return Err(Exit::LogOfOtherMembers);
         }
         let known = match &disk.files.data_ids {
             None => KnownFile::Absent,
-            Some(ids) if ids.is_loss_unproved() => KnownFile::WithoutProof,
+            Some(ids) if ids.is_loss_unproved() => KnownFile::LossUnproved,
             Some(_) => KnownFile::Present,
         };
         let (changes, origin) = data::open(
-            plan.beginning,
+            plan.startup_mode,
             data::Files { records: disk.log.content(), has_mark: disk.has_founding_mark, known },
         );
         for change in changes {
             match change {
                 Change::RemoveKnownFile => disk.files.data_ids = None,
                 Change::ClearLog => disk.log = Log::default(),
-                Change::RemoveMark => disk.has_founding_mark = false,
-                Change::WriteMark => disk.has_founding_mark = true,
+                Change::RemoveMarker => disk.has_founding_mark = false,
+                Change::WriteMarker => disk.has_founding_mark = true,
             }
         }
-        Ok(Opened { origin, records: disk.log.content() })
+        Ok(OpenedData { origin, records: disk.log.content() })
     }
 
     /// Runs the node, and returns if it must start again.
-    async fn serve(&mut self, run: Run, is_lost: bool, how: &str) -> Result<(), Exit> {
+    async fn serve(&mut self, run: RunPlan, is_lost: bool, how: &str) -> Result<(), Exit> {
         let Self { world, node, .. } = *self;
         let server = Rc::new(Server {
             node: Rc::clone(node),
             address: self.options.address.clone(),
-            identity: membership(&run.first),
+            identity: membership_text(&run.initial_members),
             started: world.now(),
             inbox: world.clock.mailbox(),
             memory: self.memory(run, is_lost)?.into(),
@@ -241,26 +260,27 @@ impl<'a> Life<'a> {
             has_ended: false.into(),
         });
         world.judge.tell(format_args!("  {node} is running {how}"));
-        let watch = watch(Rc::clone(world), Rc::clone(&server), Watch::new(self.options.clone(), run));
+        let watch = watch(Rc::clone(world), Rc::clone(&server), LeaderWatchdog::new(self.options.clone(), run));
         server.tasks.borrow_mut().push(world.clock.spawn(watch));
         let end = driver::run(world, &server).await?;
         let disk = &mut *node.disk.borrow_mut();
         match after_run(&self.options, &run, end) {
-            Next::Exit => unreachable!("simulated nodes are killed rather than shut down"),
-            Next::Refuse(refusal) => return Err(refused(refusal)),
-            Next::MarkSecondCluster(why) => {
+            NextAction::Exit => unreachable!("simulated nodes are killed rather than shut down"),
+            NextAction::Refuse(refusal) => return Err(refused(refusal)),
+            NextAction::MarkSecondCluster(why) => {
                 return Err(refused(Refusal::SecondCluster(disk.second_cluster.insert(why).clone())));
             }
-            Next::Recover(_) => {
+            NextAction::Recover(_) => {
                 disk.history.has_founded = false;
                 self.answers.note_loss();
             }
-            Next::RemoveLog(peer) => {
+            NextAction::RemoveLog(peer) => {
                 let is_unused = disk.log.content().are_unused();
                 if is_unused {
                     disk.lose_log();
                     disk.has_founding_mark = false;
-                    disk.files = Files { old_copy: disk.files.old_copy.take(), ..Files::default() };
+                    disk.files =
+                        InMemoryDirectory { old_copy: disk.files.old_copy.take(), ..InMemoryDirectory::default() };
                 }
                 self.answers.note_contradiction(peer, is_unused);
             }
@@ -268,20 +288,20 @@ impl<'a> Life<'a> {
         Ok(())
     }
 
-    fn memory(&self, run: Run, is_lost: bool) -> Result<Memory, Exit> {
+    fn memory(&self, run: RunPlan, is_lost: bool) -> Result<Memory, Exit> {
         let Self { world, node, .. } = self;
         let mut roster = self.roster();
         roster.call_first(self.alive);
         let disk = &mut *node.disk.borrow_mut();
         let data_id = u128::from(world.random()).to_le_bytes();
-        let mut known = Known::open(disk.files.clone(), node.id, run.origin, data_id).map_err(|_| Exit::OldCopy)?;
+        let mut known = KnownIds::open(disk.files.clone(), node.id, run.origin, data_id).map_err(|_| Exit::OldCopy)?;
         if run.founds_alone {
-            known.founds_alone();
+            known.set_founds_alone();
         }
         let create = |log| {
             Recipe {
                 node: node.id,
-                first: run.first,
+                first: run.initial_members,
                 is_lost,
                 log,
                 seed: world.random(),
@@ -295,8 +315,8 @@ impl<'a> Life<'a> {
             disk.members.as_ref().map_or(0, |file| file.changes),
         );
         let replica = create(&mut disk.log);
-        let mut pasts = Pasts::new(node.id, world.random());
-        pasts.replayed(&|peer| replica.past(peer), (0..NodeId::LIMIT).map(NodeId).collect());
+        let mut pasts = PastTracker::new(node.id, world.random());
+        pasts.on_replayed(&|peer| replica.past(peer), (0..NodeId::LIMIT).map(NodeId).collect());
         Ok(Memory {
             replica,
             known,
@@ -318,9 +338,9 @@ impl<'a> Life<'a> {
 }
 
 /// Asks the peers whenever the node has been without a leader for a while.
-async fn watch(world: Rc<World>, server: Rc<Server>, mut watch: Watch) {
+async fn watch(world: Rc<World>, server: Rc<Server>, mut watch: LeaderWatchdog) {
     loop {
-        world.clock.sleep(WATCH_INTERVAL).await;
+        world.clock.sleep(WATCHDOG_INTERVAL).await;
         answers::update_strays(&world, &server);
         if !watch.tick(server.memory.borrow().replica.knows_leader()) {
             continue;
@@ -328,17 +348,17 @@ async fn watch(world: Rc<World>, server: Rc<Server>, mut watch: Watch) {
         let has_applied = 0 < server.memory.borrow().replica.report().learned.0;
         let mut others = addresses(&server.memory.borrow().roster);
         others.remove(&server.node.id);
-        let peers = look(&world, &server.node, &server.address, &others, ANSWER_TIMEOUT).await;
+        let peers = look(&world, &server.node, &server.address, &others, RESPONSE_TIMEOUT).await;
         let memory = &mut *server.memory.borrow_mut();
-        let round = Round {
+        let round = QueryRound {
             has_applied,
             is_removed: memory.roster.is_removed(),
-            met: memory.known.data_ids().met(),
-            asked: others.len(),
+            known_peers: memory.known.data_ids().known_peers(),
+            address_count: others.len(),
             peers,
-            ..Round::default()
+            ..QueryRound::default()
         };
-        match watch.judge(&round) {
+        match watch.evaluate(&round) {
             Verdict::Continue | Verdict::Warn(_) => {}
             Verdict::Removed => memory.roster.apply_change([], NodeSet::only(server.node.id)),
             Verdict::Contradiction(peer) => memory.contradiction = Some(peer),
@@ -348,21 +368,21 @@ async fn watch(world: Rc<World>, server: Rc<Server>, mut watch: Watch) {
 }
 
 /// Lets `node` ask all `addresses` for their members.
-async fn look(world: &World, node: &Rc<Node>, from: &str, addresses: &Addresses, limit: Duration) -> Vec<Sighting> {
+async fn look(world: &World, node: &Rc<Node>, from: &str, addresses: &Addresses, limit: Duration) -> Vec<PeerStatus> {
     let stored = || node.disk.borrow().files.cluster_id.clone();
     let own = world.server_of(node).map_or_else(stored, |server| server.claim().0).unwrap_or_default();
     let sighting = |server: Rc<Server>| {
         let memory = server.memory.borrow();
         let mut report = memory.replica.report();
         memory.membership.publish_addresses(&mut report.configuration, &memory.roster, &memory.strays);
-        Sighting {
+        PeerStatus {
             node: report.node,
             address: server.address.clone(),
             protocol: String::new(),
-            first: memory.membership.founding_members().quorums,
-            now: report.configuration,
-            has_begun: 0 < report.learned.0,
-            is_same_cluster: own.is_same(memory.known.cluster_id()),
+            initial_members: memory.membership.founding_members().quorums,
+            configuration: report.configuration,
+            has_chosen_slot: 0 < report.learned.0,
+            is_same_cluster: own.is_same_cluster(memory.known.cluster_id()),
         }
     };
     let sightings = addresses.values().flat_map(|to| world.reach(from, to)).map(sighting).collect();

@@ -3,7 +3,7 @@
 use std::{rc::Rc, time::Duration};
 
 use paxos_host::{
-    peers::{Files, Handshake, Identity, OWN_PEERS_ONLY},
+    peers::{Handshake, Identity, InMemoryDirectory, OWN_PEERS_ONLY_PERIOD},
     routes::CALLBACK_TIMEOUT,
 };
 use paxos_process::{NodeId, NodeSet};
@@ -32,13 +32,13 @@ pub(crate) async fn keep(world: Rc<World>, server: Rc<Server>, peer: NodeId) {
 }
 
 async fn connect(world: &World, server: &Rc<Server>, peer: NodeId) -> Option<Rc<Server>> {
-    if !handshake(world, server, &mut server.memory.borrow_mut()).may_call(peer) {
+    if !handshake(world, server, &mut server.memory.borrow_mut()).may_connect(peer) {
         return None;
     }
     let routes = server.memory.borrow().roster.addresses_to_try(peer);
     for address in routes.into_iter().filter(|address| *address != server.address) {
         let Ok(other) = world.call(&server.address, &address, CONNECT_TIMEOUT).await else { continue };
-        let met = handshake(world, server, &mut server.memory.borrow_mut()).call(
+        let met = handshake(world, server, &mut server.memory.borrow_mut()).connect_in_memory(
             peer,
             &mut handshake(world, &other, &mut other.memory.borrow_mut()),
             NodeSet::EMPTY,
@@ -56,10 +56,14 @@ async fn connect(world: &World, server: &Rc<Server>, peer: NodeId) -> Option<Rc<
     None
 }
 
-fn handshake<'a>(world: &World, server: &'a Server, memory: &'a mut Memory) -> Handshake<'a, String, Files> {
+fn handshake<'a>(
+    world: &World,
+    server: &'a Server,
+    memory: &'a mut Memory,
+) -> Handshake<'a, String, InMemoryDirectory> {
     Handshake {
         identity: Identity { node: server.node.id, cluster: "", membership: &server.identity, protocol: "" },
-        known: Some(&mut memory.known),
+        known_ids: Some(&mut memory.known),
         roster: Some(&mut memory.roster),
         pasts: &mut memory.pasts,
         uptime: world.now() - server.started,
@@ -102,7 +106,7 @@ fn may_be_misled(world: &World, server: &Server) -> bool {
     let reached = others.filter_map(|(id, at)| world.reach(&server.address, at).ok().filter(|it| it.node.id == *id));
     let (own, strangers): (Vec<_>, Vec<_>) = reached.partition(|it| it.node.cluster == server.node.cluster);
     let has_no_peer =
-        server.started + OWN_PEERS_ONLY <= world.now() || own.iter().all(|it| it.identity != server.identity);
+        server.started + OWN_PEERS_ONLY_PERIOD <= world.now() || own.iter().all(|it| it.identity != server.identity);
     let disk = server.node.disk.borrow();
     let is_alone = disk.history.met.is_empty();
     (is_alone && has_no_peer) || ((is_alone || disk.log.content().are_unused()) && !strangers.is_empty())
@@ -128,9 +132,9 @@ async fn until_closed(world: &World, server: &Server, peer: &Server) {
             return;
         }
         heard = now;
-        let past = peer.memory.borrow().pasts.proved();
+        let past = peer.memory.borrow().pasts.proved_past();
         let mut memory = server.memory.borrow_mut();
-        memory.pasts.heard(peer.node.id, past);
+        memory.pasts.on_receive(peer.node.id, past);
         memory.evidence.pasts.insert(peer.node.id, past);
     }
 }

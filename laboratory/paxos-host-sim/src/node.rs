@@ -11,11 +11,11 @@ use std::{
 use paxos_host::{
     change_gate::ChangeGate,
     membership::MembershipTracker,
-    peers::{Files, Known, Pasts},
+    peers::{InMemoryDirectory, KnownIds, PastTracker},
     reachability::MisaddressedNodes,
     readiness::{LinkStats, ReadinessMeter},
     routes::Roster,
-    start::{Intent, Refusal, Sighting, StoredMembers},
+    start::{Intent, PeerStatus, Refusal, StoredMembers},
     trust::ClusterClaim,
 };
 use paxos_kv::{Ask, Reply};
@@ -63,7 +63,7 @@ pub(crate) struct Disk {
     pub(crate) second_cluster: Option<String>,
     pub(crate) members: Option<MembersFile>,
     /// While the node runs, the newest ones are in [`Memory::known`].
-    pub(crate) files: Files,
+    pub(crate) files: InMemoryDirectory,
     pub(crate) history: History,
 }
 
@@ -126,16 +126,16 @@ pub(crate) type Caller = Rc<Mailbox<Option<Reply>>>;
 /// What a node loses when it ends.
 pub(crate) struct Memory {
     pub(crate) replica: Box<dyn Replica>,
-    pub(crate) known: Known<Files>,
+    pub(crate) known: KnownIds<InMemoryDirectory>,
     pub(crate) roster: Roster<String>,
-    pub(crate) pasts: Pasts,
+    pub(crate) pasts: PastTracker,
     pub(crate) membership: MembershipTracker,
     pub(crate) meter: ReadinessMeter,
     pub(crate) gate: ChangeGate,
     /// Only for a mutant.
     pub(crate) last_change: Option<Members>,
     pub(crate) strays: MisaddressedNodes,
-    pub(crate) contradiction: Option<Sighting>,
+    pub(crate) contradiction: Option<PeerStatus>,
     pub(crate) connections: Connections,
     /// When the connections with each removed node end.
     pub(crate) farewells: BTreeMap<NodeId, Duration>,
@@ -200,7 +200,7 @@ impl Disk {
 
     /// Like `update_members` in `paxos-server`: an older change replaces no address.
     pub(crate) fn store_members(&mut self, first: Quorums, now: &Configuration) {
-        let stored = StoredMembers { first, removed: NodeSet::EMPTY };
+        let stored = StoredMembers { initial_members: first, removed: NodeSet::EMPTY };
         let file = self.members.get_or_insert(MembersFile { stored, changes: 0, peers: Addresses::new() });
         if file.changes < now.members.number {
             file.changes = now.members.number;
@@ -251,10 +251,12 @@ impl fmt::Display for Exit {
                 Refusal::LostLearner(_) => "it is a learner that has lost slots on which the leader relies",
                 Refusal::FirstMember => "it was started with --join, but the membership has never changed",
                 Refusal::NoPeers => "it was started with --join, but without the address of another node",
-                Refusal::FixedMembers => "it was started with --join, but the cluster's membership is fixed",
+                Refusal::FixedMembership => "it was started with --join, but the cluster's membership is fixed",
                 Refusal::OtherProtocol(_) => "it was started with --join, but the cluster uses a different protocol",
-                Refusal::OtherFirstMembers(..) => "it has no data, and a peer's cluster has different initial members",
-                Refusal::UsedLog(_) => "it has promised or voted with initial members that differ from a peer's",
+                Refusal::OtherInitialMembers(..) => {
+                    "it has no data, and a peer's cluster has different initial members"
+                }
+                Refusal::ConflictingLog(_) => "it has promised or voted with initial members that differ from a peer's",
             },
         })
     }

@@ -59,7 +59,7 @@ pub(crate) struct Log {
 
 impl Log {
     pub(crate) fn content(&self) -> Records {
-        Records::of(&self.records, |(_, recovers)| *recovers)
+        Records::classify(&self.records, |(_, recovers)| *recovers)
     }
 
     /// Returns whether a slow sync was running.

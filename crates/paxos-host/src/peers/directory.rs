@@ -1,28 +1,29 @@
-//! The three files beside the log that say whose data these are.
+//! Access to the three files next to the log that identify a node's data: `known-nodes`, `cluster-id` and `old-copy`.
 
 use alloc::string::String;
 
 use super::DataIds;
 use crate::cluster_id::ClusterId;
 
-/// Reads and writes the files. A write is stable when it returns, because the answer to a peer can depend on it.
+/// Reads and writes the identity files in a data directory. A write must be durable by the time it returns, because the
+/// reply to a peer can depend on it.
 ///
-/// The methods with a `Result` are for the start of a node. The others report their failures themselves, and the node
-/// continues.
-pub trait Directory {
-    /// Why the node cannot start.
+/// The methods that return a `Result` are called at startup. The others report their own failures, and the node keeps
+/// running.
+pub trait DataDirectory {
+    /// An error that prevents the node from starting.
     type Error;
 
-    /// Whether there is a file with data IDs, even a damaged one.
+    /// Whether the file of data IDs exists, even if it is damaged.
     fn has_data_ids(&self) -> Result<bool, Self::Error>;
-    /// Reads the data IDs, if there is a file.
+    /// Reads the data IDs, or returns `None` if the file doesn't exist.
     fn data_ids(&self) -> Result<Option<DataIds>, Self::Error>;
-    /// Writes a new own data ID.
+    /// Writes the data IDs after the node has generated a new ID for itself.
     fn create_data_ids(&mut self, ids: &DataIds) -> Result<(), Self::Error>;
-    /// Writes what the node has learned about its peers. Returns whether this was successful.
+    /// Writes the data IDs after the node has learned something about its peers. Returns whether the write succeeded.
     fn store_data_ids(&mut self, ids: &DataIds) -> bool;
 
-    /// Reads the cluster ID, if there is a file.
+    /// Reads the cluster ID, or returns `None` if the file doesn't exist.
     fn cluster_id(&self) -> Result<Option<ClusterId>, Self::Error>;
     /// Removes the cluster ID, if there is one.
     fn remove_cluster_id(&mut self) -> Result<(), Self::Error>;
@@ -33,22 +34,23 @@ pub trait Directory {
     fn check_old_copy(&self) -> Result<(), Self::Error>;
     /// Undoes [`mark_old_copy`](Self::mark_old_copy), if the directory is marked.
     fn unmark_old_copy(&mut self) -> Result<(), Self::Error>;
-    /// Marks the directory as an old copy.
-    fn mark_old_copy(&mut self, why: &str);
+    /// Marks the directory as an old copy, and stores the reason.
+    fn mark_old_copy(&mut self, reason: &str);
 }
 
-/// A directory in memory. Its only error is the explanation of an old copy.
+/// A [`DataDirectory`] for tests and simulations. It fails only if it is marked as an old copy, and the error is the
+/// stored reason.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Files {
-    /// The file `known-nodes`.
+pub struct InMemoryDirectory {
+    /// The contents of the `known-nodes` file.
     pub data_ids: Option<DataIds>,
-    /// The file `cluster-id`.
+    /// The contents of the `cluster-id` file.
     pub cluster_id: Option<ClusterId>,
-    /// The file `old-copy`.
+    /// The contents of the `old-copy` file.
     pub old_copy: Option<String>,
 }
 
-impl Directory for Files {
+impl DataDirectory for InMemoryDirectory {
     type Error = String;
 
     fn has_data_ids(&self) -> Result<bool, String> {
@@ -90,7 +92,7 @@ impl Directory for Files {
         Ok(())
     }
 
-    fn mark_old_copy(&mut self, why: &str) {
-        self.old_copy = Some(why.into());
+    fn mark_old_copy(&mut self, reason: &str) {
+        self.old_copy = Some(reason.into());
     }
 }

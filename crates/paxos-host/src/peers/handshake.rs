@@ -1,4 +1,5 @@
-//! The checks of a handshake between two nodes, in their order. The bytes and the proof of the key are in `paxos-node`.
+//! The checks that two nodes perform when they connect, in order. The node that opens the connection is the *caller*.
+//! The wire format and the authentication with the cluster key are in `paxos-node`.
 
 use alloc::{format, vec::Vec};
 use core::time::Duration;
@@ -6,160 +7,185 @@ use core::time::Duration;
 use paxos_process::{NodeId, NodeSet};
 
 use super::{
-    Directory, Identity, Introduction, Known, Notice, Pasts, Testimony, Unmet, known::Contact, pasts::NewDisks,
+    DataDirectory, HandshakeError, Identity, Introduction, KnownIds, Notice, PastTracker, Testimony,
+    known_ids::Contact, past_tracker::NewDisks,
 };
 use crate::{
     cluster_id::ClusterId,
     routes::{Address, Presence, Roster},
 };
 
-/// What one node lends to a step of a handshake. Nothing is kept here between two steps.
+/// One node's state, borrowed for a single step of a handshake. This type keeps nothing between steps.
 #[derive(Debug)]
 pub struct Handshake<'a, A, D> {
-    /// Who this node is.
+    /// This node's identity.
     pub identity: Identity<'a>,
-    /// `None` if data IDs are not checked.
-    pub known: Option<&'a mut Known<D>>,
-    /// `None` if the members cannot change.
+    /// The data IDs and the cluster ID. `None` if data IDs aren't checked.
+    pub known_ids: Option<&'a mut KnownIds<D>>,
+    /// The peers and their addresses. `None` if the membership can't change.
     pub roster: Option<&'a mut Roster<A>>,
     /// What this node and its peers have stored.
-    pub pasts: &'a mut Pasts,
-    /// The time since [`Known::open`].
+    pub pasts: &'a mut PastTracker,
+    /// The time since [`KnownIds::open`].
     pub uptime: Duration,
-    /// The steps add here what the node should log.
+    /// Events that the node should log. Each step appends to this list.
     pub notices: Vec<Notice>,
 }
 
-/// What a node says in a hello, or in its answer. An earlier version leaves parts out.
+/// The information that a node sends in its `Hello` message, or in its reply to one. Earlier versions omit some fields.
 #[derive(Clone, Debug)]
-pub struct Statement<A> {
-    /// The data IDs of both nodes.
+pub struct HandshakeInfo<A> {
+    /// The data IDs of both nodes, as far as the sender knows them.
     pub introduction: Option<Introduction>,
-    /// The cluster ID of the sender. It can be empty.
-    pub cluster: Option<ClusterId>,
-    /// The pasts of both nodes.
+    /// The sender's cluster ID, which may be empty.
+    pub cluster_id: Option<ClusterId>,
+    /// What the sender knows about the pasts of both nodes.
     pub testimony: Option<Testimony>,
-    /// Whether the sender understands changes of members.
-    pub knows_changes: bool,
-    /// Only in a hello: the address of the sender.
+    /// Whether the sender supports membership changes.
+    pub supports_membership_changes: bool,
+    /// The sender's address. Only the caller sends it.
     pub address: Option<A>,
-    /// The run of the sender, if its members can change.
+    /// Identifies the sender's current run. `None` if its membership can't change.
     pub presence: Option<Presence>,
 }
 
-impl<A: Address, D: Directory> Handshake<'_, A, D> {
-    /// A whole handshake without a network: this node wants `to`, and reaches `other`, which had `its_peers` at its
-    /// start.
+impl<A: Address, D: DataDirectory> Handshake<'_, A, D> {
+    /// Performs a complete handshake without a network. This node expects to reach `to` and actually reaches `callee`,
+    /// which started with the peers in `callee_peers`.
     ///
-    /// If this node [may call](Self::may_call), try each of [`Roster::routes`]. Report a success to
-    /// [`Roster::reached`].
-    pub fn call(&mut self, to: NodeId, other: &mut Handshake<'_, A, D>, its_peers: NodeSet) -> Result<(), Unmet> {
+    /// To connect to a peer, check [`may_connect`](Self::may_connect) and then try each of the
+    /// [`Roster::addresses_to_try`]. Report a success to [`Roster::on_connected`].
+    pub fn connect_in_memory(
+        &mut self,
+        to: NodeId,
+        callee: &mut Handshake<'_, A, D>,
+        callee_peers: NodeSet,
+    ) -> Result<(), HandshakeError> {
         let hello = self.hello(to);
-        let answer = other.answer(Some(self.identity.node));
-        let admission = other.admit(self.identity, to, &hello, its_peers);
-        if let Err(Unmet::Refused(reason)) = &admission {
-            self.refused(to, reason);
+        let reply = callee.reply(Some(self.identity.node));
+
+        let admission = callee.admit(self.identity, to, &hello, callee_peers);
+        if let Err(HandshakeError::Rejected(reason)) = &admission {
+            self.on_rejected(to, reason);
         }
-        admission.and_then(|()| self.admitted(to, &answer))
+        admission.and_then(|()| self.on_admitted(to, &reply))
     }
 
-    /// Whether this node may call `peer` now: see [`Roster::call_first`].
-    pub fn may_call(&self, peer: NodeId) -> bool {
+    /// Whether this node may connect to `peer` now. See [`Roster::call_first`].
+    pub fn may_connect(&self, peer: NodeId) -> bool {
         self.roster.as_ref().is_none_or(|roster| roster.is_called_first(peer))
-            || !self.known.as_ref().is_some_and(|known| known.seeks_cluster(self.uptime))
+            || !self.known_ids.as_ref().is_some_and(|ids| ids.is_seeking_cluster(self.uptime))
     }
 
-    /// Step 1: what the caller says.
-    pub fn hello(&self, to: NodeId) -> Statement<A> {
+    /// Step 1: builds the caller's `Hello` message.
+    pub fn hello(&self, to: NodeId) -> HandshakeInfo<A> {
         let address = self.roster.as_ref().and_then(|roster| roster.claimed_address(self.identity.node));
-        Statement { knows_changes: address.is_some(), address, ..self.answer(Some(to)) }
+        HandshakeInfo { supports_membership_changes: address.is_some(), address, ..self.reply(Some(to)) }
     }
 
-    /// Step 2: what the called node says to a peer, or else to a client. It has learned nothing from the hello yet.
-    pub fn answer(&self, peer: Option<NodeId>) -> Statement<A> {
-        let known = self.known.as_deref();
-        Statement {
-            introduction: known.zip(peer).map(|(known, peer)| known.data_ids().introduction(peer)),
-            cluster: Some(known.map(Known::cluster_id).cloned().unwrap_or_default()),
-            testimony: peer.map(|peer| self.pasts.testimony(peer)),
-            knows_changes: self.roster.is_some(),
+    /// Step 2: builds the callee's reply to `peer`, or to a client if `peer` is `None`. The callee hasn't learned
+    /// anything from the `Hello` message yet.
+    pub fn reply(&self, peer: Option<NodeId>) -> HandshakeInfo<A> {
+        let known_ids = self.known_ids.as_deref();
+        HandshakeInfo {
+            introduction: known_ids.zip(peer).map(|(ids, peer)| ids.data_ids().introduction_for(peer)),
+            cluster_id: Some(known_ids.map(KnownIds::cluster_id).cloned().unwrap_or_default()),
+            testimony: peer.map(|peer| self.pasts.testimony_for(peer)),
+            supports_membership_changes: self.roster.is_some(),
             address: None,
             presence: self.roster.as_deref().map(Roster::presence),
         }
     }
 
-    /// Step 3: the called node, which had `peers` at its start, checks a caller that has proved the key and expects
-    /// `to`.
+    /// Step 3: the callee checks a caller that has proved that it holds the cluster key. `to` is the node that the
+    /// caller expects to reach, and `startup_peers` are the peers that the callee started with.
     pub fn admit(
         &mut self,
         caller: Identity<'_>,
         to: NodeId,
-        hello: &Statement<A>,
-        peers: NodeSet,
-    ) -> Result<(), Unmet> {
-        self.identity.check_peer(caller, to).map_err(Unmet::Refused)?;
+        hello: &HandshakeInfo<A>,
+        startup_peers: NodeSet,
+    ) -> Result<(), HandshakeError> {
+        self.identity.check_peer(caller, to).map_err(HandshakeError::Rejected)?;
+
         let peer = caller.node;
-        // A node that has joined the cluster says where this node can answer it.
+        // A node that joined the cluster later sends the address at which this node can reach it.
         let may_have_joined = self.roster.is_some() && hello.usable_address().is_some();
-        if peer == self.identity.node || !(peers.contains(peer) || may_have_joined) {
-            return Err(Unmet::Refused(format!("{peer} is not a peer of {}", self.identity.node)));
+        if peer == self.identity.node || !(startup_peers.contains(peer) || may_have_joined) {
+            return Err(HandshakeError::Rejected(format!("{peer} is not a peer of {}", self.identity.node)));
         }
-        self.check(peer, hello, false)?;
-        self.roster.iter_mut().for_each(|roster| roster.on_incoming_connection(peer));
-        Ok(())
-    }
 
-    /// Step 4: the caller was admitted by the expected peer, and checks its answer.
-    pub fn admitted(&mut self, peer: NodeId, answer: &Statement<A>) -> Result<(), Unmet> {
-        self.check(peer, answer, true)?;
-        if answer.introduction.is_some() {
-            self.known.iter_mut().for_each(|known| known.introduced(peer));
+        self.check_peer(peer, hello, false)?;
+        if let Some(roster) = &mut self.roster {
+            roster.on_incoming_connection(peer);
         }
         Ok(())
     }
 
-    /// Instead of step 4: the caller was refused. If there is a key, the expected peer must have proved it.
-    pub fn refused(&mut self, peer: NodeId, reason: &str) {
-        self.roster.iter_mut().for_each(|roster| roster.on_rejected(reason));
-        self.known.iter_mut().for_each(|known| known.refused(peer, reason));
+    /// Step 4: the caller, having been admitted by the expected peer, checks that peer's reply.
+    pub fn on_admitted(&mut self, peer: NodeId, reply: &HandshakeInfo<A>) -> Result<(), HandshakeError> {
+        self.check_peer(peer, reply, true)?;
+        if reply.introduction.is_some()
+            && let Some(ids) = &mut self.known_ids
+        {
+            ids.on_admitted(peer);
+        }
+        Ok(())
     }
 
-    /// Checks that a peer belongs to this cluster, has the same data as before, and was not removed, and that it does
-    /// not know more about this node than its data show.
-    fn check(&mut self, peer: NodeId, said: &Statement<A>, is_own_call: bool) -> Result<(), Unmet> {
+    /// Replaces step 4 if the caller was rejected. If the cluster has a key, call this only after the expected peer has
+    /// proved that it holds the key.
+    pub fn on_rejected(&mut self, peer: NodeId, reason: &str) {
+        if let Some(roster) = &mut self.roster {
+            roster.on_rejected(reason);
+        }
+        if let Some(ids) = &mut self.known_ids {
+            ids.on_rejected(peer, reason);
+        }
+    }
+
+    /// Checks that `peer` belongs to this cluster, has the same data as before and hasn't been removed. Also checks
+    /// that this node's data contains everything that the peer knows this node has stored.
+    fn check_peer(&mut self, peer: NodeId, info: &HandshakeInfo<A>, is_outgoing: bool) -> Result<(), HandshakeError> {
         let mut new_disks = NewDisks::default();
-        if let Some(known) = &mut self.known {
+        if let Some(ids) = &mut self.known_ids {
             let contact = Contact {
                 peer,
-                introduction: said.introduction.clone(),
-                cluster: said.cluster.clone(),
-                is_own_call,
-                can_be_called: self.roster.as_ref().is_none_or(|roster| roster.address(peer).is_some()),
+                introduction: info.introduction.clone(),
+                cluster_id: info.cluster_id.clone(),
+                is_outgoing,
+                has_address: self.roster.as_ref().is_none_or(|roster| roster.address(peer).is_some()),
                 uptime: self.uptime,
             };
-            new_disks = known.new_disks(peer, said.introduction.as_ref());
-            known.meet(&contact, &mut self.notices)?;
+            new_disks = ids.new_disks(peer, info.introduction.as_ref());
+            ids.check_peer(&contact, &mut self.notices)?;
         }
-        // This comes second, because a removed node stops. A node of another cluster with the same name must not.
-        self.roster
-            .iter()
-            .try_for_each(|roster| roster.check_peer(peer, said.knows_changes))
-            .map_err(Unmet::Refused)?;
-        match self.pasts.meet(peer, said.testimony, new_disks) {
+
+        // The removal check comes after the identity check because a removed node stops, and a node from another
+        // cluster with the same name must not.
+        if let Some(roster) = &self.roster {
+            roster.check_peer(peer, info.supports_membership_changes).map_err(HandshakeError::Rejected)?;
+        }
+
+        match self.pasts.check_peer(peer, info.testimony, new_disks) {
             Ok(missing) => self.notices.extend(missing.map(|missing| Notice::PeerHasOldCopy(peer, missing))),
-            Err(why) => {
-                self.known.iter_mut().for_each(|known| known.mark_old_copy(&why));
-                return Err(Unmet::Refused(why));
+            Err(reason) => {
+                if let Some(ids) = &mut self.known_ids {
+                    ids.mark_old_copy(&reason);
+                }
+                return Err(HandshakeError::Rejected(reason));
             }
         }
+
         if let Some(roster) = &mut self.roster {
-            roster.on_handshake(peer, said.knows_changes, said.usable_address().cloned(), said.presence);
+            roster.on_handshake(peer, info.supports_membership_changes, info.usable_address().cloned(), info.presence);
         }
         Ok(())
     }
 }
 
-impl<A: Address> Statement<A> {
+impl<A: Address> HandshakeInfo<A> {
+    /// The sender's address, unless it is a wildcard such as `0.0.0.0`.
     fn usable_address(&self) -> Option<&A> {
         self.address.as_ref().filter(|address| !address.is_unspecified())
     }

@@ -1,40 +1,42 @@
-//! Compares the settings that all nodes of a cluster must share. Text from a caller is escaped, because refusals are
-//! logged.
+//! Compares the settings that all nodes of a cluster must share. Any text that comes from a caller is escaped, because
+//! rejections are logged.
 
 use alloc::{format, string::String};
 
 use paxos_process::NodeId;
 
-/// Who a node is. These are the fields of `Identity` in `paxos-node`.
+/// A node's ID and the settings of its cluster. This is a borrowed form of `Identity` in `paxos-node`.
 #[derive(Clone, Copy, Debug)]
 pub struct Identity<'a> {
-    /// The ID of the node.
+    /// The node's ID.
     pub node: NodeId,
-    /// The name of its cluster.
+    /// The cluster's name.
     pub cluster: &'a str,
-    /// The first members and their quorums.
+    /// A description of the initial members and their quorums.
     pub membership: &'a str,
     /// The protocol and its version.
     pub protocol: &'a str,
 }
 
-/// The refusal of a caller that wants another cluster begins with these words. Released clients look for them, so they
-/// cannot change.
-pub const OTHER_NAME: &str = "the caller wants cluster";
+/// The start of the message that rejects a caller who asks for a different cluster. Released clients look for this
+/// text, so it must not change.
+pub const WRONG_CLUSTER_PREFIX: &str = "the caller wants cluster";
 
 impl Identity<'_> {
-    /// Checks the name of the cluster that a caller wants. An error is the reason for a refusal.
-    pub fn check_cluster(&self, wanted: &str) -> Result<(), String> {
-        if wanted == self.cluster {
+    /// Checks the cluster name that a caller asks for. On a mismatch, returns the reason for rejecting the caller.
+    pub fn check_cluster(&self, requested: &str) -> Result<(), String> {
+        if requested == self.cluster {
             return Ok(());
         }
-        Err(format!("{OTHER_NAME} {wanted:?}, but this node belongs to cluster {:?}", self.cluster))
+        Err(format!("{WRONG_CLUSTER_PREFIX} {requested:?}, but this node belongs to cluster {:?}", self.cluster))
     }
 
-    /// Checks a node that calls, and expects the node `to`. An error is the reason for a refusal.
+    /// Checks the identity of a peer that has connected and expects to reach the node `to`. On a mismatch, returns the
+    /// reason for rejecting the peer.
     pub fn check_peer(&self, caller: Identity<'_>, to: NodeId) -> Result<(), String> {
         let Identity { node: id, cluster, membership, protocol } = caller;
         self.check_cluster(cluster)?;
+
         if to != self.node {
             Err(format!("{id} expects {to}, but this is {}", self.node))
         } else if protocol != self.protocol {
@@ -55,10 +57,11 @@ impl Identity<'_> {
     }
 }
 
-/// The description of the members and quorums, without the waiting time of a node with leases.
+/// Strips the suffix in which a node with leases appends its waiting time to the membership description.
 pub fn without_leases(membership: &str) -> &str {
-    membership.split_once(WITH_LEASES).map_or(membership, |(membership, _)| membership)
+    membership.split_once(LEASE_WAIT_SEPARATOR).map_or(membership, |(membership, _)| membership)
 }
 
-/// The words before the waiting time of a node with leases. Released versions compare them, so they cannot change.
-pub const WITH_LEASES: &str = ", with leases and --election from ";
+/// Separates the membership description from the waiting time of a node with leases. Released versions compare this
+/// text, so it must not change.
+pub const LEASE_WAIT_SEPARATOR: &str = ", with leases and --election from ";

@@ -1,27 +1,29 @@
-//! What a step of a handshake returns: why it has failed, and what to log.
+//! The results of a handshake step: errors, and events to log.
 
 use alloc::string::String;
 
 use paxos_process::{MissingPast, NodeId};
 
-/// Why a handshake fails.
+/// Why a handshake failed.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Unmet {
-    /// The peer is refused for this reason.
-    Refused(String),
-    /// This node does not know its cluster yet. The caller must try again.
+pub enum HandshakeError {
+    /// The connection is rejected for the given reason.
+    Rejected(String),
+    /// This node doesn't know which cluster it belongs to yet. The caller must retry.
     TooEarly,
 }
 
-/// What the operator should learn from a handshake with this peer.
+/// An event in a handshake that should be logged for the operator. Each variant names the peer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Notice {
-    /// The caller waits until this new node has reached a peer.
-    CallerWaits(NodeId),
-    /// The caller knows earlier data of this new node. The new cluster may be in use, so only its operator can decide.
+    /// The caller has to wait until this new node has reached one of its own peers.
+    CallerMustWait(NodeId),
+    /// This node was started as new, but the caller remembers its earlier data. The new cluster may already be in use,
+    /// so only the operator can decide what to do.
     MayBeSecondCluster(NodeId),
-    /// The peer has a new data ID.
+    /// The peer has lost its data and now has a new data ID.
     PeerHasLostData(NodeId),
-    /// The peer lacks this. It is not refused: it needs the rest of the handshake to find out the same, and then stops.
+    /// The peer is running on an old copy of its data, from which this part of its past is missing. It isn't rejected,
+    /// because it needs the rest of the handshake to discover the problem itself and stop.
     PeerHasOldCopy(NodeId, MissingPast),
 }

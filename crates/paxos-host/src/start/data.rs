@@ -1,124 +1,128 @@
-//! Decides whether the data of a node are new, complete or lost.
+//! Decides whether a node's data is new, intact or lost.
 //!
-//! A new member may have no records yet. So its first start creates a *mark*: a file that is lost together with the
-//! data.
+//! A founding member may not have written any records yet, so an empty log alone doesn't show that data was lost. Its
+//! first start therefore creates the *founding marker*, a file that would be lost along with the data.
 //!
-//! To drive this, make the change of [`before_log`], and open or create the log. Then make the changes of [`open`] in
-//! their order. Each must be on disk before the next one begins.
+//! To use this module, apply the change from [`change_before_opening_log`], and open or create the log. Then apply the
+//! changes from [`open`] in order. Each must be durable before the next one starts.
 //!
-//! Records without the mark are safe. A node that has lost its data stores the beginning of its recovery before any
-//! other record, so it continues to recover after a restart. Only an empty log needs the mark.
+//! A log with records is safe without the marker. A node that has lost its data writes the start of its recovery before
+//! any other record, so it continues to recover after a restart. Only an empty log needs the marker.
 //!
-//! A crash changes the result in two places. Both leave the same files as an operator who removes `known-nodes`, so the
-//! next start cannot repair them:
+//! There are two points at which a crash changes the outcome. Both leave the same files as an operator who deletes
+//! `known-nodes`, so the next start can't repair them:
 //!
-//! - After [`Change::WriteMark`], until the file of known nodes exists. The node then no longer waits for a peer to
-//!   confirm that it is new. In the other order, a crash would make a new node look like one that has lost its log.
+//! - After [`Change::WriteMarker`] but before `known-nodes` exists. The node then no longer waits for a peer to confirm
+//!   that it is new. With the opposite order, a crash would make a new node look as if it had lost its log.
 //! - After [`Change::RemoveKnownFile`]. The node continues to recover, and needs an empty directory to become a
-//!   founder.
+//!   founding member.
 
 use alloc::vec::Vec;
 
 use crate::origin::Origin;
 
-/// What the operator knows about a node that finds no data.
+/// The startup mode, which tells a node what to conclude if it finds no data.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Beginning {
-    /// The cluster is new, so the node may be new too. This can stay on the command line after the first start.
+    /// The cluster is new, so the node may be new too. This option can stay on the command line after the first start.
     NewCluster,
-    /// The cluster has run before, so a node without data has lost them.
+    /// The cluster has run before, so a node without data must have lost it.
     Member,
-    /// A peer has shown that the node has lost its data: see `KnownNodes::lost`. What the node has stored since then is
-    /// removed.
+    /// A peer has shown that the node has lost its data (see `KnownNodes::lost`). Anything that the node has stored
+    /// since the loss is removed.
     Lost,
 }
 
-/// A data directory with an open log.
+/// The state of a data directory after its log has been opened.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Files {
     /// What the log contains.
     pub records: Records,
-    /// Whether the mark of a new member exists.
+    /// Whether the founding marker exists.
     pub has_mark: bool,
-    /// The file of known nodes.
+    /// The state of the `known-nodes` file.
     pub known: KnownFile,
 }
 
-/// What a log contains.
+/// The kinds of records that a log contains.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Records {
-    /// No record.
+    /// The log is empty.
     None,
-    /// Only the beginning of a recovery.
-    Recovery,
+    /// Only records that start a recovery.
+    RecoveryOnly,
     /// Other records, such as promises and votes.
     Used,
 }
 
 impl Records {
-    /// `recovers` returns whether a record belongs to the beginning of a recovery.
-    pub fn of<R>(records: &[R], recovers: impl Fn(&R) -> bool) -> Self {
+    /// Classifies a log. `starts_recovery` returns whether a record is one of those that start a recovery.
+    pub fn classify<R>(records: &[R], starts_recovery: impl Fn(&R) -> bool) -> Self {
         match records {
             [] => Self::None,
-            _ if records.iter().all(recovers) => Self::Recovery,
+            _ if records.iter().all(starts_recovery) => Self::RecoveryOnly,
             _ => Self::Used,
         }
     }
 
-    /// Whether the log has no promise and no vote, so that it may be removed.
+    /// Whether the log contains no promises or votes, so that it can safely be removed.
     pub fn are_unused(self) -> bool {
         self != Self::Used
     }
 }
 
-/// What the file of known nodes shows about earlier runs.
+/// What the `known-nodes` file reveals about earlier runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum KnownFile {
-    /// There is no such file.
+    /// The file doesn't exist.
     Absent,
-    /// The node was started as one that has lost its data, but no peer has shown that it had any.
-    WithoutProof,
-    /// Any other file, also a damaged one.
+    /// The node was started on the assumption that it had lost its data, but no peer has shown that it ever had any.
+    LossUnproved,
+    /// The file exists with any other contents, or is damaged.
     Present,
 }
 
-/// A change of a data directory.
+/// A change that the driver must make to the data directory.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Change {
-    /// Remove the file of known nodes.
+    /// Remove the `known-nodes` file.
     RemoveKnownFile,
     /// Remove all records from the log.
     ClearLog,
-    /// Remove the mark, if it exists.
-    RemoveMark,
-    /// Create the mark.
-    WriteMark,
+    /// Remove the founding marker, if it exists.
+    RemoveMarker,
+    /// Create the founding marker.
+    WriteMarker,
 }
 
-/// A node with the mark, but without a log, has lost its data. The mark goes before a new log is created. Otherwise, a
-/// crash could leave it beside the new log, and the node would seem to be complete.
-pub fn before_log(has_mark: bool, has_log: bool) -> Option<Change> {
-    (has_mark && !has_log).then_some(Change::RemoveMark)
+/// Returns the change to make before the log is opened or created.
+///
+/// A node that has the marker but no log has lost its data. The marker must be removed before a new log is created.
+/// Otherwise, a crash could leave it next to the new log, and the node's data would appear to be intact.
+pub fn change_before_opening_log(has_marker: bool, has_log: bool) -> Option<Change> {
+    (has_marker && !has_log).then_some(Change::RemoveMarker)
 }
 
-/// The changes that the directory needs, and the origin of its data after them.
+/// Returns the changes that the directory needs, and the origin of its data once they have been applied.
 pub fn open(beginning: Beginning, mut files: Files) -> (Vec<Change>, Origin) {
     if beginning == Beginning::Lost {
-        // The mark goes first. Otherwise, a crash could leave it beside the empty log, and the node would seem never to
-        // have voted. The file of known nodes stays until it is replaced, because it shows that this node is not new.
-        return ([Change::RemoveMark, Change::ClearLog].into(), Origin::Lost);
+        // Remove the marker first. Otherwise, a crash could leave it next to the empty log, and the node would appear
+        // never to have voted. `known-nodes` stays until it is replaced, because it shows that this node isn't new.
+        return ([Change::RemoveMarker, Change::ClearLog].into(), Origin::Lost);
     }
+
     let may_be_new = beginning == Beginning::NewCluster;
     let mut changes = Vec::new();
-    // The operator has forgotten --new-cluster at the first start, and now repairs this.
-    if may_be_new && files.records == Records::Recovery && files.known == KnownFile::WithoutProof {
+    // The operator forgot `--new-cluster` on the first start and has now added it.
+    if may_be_new && files.records == Records::RecoveryOnly && files.known == KnownFile::LossUnproved {
         changes.extend([Change::RemoveKnownFile, Change::ClearLog]);
         files = Files { records: Records::None, known: KnownFile::Absent, ..files };
     }
+
     let origin = if files.records != Records::None || files.has_mark {
         Origin::Earlier
     } else if may_be_new && files.known == KnownFile::Absent {
-        changes.push(Change::WriteMark);
+        changes.push(Change::WriteMarker);
         Origin::NewCluster
     } else {
         Origin::Lost

@@ -1,84 +1,102 @@
-//! Decides whether a node without data is a new member of a running cluster, or has lost its disk.
+//! Decides whether a node without data is a new member of a running cluster or has lost its disk.
 //!
-//! Its options cannot tell, because `--join` stays in a service file. So the node asks the leader. Only a *learner* is
-//! new: no promise and no vote of a learner has ever counted. A voter without data has lost them.
+//! The node's options don't settle this, because `--join` remains in a service file, so the node asks the leader. Only
+//! a *learner* (a non-voting member) can be new, since none of its promises or votes have ever counted. A voter without
+//! data must have lost it.
 
 use paxos_members::Report;
 use paxos_quorums::Quorums;
 
 use crate::start::{
-    Answers, Guide, Intent, LeaderAnswer, Options, Plan, Question, Refusal, Remedy, Sighting, Step, Wait, open_and_run,
+    DiscoveredPeer, Intent, LeaderRequest, LeaderResponse, OpenPlan, Options, PeerStatus, Refusal, Remedy, Step,
+    StepResults, WaitReason, open_and_run,
 };
 
-/// The node has no data, and other first members than `peer`. It joins if that cluster expects it at its address. With
-/// another address, it could take the place of a running node of another cluster.
-pub(super) fn despite_options(options: &Options, answers: &Answers, peer: &Sighting) -> Step {
+/// Starts a node that has no data and whose initial members differ from those of `peer`. The node joins the peer's
+/// cluster if that cluster expects it at its address. At any other address, it could take the place of a running node
+/// in another cluster.
+pub(super) fn start_with_mismatched_peer(options: &Options, results: &StepResults, peer: &PeerStatus) -> Step {
     let node = options.node;
     if peer.has_removed(node) && options.intent != Intent::NewCluster {
         return Step::Refuse(Refusal::Removed);
     }
-    let is_expected = peer.has_changed() && peer.now.members.addresses.get(&node) == Some(&options.address);
+
+    let is_expected =
+        peer.has_changed_membership() && peer.configuration.members.addresses.get(&node) == Some(&options.address);
     if is_expected || options.intent == Intent::Join {
-        return join(options, answers, Some((peer.node, peer.address.clone())));
+        return start_via_leader(options, results, Some((peer.node, peer.address.clone())));
     }
-    let remedy = if peer.now.nodes().contains(node) && !peer.has_changed() {
-        Remedy::SameOptions
-    } else if peer.now.all_voters().contains(node) && !options.recovers {
-        Remedy::NewId
+
+    let remedy = if peer.configuration.nodes().contains(node) && !peer.has_changed_membership() {
+        Remedy::UseSameOptions
+    } else if peer.configuration.all_voters().contains(node) && !options.can_recover {
+        Remedy::UseNewId
     } else {
         Remedy::Join
     };
-    Step::Refuse(Refusal::OtherFirstMembers(peer.clone(), remedy))
+    Step::Refuse(Refusal::OtherInitialMembers(peer.clone(), remedy))
 }
 
-/// Asks the leader until it names this node.
-pub(super) fn join(options: &Options, answers: &Answers, guide: Option<Guide>) -> Step {
-    use LeaderAnswer::{Chosen, Failed, Fixed, Founding, Members};
+/// Starts a node by consulting the leader, and retries until the leader's report lists this node.
+pub(super) fn start_via_leader(
+    options: &Options,
+    results: &StepResults,
+    discovered_peer: Option<DiscoveredPeer>,
+) -> Step {
+    use LeaderResponse::{Chosen, Failed, FixedMembership, InitialMembers, Members};
 
     if options.expects_data {
         return Step::Refuse(Refusal::DataExpected);
     }
-    if !options.knows_peers && guide.is_none() {
+    if !options.knows_peers && discovered_peer.is_none() {
         return Step::Refuse(Refusal::NoPeers);
     }
-    let is_named = |Report { configuration: now, .. }: &Report| now.nodes().union(now.removed).contains(options.node);
-    match answers.leader.as_slice() {
-        [.., Fixed] => Step::Refuse(Refusal::FixedMembers),
-        [.., Failed(why)] => Step::Wait(Wait::NoLeader(why.clone())),
-        [] => Step::AskLeader(Question::Members, guide),
-        [Members(report)] if !is_named(report) => Step::Wait(Wait::NotAMember),
-        // A change that makes this node a voter can be on its way, with votes from a disk that is lost now. When a
-        // later command is chosen, the leader knows every such change. So only a report after this command counts.
-        [Members(_)] => Step::AskLeader(Question::Command, guide),
-        [Members(_), Chosen] => Step::AskLeader(Question::Founding, guide),
-        [Members(_), Chosen, Founding(..)] => Step::AskLeader(Question::Members, guide),
-        [Members(_), Chosen, Founding(first, protocol), Members(report)] => {
-            obstacle(options, protocol, report).unwrap_or_else(|| admit(options, answers, *first, report, guide))
+
+    let is_listed = |report: &Report| {
+        let configuration = &report.configuration;
+        configuration.nodes().union(configuration.removed).contains(options.node)
+    };
+    match results.leader_responses.as_slice() {
+        [.., FixedMembership] => Step::Refuse(Refusal::FixedMembership),
+        [.., Failed(reason)] => Step::Wait(WaitReason::NoLeader(reason.clone())),
+        [] => Step::QueryLeader(LeaderRequest::Members, discovered_peer),
+        [Members(report)] if !is_listed(report) => Step::Wait(WaitReason::NotAMember),
+        // A membership change that makes this node a voter may still be in flight, with votes from a disk that has
+        // since been lost. Once a later command is chosen, the leader knows about every such change, so only a report
+        // after that command can be trusted.
+        [Members(_)] => Step::QueryLeader(LeaderRequest::AnyCommand, discovered_peer),
+        [Members(_), Chosen] => Step::QueryLeader(LeaderRequest::InitialMembers, discovered_peer),
+        [Members(_), Chosen, InitialMembers(..)] => Step::QueryLeader(LeaderRequest::Members, discovered_peer),
+        [Members(_), Chosen, InitialMembers(initial_members, protocol), Members(report)] => {
+            wait_or_refuse(options, protocol, report)
+                .unwrap_or_else(|| start_with_report(options, results, *initial_members, report, discovered_peer))
         }
         other => panic!("the leader's replies don't match the questions: {other:?}"),
     }
 }
 
-/// Why the node cannot start with this report of the leader.
-fn obstacle(options: &Options, protocol: &str, report: &Report) -> Option<Step> {
-    let now = &report.configuration;
-    let is_learner = now.members.learners.contains(options.node);
+/// Returns the step to take instead of starting, if the leader's report shows that the node must wait or must not run.
+fn wait_or_refuse(options: &Options, protocol: &str, report: &Report) -> Option<Step> {
+    let configuration = &report.configuration;
+    let is_learner = configuration.members.learners.contains(options.node);
     let progress = report.progress.get(&options.node);
-    // A node that has just stepped down has forgotten which slots a learner had.
+
+    // A leader that has just stepped down has forgotten which slots a learner had.
     if is_learner && progress.is_none() {
-        return Some(Step::Wait(Wait::FormerLeader(report.node)));
+        return Some(Step::Wait(WaitReason::FormerLeader(report.node)));
     }
+
     let refusal = if protocol != options.protocol {
         Refusal::OtherProtocol(protocol.into())
-    } else if now.may_stop().contains(options.node) {
+    } else if configuration.may_stop().contains(options.node) {
         Refusal::Removed
-    } else if is_learner && progress.is_some_and(|slot| 0 < slot.0) {
-        // The leader could make this node a voter before it has these slots again. A recovery would need all voters,
-        // and a learner often waits to replace a dead one.
-        Refusal::LostLearner(now.clone())
-    } else if !is_learner && !options.recovers {
-        Refusal::LostVoter(now.clone())
-    } else if now.members.number == 0 {
+    } else if is_learner && progress.is_some_and(|slot| slot.0 > 0) {
+        // The leader could promote this node to a voter before it has fetched these slots again. Recovery isn't an
+        // option, because it needs all voters and a learner is often waiting to replace a dead one.
+        Refusal::LostLearner(configuration.clone())
+    } else if !is_learner && !options.can_recover {
+        Refusal::LostVoter(configuration.clone())
+    } else if configuration.members.number == 0 {
         Refusal::FirstMember
     } else {
         return None;
@@ -86,7 +104,14 @@ fn obstacle(options: &Options, protocol: &str, report: &Report) -> Option<Step> 
     Some(Step::Refuse(refusal))
 }
 
-fn admit(options: &Options, answers: &Answers, first: Quorums, report: &Report, guide: Option<Guide>) -> Step {
-    let beginning = answers.beginning(report.configuration.members.learners.contains(options.node));
-    open_and_run(options, answers, Plan { first, beginning, guide, report: Some(report.clone()) }, true)
+fn start_with_report(
+    options: &Options,
+    results: &StepResults,
+    initial_members: Quorums,
+    report: &Report,
+    discovered_peer: Option<DiscoveredPeer>,
+) -> Step {
+    let startup_mode = results.startup_mode(report.configuration.members.learners.contains(options.node));
+    let plan = OpenPlan { initial_members, startup_mode, discovered_peer, report: Some(report.clone()) };
+    open_and_run(options, results, plan, true)
 }

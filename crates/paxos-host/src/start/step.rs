@@ -1,4 +1,4 @@
-//! The results of a start: what the node does next, and why it waits or refuses to run.
+//! The outputs of a node's startup decisions: what it does next, and why it waits or refuses to run.
 
 use alloc::string::String;
 use core::time::Duration;
@@ -9,132 +9,140 @@ use paxos_quorums::Quorums;
 
 use crate::{
     origin::Origin,
-    start::{Sighting, data::Beginning},
+    start::{PeerStatus, data::Beginning},
 };
 
-/// What a node that starts does next. The results go into its [`Answers`](super::Answers).
+/// The next action of a starting node. The driver performs it and adds any result to the
+/// [`StepResults`](super::StepResults).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Step {
-    /// Run as a first member of a new cluster.
-    Found(Run),
-    /// Run with the records in the log.
-    Resume(Run),
-    /// Run as a new learner.
-    Join(Run),
-    /// Run with the recovery rule of the protocol: do not vote before all other nodes have answered.
-    Recover(Run),
-    /// Do not run.
+    /// Run as an initial member of a new cluster.
+    FoundCluster(RunPlan),
+    /// Run with the existing records in the log.
+    Resume(RunPlan),
+    /// Run as a new learner (a non-voting member).
+    Join(RunPlan),
+    /// Run the protocol's recovery procedure, in which the node doesn't vote until all other nodes have replied.
+    Recover(RunPlan),
+    /// Exit without running.
     Refuse(Refusal),
-    /// Pause for [`RETRY_PAUSE`](super::RETRY_PAUSE), and clear `leader`.
-    Wait(Wait),
-    /// Restore the backup, unless an earlier start has done so. Call `note_restore`, and then read the disk again.
+    /// Sleep for [`RETRY_DELAY`](super::RETRY_DELAY), then clear `leader_responses`.
+    Wait(WaitReason),
+    /// Restore the backup, unless an earlier start has already done so. Call `note_restore`, and then read the disk
+    /// again.
     Restore,
-    /// Ask all known addresses once, also that of this node, with this time limit. Add the next answers to `peers`.
-    /// When no more can come, set `has_all_peers`.
-    AskPeers(Duration),
-    /// Ask the leader as a client of the other known nodes and of the guide. Add the result to `leader`.
-    AskLeader(Question, Option<Guide>),
-    /// Open the log as [`data`](super::data) describes, and set `opened`. A log with another identity does not open,
-    /// and the start fails.
-    Open(Plan),
+    /// Query every known address once, including this node's own, with this timeout. Add responses to `peers` as they
+    /// arrive, and set `is_peer_query_done` when no more can follow.
+    QueryPeers(Duration),
+    /// Send a request to the leader, acting as a client of the other known nodes and of the discovered peer. Add the
+    /// result to `leader_responses`.
+    QueryLeader(LeaderRequest, Option<DiscoveredPeer>),
+    /// Open the log as described in [`data`](super::data), and set `opened`. If the log has a different identity, it
+    /// can't be opened and the start fails.
+    Open(OpenPlan),
 }
 
-/// A node and its address. It has shown which cluster expects this node, and counts like an entry of `--peers`.
-pub type Guide = (NodeId, String);
+/// The ID and address of a peer that has revealed which cluster expects this node. It is treated like an entry in
+/// `--peers`.
+pub type DiscoveredPeer = (NodeId, String);
 
-/// A question to the leader.
+/// A request that a node without data sends to the leader.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Question {
-    /// Ask for its report.
+pub enum LeaderRequest {
+    /// Fetch the leader's membership report.
     Members,
-    /// Let it get any command chosen. The result of the command does not matter.
-    Command,
-    /// Ask for the first members and the protocol.
-    Founding,
+    /// Have the leader get a command chosen. Any command will do, and its result is ignored.
+    AnyCommand,
+    /// Fetch the cluster's initial members and protocol.
+    InitialMembers,
 }
 
-/// How a node opens its data.
+/// The parameters for opening a node's data.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Plan {
-    /// The first members, for the identity of the node.
-    pub first: Quorums,
-    /// What it means if the log is empty.
-    pub beginning: Beginning,
-    /// A further peer.
-    pub guide: Option<Guide>,
-    /// The report of the leader, if it is not stored yet. Store its members and `first` before the log is created.
+pub struct OpenPlan {
+    /// The initial members, which become part of the node's identity.
+    pub initial_members: Quorums,
+    /// How to interpret an empty log.
+    pub startup_mode: Beginning,
+    /// A peer to use in addition to those in `--peers`.
+    pub discovered_peer: Option<DiscoveredPeer>,
+    /// The leader's report, if it hasn't been stored yet. Store its membership and `initial_members` before creating
+    /// the log.
     pub report: Option<Report>,
 }
 
-/// How a node runs.
+/// The parameters for one run of a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Run {
-    /// The first members, for the process.
-    pub first: Quorums,
-    /// The origin with which the file of known nodes is opened.
+pub struct RunPlan {
+    /// The initial members to create the process with.
+    pub initial_members: Quorums,
+    /// The origin with which to open the `known-nodes` file.
     pub origin: Origin,
-    /// Whether this run creates a cluster without other members. It calls no peer, so a caller can show that it has
-    /// lost data.
+    /// Whether this run creates a single-node cluster. The node has no peers to connect to, so a caller's evidence is
+    /// enough to show that it has lost its data.
     pub founds_alone: bool,
-    /// Whether the options create a cluster of this node alone, and no file names later members. This is also true
-    /// after a restart. Such a node accepts writes without a peer, so its log is never cleared.
+    /// Whether the options describe a new cluster of only this node, and no file lists later members. Unlike
+    /// `founds_alone`, this remains true after a restart. Such a node accepts writes without any peer, so its log is
+    /// never cleared.
     pub(super) is_sole_founder: bool,
-    /// Whether the node has no promise, no vote and no file of members, so that it can still take other first members.
+    /// Whether the node has no promises, no votes and no members file, so that it can still adopt different initial
+    /// members.
     pub(super) is_unused: bool,
 }
 
-/// Why a node without data cannot start yet.
+/// Why a node without data can't start yet.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Wait {
-    /// The operator has not added it.
+pub enum WaitReason {
+    /// The operator hasn't added the node to the cluster.
     NotAMember,
-    /// No leader has answered, for this reason.
+    /// No leader responded. The string gives the reason.
     NoLeader(String),
-    /// This node has answered, but does not lead any more.
+    /// The given node responded, but is no longer the leader.
     FormerLeader(NodeId),
 }
 
-/// Why a node does not run.
+/// Why a node refuses to run.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Refusal {
-    /// It was removed from its cluster.
+    /// The node was removed from its cluster.
     Removed,
-    /// An earlier run has found that the nodes disagree, with this message.
+    /// An earlier run found that the nodes disagree about a chosen value, and left this message.
     Disagreement(String),
-    /// It has created a cluster alone, and a caller knows earlier data of it, with this explanation.
+    /// The node created a single-node cluster, but a caller remembers its earlier data. The string gives the details.
     SecondCluster(String),
-    /// It has no log, but `--expect-data`.
+    /// The node was started with `--expect-data` but has no log.
     DataExpected,
-    /// It has no data, is not known to be new, and its protocol has no recovery rule.
+    /// The node has no data and isn't known to be new, and its protocol can't recover it.
     NoData,
-    /// It has run as a new node, but a peer knows earlier data, with this explanation. Its protocol has no recovery
-    /// rule.
+    /// The node ran as a new member, but a peer remembers its earlier data, and its protocol can't recover it. The
+    /// string gives the details.
     NotNew(String),
-    /// It is a voter of these members, has no data, and its protocol has no recovery rule.
+    /// The node is a voter in this configuration but has no data, and its protocol can't recover it.
     LostVoter(Configuration),
-    /// It is a learner of these members, and has lost slots that the leader counts on.
+    /// The node is a learner in this configuration and has lost slots that the leader relies on.
     LostLearner(Configuration),
-    /// It should join, but the members have never changed.
+    /// The node is trying to join, but the membership has never changed, so it must be an initial member.
     FirstMember,
-    /// It should join, but has no address of another node.
+    /// The node is trying to join, but doesn't know any other node's address.
     NoPeers,
-    /// It should join, but the members of the cluster cannot change.
-    FixedMembers,
-    /// It should join, but the cluster uses this other protocol.
+    /// The node is trying to join, but the cluster doesn't support membership changes.
+    FixedMembership,
+    /// The node is trying to join, but the cluster uses a different protocol, which the string names.
     OtherProtocol(String),
-    /// It has no data, and this peer runs a cluster with other first members, which does not expect it.
-    OtherFirstMembers(Sighting, Remedy),
-    /// It has promised or voted with other first members than those of this peer.
-    UsedLog(Sighting),
+    /// The node has no data, and this peer belongs to a cluster that has different initial members and doesn't expect
+    /// the node.
+    OtherInitialMembers(PeerStatus, Remedy),
+    /// The node has already promised or voted with initial members that differ from this peer's.
+    ConflictingLog(PeerStatus),
 }
 
-/// How a node without data can become a part of a cluster with other first members.
+/// What the operator must do to bring a node without data into a cluster that has different initial members.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Remedy {
-    /// It is one of them, and needs their `--peers` and `--quorums`.
-    SameOptions,
-    /// It cannot return as a voter, and must join with an unused ID.
-    NewId,
-    /// It needs `--join`.
+    /// The node is one of the initial members, and needs the same `--peers` and `--quorums` as the others.
+    UseSameOptions,
+    /// The node can't return as a voter, and must join with an unused ID.
+    UseNewId,
+    /// The node must be started with `--join`.
     Join,
 }

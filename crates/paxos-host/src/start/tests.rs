@@ -1,9 +1,10 @@
-//! The small world of these tests: the node n3, and what it can find in a cluster.
+//! Fixtures for the startup tests. The node under test is always n3, and the fixtures describe its options, its disk
+//! and the clusters that it can find.
 
-mod table;
+mod scenarios;
 
-mod all_cases;
 mod data;
+mod exhaustive;
 mod running;
 
 use alloc::{format, vec::Vec};
@@ -18,103 +19,120 @@ use super::{
     *,
 };
 
-/// What n3 is in a cluster. Only with `Founder` have the members never changed.
+/// The role of n3 in a cluster. With every role except `Founder`, the membership has changed.
 #[derive(Clone, Copy, Debug, PartialEq)]
 enum Role {
     Founder,
     Voter,
-    /// A voter at another address.
-    Moved,
-    /// A voter whose removal is not settled.
-    OldVoter,
+    /// A voter that the cluster expects at a different address.
+    MovedVoter,
+    /// A voter whose removal is still in progress.
+    OutgoingVoter,
     Learner,
     Removed,
-    Unknown,
+    NonMember,
 }
 
 use Role::*;
 
-fn nodes(count: u8) -> Quorums {
+/// Majority quorums over the first `count` nodes.
+fn majority_of(count: u8) -> Quorums {
     Quorums::majority(NodeSet::first(count)).unwrap()
 }
 
-fn multi(intent: Intent) -> Options {
+fn multi_paxos(intent: Intent) -> Options {
     Options {
-        node: NODE,
+        node: N3,
         address: "n3:1".into(),
         knows_peers: true,
-        first: nodes(3),
+        initial_members: majority_of(3),
         intent,
         expects_data: false,
         protocol: "ours".into(),
         has_leader: true,
-        recovers: true,
+        can_recover: true,
     }
 }
 
 fn raft(intent: Intent) -> Options {
-    Options { recovers: false, ..multi(intent) }
+    Options { can_recover: false, ..multi_paxos(intent) }
 }
 
 fn leaderless(intent: Intent) -> Options {
     Options { has_leader: false, ..raft(intent) }
 }
 
-fn alone(options: Options) -> Options {
-    Options { first: Quorums::majority(NodeSet::only(NODE)).unwrap(), knows_peers: false, ..options }
+fn single_node(options: Options) -> Options {
+    Options { initial_members: Quorums::majority(NodeSet::only(N3)).unwrap(), knows_peers: false, ..options }
 }
 
-fn log_of(first: Quorums) -> Disk {
-    Disk { is_empty: false, log: Log::Of(membership(&first)), ..EMPTY }
+fn disk_with_log(initial_members: Quorums) -> DiskState {
+    DiskState { is_empty: false, log: LogState::Present(membership_text(&initial_members)), ..EMPTY_DISK }
 }
 
-fn members(role: Role) -> Configuration {
-    let own = |is_in| if is_in { NodeSet::only(NODE) } else { NodeSet::EMPTY };
-    let mut now = Configuration::first(nodes(if matches!(role, Founder | Voter | Moved) { 3 } else { 2 }), 1);
-    now.members.number = u64::from(role != Founder);
-    now.members.learners = own(role == Learner);
-    now.old = (role == OldVoter).then(|| nodes(3));
-    now.removed = own(matches!(role, OldVoter | Removed));
-    now.members.addresses =
-        now.nodes().iter().map(|node| (node, format!("{node}:{}", 1 + u8::from(role == Moved)))).collect();
-    now
+/// A cluster configuration in which n3 has this role.
+fn configuration_with(role: Role) -> Configuration {
+    let n3_if = |condition| if condition { NodeSet::only(N3) } else { NodeSet::EMPTY };
+    let mut configuration =
+        Configuration::first(majority_of(if matches!(role, Founder | Voter | MovedVoter) { 3 } else { 2 }), 1);
+
+    configuration.members.number = u64::from(role != Founder);
+    configuration.members.learners = n3_if(role == Learner);
+    configuration.old = (role == OutgoingVoter).then(|| majority_of(3));
+    configuration.removed = n3_if(matches!(role, OutgoingVoter | Removed));
+
+    configuration.members.addresses = configuration
+        .nodes()
+        .iter()
+        .map(|node| (node, format!("{node}:{}", 1 + u8::from(role == MovedVoter))))
+        .collect();
+    configuration
 }
 
-/// The answer of n1, in a cluster that has begun with `first` nodes.
-fn peer(first: u8, role: Role) -> Sighting {
-    Sighting {
+/// The status of n1, in a cluster that started with `initial_count` nodes and in which n3 has this role.
+fn peer_status(initial_count: u8, role: Role) -> PeerStatus {
+    PeerStatus {
         node: NodeId(1),
         address: "n1:1".into(),
         protocol: "ours".into(),
-        first: nodes(first),
-        now: members(role),
-        has_begun: true,
+        initial_members: majority_of(initial_count),
+        configuration: configuration_with(role),
+        has_chosen_slot: true,
         is_same_cluster: false,
     }
 }
 
-/// The report of a leader that believes that n3 has this many slots.
-fn report(configuration: Configuration, slots: Option<u64>) -> LeaderAnswer {
-    let progress = slots.map(|slots| (NODE, Slot(slots))).into_iter().collect();
-    LeaderAnswer::Members(Report { node: NodeId(1), configuration, learned: Slot(9), progress, alive: NodeSet::EMPTY })
+/// A report from a leader that believes that n3 has this many slots.
+fn leader_report(configuration: Configuration, slots: Option<u64>) -> LeaderResponse {
+    let progress = slots.map(|slots| (N3, Slot(slots))).into_iter().collect();
+    LeaderResponse::Members(Report {
+        node: NodeId(1),
+        configuration,
+        learned: Slot(9),
+        progress,
+        alive: NodeSet::EMPTY,
+    })
 }
 
-fn all_files() -> Vec<Files> {
-    let mut all = Vec::new();
-    for records in [Records::None, Records::Recovery, Records::Used] {
-        for known in [KnownFile::Absent, KnownFile::WithoutProof, KnownFile::Present] {
-            all.extend([false, true].map(|has_mark| Files { records, has_mark, known }));
+/// Every combination of log contents, `known-nodes` file and founding marker.
+fn all_directory_states() -> Vec<Files> {
+    let mut states = Vec::new();
+    for records in [Records::None, Records::RecoveryOnly, Records::Used] {
+        for known in [KnownFile::Absent, KnownFile::LossUnproved, KnownFile::Present] {
+            states.extend([false, true].map(|has_mark| Files { records, has_mark, known }));
         }
     }
-    all
+    states
 }
 
-fn opened(beginning: Beginning, files: Files) -> Opened {
-    let (changes, origin) = open(beginning, files);
-    Opened { origin, records: data::after(files, &changes).records }
+/// Opens a data directory and applies the resulting changes.
+fn open_data(mode: Beginning, files: Files) -> OpenedData {
+    let (changes, origin) = open(mode, files);
+    OpenedData { origin, records: data::apply_changes(files, &changes).records }
 }
 
-const NODE: NodeId = NodeId(3);
-const ROLES: [Role; 7] = [Founder, Voter, Moved, OldVoter, Learner, Removed, Unknown];
-const EMPTY: Disk = Disk { is_empty: true, log: Log::Absent, members: None, disagreement: None, second_cluster: None };
+const N3: NodeId = NodeId(3);
+const ROLES: [Role; 7] = [Founder, Voter, MovedVoter, OutgoingVoter, Learner, Removed, NonMember];
+const EMPTY_DISK: DiskState =
+    DiskState { is_empty: true, log: LogState::Absent, members: None, disagreement: None, second_cluster: None };
 const NO_FILES: Files = Files { records: Records::None, has_mark: false, known: KnownFile::Absent };

@@ -19,7 +19,7 @@ fn parse_claim(text: &str) -> ClusterClaim {
     for part in text.split('+').map(str::as_bytes) {
         for &digit in part.iter().filter(|byte| byte.is_ascii_digit()) {
             let mark = if part[0].is_ascii_uppercase() { [part[0]; 8] } else { [part[0], digit, 0, 0, 0, 0, 0, 0] };
-            id.inherit(&ClusterId::common(NodeSet::only(NodeId(digit - b'0')), mark));
+            id.merge(&ClusterId::with_shared_mark(NodeSet::only(NodeId(digit - b'0')), mark));
         }
     }
     ClusterClaim((text != "old").then_some(id))

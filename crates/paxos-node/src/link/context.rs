@@ -5,7 +5,7 @@
 
 use std::{future::pending, io};
 
-use paxos_host::peers::{self, Notice, Unmet};
+use paxos_host::peers::{self, HandshakeError, Notice};
 use paxos_process::{NodeId, NodeSet};
 use tracing::{info, warn};
 
@@ -56,7 +56,7 @@ impl NodeContext {
     /// Checks the reply of a peer that has proved that it holds the key and has admitted this node.
     pub(crate) fn check_peer_reply(&self, peer: NodeId, fields: Option<&Fields>) -> Result<(), ReadError> {
         let statement = Fields::decode_statement(fields)?;
-        self.update_state(|handshake| handshake.admitted(peer, &statement))?;
+        self.update_state(|handshake| handshake.on_admitted(peer, &statement))?;
         self.versions.record_handshake(peer, fields.is_some());
         Ok(())
     }
@@ -87,7 +87,7 @@ impl NodeContext {
             let run_step = |roster: Option<&mut _>| {
                 let mut handshake = Handshake {
                     identity: self.identity.as_borrowed(),
-                    known: known_nodes.as_deref_mut(),
+                    known_ids: known_nodes.as_deref_mut(),
                     roster,
                     pasts: &mut pasts,
                     uptime: self
@@ -121,20 +121,20 @@ impl NodeContext {
     }
 }
 
-impl From<Unmet> for ReadError {
-    fn from(unmet: Unmet) -> Self {
+impl From<HandshakeError> for ReadError {
+    fn from(unmet: HandshakeError) -> Self {
         match unmet {
-            Unmet::Refused(reason) => Self::Protocol(reason),
+            HandshakeError::Rejected(reason) => Self::Protocol(reason),
             // This is normal while a cluster is starting, so avoid a rejection, which the caller would log as a
             // warning.
-            Unmet::TooEarly => Self::Io(io::Error::other("this node has not reached its own peers yet")),
+            HandshakeError::TooEarly => Self::Io(io::Error::other("this node has not reached its own peers yet")),
         }
     }
 }
 
 fn log_notice(node: NodeId, notice: Notice) {
     match notice {
-        Notice::CallerWaits(peer) => info!(
+        Notice::CallerMustWait(peer) => info!(
             target: "paxos::link", %node, from = %peer,
             "this new node won't accept the connection until it has reached a node in --peers, which is normal during \
              startup. If all of those nodes have been replaced, list a current member in --peers and restart this node \

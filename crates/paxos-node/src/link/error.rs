@@ -3,7 +3,7 @@
 use std::{error::Error, fmt, io};
 
 use paxos_codec::{DecodeError, FrameError};
-use paxos_host::peers::OTHER_NAME;
+use paxos_host::peers::WRONG_CLUSTER_PREFIX;
 
 use super::tls::is_tls_error;
 
@@ -138,7 +138,7 @@ impl ClientError {
     pub fn mismatch(&self) -> Option<Mismatch> {
         match self {
             Self::Refused(reason) if is_tls_error(reason) => Some(Mismatch::Tls),
-            Self::Refused(reason) if reason.contains(OTHER_NAME) => Some(Mismatch::Name),
+            Self::Refused(reason) if reason.contains(WRONG_CLUSTER_PREFIX) => Some(Mismatch::Name),
             _ => None,
         }
     }

@@ -29,14 +29,14 @@ impl Fingerprint {
     #[must_use]
     pub fn is_foreign(&self, other: &Self) -> bool {
         let ids = self.non_empty_cluster_id().zip(other.non_empty_cluster_id());
-        ids.is_some_and(|(ours, theirs)| ours.contradicts(theirs) || ours.is_twin(theirs))
+        ids.is_some_and(|(ours, theirs)| ours.contradicts(theirs) || ours.is_separate_restore(theirs))
     }
 
     /// Whether the two nodes definitely belong to the same cluster or to copies of it.
     #[must_use]
     pub fn is_same_cluster(&self, other: &Self) -> bool {
         let ids = self.non_empty_cluster_id().zip(other.non_empty_cluster_id());
-        ids.is_some_and(|(ours, theirs)| ours.is_same(theirs))
+        ids.is_some_and(|(ours, theirs)| ours.is_same_cluster(theirs))
     }
 
     /// Returns the node's incarnation number, which it picks at random on startup if its cluster supports membership

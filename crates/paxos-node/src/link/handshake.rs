@@ -101,7 +101,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Channel<S> {
         let fields = hello
             .fields
             .as_ref()
-            .map(|_| Fields::new(&context.read_state(|handshake| handshake.answer(hello.peer_id()))));
+            .map(|_| Fields::new(&context.read_state(|handshake| handshake.reply(hello.peer_id()))));
         let node = context.identity.node;
 
         let Some(key) = key else {
@@ -290,7 +290,7 @@ mod tests {
     use paxos_host::{
         cluster_id::ClusterId,
         origin::Origin,
-        peers::{Files, Handshake, Identity, Known, Pasts, Statement},
+        peers::{Handshake, HandshakeInfo, Identity, InMemoryDirectory, KnownIds, PastTracker},
     };
 
     use super::*;
@@ -324,19 +324,20 @@ mod tests {
     fn a_hello_for_a_large_cluster_fits_in_the_first_frame() {
         let membership = format!("{} 32 of 63", paxos_process::NodeSet::first(63));
         let role = Role::Peer { id: NodeId(3), to: NodeId(1), membership, protocol: "x".repeat(100) };
-        let cluster_id = Some(ClusterId::common(paxos_process::NodeSet::first(63), [1; 8]));
-        let files = Files { cluster_id, ..Files::default() };
+        let cluster_id = Some(ClusterId::with_shared_mark(paxos_process::NodeSet::first(63), [1; 8]));
+        let files = InMemoryDirectory { cluster_id, ..InMemoryDirectory::default() };
         let handshake = Handshake {
             identity: Identity { node: NodeId(3), cluster: "", membership: "", protocol: "" },
-            known: Some(&mut Known::open(files, NodeId(3), Origin::Earlier, [3; 16]).unwrap()),
+            known_ids: Some(&mut KnownIds::open(files, NodeId(3), Origin::Earlier, [3; 16]).unwrap()),
             roster: None,
-            pasts: &mut Pasts::new(NodeId(3), 0),
+            pasts: &mut PastTracker::new(NodeId(3), 0),
             uptime: Duration::ZERO,
             notices: Vec::new(),
         };
 
         let address = Some(format!("{}:1", "x".repeat(62)).parse().unwrap());
-        let fields = Fields::new(&Statement { knows_changes: true, address, ..handshake.hello(NodeId(1)) });
+        let fields =
+            Fields::new(&HandshakeInfo { supports_membership_changes: true, address, ..handshake.hello(NodeId(1)) });
 
         let caller = CallerHandshake::new(&"x".repeat(255), Some(&test_key()), role, Some(fields)).unwrap();
         assert!(

@@ -64,7 +64,7 @@ use std::collections::BTreeMap;
 use paxos_codec::{EncodeError, FRAME_HEADER, decode, decode_first, encode};
 use paxos_host::{
     cluster_id::ClusterId,
-    peers::{self, Introduction, Statement, Testimony},
+    peers::{self, HandshakeInfo, Introduction, Testimony},
     routes::Presence,
 };
 use paxos_process::NodeId;
@@ -98,8 +98,15 @@ pub(crate) struct Fields(BTreeMap<u8, Vec<u8>>);
 
 impl Fields {
     /// Encodes what a node states about itself.
-    pub(crate) fn new(statement: &Statement<Address>) -> Self {
-        let Statement { introduction, cluster, testimony, knows_changes, address, presence } = statement;
+    pub(crate) fn new(statement: &HandshakeInfo<Address>) -> Self {
+        let HandshakeInfo {
+            introduction,
+            cluster_id: cluster,
+            testimony,
+            supports_membership_changes: knows_changes,
+            address,
+            presence,
+        } = statement;
         let entries = testimony.map(|testimony| testimony.entries()).filter(|entries| *entries != [None; 2]);
         let address = address.as_ref().map(Address::to_string).unwrap_or_default();
 
@@ -117,14 +124,14 @@ impl Fields {
     }
 
     /// Decodes what a peer states about itself. `fields` is `None` if the peer runs an older version.
-    pub(super) fn decode_statement(fields: Option<&Self>) -> Result<Statement<Address>, ReadError> {
+    pub(super) fn decode_statement(fields: Option<&Self>) -> Result<HandshakeInfo<Address>, ReadError> {
         let no_fields = Self::default();
         let fields = fields.unwrap_or(&no_fields);
-        Ok(Statement {
+        Ok(HandshakeInfo {
             introduction: fields.introduction().map_err(ReadError::Protocol)?,
-            cluster: fields.cluster_id().map_err(ReadError::Protocol)?,
+            cluster_id: fields.cluster_id().map_err(ReadError::Protocol)?,
             testimony: fields.testimony().map_err(ReadError::Protocol)?,
-            knows_changes: fields.0.contains_key(&MEMBERSHIP_CHANGES_FIELD),
+            supports_membership_changes: fields.0.contains_key(&MEMBERSHIP_CHANGES_FIELD),
             address: fields.address(),
             presence: fields.presence(),
         })

@@ -206,7 +206,7 @@ impl Link {
 
     /// Tries each known address of the peer in turn.
     async fn connect_with_key(&self, key: Option<&Key>) -> Result<(Channel<Stream>, bool), ReadError> {
-        if !self.context.read_state(|handshake| handshake.may_call(self.peer)) {
+        if !self.context.read_state(|handshake| handshake.may_connect(self.peer)) {
             return Err(io::Error::other(
                 "postponed, because a new node first connects to the peers that respond to the leader",
             )
@@ -298,7 +298,7 @@ impl Link {
         let (node, fields) =
             match timeout(HANDSHAKE_TIMEOUT, channel.initiate_handshake(&caller)).await.map_err(io::Error::from)? {
                 Err(ReadError::RejectedByPeer(reason)) => {
-                    self.context.update_state(|handshake| handshake.refused(self.peer, &reason));
+                    self.context.update_state(|handshake| handshake.on_rejected(self.peer, &reason));
                     return Err(ReadError::Protocol(reason));
                 }
                 other => other?,

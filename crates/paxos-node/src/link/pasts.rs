@@ -21,7 +21,7 @@ pub(crate) struct SharedPasts(Arc<Inner>);
 
 struct Inner {
     known_nodes: Option<KnownNodes>,
-    state: Mutex<peers::Pasts>,
+    state: Mutex<peers::PastTracker>,
     /// Set once the process has replayed its records.
     replay_finished: SetOnce<()>,
     /// Set once this node's data has turned out to be an old copy.
@@ -32,14 +32,14 @@ impl SharedPasts {
     /// Creates the state for `node`. If `known_nodes` is given, the data directory is marked when it turns out to be an
     /// old copy.
     pub(crate) fn new(node: NodeId, known_nodes: Option<KnownNodes>) -> Self {
-        let state = Mutex::new(peers::Pasts::new(node, RandomState::new().hash_one(node)));
+        let state = Mutex::new(peers::PastTracker::new(node, RandomState::new().hash_one(node)));
         Self(Arc::new(Inner { known_nodes, state, replay_finished: SetOnce::new(), old_copy_detected: SetOnce::new() }))
     }
 
     /// Records the pasts at startup. Call this after the process has replayed its records and before its first step,
     /// passing its `Process::past` as `past`.
     pub(crate) fn finish_replay(&self, past: &dyn Fn(NodeId) -> Past, peers: NodeSet) {
-        self.lock().replayed(past, peers);
+        self.lock().on_replayed(past, peers);
         let _ = self.0.replay_finished.set(()); // a node starts only once
     }
 
@@ -50,17 +50,17 @@ impl SharedPasts {
 
     /// Records that this node has stored `past`. Call this before sending the messages that prove it.
     pub(crate) fn record_proved(&self, past: Past) {
-        self.lock().proves(past);
+        self.lock().on_send(past);
     }
 
     /// Records that messages or a heartbeat from `peer` have proved that the peer has stored `past`.
     pub(crate) fn record_peer_past(&self, peer: NodeId, past: Past) {
-        self.lock().heard(peer, past);
+        self.lock().on_receive(peer, past);
     }
 
     /// Reports that the process itself has found some of its data missing, and marks the data as an old copy.
     pub(crate) fn report_missing(&self, missing: MissingPast) {
-        let reason = self.lock().found(missing).to_owned();
+        let reason = self.lock().on_missing_past(missing).to_owned();
         if let Some(known_nodes) = &self.0.known_nodes {
             known_nodes.lock().mark_old_copy(&reason);
         }
@@ -69,7 +69,7 @@ impl SharedPasts {
 
     /// Returns an explanation if this node has an old copy of its data.
     pub(crate) fn old_copy(&self) -> Option<OldCopy> {
-        self.lock().old_copy().map(OldCopy::new)
+        self.lock().old_copy_reason().map(OldCopy::new)
     }
 
     /// Waits until this node's data turns out to be an [old copy](Self::old_copy).
@@ -80,12 +80,12 @@ impl SharedPasts {
     /// Wakes the waiting tasks if an old copy has been detected. Call this after every handshake, since a handshake can
     /// detect one.
     pub(super) fn wake_if_old_copy(&self) {
-        if self.lock().old_copy().is_some() {
+        if self.lock().old_copy_reason().is_some() {
             let _ = self.0.old_copy_detected.set(()); // it may already be set
         }
     }
 
-    pub(crate) fn lock(&self) -> MutexGuard<'_, peers::Pasts> {
+    pub(crate) fn lock(&self) -> MutexGuard<'_, peers::PastTracker> {
         self.0.state.lock().expect("the lock is never poisoned")
     }
 }

@@ -28,7 +28,7 @@ impl PeerVersions {
     /// Whether this node may fall back to version 7 when connecting to `peer`.
     pub(super) fn may_downgrade(&self, peer: NodeId, known_nodes: Option<&KnownNodes>) -> bool {
         let used_version_8 = self.0.lock().expect("the lock is never poisoned").get(&peer).copied();
-        let has_stored_data_id = || known_nodes.is_some_and(|nodes| nodes.lock().data_ids().of(peer).is_some());
+        let has_stored_data_id = || known_nodes.is_some_and(|nodes| nodes.lock().data_ids().data_id_of(peer).is_some());
         !used_version_8.unwrap_or_else(has_stored_data_id)
     }
 }

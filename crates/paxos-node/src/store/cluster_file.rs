@@ -2,12 +2,12 @@
 
 use std::{fs, io, path::Path};
 
-use paxos_host::cluster_id::{ClusterId, FILE};
+use paxos_host::cluster_id::{CLUSTER_ID_FILE, ClusterId};
 use paxos_wal::replace_file;
 
 /// Reads the cluster ID from a data directory. Returns `None` if the file doesn't exist.
 pub(crate) fn read(directory: &Path) -> io::Result<Option<ClusterId>> {
-    let file = directory.join(FILE);
+    let file = directory.join(CLUSTER_ID_FILE);
     let bytes = match fs::read(&file) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
         bytes => bytes?,
@@ -24,12 +24,12 @@ pub(crate) fn read(directory: &Path) -> io::Result<Option<ClusterId>> {
 
 /// Writes the cluster ID to a data directory, replacing any existing one.
 pub(crate) fn write(id: &ClusterId, directory: &Path) -> io::Result<()> {
-    replace_file(&directory.join(FILE), &id.text())
+    replace_file(&directory.join(CLUSTER_ID_FILE), &id.to_text())
 }
 
 /// Removes the file if it exists. The removal becomes durable the next time a file in the directory is written.
 pub(super) fn remove(directory: &Path) -> io::Result<()> {
-    match fs::remove_file(directory.join(FILE)) {
+    match fs::remove_file(directory.join(CLUSTER_ID_FILE)) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
         result => result,
     }

@@ -9,7 +9,7 @@ use std::{
 
 use paxos_host::{
     cluster_id::ClusterId,
-    peers::{DataIds, Directory},
+    peers::{DataDirectory, DataIds},
 };
 use paxos_process::NodeId;
 use paxos_wal::replace_file;
@@ -23,7 +23,7 @@ pub(crate) struct IdFiles {
     pub(super) directory: PathBuf,
 }
 
-impl Directory for IdFiles {
+impl DataDirectory for IdFiles {
     type Error = io::Error;
 
     fn has_data_ids(&self) -> io::Result<bool> {
@@ -38,7 +38,7 @@ impl Directory for IdFiles {
     }
 
     fn create_data_ids(&mut self, ids: &DataIds) -> io::Result<()> {
-        replace_file(&known_nodes_path(&self.directory), &ids.text())
+        replace_file(&known_nodes_path(&self.directory), &ids.to_text())
     }
 
     fn store_data_ids(&mut self, ids: &DataIds) -> bool {

@@ -13,7 +13,7 @@ use std::{
 pub use paxos_host::origin::Origin;
 use paxos_host::{
     cluster_id::DataId,
-    peers::{DataIds, Known},
+    peers::{DataIds, KnownIds},
 };
 use paxos_process::{NodeId, NodeSet};
 use paxos_wal::sync_directory;
@@ -30,7 +30,7 @@ pub struct KnownNodes {
 }
 
 struct Shared {
-    ids: Mutex<Known<IdFiles>>,
+    ids: Mutex<KnownIds<IdFiles>>,
     /// Set once a peer has proved that this node has lost its data.
     data_loss_signal: SetOnce<()>,
 }
@@ -48,7 +48,7 @@ impl KnownNodes {
         getrandom::fill(&mut random_id).map_err(|error| io::Error::other(error.to_string()))?;
 
         let files = IdFiles { node, directory: directory.as_ref().into() };
-        let ids = Known::open(files, node, origin, random_id)?;
+        let ids = KnownIds::open(files, node, origin, random_id)?;
         let shared = Arc::new(Shared { ids: Mutex::new(ids), data_loss_signal: SetOnce::new() });
         Ok(Self { shared, opened_at: Instant::now() })
     }
@@ -86,20 +86,20 @@ impl KnownNodes {
     /// data before. The node stops when this happens, and must be restarted only as a node that has lost its data.
     #[must_use]
     pub fn lost(&self) -> Option<String> {
-        self.lock().lost().map(String::from)
+        self.lock().data_loss_reason().map(String::from)
     }
 
     /// Returns the peers whose data IDs this node has stored.
     #[doc(hidden)]
     #[must_use]
     pub fn met(&self) -> NodeSet {
-        self.lock().data_ids().met()
+        self.lock().data_ids().known_peers()
     }
 
     /// Records that the node's log contains a membership change. A cluster's sole founder then stops waiting for a peer
     /// to confirm that it is new, because nodes that join later cannot know that.
     pub fn members_have_changed(&self) {
-        self.lock().members_have_changed();
+        self.lock().on_membership_change();
     }
 
     /// Records that this run of the node creates a cluster with no other members.
@@ -108,7 +108,7 @@ impl KnownNodes {
     /// is enough to trigger [`lost`](Self::lost). If that happens, keep the node's data, because it may already have
     /// accepted writes.
     pub fn founds_alone(&self) {
-        self.lock().founds_alone();
+        self.lock().set_founds_alone();
     }
 
     /// Waits until a peer has proved that this node has lost its data (see [`lost`](Self::lost)).
@@ -119,12 +119,12 @@ impl KnownNodes {
     /// Wakes [`wait_for_data_loss`](Self::wait_for_data_loss) if the data is known to be lost. Call this after each
     /// handshake, which may have revealed the loss.
     pub(crate) fn wake_if_lost(&self) {
-        if self.lock().lost().is_some() {
+        if self.lock().data_loss_reason().is_some() {
             let _ = self.shared.data_loss_signal.set(()); // fails harmlessly if it is already set
         }
     }
 
-    pub(crate) fn lock(&self) -> MutexGuard<'_, Known<IdFiles>> {
+    pub(crate) fn lock(&self) -> MutexGuard<'_, KnownIds<IdFiles>> {
         self.shared.ids.lock().expect("the lock is never poisoned")
     }
 }

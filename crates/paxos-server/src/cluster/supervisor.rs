@@ -16,7 +16,7 @@ use std::{
 };
 
 use anyhow::Context;
-use paxos_host::peers::OLD_COPY;
+use paxos_host::peers::OLD_COPY_MESSAGE;
 use paxos_process::NodeId;
 use serde_json::Value;
 
@@ -295,7 +295,7 @@ pub fn must_stay_down(last_message: &str) -> bool {
 
 /// Like [`is_port_taken`], but checks for [`OldCopy`](super::Cause::OldCopy).
 pub fn has_old_copy(last_message: &str) -> bool {
-    last_message.contains(OLD_COPY)
+    last_message.contains(OLD_COPY_MESSAGE)
 }
 
 /// How long the nodes may take to stop before they are killed.

@@ -62,7 +62,7 @@ impl MembersFile {
 
     /// Returns the information that the startup logic needs.
     pub(crate) const fn stored_members(&self) -> StoredMembers {
-        StoredMembers { first: self.initial_quorums, removed: self.removed }
+        StoredMembers { initial_members: self.initial_quorums, removed: self.removed }
     }
 
     /// Reads a members file. Returns `None` if the file doesn't exist or doesn't record a membership change.

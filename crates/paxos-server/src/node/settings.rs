@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, path::PathBuf, time::Duration};
 
 use paxos_catalogue::Options;
-use paxos_host::start::{Guide, Intent, first_members, quorum_rule};
+use paxos_host::start::{DiscoveredPeer, Intent, assumed_initial_members, quorum_rule};
 use paxos_kv::client;
 use paxos_node::{Address, Identity, Key, Roster};
 use paxos_process::{NodeId, NodeSet};
@@ -60,7 +60,7 @@ impl Settings {
 
         let stored_members = members_file.as_ref().map(MembersFile::stored_members);
         // A removed node has no settings, because the files no longer list its address.
-        if stored_members.is_some_and(|members| members.excludes(id)) {
+        if stored_members.is_some_and(|members| members.has_removed(id)) {
             // Report a disagreement first, because the removal message says that the data is no longer needed.
             DisagreementGuard::new(id, &config.data, config.store_protocol(), machine).ensure_unmarked()?;
             return Err(NodeError::Removed);
@@ -68,7 +68,7 @@ impl Settings {
 
         let rule = quorum_rule(config.intent(), config.quorums, protocol.quorums());
         protocol.entry().allows(rule).map_err(|reason| config_error(reason.into()))?;
-        let quorums = first_members(rule, peers.keys().copied().collect(), stored_members);
+        let quorums = assumed_initial_members(rule, peers.keys().copied().collect(), stored_members);
         let quorums = quorums.map_err(|error| config_error(error.to_string()))?;
 
         // The options may predate this node, so fall back to its address in the members file.
@@ -95,7 +95,7 @@ impl Settings {
     }
 
     /// Returns a copy of these settings in which `guide` is an additional peer, as if `--peers` listed it.
-    pub(crate) fn with_guide(&self, guide: Option<&Guide>) -> Result<Self, NodeError> {
+    pub(crate) fn with_guide(&self, guide: Option<&DiscoveredPeer>) -> Result<Self, NodeError> {
         let mut peers = self.peers.clone();
         if let Some((node, address)) = guide {
             peers.insert(*node, parse_address(*node, address).map_err(NodeError::Config)?);

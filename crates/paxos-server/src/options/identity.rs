@@ -1,6 +1,6 @@
 //! Builds a node's identity, which it stores with its data and presents to its peers.
 
-use paxos_host::start::membership;
+use paxos_host::start::membership_text;
 use paxos_node::Identity;
 use paxos_process::NodeId;
 use paxos_quorums::Quorums;
@@ -16,7 +16,12 @@ pub(crate) fn protocol_id(protocol: Protocol, machine: Option<&str>) -> String {
 /// Builds the identity that a node stores with its data and presents to its peers. `protocol_id` identifies the format
 /// of its records and messages, such as `paxos-log/1`.
 pub fn identity(protocol_id: &str, node: NodeId, cluster: &str, quorums: &Quorums) -> Identity {
-    Identity { node, cluster: cluster.to_owned(), membership: membership(quorums), protocol: protocol_id.to_owned() }
+    Identity {
+        node,
+        cluster: cluster.to_owned(),
+        membership: membership_text(quorums),
+        protocol: protocol_id.to_owned(),
+    }
 }
 
 /// Returns the command that runs this state machine, which the user types before `node`. `None` stands for the

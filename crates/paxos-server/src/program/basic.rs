@@ -151,7 +151,7 @@ impl Visitor<Decree> for SingleDecreeNode {
             Ok(None)
         })?;
 
-        match outcome.lost {
+        match outcome.data_loss_reason {
             Some(reason) => {
                 host.owner.on_failure(Cause::NoRecovery);
                 Err(NodeError::LostData(format!("{reason}\nnote: {}", stay_down_advice())))

@@ -3,7 +3,7 @@
 use std::{any::Any, sync::Arc};
 
 use paxos_catalogue::StoreNode;
-use paxos_host::start::{Run, Sighting, Watch};
+use paxos_host::start::{LeaderWatchdog, PeerStatus, RunPlan};
 use paxos_kv::Reply;
 use paxos_node::{AskError, Handle, MetricsServer, Stats};
 use tokio::sync::oneshot;
@@ -39,7 +39,7 @@ impl BackgroundTasks {
     pub(super) fn start(
         &mut self,
         host: &Host,
-        run: Run,
+        run: RunPlan,
         handle: Arc<dyn StoreHandle>,
         responder: &Responder,
         survey: Option<ProgramSurvey>,
@@ -57,7 +57,7 @@ impl BackgroundTasks {
             self.guards.push(Box::new(survey_thread));
         }
         if let Some(roster) = roster {
-            let watch = Watch::new(facts::start_options(settings), run);
+            let watch = LeaderWatchdog::new(facts::start_options(settings), run);
             let known_nodes = responder.membership.as_ref().and_then(|membership| membership.known_nodes.clone());
             let watch_thread =
                 PeerDiscovery::new(settings).spawn_watch(watch, Arc::clone(&handle), roster, known_nodes);
@@ -76,7 +76,7 @@ impl BackgroundTasks {
     }
 
     /// Stops the tasks. If the watch thread stopped the node, returns the peer's reply that caused it.
-    pub(super) fn finish(self) -> Option<Sighting> {
+    pub(super) fn finish(self) -> Option<PeerStatus> {
         self.watch_thread?.into_contradiction()
     }
 }

@@ -14,7 +14,9 @@ use std::{
     time::{Duration, Instant},
 };
 
-use paxos_host::start::{ANSWER_TIMEOUT, Rejection, Round, Sighting, Verdict, WATCH_INTERVAL, Warning, Watch};
+use paxos_host::start::{
+    LeaderWatchdog, PeerStatus, QueryRound, RESPONSE_TIMEOUT, Rejection, Verdict, WATCHDOG_INTERVAL, Warning,
+};
 use paxos_kv::{Ask, Reply, client::Config};
 use paxos_node::{Address, ClientError, Fingerprint, KnownNodes, Roster};
 use paxos_process::{NodeId, NodeSet};
@@ -42,12 +44,12 @@ pub(super) struct PeerDiscovery {
 /// Stops the thread started by [`PeerDiscovery::spawn_watch`] when dropped.
 pub(super) struct WatchThread {
     _stop_sender: mpsc::Sender<()>,
-    contradiction: mpsc::Receiver<Sighting>,
+    contradiction: mpsc::Receiver<PeerStatus>,
 }
 
 impl WatchThread {
     /// If the node was stopped because its initial members were incorrect, returns the peer's reply that revealed this.
-    pub(super) fn into_contradiction(self) -> Option<Sighting> {
+    pub(super) fn into_contradiction(self) -> Option<PeerStatus> {
         self.contradiction.try_recv().ok()
     }
 }
@@ -67,14 +69,14 @@ impl PeerDiscovery {
 
     /// Queries all the addresses concurrently and yields the replies as they arrive. The iterator ends after `timeout`,
     /// or once every address has replied or failed.
-    pub(super) fn discover(&self, timeout: Duration) -> impl Iterator<Item = Sighting> + use<> {
+    pub(super) fn discover(&self, timeout: Duration) -> impl Iterator<Item = PeerStatus> + use<> {
         self.query_all(self.addresses.clone(), timeout).flatten()
     }
 
     /// Drives `watch` on a new thread, to find out why the running node has no leader whenever that happens.
     pub(super) fn spawn_watch(
         self,
-        mut watch: Watch,
+        mut watch: LeaderWatchdog,
         handle: Arc<dyn StoreHandle>,
         roster: Roster,
         known_nodes: Option<KnownNodes>,
@@ -83,7 +85,7 @@ impl PeerDiscovery {
         let (contradiction_sender, contradiction) = mpsc::channel();
 
         spawn(&format!("{} scout", self.node), move || {
-            while stop_receiver.recv_timeout(WATCH_INTERVAL) == Err(RecvTimeoutError::Timeout) {
+            while stop_receiver.recv_timeout(WATCHDOG_INTERVAL) == Err(RecvTimeoutError::Timeout) {
                 let reply = handle.submit(Ask::Status.into()).ok().and_then(|pending| pending.blocking_recv().ok());
                 let Some(Reply::Status(status)) = reply else { continue };
                 if !watch.tick(status.leader.is_some()) {
@@ -91,10 +93,11 @@ impl PeerDiscovery {
                 }
 
                 let round = self.query_round(&roster, status.applied.0 > 0);
-                let knows_peers = round.asked > 0;
-                match watch
-                    .judge(&Round { met: known_nodes.as_ref().map(KnownNodes::met).unwrap_or_default(), ..round })
-                {
+                let knows_peers = round.address_count > 0;
+                match watch.evaluate(&QueryRound {
+                    known_peers: known_nodes.as_ref().map(KnownNodes::met).unwrap_or_default(),
+                    ..round
+                }) {
                     Verdict::Continue => {}
                     Verdict::Warn(warning) => {
                         let advice = self.advice(&warning, knows_peers);
@@ -113,22 +116,22 @@ impl PeerDiscovery {
     }
 
     /// Queries every other node at its current address, and collects the replies and rejections.
-    fn query_round(&self, roster: &Roster, has_applied: bool) -> Round {
+    fn query_round(&self, roster: &Roster, has_applied: bool) -> QueryRound {
         let peers = (0..NodeId::LIMIT).map(NodeId).filter(|peer| *peer != self.node);
         let addresses: Vec<_> = peers.filter_map(|peer| roster.address(peer)).collect();
 
-        let mut round = Round { has_applied, asked: addresses.len(), ..Round::default() };
-        for reply in self.query_all(addresses, ANSWER_TIMEOUT) {
+        let mut round = QueryRound { has_applied, address_count: addresses.len(), ..QueryRound::default() };
+        for reply in self.query_all(addresses, RESPONSE_TIMEOUT) {
             match reply {
                 Ok(peer) => round.peers.push(peer),
                 Err(rejection) => _ = round.rejections.insert(rejection),
             }
         }
-        Round { is_removed: roster.is_removed(), ..round }
+        QueryRound { is_removed: roster.is_removed(), ..round }
     }
 
     /// Queries each address on its own thread, and yields the results as they arrive.
-    fn query_all(&self, addresses: Vec<Address>, timeout: Duration) -> mpsc::IntoIter<Result<Sighting, Rejection>> {
+    fn query_all(&self, addresses: Vec<Address>, timeout: Duration) -> mpsc::IntoIter<Result<PeerStatus, Rejection>> {
         let (sender, receiver) = mpsc::channel();
         let deadline = Instant::now() + timeout;
 
@@ -147,7 +150,7 @@ impl PeerDiscovery {
     }
 
     /// Asks the node at `address` for its initial and current members. Returns `None` if there is no usable reply.
-    fn query(&self, address: &Address, deadline: Instant) -> Option<Result<Sighting, Rejection>> {
+    fn query(&self, address: &Address, deadline: Instant) -> Option<Result<PeerStatus, Rejection>> {
         let Config { cluster, key, .. } = &self.client_config;
         let mut operator = match address
             .reach(deadline, |address, deadline| Operator::operate(address, cluster, key.as_ref(), deadline))
@@ -158,13 +161,13 @@ impl PeerDiscovery {
 
         let Reply::Founding { members, protocol } = operator.ask(&Ask::Founding, deadline).ok()? else { return None };
         let Reply::Members(report) = operator.ask(&Ask::Members, deadline).ok()? else { return None };
-        Some(Ok(Sighting {
+        Some(Ok(PeerStatus {
             node: report.node,
             address: address.to_string(),
             protocol,
-            first: members.quorums,
-            now: report.configuration,
-            has_begun: report.learned.0 > 0,
+            initial_members: members.quorums,
+            configuration: report.configuration,
+            has_chosen_slot: report.learned.0 > 0,
             is_same_cluster: Fingerprint::of_directory(&self.data_dir).is_same_cluster(operator.fingerprint()),
         }))
     }
@@ -186,7 +189,7 @@ impl PeerDiscovery {
                  this node permanently. Otherwise, correct --peers",
                 self.node
             ),
-            Warning::Peers { rejections, are_silent } => {
+            Warning::MissingPeers { rejections, has_silent_peers: are_silent } => {
                 let start_hint =
                     if *are_silent && knows_peers { "Start the other nodes, or wait for them. " } else { "" };
                 rejections.iter().map(describe_rejection).collect::<String>() + start_hint + STALE_PEERS_ADVICE

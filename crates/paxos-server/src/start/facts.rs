@@ -1,6 +1,6 @@
 //! Gathers the inputs for the startup decisions in [`paxos_host::start`] from a node's settings and data directory.
 
-use paxos_host::start::{Disk, Log, Options};
+use paxos_host::start::{DiskState, LogState, Options};
 use paxos_node::Identity;
 
 use crate::{
@@ -16,24 +16,24 @@ pub(super) fn start_options(settings: &Settings) -> Options {
         node: settings.id,
         address: settings.own_address.to_string(),
         knows_peers: settings.knows_peers(),
-        first: settings.quorums,
+        initial_members: settings.quorums,
         intent: settings.config.intent(),
         expects_data: settings.config.expect_data,
         protocol: protocol_id(settings.protocol, settings.machine.as_deref()),
         has_leader: settings.protocol.has_leader(),
-        recovers: settings.protocol.recalls(),
+        can_recover: settings.protocol.recalls(),
     }
 }
 
 /// Reads the state of the node's data directory, without modifying it.
-pub(super) fn inspect_disk(settings: &Settings) -> Result<Disk, NodeError> {
+pub(super) fn inspect_disk(settings: &Settings) -> Result<DiskState, NodeError> {
     let data_dir = &settings.data_dir;
-    Ok(Disk {
+    Ok(DiskState {
         is_empty: cluster::is_empty(data_dir),
         log: match Identity::of_log(data_dir) {
-            Some(identity) => Log::Of(identity.membership),
-            None if data_dir.join("wal").exists() => Log::Unreadable,
-            None => Log::Absent,
+            Some(identity) => LogState::Present(identity.membership),
+            None if data_dir.join("wal").exists() => LogState::Unreadable,
+            None => LogState::Absent,
         },
         members: settings.members_file.as_ref().map(MembersFile::stored_members),
         disagreement: markers::read(data_dir, markers::DISAGREEMENT_FILE)?,

@@ -9,7 +9,7 @@ use std::{
 };
 
 use paxos_catalogue::Subject;
-use paxos_host::start::End;
+use paxos_host::start::RunOutcome;
 use paxos_node::{
     Answers, Config, Durations, Faulty, Handle, Identity, KnownNodes, Leases, MetricsServer, Node, Observer, Peers,
     Roster, Store,
@@ -89,7 +89,7 @@ impl Host {
         listen_address: SocketAddr,
         hosted: HostedProcess<P, A, impl Observer<P> + Send + 'static>,
         on_started: impl FnOnce(Handle<P, A>) -> Result<Option<MetricsServer>, NodeError>,
-    ) -> Result<End, NodeError> {
+    ) -> Result<RunOutcome, NodeError> {
         let HostedProcess {
             identity,
             process,
@@ -143,7 +143,11 @@ impl Host {
         log_stop(id, handle.dropped());
 
         let is_removed = roster.is_some_and(|roster| roster.is_removed());
-        Ok(End { is_removed, lost: known_nodes.and_then(|known_nodes| known_nodes.lost()), contradiction: None })
+        Ok(RunOutcome {
+            is_removed,
+            data_loss_reason: known_nodes.and_then(|known_nodes| known_nodes.lost()),
+            contradiction: None,
+        })
     }
 }
 

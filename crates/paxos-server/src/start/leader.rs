@@ -1,6 +1,6 @@
 //! Queries the leader on behalf of a node that has no data yet, and logs why that node is waiting.
 
-use paxos_host::start::{ANSWER_TIMEOUT, Guide, LeaderAnswer, Question, RETRY_PAUSE, Wait};
+use paxos_host::start::{DiscoveredPeer, LeaderRequest, LeaderResponse, RESPONSE_TIMEOUT, RETRY_DELAY, WaitReason};
 use paxos_kv::{
     Operation, Query,
     client::{ChangeError, Client, Config, Error},
@@ -31,7 +31,7 @@ pub(super) struct LeaderClient {
 
 impl LeaderClient {
     /// Creates a client for the node's known peers. `guide` is an extra peer that reported different initial members.
-    pub(super) fn new(settings: &Settings, guide: Option<&Guide>) -> Result<Self, NodeError> {
+    pub(super) fn new(settings: &Settings, guide: Option<&DiscoveredPeer>) -> Result<Self, NodeError> {
         if let Some((peer, _)) = guide {
             info!(target: "paxos::node", node = %settings.id, "{peer} reports different initial members, so this \
                                                                node is starting as if it had --join");
@@ -43,7 +43,7 @@ impl LeaderClient {
 
         Ok(Self {
             runtime: Builder::new_current_thread().enable_all().build().map_err(NodeError::from_thread_spawn)?,
-            client: Client::at(nodes, Config { deadline: ANSWER_TIMEOUT, ..config }),
+            client: Client::at(nodes, Config { deadline: RESPONSE_TIMEOUT, ..config }),
             add_command: format!(
                 "paxos members add {}={} {}",
                 settings.id.0,
@@ -55,21 +55,21 @@ impl LeaderClient {
     }
 
     /// Sends a query to the leader and waits for the reply. Fails only if the user stops the node.
-    pub(super) fn query(&self, host: &Host, question: Question) -> Result<LeaderAnswer, NodeError> {
+    pub(super) fn query(&self, host: &Host, question: LeaderRequest) -> Result<LeaderResponse, NodeError> {
         Ok(match self.run_unless_stopped(host, self.send_query(question))? {
             Ok(reply) => reply,
-            Err(ChangeError::Refused(Objection::Fixed)) => LeaderAnswer::Fixed,
-            Err(error) => LeaderAnswer::Failed(error.to_string()),
+            Err(ChangeError::Refused(Objection::Fixed)) => LeaderResponse::FixedMembership,
+            Err(error) => LeaderResponse::Failed(error.to_string()),
         })
     }
 
     /// Waits before the next attempt, and logs the reason if it hasn't been logged before.
-    pub(super) fn wait_to_retry(&mut self, host: &Host, reason: &Wait) -> Result<(), NodeError> {
+    pub(super) fn wait_to_retry(&mut self, host: &Host, reason: &WaitReason) -> Result<(), NodeError> {
         let no_leader_message = |error: &str| format!("no leader is responding: {error}. {STALE_PEERS_ADVICE}");
         let message = match reason {
-            Wait::NotAMember => format!("it isn't a member yet. Add it with `{}`", self.add_command),
-            Wait::NoLeader(error) => no_leader_message(error),
-            Wait::FormerLeader(node) => no_leader_message(
+            WaitReason::NotAMember => format!("it isn't a member yet. Add it with `{}`", self.add_command),
+            WaitReason::NoLeader(error) => no_leader_message(error),
+            WaitReason::FormerLeader(node) => no_leader_message(
                 &ChangeError::from(Error::NotDone(format!("{node} has lost its leadership"))).to_string(),
             ),
         };
@@ -83,22 +83,22 @@ impl LeaderClient {
         }
 
         host.owner.on_waiting();
-        self.run_unless_stopped(host, async { sleep(RETRY_PAUSE).await })
+        self.run_unless_stopped(host, async { sleep(RETRY_DELAY).await })
     }
 
-    async fn send_query(&self, question: Question) -> Result<LeaderAnswer, ChangeError> {
+    async fn send_query(&self, question: LeaderRequest) -> Result<LeaderResponse, ChangeError> {
         match question {
-            Question::Members => Ok(LeaderAnswer::Members(self.client.members().await?)),
-            Question::Command => {
+            LeaderRequest::Members => Ok(LeaderResponse::Members(self.client.members().await?)),
+            LeaderRequest::AnyCommand => {
                 // Any command will do, and its result doesn't matter.
                 match self.client.execute(Operation::Read(Query::Get { key: [].as_slice().into() })).await {
-                    Ok(_) | Err(Error::Failed(_)) => Ok(LeaderAnswer::Chosen),
+                    Ok(_) | Err(Error::Failed(_)) => Ok(LeaderResponse::Chosen),
                     Err(error) => Err(error.into()),
                 }
             }
-            Question::Founding => {
+            LeaderRequest::InitialMembers => {
                 let (initial_members, protocol) = self.client.founding().await?;
-                Ok(LeaderAnswer::Founding(initial_members.quorums, protocol))
+                Ok(LeaderResponse::InitialMembers(initial_members.quorums, protocol))
             }
         }
     }
@@ -107,7 +107,7 @@ impl LeaderClient {
     fn run_unless_stopped<T>(&self, host: &Host, work: impl Future<Output = T>) -> Result<T, NodeError> {
         let stop_requested = async {
             while !host.stopping.is_requested() {
-                sleep(RETRY_PAUSE).await;
+                sleep(RETRY_DELAY).await;
             }
         };
 

@@ -9,8 +9,8 @@ use std::{net::SocketAddr, time::Duration};
 
 use paxos_catalogue::{Make, StoreNode, Tuning, Visitor, enter, enter_with};
 use paxos_host::start::{
-    Answers, Disk, Guide, Next, Options, Plan, Question, REPLACEMENT_TIMEOUT, Refusal, Sighting, Step, after_run,
-    is_replaced, start,
+    DiscoveredPeer, DiskState, LeaderRequest, NextAction, OpenPlan, Options, PeerStatus, REPLACEMENT_CHECK_TIMEOUT,
+    Refusal, Step, StepResults, after_run, is_replaced, next_step,
 };
 use paxos_kv::{Custom, NodePart, Program, StateMachine};
 use paxos_node::Beginning;
@@ -70,14 +70,14 @@ impl Visitor<String> for Host {
 
 /// The state of a node from its first startup step to its exit.
 struct Lifecycle {
-    /// The host, whose settings reflect the most recent [`Plan`].
+    /// The host, whose settings reflect the most recent [`OpenPlan`].
     host: Host,
     options: Options,
-    disk: Disk,
+    disk: DiskState,
     /// The results of the startup steps so far.
-    answers: Answers,
+    answers: StepResults,
     /// The peers' replies that are still to come, once the peers have been queried.
-    peer_replies: Option<Box<dyn Iterator<Item = Sighting>>>,
+    peer_replies: Option<Box<dyn Iterator<Item = PeerStatus>>>,
     leader_client: Option<LeaderClient>,
     listen_address: Option<SocketAddr>,
 }
@@ -90,7 +90,7 @@ impl Lifecycle {
             host,
             options,
             disk,
-            answers: Answers::default(),
+            answers: StepResults::default(),
             peer_replies: None,
             leader_client: None,
             listen_address: None,
@@ -104,23 +104,27 @@ impl Lifecycle {
             // Execute startup steps until the node is ready to run.
             let mut opened_log = None;
             let (run, process) = loop {
-                match start(&self.options, &self.disk, &self.answers) {
-                    Step::Found(run) | Step::Resume(run) | Step::Join(run) => break (run, make(node, run.first)),
-                    Step::Recover(run) => break (run, start_recovery(&self.host.settings, make(node, run.first))),
+                match next_step(&self.options, &self.disk, &self.answers) {
+                    Step::FoundCluster(run) | Step::Resume(run) | Step::Join(run) => {
+                        break (run, make(node, run.initial_members));
+                    }
+                    Step::Recover(run) => {
+                        break (run, start_recovery(&self.host.settings, make(node, run.initial_members)));
+                    }
                     Step::Refuse(refusal) => return Err(refusal_error(&self.host, refusal)),
                     Step::Wait(reason) => {
                         self.leader_client
                             .as_mut()
                             .expect("a node waits only for the leader")
                             .wait_to_retry(&self.host, &reason)?;
-                        self.answers.leader.clear();
+                        self.answers.leader_responses.clear();
                     }
                     Step::Restore => self.restore_backup()?,
-                    Step::AskPeers(timeout) => self.receive_peer_reply(timeout),
-                    Step::AskLeader(question, guide) => self.query_leader(question, guide.as_ref())?,
+                    Step::QueryPeers(timeout) => self.receive_peer_reply(timeout),
+                    Step::QueryLeader(question, guide) => self.query_leader(question, guide.as_ref())?,
                     Step::Open(plan) => {
                         let listen_address = self.apply_plan(&plan)?;
-                        let log = OpenLog::<R>::open(&self.host, plan.beginning)?;
+                        let log = OpenLog::<R>::open(&self.host, plan.startup_mode)?;
                         self.answers.opened = Some(log.summary());
                         opened_log = Some((log, listen_address));
                     }
@@ -131,11 +135,11 @@ impl Lifecycle {
             let (log, listen_address) = opened_log.expect("a node opens its log before it runs");
             let outcome = self.host.run_once(run, process, log, listen_address)?;
             match after_run(&self.options, &run, outcome) {
-                Next::Exit => return Ok(()),
-                Next::Refuse(refusal) => return Err(refusal_error(&self.host, refusal)),
-                Next::MarkSecondCluster(reason) => return Err(self.mark_second_cluster(reason)),
-                Next::Recover(reason) => self.handle_data_loss(&reason),
-                Next::RemoveLog(peer) => {
+                NextAction::Exit => return Ok(()),
+                NextAction::Refuse(refusal) => return Err(refusal_error(&self.host, refusal)),
+                NextAction::MarkSecondCluster(reason) => return Err(self.mark_second_cluster(reason)),
+                NextAction::Recover(reason) => self.handle_data_loss(&reason),
+                NextAction::RemoveLog(peer) => {
                     let is_log_removed = OpenLog::<R>::remove_if_unused(&self.host)?;
                     self.answers.note_contradiction(peer, is_log_removed);
                 }
@@ -158,43 +162,44 @@ impl Lifecycle {
             .get_or_insert_with(|| Box::new(PeerDiscovery::new(&self.host.settings).discover(timeout)));
         match replies.next() {
             Some(peer) => self.answers.peers.push(peer),
-            None => self.answers.has_all_peers = true,
+            None => self.answers.is_peer_query_done = true,
         }
     }
 
-    fn query_leader(&mut self, question: Question, guide: Option<&Guide>) -> Result<(), NodeError> {
+    fn query_leader(&mut self, question: LeaderRequest, guide: Option<&DiscoveredPeer>) -> Result<(), NodeError> {
         let client = match &mut self.leader_client {
             Some(client) => client,
             vacant => vacant.insert(LeaderClient::new(&self.host.settings, guide)?),
         };
-        self.answers.leader.push(client.query(&self.host, question)?);
+        self.answers.leader_responses.push(client.query(&self.host, question)?);
         Ok(())
     }
 
     /// Updates the settings according to `plan`, and returns the address to listen on.
-    fn apply_plan(&mut self, plan: &Plan) -> Result<SocketAddr, NodeError> {
-        if let (Beginning::Lost, Some(listen_address)) = (plan.beginning, self.listen_address) {
+    fn apply_plan(&mut self, plan: &OpenPlan) -> Result<SocketAddr, NodeError> {
+        if let (Beginning::Lost, Some(listen_address)) = (plan.startup_mode, self.listen_address) {
             // A plan for lost data contains nothing new, and the previous run has already passed the checks.
             return Ok(listen_address);
         }
 
         self.leader_client = None;
-        let base_settings = self.host.settings.with_guide(plan.guide.as_ref())?;
+        let base_settings = self.host.settings.with_guide(plan.discovered_peer.as_ref())?;
         let settings = match &plan.report {
             Some(report) => {
-                let members_file = MembersFile::create(&base_settings.data_dir, &plan.first, &report.configuration);
+                let members_file =
+                    MembersFile::create(&base_settings.data_dir, &plan.initial_members, &report.configuration);
                 Settings {
-                    quorums: plan.first,
+                    quorums: plan.initial_members,
                     members_file: members_file.map_err(NodeError::disk)?,
                     alive_members: report.alive,
                     ..base_settings
                 }
             }
-            None => Settings { quorums: plan.first, ..base_settings },
+            None => Settings { quorums: plan.initial_members, ..base_settings },
         };
 
         if let Some(file) = &settings.config.record {
-            recording::check_recordable(file, &settings.data_dir, &plan.first)
+            recording::check_recordable(file, &settings.data_dir, &plan.initial_members)
                 .map_err(|error| NodeError::Config(error.to_string()))?;
         }
 
@@ -226,7 +231,7 @@ impl Lifecycle {
     /// this reports the removal instead.
     fn explain_error(&self, error: NodeError) -> NodeError {
         let settings = &self.host.settings;
-        let query_peers = || PeerDiscovery::new(settings).discover(REPLACEMENT_TIMEOUT);
+        let query_peers = || PeerDiscovery::new(settings).discover(REPLACEMENT_CHECK_TIMEOUT);
         if matches!(error, NodeError::Listen(..)) && is_replaced(&self.options, query_peers) {
             return NodeError::Removed;
         }

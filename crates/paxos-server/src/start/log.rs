@@ -3,7 +3,7 @@
 use std::time::SystemTime;
 
 use paxos_catalogue::StoreNode;
-use paxos_host::start::{Opened, data::Records};
+use paxos_host::start::{OpenedData, data::Records};
 use paxos_node::{Beginning, KnownNodes, NodeData};
 
 use crate::{NodeError, node::target::advice_for, operator::readiness::last_write, start::host::Host};
@@ -38,8 +38,8 @@ impl<R: StoreNode> OpenLog<R> {
     }
 
     /// Summarises the log's contents for the startup logic.
-    pub(super) fn summary(&self) -> Opened {
-        Opened { origin: self.data.origin, records: Records::of(&self.data.records, Self::starts_recovery) }
+    pub(super) fn summary(&self) -> OpenedData {
+        OpenedData { origin: self.data.origin, records: Records::classify(&self.data.records, Self::starts_recovery) }
     }
 
     /// Removes the log if it contains no promises or votes, and returns whether it was removed.

@@ -1,6 +1,6 @@
 //! Turns each reason why a node won't run into an error message with advice for the operator.
 
-use paxos_host::start::{Refusal, Remedy, Sighting};
+use paxos_host::start::{PeerStatus, Refusal, Remedy};
 use paxos_kv::members::Objection;
 use paxos_process::NodeId;
 
@@ -53,7 +53,7 @@ pub(super) fn refusal_error(host: &Host, refusal: Refusal) -> NodeError {
         Refusal::NoPeers => {
             Config(format!("{id} has no data and doesn't know any other node\nhelp: add a current member to --peers"))
         }
-        Refusal::FixedMembers => Config(format!("cannot join: {}", Objection::Fixed)),
+        Refusal::FixedMembership => Config(format!("cannot join: {}", Objection::Fixed)),
         Refusal::OtherProtocol(cluster_protocol) => {
             let own_protocol = protocol_id(protocol, settings.machine.as_deref());
             Config(format!(
@@ -61,8 +61,8 @@ pub(super) fn refusal_error(host: &Host, refusal: Refusal) -> NodeError {
                  help: check --protocol"
             ))
         }
-        Refusal::OtherFirstMembers(peer, remedy) => Config(different_initial_members_message(id, &peer, remedy)),
-        Refusal::UsedLog(Sighting { node, address, .. }) => ForeignData(format!(
+        Refusal::OtherInitialMembers(peer, remedy) => Config(different_initial_members_message(id, &peer, remedy)),
+        Refusal::ConflictingLog(PeerStatus { node, address, .. }) => ForeignData(format!(
             "the data in {} belongs to a cluster whose initial members differ from those of {node} at {address}\n\
              help: if {id} should be in the same cluster as {node}, move the whole directory away and start it with \
              --join",
@@ -74,12 +74,12 @@ pub(super) fn refusal_error(host: &Host, refusal: Refusal) -> NodeError {
 /// Builds the message for a node without data that finds a peer running a cluster with different initial members.
 fn different_initial_members_message(
     id: NodeId,
-    Sighting { node, address, first, .. }: &Sighting,
+    PeerStatus { node, address, initial_members: first, .. }: &PeerStatus,
     remedy: Remedy,
 ) -> String {
     let advice = match remedy {
-        Remedy::SameOptions => "start it with these members in --peers and the same --quorums",
-        Remedy::NewId => {
+        Remedy::UseSameOptions => "start it with these members in --peers and the same --quorums",
+        Remedy::UseNewId => {
             "give it an unused --id, because a voter can't return without its data. Then start it with --join and \
              without --new-cluster"
         }

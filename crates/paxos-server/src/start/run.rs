@@ -10,7 +10,7 @@ use std::{
 };
 
 use paxos_catalogue::{StoreNode, Tuning, options_for};
-use paxos_host::start::{End, Run};
+use paxos_host::start::{RunOutcome, RunPlan};
 use paxos_kv::{AfterSlot, members::Configuration};
 use paxos_messages::{Timed as _, Timeouts};
 use paxos_node::{Durations, KnownNodes, Leases, NodeData, known_nodes};
@@ -36,13 +36,13 @@ impl Host {
     /// Runs the node until it is stopped or discovers something that ends this run.
     pub(super) fn run_once<R: StoreNode>(
         &self,
-        run: Run,
+        run: RunPlan,
         mut process: R,
         log: OpenLog<R>,
         listen_address: SocketAddr,
-    ) -> Result<End, NodeError> {
+    ) -> Result<RunOutcome, NodeError> {
         let settings = &self.settings;
-        assert_eq!(settings.quorums, run.first, "the log and the process have the same initial members");
+        assert_eq!(settings.quorums, run.initial_members, "the log and the process have the same initial members");
         let OpenLog { data: NodeData { store, records, .. }, last_write, was_connected } = log;
 
         // This must come first. If a founding member fails before it has this file, it no longer counts as new at its
@@ -97,7 +97,7 @@ impl Host {
         let outcome = self.drive(listen_address, hosted, |handle| {
             background_tasks.start(self, run, Arc::new(handle), &responder, survey)
         })?;
-        Ok(End { contradiction: background_tasks.finish(), ..outcome })
+        Ok(RunOutcome { contradiction: background_tasks.finish(), ..outcome })
     }
 
     fn build_membership(&self, initial: &Configuration, known_nodes: Option<KnownNodes>) -> Membership {
@@ -116,7 +116,7 @@ pub(super) fn start_recovery<R: StoreNode>(settings: &Settings, service: R) -> R
 }
 
 /// Opens the file with the data IDs of this node and its peers.
-fn open_known_nodes(settings: &Settings, run: &Run) -> Result<Option<KnownNodes>, NodeError> {
+fn open_known_nodes(settings: &Settings, run: &RunPlan) -> Result<Option<KnownNodes>, NodeError> {
     let nodes = known_nodes(&settings.data_dir, settings.id, run.origin).map_err(NodeError::from_known_nodes)?;
     if run.founds_alone
         && let Some(nodes) = &nodes

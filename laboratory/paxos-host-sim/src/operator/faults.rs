@@ -106,7 +106,7 @@ impl Operator {
         copy.history.old_past = Some(past);
         self.start(id);
         self.world.clock.sleep(ms(1_500)).await;
-        past.lacks(self.world.server_of(&node)?.memory.borrow().pasts.proved()).filter(|_| self.can_lose(id))?;
+        past.lacks(self.world.server_of(&node)?.memory.borrow().pasts.proved_past()).filter(|_| self.can_lose(id))?;
         self.stop(id);
         self.tell(format_args!("replace {id}'s data directory with the outdated copy"));
         self.world.judge.count(Aim::OldCopy.name());

@@ -1,132 +1,163 @@
-//! Tests of two nodes that compare their data IDs.
+//! Tests how two nodes compare their data IDs.
 
 use super::*;
 
-const ME: NodeId = NodeId(1);
-const PEER: NodeId = NodeId(2);
+const N1: NodeId = NodeId(1);
+const N2: NodeId = NodeId(2);
 
-fn known(own: u8, origin: Origin) -> DataIds {
-    DataIds { own: [own; 16], origin, peers: BTreeMap::new() }
+/// The IDs of a node that knows no peers yet. Its own ID consists of `id_byte`, repeated.
+fn new_ids(id_byte: u8, origin: Origin) -> DataIds {
+    DataIds { own_id: [id_byte; 16], origin, peers: BTreeMap::new() }
 }
 
-/// Connects n1 to n2, so that they exchange their data IDs. Returns whether both accept the connection.
-fn meet(first: &mut DataIds, second: &mut DataIds) -> bool {
-    let (introduction, answers) = (first.introduction(PEER), second.introduction(ME));
-    let accepted =
-        second.recognize(PEER, ME, Some(&introduction)).is_ok() & first.recognize(ME, PEER, Some(&answers)).is_ok();
-    if accepted {
-        first.introduced(PEER);
-        second.introduced(ME);
+/// Lets n1 and n2 exchange their data IDs. Returns whether both accept the connection.
+fn connect(n1: &mut DataIds, n2: &mut DataIds) -> bool {
+    let from_n1 = n1.introduction_for(N2);
+    let from_n2 = n2.introduction_for(N1);
+
+    let both_accept = n2.check_peer(N2, N1, Some(&from_n1)).is_ok() & n1.check_peer(N1, N2, Some(&from_n2)).is_ok();
+    if both_accept {
+        n1.mark_introduced(N2);
+        n2.mark_introduced(N1);
     }
-    accepted
+    both_accept
 }
 
 #[test]
-fn nodes_that_have_met_refuse_other_data() {
+fn nodes_that_have_met_reject_different_data_ids() {
     for origin in [Origin::NewCluster, Origin::Earlier] {
-        let (mut first, mut second) = (known(1, origin), known(2, origin));
-        assert!(meet(&mut first, &mut second) && meet(&mut first, &mut second), "{origin:?}");
-        let (mut other_first, mut other_second) = (known(3, origin), known(4, origin));
-        assert!(meet(&mut other_first, &mut other_second));
-        let introduction = other_second.introduction(ME);
-        let Err(Rejection::Wrong(why)) = first.recognize(ME, PEER, Some(&introduction)) else {
+        let mut n1 = new_ids(1, origin);
+        let mut n2 = new_ids(2, origin);
+        assert!(connect(&mut n1, &mut n2) && connect(&mut n1, &mut n2), "{origin:?}");
+
+        let mut foreign_n1 = new_ids(3, origin);
+        let mut foreign_n2 = new_ids(4, origin);
+        assert!(connect(&mut foreign_n1, &mut foreign_n2));
+
+        let introduction = foreign_n2.introduction_for(N1);
+        let Err(Rejection::Mismatch(reason)) = n1.check_peer(N1, N2, Some(&introduction)) else {
             panic!("it is accepted")
         };
-        assert!(why.contains("n2 remembers a different data ID for n1") && !why.contains("remove"), "{why}");
-        assert!(!meet(&mut first, &mut other_second) && !meet(&mut other_first, &mut second));
-        assert!(meet(&mut first, &mut second), "a refused node changes nothing");
+        assert!(reason.contains("n2 remembers a different data ID for n1") && !reason.contains("remove"), "{reason}");
+
+        assert!(!connect(&mut n1, &mut foreign_n2) && !connect(&mut foreign_n1, &mut n2));
+        assert!(connect(&mut n1, &mut n2), "a refused node changes nothing");
     }
 }
 
 #[test]
-fn a_node_that_has_lost_its_data_is_recognized_by_its_new_id() {
-    let (mut first, mut second) = (known(1, Origin::NewCluster), known(2, Origin::NewCluster));
-    assert!(meet(&mut first, &mut second));
-    let mut before = second.clone();
-    let mut second = known(3, Origin::Lost);
-    assert!(meet(&mut first, &mut second) && meet(&mut first, &mut second));
-    assert!(!second.introduction(ME).lost, "the loss is reported only until the peer has stored the new ID");
-    assert!(!meet(&mut first, &mut before), "the lost data must not come back");
-    let Err(Rejection::Wrong(why)) = first.recognize(ME, PEER, Some(&before.introduction(ME))) else { panic!() };
-    assert!(why.contains("must never be used again") && !why.contains("remove the line") && why.len() < 400, "{why}");
+fn peer_accepts_only_the_new_id_after_data_loss() {
+    let mut n1 = new_ids(1, Origin::NewCluster);
+    let mut n2 = new_ids(2, Origin::NewCluster);
+    assert!(connect(&mut n1, &mut n2));
+
+    let mut old_n2 = n2.clone();
+    let mut n2 = new_ids(3, Origin::Lost);
+    assert!(connect(&mut n1, &mut n2) && connect(&mut n1, &mut n2));
+    assert!(!n2.introduction_for(N1).lost, "the loss is reported only until the peer has stored the new ID");
+
+    assert!(!connect(&mut n1, &mut old_n2), "the lost data must not come back");
+    let Err(Rejection::Mismatch(reason)) = n1.check_peer(N1, N2, Some(&old_n2.introduction_for(N1))) else { panic!() };
+    assert!(
+        reason.contains("must never be used again") && !reason.contains("remove the line") && reason.len() < 400,
+        "{reason}"
+    );
 }
 
 #[test]
-fn a_new_member_learns_that_it_had_data_before() {
-    let is_lost =
-        |member: &mut DataIds, introduction: &Introduction| match member.recognize(PEER, ME, Some(introduction)) {
-            Err(Rejection::Lost(why)) => why.contains("n2 has lost its data"),
-            _ => false,
-        };
-    let (mut first, mut second) = (known(1, Origin::NewCluster), known(2, Origin::NewCluster));
-    assert!(meet(&mut first, &mut second));
-    let mut again = known(3, Origin::NewCluster);
-    assert!(first.recognize(ME, PEER, Some(&again.introduction(ME))).is_err());
-    assert!(is_lost(&mut again, &first.introduction(PEER)));
-    assert!(!is_lost(&mut again, &known(1, Origin::NewCluster).introduction(PEER)), "they have never met");
+fn node_started_as_new_learns_that_it_lost_its_data() {
+    let detects_loss = |n2: &mut DataIds, introduction: &Introduction| match n2.check_peer(N2, N1, Some(introduction)) {
+        Err(Rejection::OwnDataLost(reason)) => reason.contains("n2 has lost its data"),
+        _ => false,
+    };
+
+    let mut n1 = new_ids(1, Origin::NewCluster);
+    let mut n2 = new_ids(2, Origin::NewCluster);
+    assert!(connect(&mut n1, &mut n2));
+
+    let mut wiped_n2 = new_ids(3, Origin::NewCluster);
+    assert!(n1.check_peer(N1, N2, Some(&wiped_n2.introduction_for(N1))).is_err());
+    assert!(detects_loss(&mut wiped_n2, &n1.introduction_for(N2)));
+    assert!(!detects_loss(&mut wiped_n2, &new_ids(1, Origin::NewCluster).introduction_for(N2)), "they have never met");
 }
 
 #[test]
-fn no_refusal_during_a_correct_recovery_tells_the_operator_to_start_a_node() {
-    let (mut first, mut second) = (known(1, Origin::NewCluster), known(2, Origin::NewCluster));
-    assert!(meet(&mut first, &mut second));
-    let check = |result| match result {
-        Err(Rejection::Wrong(why)) => {
-            assert!(!why.contains("Start ") && !why.contains("known-nodes") && why.len() < 400, "{why}");
+fn rejections_during_a_normal_recovery_do_not_ask_for_a_restart() {
+    let mut n1 = new_ids(1, Origin::NewCluster);
+    let mut n2 = new_ids(2, Origin::NewCluster);
+    assert!(connect(&mut n1, &mut n2));
+
+    let assert_harmless_advice = |result| match result {
+        Err(Rejection::Mismatch(reason)) => {
+            assert!(!reason.contains("Start ") && !reason.contains("known-nodes") && reason.len() < 400, "{reason}");
         }
         other => panic!("{other:?}"),
     };
-    for loss in [3, 5] {
-        // The command of the node still has --new-cluster.
-        check(first.recognize(ME, PEER, Some(&known(loss, Origin::NewCluster).introduction(ME))));
-        // Both nodes call at the same time.
-        let slow_call = first.introduction(PEER);
-        second = known(loss + 1, Origin::Lost);
-        assert!(meet(&mut first, &mut second));
-        check(second.recognize(PEER, ME, Some(&slow_call)));
+
+    for id_byte in [3, 5] {
+        // n2 has lost its disk, and its command line still has `--new-cluster`.
+        assert_harmless_advice(n1.check_peer(N1, N2, Some(&new_ids(id_byte, Origin::NewCluster).introduction_for(N1))));
+
+        // Both nodes connect at the same time, and n1's introduction arrives late.
+        let delayed_introduction = n1.introduction_for(N2);
+        n2 = new_ids(id_byte + 1, Origin::Lost);
+        assert!(connect(&mut n1, &mut n2));
+        assert_harmless_advice(n2.check_peer(N2, N1, Some(&delayed_introduction)));
     }
 }
 
 #[test]
-fn a_new_member_waits_for_a_node_that_knows_whether_it_is_new() {
+fn new_member_waits_until_a_peer_confirms_that_it_is_new() {
     for origin in [Origin::Earlier, Origin::Lost] {
-        let (mut unsure, mut new) = (known(1, origin), known(2, Origin::NewCluster));
+        let mut unsure_n1 = new_ids(1, origin);
+        let mut new_n2 = new_ids(2, Origin::NewCluster);
+
         for _ in 0..3 {
-            let Err(Rejection::Wrong(why)) = new.recognize(PEER, ME, Some(&unsure.introduction(PEER))) else {
+            let Err(Rejection::Mismatch(reason)) = new_n2.check_peer(N2, N1, Some(&unsure_n1.introduction_for(N2)))
+            else {
                 panic!("{origin:?}: n2 believes n1")
             };
-            assert!(why.contains("n2 is waiting for a node that can") && why.len() < 400, "{why}");
-            assert!(!meet(&mut unsure, &mut new), "the first contact proves nothing at the next one");
+            assert!(reason.contains("n2 is waiting for a node that can") && reason.len() < 400, "{reason}");
+            assert!(!connect(&mut unsure_n1, &mut new_n2), "the first contact proves nothing at the next one");
         }
-        let third = known(3, Origin::NewCluster).introduction(PEER);
-        assert_eq!(new.recognize(PEER, NodeId(3), Some(&third)), Ok(()));
-        assert!(meet(&mut unsure, &mut new) && meet(&mut unsure, &mut new));
-        assert_eq!(unsure.introduction(PEER).receiver, Knowledge::Known(new.own));
+
+        let from_n3 = new_ids(3, Origin::NewCluster).introduction_for(N2);
+        assert_eq!(new_n2.check_peer(N2, NodeId(3), Some(&from_n3)), Ok(()));
+        assert!(connect(&mut unsure_n1, &mut new_n2) && connect(&mut unsure_n1, &mut new_n2));
+        assert_eq!(unsure_n1.introduction_for(N2).receiver, Knowledge::Known(new_n2.own_id));
     }
 }
 
 #[test]
-fn a_peer_without_an_id_can_get_one() {
-    let (mut first, mut second) = (known(1, Origin::NewCluster), known(2, Origin::Earlier));
-    assert_eq!(first.recognize(ME, PEER, None), Ok(()));
-    assert_eq!(first.introduction(PEER).receiver, Knowledge::Unknown);
-    assert!(meet(&mut first, &mut second));
-    assert_eq!(first.recognize(ME, PEER, None), Ok(()), "the program was replaced by an old version");
-    let other = known(3, Origin::Earlier).introduction(ME);
-    let Err(Rejection::Wrong(why)) = first.recognize(ME, PEER, Some(&other)) else { panic!("the old ID is forgotten") };
-    assert!(why.contains("remove the line for n2 from `known-nodes` on each other node") && why.len() < 400, "{why}");
-    assert!(meet(&mut first, &mut second));
+fn peer_without_a_data_id_can_get_one_later() {
+    let mut n1 = new_ids(1, Origin::NewCluster);
+    let mut n2 = new_ids(2, Origin::Earlier);
+    assert_eq!(n1.check_peer(N1, N2, None), Ok(()));
+    assert_eq!(n1.introduction_for(N2).receiver, Knowledge::Unknown);
+    assert!(connect(&mut n1, &mut n2));
+
+    assert_eq!(n1.check_peer(N1, N2, None), Ok(()), "the program was replaced by an old version");
+    let with_other_id = new_ids(3, Origin::Earlier).introduction_for(N1);
+    let Err(Rejection::Mismatch(reason)) = n1.check_peer(N1, N2, Some(&with_other_id)) else {
+        panic!("the old ID is forgotten")
+    };
+    assert!(
+        reason.contains("remove the line for n2 from `known-nodes` on each other node") && reason.len() < 400,
+        "{reason}"
+    );
+    assert!(connect(&mut n1, &mut n2));
 }
 
 #[test]
-fn the_file_has_its_released_format() {
-    let mut ids = known(1, Origin::Lost);
-    for data in [2, 3] {
-        assert!(meet(&mut ids, &mut known(data, Origin::Lost)));
+fn file_format_matches_released_versions() {
+    let mut ids = new_ids(1, Origin::Lost);
+    for id_byte in [2, 3] {
+        assert!(connect(&mut ids, &mut new_ids(id_byte, Origin::Lost)));
     }
-    ids.recognize(ME, NodeId(3), None).unwrap();
-    let [own, its] = ["01", "03"].map(|byte| byte.repeat(16));
+    ids.check_peer(N1, NodeId(3), None).unwrap();
+
+    let [own_id, peer_id] = ["01", "03"].map(|byte| byte.repeat(16));
     let flags = "introduced knew-no-other-data has-lost-earlier-data";
-    assert_eq!(ids.text(), format!("paxos-known-nodes/1\nown {own} lost\nn2 {its} {flags}\nn3 -\n"));
-    assert_eq!(DataIds::parse(&ids.text()), Some(ids));
+    assert_eq!(ids.to_text(), format!("paxos-known-nodes/1\nown {own_id} lost\nn2 {peer_id} {flags}\nn3 -\n"));
+    assert_eq!(DataIds::parse(&ids.to_text()), Some(ids));
 }

@@ -22,8 +22,8 @@ async fn a_peer_learns_a_nodes_past_from_heartbeats_and_stops_an_old_copy() {
     // The witness (n2) knows about command 5 once its testimony would stop an n1 that has no records.
     original.pasts.record_proved(Past::proposed(5));
     let witness_knows_past = || {
-        let statement = witness.read_state(|handshake| handshake.answer(Some(NodeId(1))));
-        node_with_empty_log(1, &key).update_state(|handshake| handshake.admitted(NodeId(2), &statement)).is_err()
+        let statement = witness.read_state(|handshake| handshake.reply(Some(NodeId(1))));
+        node_with_empty_log(1, &key).update_state(|handshake| handshake.on_admitted(NodeId(2), &statement)).is_err()
     };
     wait_until("n2 knows the past of n1", witness_knows_past).await;
 
@@ -78,7 +78,7 @@ async fn a_peer_that_sends_no_testimony_gets_empty_heartbeats() {
 
     let role = Role::Peer { id: NodeId(2), to: NodeId(1), membership, protocol };
     let mut channel = Channel::new(TcpStream::connect(spawn_listener(&listener).await).await.unwrap());
-    let fields = Fields::new(&node_context(2, None).read_state(|handshake| handshake.answer(None)));
+    let fields = Fields::new(&node_context(2, None).read_state(|handshake| handshake.reply(None)));
     channel.initiate_handshake(&CallerHandshake::new("test", None, role, Some(fields)).unwrap()).await.unwrap();
 
     for _ in 0..3 {

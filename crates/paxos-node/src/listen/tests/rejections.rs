@@ -8,7 +8,7 @@ use std::{
 };
 
 use paxos_codec::decode;
-use paxos_host::peers::OWN_PEERS_ONLY;
+use paxos_host::peers::OWN_PEERS_ONLY_PERIOD;
 
 use super::*;
 use crate::{KnownNodes, Origin, Roster, link::Admission};
@@ -93,7 +93,7 @@ async fn a_joining_node_initially_calls_only_live_members() {
     let mut link = link_to_n1(NodeContext { known_nodes: Some(known_nodes), ..context }, address.into(), WAIT_LIMIT);
 
     for (opened_at, has_just_started) in
-        [(Instant::now() + 1_000 * OWN_PEERS_ONLY, true), (Instant::now() - OWN_PEERS_ONLY, false)]
+        [(Instant::now() + 1_000 * OWN_PEERS_ONLY_PERIOD, true), (Instant::now() - OWN_PEERS_ONLY_PERIOD, false)]
     {
         link.context.known_nodes.as_mut().unwrap().opened_at = opened_at;
         assert!(link.connect().await.is_err());
@@ -191,9 +191,9 @@ fn a_rejection_wakes_the_links_but_replying_to_a_hello_does_not() {
     let mut disconnection = pin!(context.wait_until_must_disconnect(NodeId(1)));
     assert!(disconnection.as_mut().poll(&mut Context::from_waker(&Waker::from(Arc::clone(&flag)))).is_pending());
 
-    context.read_state(|handshake| handshake.answer(None));
+    context.read_state(|handshake| handshake.reply(None));
     assert_eq!(flag.0.get(), None);
 
-    context.update_state(|handshake| handshake.refused(NodeId(1), REMOVED_MESSAGE));
+    context.update_state(|handshake| handshake.on_rejected(NodeId(1), REMOVED_MESSAGE));
     assert_eq!(flag.0.get(), Some(&()));
 }

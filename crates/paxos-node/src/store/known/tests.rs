@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use paxos_host::peers::{Handshake, Identity, Pasts, Unmet};
+use paxos_host::peers::{Handshake, HandshakeError, Identity, PastTracker};
 use paxos_process::NodeSet;
 use tempfile::{TempDir, tempdir};
 
@@ -39,7 +39,7 @@ fn proof_of_data_loss_survives_a_restart() {
 fn a_new_data_id_is_rejected_until_it_can_be_stored() {
     let (n1, directory) = new_node(1, Origin::NewCluster);
     connect(&n1, &new_node(2, Origin::NewCluster).0).unwrap();
-    let old_id = n1.lock().data_ids().of(NodeId(2));
+    let old_id = n1.lock().data_ids().data_id_of(NodeId(2));
 
     // n2 loses its data, and a directory with the temporary file's name keeps n1 from updating its own file.
     let (wiped_n2, _directory) = new_node(2, Origin::Lost);
@@ -47,7 +47,7 @@ fn a_new_data_id_is_rejected_until_it_can_be_stored() {
     fs::create_dir(&obstacle).unwrap();
     for _ in 0..2 {
         let reason = "n1 cannot store the new data ID of n2. Check the disk of n1";
-        assert_eq!(connect(&wiped_n2, &n1), Err(Unmet::Refused(reason.into())));
+        assert_eq!(connect(&wiped_n2, &n1), Err(HandshakeError::Rejected(reason.into())));
     }
 
     assert_eq!(connect(&new_node(3, Origin::NewCluster).0, &n1), Ok(()));
@@ -57,16 +57,17 @@ fn a_new_data_id_is_rejected_until_it_can_be_stored() {
 
     let restarted_n1 = KnownNodes::open(&directory, NodeId(1), Origin::Earlier).unwrap();
     assert_eq!(restarted_n1.lock().data_ids(), n1.lock().data_ids());
-    assert_ne!(restarted_n1.lock().data_ids().of(NodeId(2)), old_id);
+    assert_ne!(restarted_n1.lock().data_ids().data_id_of(NodeId(2)), old_id);
 }
 
 #[test]
 fn data_ids_survive_a_restart() {
     let (n1, directory) = new_node(1, Origin::Lost);
-    let reopen = |origin| KnownNodes::open(&directory, NodeId(1), origin).map(|known| known.lock().data_ids().text());
+    let reopen =
+        |origin| KnownNodes::open(&directory, NodeId(1), origin).map(|known| known.lock().data_ids().to_text());
 
     connect(&n1, &new_node(2, Origin::Earlier).0).unwrap();
-    let stored_text = n1.lock().data_ids().text();
+    let stored_text = n1.lock().data_ids().to_text();
     assert!(stored_text.contains("introduced"), "{stored_text}");
     assert_eq!(reopen(Origin::Earlier).unwrap(), stored_text);
 
@@ -104,16 +105,16 @@ fn new_node(id: u8, origin: Origin) -> (KnownNodes, TempDir) {
 }
 
 /// Runs the handshake for a connection from `caller` to `receiver`.
-fn connect(caller: &KnownNodes, receiver: &KnownNodes) -> Result<(), Unmet> {
+fn connect(caller: &KnownNodes, receiver: &KnownNodes) -> Result<(), HandshakeError> {
     let mut nodes =
-        [caller, receiver].map(KnownNodes::lock).map(|known| (Pasts::new(known.directory().node, 0), known));
+        [caller, receiver].map(KnownNodes::lock).map(|known| (PastTracker::new(known.directory().node, 0), known));
     let [mut caller, mut receiver] = nodes.each_mut().map(|(pasts, known)| Handshake::<String, _> {
         identity: Identity { node: known.directory().node, cluster: "", membership: "", protocol: "" },
-        known: Some(known),
+        known_ids: Some(known),
         roster: None,
         pasts,
         uptime: Duration::ZERO,
         notices: Vec::new(),
     });
-    caller.call(receiver.identity.node, &mut receiver, NodeSet::first(3))
+    caller.connect_in_memory(receiver.identity.node, &mut receiver, NodeSet::first(3))
 }

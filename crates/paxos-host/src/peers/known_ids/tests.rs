@@ -1,0 +1,260 @@
+//! Tests how clusters form and stay separate when their nodes connect in various orders.
+
+use core::{
+    array,
+    cell::RefCell,
+    sync::atomic::{AtomicU32, Ordering},
+};
+
+use super::*;
+use crate::peers::InMemoryDirectory;
+
+struct Node {
+    known_ids: RefCell<KnownIds<InMemoryDirectory>>,
+    /// Whether the node runs a version with cluster IDs.
+    is_upgraded: bool,
+}
+
+impl Node {
+    fn new(id: u8, origin: Origin) -> Self {
+        Self {
+            known_ids: KnownIds::open(InMemoryDirectory::default(), NodeId(id), origin, unique_data_id())
+                .unwrap()
+                .into(),
+            is_upgraded: true,
+        }
+    }
+
+    fn id(&self) -> NodeId {
+        self.known_ids.borrow().node
+    }
+
+    fn has_detected_loss(&self) -> bool {
+        self.known_ids.borrow().data_loss_reason().is_some()
+    }
+
+    fn restart(&self, origin: Origin) {
+        self.known_ids
+            .replace_with(|ids| KnownIds::open(ids.directory.clone(), ids.node, origin, unique_data_id()).unwrap());
+    }
+
+    /// Restarts the node with a version that has cluster IDs.
+    fn upgrade(&mut self) {
+        self.known_ids.get_mut().directory.cluster_id = None;
+        self.is_upgraded = true;
+        self.restart(Origin::Earlier);
+    }
+
+    /// This node as `peer` sees it in a handshake. `is_outgoing` is from the point of view of `peer`.
+    fn contact_for(&self, peer: &Self, is_outgoing: bool) -> Contact {
+        let ids = self.known_ids.borrow();
+        let introduction = Some(ids.data_ids.introduction_for(peer.id()));
+        let cluster_id = self.is_upgraded.then(|| ids.cluster_id.clone());
+        Contact { peer: self.id(), introduction, cluster_id, is_outgoing, has_address: true, uptime: Duration::ZERO }
+    }
+
+    fn check_peer(&self, contact: &Contact) -> Result<(), HandshakeError> {
+        if self.is_upgraded {
+            return self.known_ids.borrow_mut().check_peer(contact, &mut Vec::new());
+        }
+        self.known_ids
+            .borrow_mut()
+            .check_data_ids(contact.peer, contact.introduction.as_ref())
+            .map(drop)
+            .map_err(HandshakeError::Rejected)
+    }
+
+    /// Performs one handshake, with this node as the caller.
+    fn connect_to(&self, callee: &Self) -> Result<(), HandshakeError> {
+        let hello = self.contact_for(callee, false);
+        let reply = callee.contact_for(self, true);
+
+        let admission = callee.check_peer(&hello);
+        if let Err(HandshakeError::Rejected(reason)) = &admission {
+            self.known_ids.borrow_mut().on_rejected(callee.id(), reason);
+        }
+
+        admission.and_then(|()| self.check_peer(&reply))?;
+        self.known_ids.borrow_mut().on_admitted(callee.id());
+        Ok(())
+    }
+}
+
+fn unique_data_id() -> DataId {
+    static NEXT_ID: AtomicU32 = AtomicU32::new(0);
+    u128::from(NEXT_ID.fetch_add(1, Ordering::Relaxed)).to_le_bytes()
+}
+
+/// The initial members of a new cluster, numbered from n1.
+fn founders<const N: usize>() -> [Node; N] {
+    array::from_fn(|index| Node::new(index as u8 + 1, Origin::NewCluster))
+}
+
+/// Connects every node to every other node. As with a real link, a failed connection is retried and a successful one
+/// isn't.
+#[track_caller]
+fn connect_all(nodes: &[&Node]) {
+    let pairs = nodes.iter().flat_map(|from| nodes.iter().map(move |to| (from, to)));
+    let failed_pairs: Vec<_> =
+        pairs.filter(|(from, to)| from.id() != to.id() && from.connect_to(to).is_err()).collect();
+    for (from, to) in failed_pairs {
+        assert_eq!(from.connect_to(to), Ok(()), "{} calls {}", from.id(), to.id());
+    }
+}
+
+/// Asserts that the two nodes reject each other in both directions, and that neither changes its state.
+#[track_caller]
+fn assert_reject_each_other(first: &Node, second: &Node) {
+    let state = || {
+        [first, second]
+            .map(|node| node.known_ids.borrow().clone())
+            .map(|ids| (ids.cluster_id, ids.data_ids, ids.data_loss_reason))
+    };
+    let state_before = state();
+    for result in [first.connect_to(second), second.connect_to(first)] {
+        assert!(matches!(&result, Err(HandshakeError::Rejected(reason)) if reason.len() < 400), "{result:?}");
+    }
+    assert_eq!(state(), state_before);
+}
+
+#[test]
+fn later_member_rejects_another_cluster() {
+    let [a1, a2, a3] = founders();
+    let [b1, b2, b3] = founders();
+    connect_all(&[&a1, &a2, &a3]);
+    connect_all(&[&b1, &b2, &b3]);
+
+    let a4 = Node::new(4, Origin::Lost);
+    connect_all(&[&a1, &a2, &a4]);
+    a4.restart(Origin::Earlier);
+    assert_reject_each_other(&a4, &b3);
+    let empty_id = &ClusterId::default();
+    assert_eq!(
+        a4.connect_to(&b3),
+        Err(HandshakeError::Rejected(different_clusters_message((NodeId(3), empty_id), (NodeId(4), empty_id))))
+    );
+
+    // The cluster ID outlives all the initial members.
+    let a5 = Node::new(5, Origin::Lost);
+    connect_all(&[&a4, &a5]);
+    assert_reject_each_other(&a5, &b3);
+    connect_all(&[&a3, &a4, &a5]);
+}
+
+#[test]
+fn incoming_connections_cannot_pull_an_empty_node_into_another_cluster() {
+    for (origin, is_upgraded) in
+        [Origin::NewCluster, Origin::Lost].into_iter().flat_map(|origin| [(origin, true), (origin, false)])
+    {
+        let [mut a1, mut a2, a3] = founders();
+        let mut a4 = Node::new(4, Origin::Lost);
+        connect_all(&[&a1, &a2]);
+        connect_all(&[&a1, &a3]);
+        connect_all(&[&a1, &a4]);
+
+        let [b1, b2] = founders();
+        let b3 = Node::new(3, origin);
+        // a1 knows its own cluster's n3, a2 has never seen it, and a4 can't know whether it has.
+        for caller in [&mut a1, &mut a2, &mut a4] {
+            caller.is_upgraded = is_upgraded;
+            assert_eq!(caller.connect_to(&b3), Err(HandshakeError::TooEarly));
+        }
+        assert!(!b3.has_detected_loss());
+
+        connect_all(&[&b1, &b2]);
+        connect_all(&[&b1, &b2, &b3]);
+        if is_upgraded {
+            for foreign_node in &[a1, a2, a4] {
+                assert_reject_each_other(foreign_node, &b3);
+            }
+        }
+    }
+}
+
+#[test]
+fn node_detects_data_loss_only_after_the_peer_rejects_it() {
+    let [n1, n2, n3] = founders();
+    connect_all(&[&n1, &n3]);
+    connect_all(&[&n1, &n2]);
+
+    let wiped_n3 = Node::new(3, Origin::NewCluster);
+    assert!(
+        wiped_n3.connect_to(&n2).is_err() && n2.connect_to(&wiped_n3).is_err(),
+        "n2 has never met n3, but has its mark"
+    );
+    assert!(n1.connect_to(&wiped_n3).is_err() && wiped_n3.connect_to(&n1).is_err() && !wiped_n3.has_detected_loss());
+    assert!(n1.connect_to(&wiped_n3).is_err() && wiped_n3.has_detected_loss());
+
+    wiped_n3.restart(Origin::Lost);
+    connect_all(&[&n1, &n2, &wiped_n3]);
+}
+
+#[test]
+fn node_with_a_lost_disk_and_no_reachable_peer_accepts_a_later_member() {
+    let [n1, n2] = founders();
+    let n4 = Node::new(4, Origin::Lost);
+    connect_all(&[&n1, &n2, &n4]);
+
+    for origin in [Origin::NewCluster, Origin::Lost] {
+        let wiped_n1 = Node::new(1, origin);
+        let hello = |has_address, uptime| Contact { has_address, uptime, ..n4.contact_for(&wiped_n1, false) };
+        assert_eq!(wiped_n1.check_peer(&hello(false, Duration::ZERO)), Err(HandshakeError::TooEarly));
+        assert_eq!(wiped_n1.check_peer(&hello(true, OWN_PEERS_ONLY_PERIOD)), Err(HandshakeError::TooEarly));
+        assert_eq!(wiped_n1.check_peer(&hello(false, OWN_PEERS_ONLY_PERIOD)).is_ok(), origin == Origin::Lost);
+    }
+}
+
+#[test]
+fn groups_that_start_separately_merge_into_one_cluster() {
+    for n5_bridges_groups in [false, true] {
+        let [n1, n2, n3, n4, n5] = founders();
+        connect_all(&[&n1, &n2]);
+        connect_all(&[&n3, &n4]);
+
+        if n5_bridges_groups {
+            // Each group forms a majority with n5, their only common node, which then stops.
+            assert_eq!((n5.connect_to(&n1), n1.connect_to(&n5), n3.connect_to(&n5)), (Ok(()), Ok(()), Ok(())));
+        }
+
+        connect_all(&[&n1, &n2, &n3, &n4]);
+        connect_all(&[&n1, &n2, &n3, &n4, &n5]);
+    }
+}
+
+#[test]
+fn two_nodes_with_lost_disks_do_not_form_their_own_cluster() {
+    let [n1, n2, n3] = founders();
+    connect_all(&[&n1, &n2, &n3]);
+
+    let [n2, n3] = [2, 3].map(|id| Node::new(id, Origin::Lost));
+    for _ in 0..2 {
+        connect_all(&[&n2, &n3]);
+    }
+
+    connect_all(&[&n1, &n2, &n3]);
+    assert_eq!(n3.known_ids.borrow().cluster_id, n1.known_ids.borrow().cluster_id);
+}
+
+#[test]
+fn existing_cluster_gets_its_id_during_a_rolling_upgrade() {
+    let mut old_nodes = founders::<3>().map(|node| Node { is_upgraded: false, ..node });
+    let [b1, b2, b3] = founders();
+    connect_all(&old_nodes.each_ref());
+    connect_all(&[&b1, &b2, &b3]);
+
+    // n3 is down while n4 and n5 join and while the other nodes are upgraded.
+    let mut n4 = Node { is_upgraded: false, ..Node::new(4, Origin::Lost) };
+    let n5 = Node::new(5, Origin::Lost);
+    connect_all(&[&old_nodes[0], &old_nodes[1], &n4, &n5]);
+    assert_reject_each_other(&n5, &b3);
+
+    n4.upgrade();
+    assert_reject_each_other(&n4, &b3);
+    for index in 0..2 {
+        old_nodes[index].upgrade();
+        connect_all(&[&old_nodes[0], &old_nodes[1], &n4, &n5]);
+    }
+
+    old_nodes[2].upgrade();
+    connect_all(&[&old_nodes[2], &n4, &n5]);
+}
