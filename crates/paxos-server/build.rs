@@ -1,4 +1,4 @@
-//! Stores the optimisation level in the program, so that a benchmark can report it.
+//! Embeds the optimisation level in the binary, so that benchmarks can report it.
 
 fn main() {
     println!("cargo::rerun-if-changed=build.rs");

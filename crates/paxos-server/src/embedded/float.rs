@@ -1,4 +1,4 @@
-//! A floating-point number that can be a part of a replicated state.
+//! A floating-point number that can be used in replicated state.
 
 use std::{
     cmp::Ordering,
@@ -8,13 +8,13 @@ use std::{
 
 use serde::{Deserialize, Serialize, Serializer};
 
-/// An `f64` with `Eq`, `Ord` and `Hash`, which a [`StateMachine`](crate::StateMachine) needs.
+/// An `f64` that implements `Eq`, `Ord` and `Hash`, as a [`StateMachine`](crate::StateMachine) requires.
 ///
-/// The order is that of [`f64::total_cmp`], so −0.0 is less than 0.0. All NaNs are one value, the greatest, and are
-/// saved with the same bits, because processors produce different ones.
+/// Values are ordered by [`f64::total_cmp`], so −0.0 is less than 0.0. Different CPUs produce different NaNs, so all
+/// NaNs count as a single value, which is greater than any other and is always serialised with the same bits.
 ///
-/// `+`, `-`, `*`, `/` and `sqrt` give the same result on all nodes. Functions such as `sin`, `exp` and `powi` do not:
-/// call them in the client, and put the result into the command.
+/// `+`, `-`, `*`, `/` and `sqrt` give the same result on every node, but functions such as `sin`, `exp` and `powi` can
+/// differ. Call those in the client and put the result in the command.
 ///
 /// ```
 /// use paxos_server::Float;
@@ -29,6 +29,7 @@ use serde::{Deserialize, Serialize, Serializer};
 pub struct Float(pub f64);
 
 impl Float {
+    /// Returns the number, with any NaN replaced by the same positive quiet NaN.
     const fn canonical(self) -> f64 {
         if self.0.is_nan() { f64::from_bits(0x7ff8 << 48) } else { self.0 }
     }

@@ -1,4 +1,4 @@
-//! A node inside your own program.
+//! Runs a node inside your own program, instead of as a separate process.
 
 pub(crate) mod float;
 pub(crate) mod replicated;

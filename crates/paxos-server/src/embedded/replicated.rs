@@ -1,13 +1,13 @@
-//! [`Replicated`], the handle with which your own program starts and uses a node.
+//! [`Replicated`], the handle through which your program starts and uses an embedded node.
 
 mod backlog;
 mod backup;
 mod commands;
 mod error;
+mod error_text;
 mod feed;
 mod node;
 mod reports;
-mod wording;
 
 use std::{any::Any, borrow::Cow, fmt, net::SocketAddr, path::Path, sync::Arc, time::Duration};
 
@@ -25,7 +25,7 @@ pub use self::{
     commands::{Commands, Executed, FollowError},
     error::Error,
 };
-use self::{node::EmbeddedNode, reports::Phase, wording::node_error};
+use self::{error_text::adapt_error, node::EmbeddedNode, reports::Phase};
 use crate::{
     Config, NodeError,
     backup::{BackupError, Summary},
@@ -38,12 +38,12 @@ use crate::{
     start::host::Host,
 };
 
-/// A running node with the state machine `M`. Clones are handles of the same node.
+/// A handle to a running node that replicates the state machine `M`. Clones refer to the same node.
 ///
-/// The node has threads of its own, so a busy runtime does not delay its votes. So has the handle: you can use it from
-/// any number of runtimes, and an idle one delays no other. Neither changes anything that belongs to the whole process,
-/// such as signal handlers, the panic hook or the limit of open files. The node logs with `tracing`, to your global
-/// subscriber.
+/// The node runs on its own threads, so a busy async runtime doesn't delay its votes. The handle has its own thread
+/// too, so you can use it from any number of runtimes, and an idle runtime doesn't hold up the others. Neither the node
+/// nor the handle changes process-wide settings such as signal handlers, the panic hook or the open file limit. The
+/// node logs to your global `tracing` subscriber.
 ///
 /// ```no_run
 /// # use paxos_server::{Config, Replicated, StateMachine};
@@ -70,61 +70,65 @@ use crate::{
 ///
 /// # Dropping
 ///
-/// You can drop each future at any time. A command is then executed once or never.
+/// You can drop any future at any time. Its command is then executed at most once.
 ///
-/// Dropping the last handle stops the node without a handover. It blocks until the ports and the directory are free: a
-/// few milliseconds and a sync, and at most 30 s if the disk hangs. [`shutdown`](Self::shutdown) does not block.
+/// Dropping the last handle stops the node without a leadership transfer, and blocks until the node has released its
+/// ports and data directory. That takes a few milliseconds plus a disk sync, and at most 30 s if the disk hangs. To
+/// stop the node without blocking, use [`shutdown`](Self::shutdown).
 #[derive(Clone)]
 #[must_use = "the node stops when its last handle is dropped"]
 pub struct Replicated<M: StateMachine> {
     node: Arc<EmbeddedNode>,
-    /// Finds the state machine in the state of the store, whose type also depends on the [`NodePart`].
-    machine: fn(&dyn Any) -> Option<Cow<'_, M>>,
+    /// Extracts the state machine from the store's type-erased state. The concrete type of that state also depends on
+    /// the [`NodePart`], which isn't a type parameter of the handle.
+    extract_machine: fn(&dyn Any) -> Option<Cow<'_, M>>,
 }
 
 impl<M: StateMachine> Replicated<M> {
-    /// Starts a node, and returns when it listens and has read its log. This waits for no quorum, so you can start the
-    /// nodes of a cluster one after the other.
+    /// Starts a node, and returns once it is listening and has replayed its log. This doesn't wait for a quorum, so you
+    /// can start a cluster's nodes one after another.
     ///
-    /// A node that must wait until it is [added](Self::add_member), or until its own host name exists, is returned
-    /// before that. [`ended`](Self::ended) then reports its errors.
+    /// If the node first has to wait to be [added](Self::add_member), or for its own host name to resolve, this returns
+    /// early. Any later startup error is then reported by [`ended`](Self::ended).
     ///
     /// # Errors
     ///
-    /// If the options are invalid, if the address is in use, or if the node must not run with its data.
+    /// Fails if the configuration is invalid, the address is in use, or the node must not run with the data that it
+    /// finds.
     pub async fn start(config: Config) -> Result<Self, NodeError> {
         Self::start_with_part::<()>(config).await
     }
 
-    /// The same as [`start`](Self::start), with a part that is not replicated: see [`NodePart`]. Send its queries with
-    /// the [`client`](Self::client).
+    /// Like [`start`](Self::start), but also runs a [`NodePart`], which is local to this node and isn't replicated. Use
+    /// the [`client`](Self::client) to send queries to it.
     pub async fn start_with_part<P: NodePart<M>>(config: Config) -> Result<Self, NodeError> {
-        let settings = Settings::from_config(config, Some(M::NAME)).map_err(node_error)?;
+        let settings = Settings::from_config(config, Some(M::NAME)).map_err(adapt_error)?;
         let node = EmbeddedNode::start(settings, Host::run_custom::<M, P>).await?;
-        Ok(Self { node: Arc::new(node), machine: |state| Some(state.downcast_ref::<Custom<M, P>>()?.view()) })
+        Ok(Self { node: Arc::new(node), extract_machine: |state| Some(state.downcast_ref::<Custom<M, P>>()?.view()) })
     }
 
-    /// Executes a command once, and returns its answer. A follower passes the command to the leader, and repeats it if
-    /// the leader changes.
+    /// Executes a command exactly once and returns the state machine's answer. A follower forwards the command to the
+    /// leader, and retries if the leader changes.
     ///
     /// # Errors
     ///
-    /// After [`Error::Unknown`], the command may have been executed, or may still be. After any other error, it never
-    /// is.
+    /// After [`Error::Unknown`], the command may have been executed, or may be executed later. Any other error
+    /// guarantees that it never will be.
     pub async fn apply(&self, command: M::Command) -> Result<M::Answer, Error> {
-        let result = self.node.writing(self.client().try_apply::<M>(&command)).await;
-        result.map_err(|error| Self::cause(error, &command))?.map_err(Error::Outdated)
+        let result = self.node.run_write(self.client().try_apply::<M>(&command)).await;
+        result.map_err(|error| Self::diagnose_encoding(error, &command))?.map_err(Error::Outdated)
     }
 
-    /// The same as [`apply`](Self::apply), but also returns a slot that comes after the command, for
+    /// Like [`apply`](Self::apply), but also returns a slot that comes after the command, which you can pass to
     /// [`read_after`](Self::read_after).
     pub async fn apply_with_slot(&self, command: M::Command) -> Result<(M::Answer, Slot), Error> {
-        let result = self.node.writing(self.client().try_apply_with_slot::<M>(&command)).await;
-        result.map_err(|error| Self::cause(error, &command))?.map_err(Error::Outdated)
+        let result = self.node.run_write(self.client().try_apply_with_slot::<M>(&command)).await;
+        result.map_err(|error| Self::diagnose_encoding(error, &command))?.map_err(Error::Outdated)
     }
 
-    /// `NotDone` invites the caller to try again, but that is useless if the command cannot be decoded.
-    fn cause(error: Error, command: &M::Command) -> Error {
+    /// Replaces `error` with [`Error::Encoding`] if the real cause is that `command` can't be encoded and decoded.
+    /// `NotDone` would invite the caller to retry, which can't help.
+    fn diagnose_encoding(error: Error, command: &M::Command) -> Error {
         match error {
             Error::NotDone(_) | Error::Failed(Failure::Unreadable) => {
                 encoding_mistake(command).map_or(error, Error::Encoding)
@@ -133,36 +137,37 @@ impl<M: StateMachine> Replicated<M> {
         }
     }
 
-    /// Reads linearizably: the state includes every command that was answered before this call, at any node.
+    /// Performs a linearizable read. The state passed to `read` includes every command that completed on any node
+    /// before this call.
     ///
-    /// `read` runs on the thread of this node, which does not vote meanwhile. For long work, return a clone of the
-    /// data.
+    /// `read` runs on the node's thread, and the node can't vote until it returns. For slow work, return a clone of the
+    /// data and process it afterwards.
     ///
     /// # Errors
     ///
-    /// [`Error::NotDone`] without a quorum, and [`Error::Panicked`] if `read` panics.
+    /// Returns [`Error::NotDone`] if there is no quorum, and [`Error::Panicked`] if `read` panics.
     pub async fn read<T: Send + 'static>(&self, read: impl FnOnce(&M) -> T + Send + 'static) -> Result<T, Error> {
-        self.node.reading(async { self.visit(self.node.current_slot().await?, read).await }).await
+        self.node.run_read(async { self.with_machine(self.node.current_slot().await?, read).await }).await
     }
 
-    /// Reads like [`read`](Self::read), but asks no other node. The state can be old, and after a restart older than
-    /// before. [`readiness`](Self::readiness) says how old.
+    /// Like [`read`](Self::read), but doesn't contact any other node. The state may be stale, and may even go backwards
+    /// across a restart. [`readiness`](Self::readiness) reports how stale it may be.
     pub async fn read_local<T: Send + 'static>(&self, read: impl FnOnce(&M) -> T + Send + 'static) -> Result<T, Error> {
         self.read_after(Slot(0), read).await
     }
 
-    /// Reads like [`read_local`](Self::read_local), as soon as this node has applied all slots below `slot`. A user who
-    /// keeps the slot of [`apply_with_slot`](Self::apply_with_slot) thus sees that command at every node.
+    /// Like [`read_local`](Self::read_local), but first waits until this node has applied all slots below `slot`. Pass
+    /// the slot returned by [`apply_with_slot`](Self::apply_with_slot) to read your own write on any node.
     pub async fn read_after<T: Send + 'static>(
         &self,
         slot: Slot,
         read: impl FnOnce(&M) -> T + Send + 'static,
     ) -> Result<T, Error> {
-        self.node.reading(self.visit(slot, read)).await
+        self.node.run_read(self.with_machine(slot, read)).await
     }
 
-    /// Reads like [`read`](Self::read), and also returns the stream of all commands that this node executes after this
-    /// state. No command is in both, and none is between them.
+    /// Reads the state like [`read`](Self::read), and subscribes to all the commands that this node executes
+    /// afterwards. The stream starts exactly where the state ends, with no overlap and no gap.
     ///
     /// ```no_run
     /// # use paxos_server::{Error, Replicated, StateMachine};
@@ -170,7 +175,7 @@ impl<M: StateMachine> Replicated<M> {
     /// async fn mirror<M: StateMachine>(node: Replicated<M>) -> Result<(), Error> {
     ///     loop {
     ///         let (mut copy, mut commands) = node.follow(M::clone).await?;
-    ///         // After an error, begin again with the state.
+    ///         // After an error, start over with a new copy of the state.
     ///         while let Ok(executed) = commands.next().await
     ///             && executed.version == M::VERSION
     ///         {
@@ -182,156 +187,172 @@ impl<M: StateMachine> Replicated<M> {
     ///
     /// # Errors
     ///
-    /// The same as for [`read`](Self::read).
+    /// Fails in the same cases as [`read`](Self::read).
     pub async fn follow<T: Send + 'static>(
         &self,
         read: impl FnOnce(&M) -> T + Send + 'static,
     ) -> Result<(T, Commands<M>), Error> {
-        self.node.reading(async { self.subscribe(self.node.current_slot().await?, read).await }).await
+        self.node.run_read(async { self.subscribe(self.node.current_slot().await?, read).await }).await
     }
 
-    /// The same as [`follow`](Self::follow), but reads like [`read_local`](Self::read_local), so it needs no quorum.
-    /// After a restart, the stream can repeat commands that an earlier one has delivered: compare their slots and
-    /// positions.
+    /// Like [`follow`](Self::follow), but reads the state like [`read_local`](Self::read_local), so it doesn't need a
+    /// quorum. After a restart, the stream may redeliver commands that an earlier stream has already delivered. Compare
+    /// their slots and positions to detect duplicates.
     pub async fn follow_local<T: Send + 'static>(
         &self,
         read: impl FnOnce(&M) -> T + Send + 'static,
     ) -> Result<(T, Commands<M>), Error> {
-        self.node.reading(self.subscribe(Slot(0), read)).await
+        self.node.run_read(self.subscribe(Slot(0), read)).await
     }
 
+    /// Like `with_machine`, but also subscribes to the commands that follow the state passed to `read`.
     async fn subscribe<T: Send + 'static>(
         &self,
         slot: Slot,
         read: impl FnOnce(&M) -> T + Send + 'static,
     ) -> Result<(T, Commands<M>), Error> {
-        let subscribe = self.node.subscription();
-        let (value, (reader, first_slot)) = self.visit(slot, move |machine| (read(machine), subscribe())).await?;
+        let subscribe = self.node.subscribe_fn();
+        let (value, (reader, first_slot)) =
+            self.with_machine(slot, move |machine| (read(machine), subscribe())).await?;
         Ok((value, Commands::new(reader, self.node.phase.clone(), first_slot)))
     }
 
-    async fn visit<T: Send + 'static>(
+    /// Calls `read` with the state machine, on the node's thread, once the node has applied all slots below `slot`.
+    async fn with_machine<T: Send + 'static>(
         &self,
         slot: Slot,
         read: impl FnOnce(&M) -> T + Send + 'static,
     ) -> Result<T, Error> {
-        let machine = self.machine;
-        self.node.visit(slot, move |state| read(&machine(state).expect("the node was started with this type"))).await
+        let extract_machine = self.extract_machine;
+        self.node
+            .visit(slot, move |state| read(&extract_machine(state).expect("the node was started with this type")))
+            .await
     }
 
-    /// The ID of this node.
+    /// Returns this node's ID.
     #[must_use]
     pub fn id(&self) -> NodeId {
         self.node.id
     }
 
-    /// The leader, as far as this node knows. It is `None` during an election, and always in a protocol without a
-    /// leader. The channel closes when the node ends. Copy the value at once, because a borrowed value makes the node
-    /// wait.
+    /// Returns a channel that tracks the leader, as far as this node knows. The value is `None` during an election, and
+    /// is always `None` with a leaderless protocol. The channel closes when the node stops. Copy the value out
+    /// immediately, because holding a borrow can block the node.
     ///
-    /// This is no lock: for a moment, two nodes can both believe that they lead.
+    /// Don't use this as a lock: two nodes can briefly both believe that they are the leader.
     #[must_use]
     pub fn leader(&self) -> watch::Receiver<Option<NodeId>> {
         self.node.leader.clone()
     }
 
-    /// The slots and counters of this node, as in `paxos kv status`. This needs no quorum.
+    /// Returns this node's slots and counters, as shown by `paxos kv status`. This doesn't need a quorum.
     pub async fn status(&self) -> Result<Status, Error> {
-        match self.node.reading(self.node.ask(Slot(0), Ask::Status.into())).await? {
+        match self.node.run_read(self.node.send_request(Slot(0), Ask::Status.into())).await? {
             Reply::Status(status) => Ok(status),
             other => unreachable!("expected the node's status, but got {other:?}"),
         }
     }
 
-    /// Whether this node can vote now, as far as it knows, and how old its state may be. This needs no quorum.
+    /// Reports whether this node believes that it can currently vote, and how stale its state may be. This doesn't need
+    /// a quorum.
     pub async fn readiness(&self) -> Result<Readiness, Error> {
-        let reply = self.node.reading(self.node.ask(Slot(0), Question::Readiness.into())).await?;
+        let reply = self.node.run_read(self.node.send_request(Slot(0), Question::Readiness.into())).await?;
         unpack(&reply).map_err(|error| Error::NotDone(error.to_string()))
     }
 
-    /// The address of the [metrics](Config::metrics), while the node serves them.
+    /// Returns the address of the [metrics](Config::metrics) endpoint, if the node is currently serving one.
     #[must_use]
     pub fn metrics_address(&self) -> Option<SocketAddr> {
-        if let Phase::Runs { metrics } = *self.node.phase.borrow() { metrics } else { None }
+        if let Phase::Running { metrics } = *self.node.phase.borrow() { metrics } else { None }
     }
 
-    /// The members and their progress, as the leader knows them.
+    /// Returns the leader's view of the cluster's members and their progress.
     pub async fn members(&self) -> Result<Report, Error> {
         let client = self.client().clone();
-        self.node.reading(self.node.runtime.run(async move { Ok(client.members().await?) })).await
+        self.node.run_read(self.node.runtime.run(async move { Ok(client.members().await?) })).await
     }
 
-    /// Adds the node `id` at `HOST:PORT`, and returns when it has caught up and votes. Start it with
-    /// [`Start::Join`](crate::Start::Join), before this call or meanwhile. An ID is never used twice.
+    /// Adds the node `id` at `address` (`HOST:PORT`), and returns once it has caught up and become a voter. Start the
+    /// new node with [`Start::Join`](crate::Start::Join), either before or during this call. A node ID can never be
+    /// reused.
     ///
     /// # Errors
     ///
-    /// [`Error::Refused`] if the change is impossible or would cost the quorum. [`Error::Unknown`] if it is not
-    /// complete after ten minutes. A repeated call continues the change.
+    /// Returns [`Error::Refused`] if the change is impossible or would leave the cluster without a quorum, and
+    /// [`Error::Unknown`] if it hasn't completed after ten minutes. Calling the method again resumes the change.
     pub async fn add_member(&self, id: NodeId, address: impl fmt::Display) -> Result<(), Error> {
-        self.change(Goal { joins: Some((id, address.to_string())), ..Goal::default() }).await
+        self.change_members(Goal { joins: Some((id, address.to_string())), ..Goal::default() }).await
     }
 
-    /// Removes a node, which then ends with [`NodeError::Removed`]. The errors are those of
+    /// Removes a node from the cluster. That node then stops with [`NodeError::Removed`]. Fails in the same cases as
     /// [`add_member`](Self::add_member).
     pub async fn remove_member(&self, id: NodeId) -> Result<(), Error> {
-        self.change(Goal { leaves: Some(id), ..Goal::default() }).await
+        self.change_members(Goal { leaves: Some(id), ..Goal::default() }).await
     }
 
     /// Adds `new` like [`add_member`](Self::add_member), and removes `old` in the same change. `old` may be down.
     pub async fn replace_member(&self, old: NodeId, new: NodeId, address: impl fmt::Display) -> Result<(), Error> {
-        self.change(Goal { joins: Some((new, address.to_string())), leaves: Some(old), ..Goal::default() }).await
+        self.change_members(Goal { joins: Some((new, address.to_string())), leaves: Some(old), ..Goal::default() })
+            .await
     }
 
-    /// Stores another address for a member. Start the node there first, or stop it. The errors are those of
-    /// [`add_member`](Self::add_member).
+    /// Changes a member's address. Before calling this, either start the node at its new address or stop it. Fails in
+    /// the same cases as [`add_member`](Self::add_member).
     pub async fn move_member(&self, id: NodeId, address: impl fmt::Display) -> Result<(), Error> {
-        let (client, addresses) = (self.client().clone(), [(valid(id)?, address.to_string())].into());
-        let change = async move { client.move_members(&addresses, CHANGE).await };
-        self.node.writing(self.node.runtime.run(change)).await.map(drop)
-    }
-
-    async fn change(&self, goal: Goal) -> Result<(), Error> {
-        for id in goal.joins.iter().map(|(id, _)| *id).chain(goal.leaves) {
-            valid(id)?;
-        }
         let client = self.client().clone();
-        let change = async move { client.change_members(&goal, CHANGE, |_, _| {}).await };
-        self.node.writing(self.node.runtime.run(change)).await.map(drop)
+        let addresses = [(validate_id(id)?, address.to_string())].into();
+        let change = async move { client.move_members(&addresses, MEMBERSHIP_CHANGE_TIMEOUT).await };
+        self.node.run_write(self.node.runtime.run(change)).await.map(drop)
     }
 
-    /// Saves a [backup](crate::backup) in a new file, while the node goes on working. It has every command that was
-    /// answered before this call. But if no quorum confirms this within the [deadline](Config::deadline), the backup
-    /// has only what this node knows: check [`Summary::is_complete`].
+    /// Performs a membership change and waits for it to complete.
+    async fn change_members(&self, goal: Goal) -> Result<(), Error> {
+        for id in goal.joins.iter().map(|(id, _)| *id).chain(goal.leaves) {
+            validate_id(id)?;
+        }
+
+        let client = self.client().clone();
+        let change = async move { client.change_members(&goal, MEMBERSHIP_CHANGE_TIMEOUT, |_, _| {}).await };
+        self.node.run_write(self.node.runtime.run(change)).await.map(drop)
+    }
+
+    /// Saves a [backup](crate::backup) to a new file while the node keeps running. The backup normally includes every
+    /// command that completed before this call. If no quorum confirms that within the [deadline](Config::deadline), it
+    /// contains only what this node knows, so check [`Summary::is_complete`].
     ///
     /// # Errors
     ///
-    /// If the file exists or cannot be written, if the node has ended, or if its protocol is not Multi-Paxos or Raft.
+    /// Fails if the file already exists or can't be written, if the node has stopped, or if the protocol is neither
+    /// Multi-Paxos nor Raft.
     pub async fn backup(&self, path: impl AsRef<Path>) -> Result<Summary, BackupError> {
         self.node.runtime.enter(self.node.backup(path.as_ref().to_owned())).await
     }
 
-    /// The client behind this handle, for all else: queries, the status of other nodes, learners and other quorums. Its
-    /// calls need a tokio runtime with time.
+    /// Returns the underlying client. Use it for anything that the handle doesn't offer, such as sending queries,
+    /// fetching the status of other nodes, adding learners or changing the quorums. Its methods need a tokio runtime
+    /// with timers enabled.
     #[must_use]
     pub fn client(&self) -> &Client {
         &self.node.client
     }
 
-    /// Waits until the node has ended, and returns the reason. Its ports and its directory are then free.
+    /// Waits until the node has stopped, and returns the reason. By then, the node has released its ports and data
+    /// directory.
     pub async fn ended(&self) -> NodeError {
         self.node.ended().await
     }
 
-    /// Stops the node for all its handles, and waits until it has ended. A leader first hands over to another node, for
-    /// at most two election timeouts. The next leader completes the commands that are in progress.
+    /// Shuts the node down gracefully, for all of its handles, and waits until it has stopped. A leader first spends up
+    /// to two election timeouts transferring leadership to another node. The next leader completes any commands that
+    /// are still in flight.
     ///
     /// # Errors
     ///
-    /// If the node has failed, now or earlier. A removal is no failure.
+    /// Returns an error if the node has failed, either during the shutdown or earlier. Being removed from the cluster
+    /// doesn't count as a failure.
     pub async fn shutdown(&self) -> Result<(), NodeError> {
-        // A second request would cut the handover short.
-        self.node.shutdown.call_once(|| self.node.stopping.request(StopMode::Graceful));
+        // Request the shutdown only once, because a second request would cut the leadership transfer short.
+        self.node.shutdown_once.call_once(|| self.node.shutdown_signal.request(StopMode::Graceful));
         match self.ended().await {
             NodeError::Stopped | NodeError::Removed => Ok(()),
             failure => Err(failure),
@@ -345,9 +366,9 @@ impl<M: StateMachine> fmt::Debug for Replicated<M> {
     }
 }
 
-const fn valid(id: NodeId) -> Result<NodeId, Error> {
+const fn validate_id(id: NodeId) -> Result<NodeId, Error> {
     if id.0 < NodeId::LIMIT { Ok(id) } else { Err(Error::Refused(Objection::Unknown(id))) }
 }
 
-/// The time limit for a change of the members, in which a new node must receive the whole state.
-const CHANGE: Duration = Duration::from_secs(600);
+/// How long to wait for a membership change. It has to be long enough for a new node to receive the entire state.
+const MEMBERSHIP_CHANGE_TIMEOUT: Duration = Duration::from_secs(600);

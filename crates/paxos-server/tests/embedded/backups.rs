@@ -1,4 +1,4 @@
-//! Backups of running nodes, and the clusters that begin with them.
+//! Tests taking backups of running nodes and restoring new clusters from them.
 
 use std::{fs, path::Path, time::Duration};
 
@@ -10,13 +10,14 @@ use paxos_server::{
 use paxos_testbed::WAIT_LIMIT;
 use tempfile::tempdir;
 
-use crate::{Sum, leader_of, soon, start_all};
+use crate::{Sum, start_all, wait_for_leader, with_timeout};
 
-fn cluster(directory: &Path, nodes: u8, protocol: Protocol) -> Vec<Config> {
-    Config::on_loopback(directory, nodes).unwrap().into_iter().map(|config| config.protocol(protocol)).collect()
+fn configs_in(directory: &Path, node_count: u8, protocol: Protocol) -> Vec<Config> {
+    Config::on_loopback(directory, node_count).unwrap().into_iter().map(|config| config.protocol(protocol)).collect()
 }
 
-fn from(file: &Path, config: &Config) -> Config {
+/// Returns `config`, changed to restore the node from `file` into a cluster named "second".
+fn restore_config(file: &Path, config: &Config) -> Config {
     config.clone().cluster("second").start(Start::FromBackup(file.to_owned())).deadline(WAIT_LIMIT)
 }
 
@@ -24,112 +25,157 @@ async fn start(config: Config) -> Result<Replicated<Sum>, NodeError> {
     Replicated::start(config).await
 }
 
-/// Adds n4 to the cluster of `member`, which has these options.
-async fn join(member: &Replicated<Sum>, config: &Config, name: &str, protocol: Protocol) -> Replicated<Sum> {
-    let (id, spare) = (NodeId(4), Config::on_loopback("", 1).unwrap());
-    let address = spare[0].peers().next().unwrap().1;
+/// Starts n4 and adds it to the cluster of `member`. `config` is the configuration of `member`.
+async fn add_n4(member: &Replicated<Sum>, config: &Config, cluster_name: &str, protocol: Protocol) -> Replicated<Sum> {
+    let id = NodeId(4);
+    let spare_configs = Config::on_loopback("", 1).unwrap();
+    let address = spare_configs[0].peers().next().unwrap().1;
     let config = Config::new(id, config.data().with_file_name("n4"), config.peers().chain([(id, address)]));
-    let new = start(config.cluster(name).protocol(protocol).start(Start::Join).deadline(WAIT_LIMIT)).await.unwrap();
-    soon(member.add_member(id, address)).await.unwrap();
-    new
+
+    let new_node =
+        start(config.cluster(cluster_name).protocol(protocol).start(Start::Join).deadline(WAIT_LIMIT)).await.unwrap();
+    with_timeout(member.add_member(id, address)).await.unwrap();
+    new_node
 }
 
 #[tokio::test]
-async fn a_node_that_was_restored_alone_stops_its_second_cluster() {
-    let place = tempdir().unwrap();
-    let [old, new, file] = ["old", "new", "backup"].map(|name| place.path().join(name));
-    let source = start_all::<Sum>(&cluster(&old, 1, Protocol::Multi)).await.remove(0);
+async fn restoring_a_single_node_again_after_its_cluster_has_grown_fails() {
+    let dir = tempdir().unwrap();
+    let [old_dir, new_dir, file] = ["old", "new", "backup"].map(|name| dir.path().join(name));
+    let source = start_all::<Sum>(&configs_in(&old_dir, 1, Protocol::Multi)).await.remove(0);
     source.apply(5).await.unwrap();
     source.backup(&file).await.unwrap();
-    let config = from(&file, &cluster(&new, 1, Protocol::Multi)[0]);
+
+    let config = restore_config(&file, &configs_in(&new_dir, 1, Protocol::Multi)[0]);
     let founder = start(config.clone()).await.unwrap();
-    let _caller = join(&founder, &config, "second", Protocol::Multi).await;
+    let _n4 = add_n4(&founder, &config, "second", Protocol::Multi).await;
+
+    // Wipe the founder and restore it from the same backup, which would create a second cluster next to n4's.
     founder.shutdown().await.unwrap();
     fs::remove_dir_all(config.data()).unwrap();
-    let why = match start(config.clone()).await {
-        Ok(node) => soon(node.ended()).await,
-        Err(why) => why,
+    let reason = match start(config.clone()).await {
+        Ok(node) => with_timeout(node.ended()).await,
+        Err(error) => error,
     };
-    assert!(matches!(&why, NodeError::LostData(text) if text.contains("without `Start::FromBackup`")), "{why}");
-    assert_eq!(start(config).await.unwrap_err(), why);
+    assert!(matches!(&reason, NodeError::LostData(text) if text.contains("without `Start::FromBackup`")), "{reason}");
+    assert_eq!(start(config).await.unwrap_err(), reason);
 }
 
 #[tokio::test]
-async fn the_last_node_becomes_a_cluster_that_restarts_grows_and_notices_a_lost_disk() {
+async fn a_cluster_restored_from_the_last_survivor_restarts_grows_and_detects_data_loss() {
     for protocol in [Protocol::Multi, Protocol::Raft] {
-        let place = tempdir().unwrap();
-        let [old, new, whole, file] = ["old", "new", "whole", "backup"].map(|name| place.path().join(name));
-        let configs = cluster(&old, 1, protocol);
-        let first = start_all::<Sum>(&configs).await.remove(0);
-        let follower = join(&first, &configs[0], "paxos", protocol).await;
-        first.apply(5).await.unwrap();
-        let (applied, summary) = (first.status().await.unwrap().applied, follower.backup(&whole).await.unwrap());
-        assert!(summary.is_complete && applied.0 <= summary.slots, "{summary}");
-        first.apply(2).await.unwrap();
-        drop((first, follower));
-        let alone = start(configs[0].clone().deadline(SHORT)).await.unwrap();
-        let summary = soon(async {
+        let dir = tempdir().unwrap();
+        let [old_dir, new_dir, complete_file, file] =
+            ["old", "new", "whole", "backup"].map(|name| dir.path().join(name));
+        let configs = configs_in(&old_dir, 1, protocol);
+        let first_node = start_all::<Sum>(&configs).await.remove(0);
+        let follower = add_n4(&first_node, &configs[0], "paxos", protocol).await;
+
+        // With a quorum, even a follower's backup is complete.
+        first_node.apply(5).await.unwrap();
+        let applied = first_node.status().await.unwrap().applied;
+        let summary = follower.backup(&complete_file).await.unwrap();
+        assert!(summary.is_complete && summary.slots >= applied.0, "{summary}");
+
+        // Without a quorum, the backup succeeds but is marked as incomplete.
+        first_node.apply(2).await.unwrap();
+        drop((first_node, follower));
+        let survivor = start(configs[0].clone().deadline(NO_QUORUM_TIMEOUT)).await.unwrap();
+        let save_backup = with_timeout(async {
             loop {
-                match alone.backup(&file).await {
-                    Err(BackupError::Unanswered(..)) => {} // this machine is slower than the deadline
-                    saved => break saved.unwrap(),
+                match survivor.backup(&file).await {
+                    Err(BackupError::Unanswered(..)) => {} // a slow machine can miss the deadline
+                    result => break result.unwrap(),
                 }
             }
         });
-        let summary = summary.await;
+        let summary = save_backup.await;
         assert!(!summary.is_complete);
-        drop(alone);
+        drop(survivor);
         assert_eq!(Backup::of_directory(configs[0].data()).unwrap().summary().slots, summary.slots);
 
-        let configs: Vec<_> = cluster(&new, 3, protocol).iter().map(|config| from(&file, config)).collect();
+        // Restore a three-node cluster from that backup.
+        let configs: Vec<_> =
+            configs_in(&new_dir, 3, protocol).iter().map(|config| restore_config(&file, config)).collect();
         assert_eq!(start_all::<Sum>(&configs).await[0].apply(1).await, Ok(8));
-        // Each pair runs alone once, so that both peers know the data of n3.
+
+        // Run n3 with each peer in turn, so that both peers know that it has data.
         for peer in &configs[..2] {
             let pair = start_all::<Sum>(&[peer.clone(), configs[2].clone()]).await;
             assert_eq!(pair[1].read(|sum| sum.0).await, Ok(8), "a restart keeps the data");
         }
+
         let nodes = start_all::<Sum>(&configs[..2]).await;
         assert_eq!(nodes[0].members().await.unwrap().configuration.members.number, 0);
+
+        // Wipe n3. Depending on the protocol, it must either recover its data or stop.
         fs::remove_dir_all(configs[2].data()).unwrap();
-        let wiped = start(configs[2].clone()).await;
-        match &wiped {
-            Ok(node) if protocol.recalls() => crate::until(async || node.read(|sum| sum.0).await == Ok(8)).await,
-            Ok(node) => assert!(matches!(soon(node.ended()).await, NodeError::LostData(_))),
+        let wiped_node = start(configs[2].clone()).await;
+        match &wiped_node {
+            Ok(node) if protocol.recalls() => crate::wait_until(async || node.read(|sum| sum.0).await == Ok(8)).await,
+            Ok(node) => assert!(matches!(with_timeout(node.ended()).await, NodeError::LostData(_))),
             Err(error) => assert!(matches!(error, NodeError::LostData(_)) && !protocol.recalls()),
         }
-        assert_eq!(join(&nodes[0], &configs[0], "second", protocol).await.read(|sum| sum.0).await, Ok(8));
+
+        assert_eq!(add_n4(&nodes[0], &configs[0], "second", protocol).await.read(|sum| sum.0).await, Ok(8));
     }
 }
 
 #[tokio::test]
 async fn only_nodes_from_the_same_backup_form_a_cluster() {
-    let (place, protocol) = (tempdir().unwrap(), Protocol::Multi);
-    let [old, new, early, late] = ["old", "new", "early", "late"].map(|name| place.path().join(name));
-    let node = start_all::<Sum>(&cluster(&old, 1, protocol)).await.remove(0);
-    for file in [&early, &late] {
+    let dir = tempdir().unwrap();
+    let protocol = Protocol::Multi;
+    let [old_dir, new_dir, early_backup, late_backup] =
+        ["old", "new", "early", "late"].map(|name| dir.path().join(name));
+    let node = start_all::<Sum>(&configs_in(&old_dir, 1, protocol)).await.remove(0);
+    for file in [&early_backup, &late_backup] {
         node.apply(1).await.unwrap();
         node.backup(file).await.unwrap();
     }
-    let configs = cluster(&new, 3, protocol);
-    assert!(matches!(start(from(&late, &configs[0]).cluster("paxos")).await, Err(NodeError::Config(_))));
-    let first = from(&late, &configs[0]);
-    let mut nodes =
-        start_all::<Sum>(&[first.clone(), from(&early, &configs[1]), configs[2].clone().cluster("second")]).await;
-    assert!(tokio::time::timeout(3 * SHORT, leader_of(&nodes)).await.is_err(), "no two of them are a quorum");
-    nodes.clear();
-    let second = from(&late, &configs[1]);
-    assert!(matches!(start(second.clone()).await, Err(NodeError::ForeignData(_))));
-    fs::remove_dir_all(second.data()).unwrap();
-    let second = start(second).await.unwrap();
-    fs::write(&late, "damaged").unwrap();
-    assert!(matches!(start(first.clone()).await, Err(NodeError::ForeignData(why)) if why.contains("cannot check")));
-    fs::remove_file(&late).unwrap();
-    let _first = start(first).await.unwrap();
-    assert_eq!(second.read(|sum| sum.0).await, Ok(2));
 
-    let store = from("tests/embedded/store-1.backup".as_ref(), &cluster(place.path(), 1, protocol)[0]);
-    assert!(matches!(start(store).await, Err(NodeError::ForeignData(why)) if why.contains("key-value store")));
+    // A restored cluster must not reuse the name of the original.
+    let configs = configs_in(&new_dir, 3, protocol);
+    assert!(matches!(
+        start(restore_config(&late_backup, &configs[0]).cluster("paxos")).await,
+        Err(NodeError::Config(_))
+    ));
+
+    // Start one node from each backup, and one without a backup.
+    let first_config = restore_config(&late_backup, &configs[0]);
+    let mut nodes = start_all::<Sum>(&[
+        first_config.clone(),
+        restore_config(&early_backup, &configs[1]),
+        configs[2].clone().cluster("second"),
+    ])
+    .await;
+    assert!(
+        tokio::time::timeout(3 * NO_QUORUM_TIMEOUT, wait_for_leader(&nodes)).await.is_err(),
+        "no two of them are a quorum"
+    );
+
+    // n2 already has data from the early backup, so it must be wiped before it can use the late one.
+    nodes.clear();
+    let second_config = restore_config(&late_backup, &configs[1]);
+    assert!(matches!(start(second_config.clone()).await, Err(NodeError::ForeignData(_))));
+    fs::remove_dir_all(second_config.data()).unwrap();
+    let second_node = start(second_config).await.unwrap();
+
+    // n1 can't check its data against a damaged backup file, but starts once the file is gone.
+    fs::write(&late_backup, "damaged").unwrap();
+    assert!(
+        matches!(start(first_config.clone()).await, Err(NodeError::ForeignData(text)) if text.contains("cannot check"))
+    );
+    fs::remove_file(&late_backup).unwrap();
+    let _first_node = start(first_config).await.unwrap();
+    assert_eq!(second_node.read(|sum| sum.0).await, Ok(2));
+
+    // A backup of a different state machine is rejected.
+    let kv_backup_config =
+        restore_config("tests/embedded/store-1.backup".as_ref(), &configs_in(dir.path(), 1, protocol)[0]);
+    assert!(
+        matches!(start(kv_backup_config).await, Err(NodeError::ForeignData(text)) if text.contains("key-value store"))
+    );
 }
 
-/// How long to wait for a quorum that cannot answer.
-const SHORT: Duration = Duration::from_millis(400);
+/// How long to wait for a quorum that isn't available.
+const NO_QUORUM_TIMEOUT: Duration = Duration::from_millis(400);

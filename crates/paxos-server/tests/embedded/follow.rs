@@ -1,4 +1,4 @@
-//! The stream of the executed commands. `versions.rs` follows it across an upgrade.
+//! Tests `Replicated::follow`, the stream of executed commands. `versions.rs` tests the stream across an upgrade.
 
 use std::{collections::BTreeSet, fs, path::Path, time::Instant};
 
@@ -12,64 +12,78 @@ use tokio::{
 };
 
 use crate::{
-    Sum, configs,
+    Sum, cluster_configs,
     jobs::{Command, Jobs, now, wait_for_job},
-    leader_of, soon, start_all, until,
+    start_all, wait_for_leader, wait_until, with_timeout,
 };
 
 #[tokio::test]
-async fn all_nodes_deliver_the_same_commands_while_readers_join_and_the_leader_ends() {
+async fn all_readers_see_the_same_commands_across_a_failover() {
     for protocol in [Protocol::Multi, Protocol::Raft] {
-        let (_place, configs) = configs(3, protocol);
+        let (_dir, configs) = cluster_configs(3, protocol);
         let mut nodes = start_all::<Sum>(&configs).await;
-        let leader = nodes.remove(leader_of(&nodes).await);
-        let (_, mut first) = nodes[0].follow(|_| ()).await.unwrap();
-        let mut callers = JoinSet::new();
-        for caller in 0..20 {
-            let node = nodes[caller % 2].clone();
-            callers.spawn(async move {
+        let leader = nodes.remove(wait_for_leader(&nodes).await);
+        let (_, mut first_stream) = nodes[0].follow(|_| ()).await.unwrap();
+
+        let mut writers = JoinSet::new();
+        for writer in 0..20 {
+            let node = nodes[writer % 2].clone();
+            writers.spawn(async move {
                 for _ in 0..10 {
                     node.apply(1).await.unwrap();
                 }
             });
         }
-        let (mut all, mut later) = (until_sum(&mut first, 0, 30).await, Vec::new());
+
+        // Stop the leader part of the way through, and add more readers while the writes continue.
+        let mut history = read_increments(&mut first_stream, 0, 30).await;
+        let mut late_readers = Vec::new();
         drop(leader);
         for _ in 0..5 {
-            later.push(nodes[1].follow_local(|sum| sum.0).await.unwrap());
-            later.push(nodes[1].follow(|sum| sum.0).await.unwrap());
+            late_readers.push(nodes[1].follow_local(|sum| sum.0).await.unwrap());
+            late_readers.push(nodes[1].follow(|sum| sum.0).await.unwrap());
         }
-        callers.join_all().await;
-        all.extend(until_sum(&mut first, 30, 200).await);
-        for [before, after] in all.array_windows() {
-            let position = if before.slot == after.slot { before.position + 1 } else { 0 };
-            assert!(before.slot <= after.slot && after.position == position, "{before:?} {after:?}");
+        writers.join_all().await;
+        history.extend(read_increments(&mut first_stream, 30, 200).await);
+
+        for [previous, next] in history.array_windows() {
+            let expected_position = if previous.slot == next.slot { previous.position + 1 } else { 0 };
+            assert!(previous.slot <= next.slot && next.position == expected_position, "{previous:?} {next:?}");
         }
-        for (sum, mut commands) in later {
-            assert_eq!(all.partition_point(|it| it.slot < commands.first_slot()), sum as usize);
-            assert_eq!(until_sum(&mut commands, sum, 200).await, all[sum as usize..]);
+
+        // Each late reader's stream must start exactly where its state ends.
+        for (sum, mut commands) in late_readers {
+            assert_eq!(history.partition_point(|executed| executed.slot < commands.first_slot()), sum as usize);
+            assert_eq!(read_increments(&mut commands, sum, 200).await, history[sum as usize..]);
         }
     }
 }
 
-/// Reads the commands that raise the sum from `from` to `to`, each by 1. A future that must wait is dropped first.
-async fn until_sum(commands: &mut Commands<Sum>, from: u64, to: u64) -> Vec<Executed<u64, u64>> {
-    let mut all = Vec::new();
+/// Reads and checks the commands that raise the sum from `from` to `to` in steps of 1. To exercise cancel safety, it
+/// cancels and repeats any `next` call that isn't ready immediately.
+async fn read_increments(commands: &mut Commands<Sum>, from: u64, to: u64) -> Vec<Executed<u64, u64>> {
+    let mut increments = Vec::new();
     for sum in from + 1..=to {
-        let at_once = select! { biased; next = commands.next() => Some(next), () = yield_now() => None };
-        let executed = if let Some(next) = at_once { next } else { soon(commands.next()).await }.unwrap();
+        let ready = select! { biased; next = commands.next() => Some(next), () = yield_now() => None };
+        let executed = match ready {
+            Some(next) => next.unwrap(),
+            None => with_timeout(commands.next()).await.unwrap(),
+        };
         assert_eq!((executed.command, executed.answer, executed.version), (1, Some(sum), 1));
-        all.push(executed);
+        increments.push(executed);
     }
-    all
+    increments
 }
 
 #[tokio::test]
-async fn repeated_commands_refused_ones_and_queries_in_the_log_are_not_delivered() {
+async fn duplicates_rejected_commands_and_queries_are_not_delivered() {
     use paxos_kv::Command::{Do, Open};
-    let (_place, configs) = configs(1, Protocol::Multi);
+
+    let (_dir, configs) = cluster_configs(1, Protocol::Multi);
     let node = start_all::<Sum>(&configs).await.remove(0);
     let (_, mut commands) = node.follow(|_| ()).await.unwrap();
+
+    // Use a raw connection, so that the test controls the sessions and sequence numbers.
     let address = configs[0].peers().next().unwrap().1.parse().unwrap();
     let client = Connection::<Ask, Reply>::connect(address, "paxos", None, Instant::now() + WAIT_LIMIT).await.unwrap();
     let execute = async |command: paxos_kv::Command| loop {
@@ -77,86 +91,109 @@ async fn repeated_commands_refused_ones_and_queries_in_the_log_are_not_delivered
             return outcome;
         }
     };
-    let Outcome::Opened(open) = soon(execute(Open { nonce: 1 })).await else { panic!("no session") };
+    let Outcome::Opened(session) = with_timeout(execute(Open { nonce: 1 })).await else { panic!("no session") };
+
     let add = |number| Custom::<Sum>::operation(&number).unwrap();
     let query = Operation::Read(Custom::<Sum>::query(&()).unwrap());
-    let sent = [(open, 0, add(1)), (open, 0, add(1)), (SessionId(99), 0, add(2)), (open, 1, query), (open, 2, add(4))];
-    for (session, sequence, operation) in sent {
-        soon(execute(Do { session, sequence, acknowledged: 0, operation })).await;
+    let requests = [
+        (session, 0, add(1)),
+        (session, 0, add(1)),       // a duplicate
+        (SessionId(99), 0, add(2)), // an unknown session
+        (session, 1, query),
+        (session, 2, add(4)),
+    ];
+    for (session, sequence, operation) in requests {
+        with_timeout(execute(Do { session, sequence, acknowledged: 0, operation })).await;
     }
+
     for expected in [(1, Some(1)), (4, Some(5))] {
-        assert_eq!(soon(commands.next()).await.map(|it| (it.command, it.answer)), Ok(expected));
+        let executed = with_timeout(commands.next()).await;
+        assert_eq!(executed.map(|executed| (executed.command, executed.answer)), Ok(expected));
     }
 }
 
 #[tokio::test]
-async fn a_stream_ends_with_its_node_and_a_new_one_begins_after_the_old_commands() {
+async fn a_stream_ends_with_its_node_and_is_not_replayed_after_a_restart() {
     for protocol in [Protocol::Multi, Protocol::Raft, Protocol::Basic] {
-        let (_place, configs) = configs(1, protocol);
+        let (_dir, configs) = cluster_configs(1, protocol);
         let node = start_all::<Sum>(&configs).await.remove(0);
-        let (_, mut unread) = node.follow(|_| ()).await.unwrap();
+        let (_, mut unread_stream) = node.follow(|_| ()).await.unwrap();
         node.apply(1).await.unwrap();
-        let (_, mut waiting) = node.follow(|_| ()).await.unwrap();
-        let (end, ()) = tokio::join!(biased; soon(waiting.next()), async { drop(node) });
-        assert_eq!(end, Err(FollowError::Ended(NodeError::Stopped)));
-        let old = until_sum(&mut unread, 0, 1).await.remove(0);
-        assert_eq!(unread.next().await, end);
+        let (_, mut waiting_stream) = node.follow(|_| ()).await.unwrap();
 
+        // When the node stops, each stream delivers its remaining commands and then ends.
+        let (end_of_stream, ()) = tokio::join!(biased; with_timeout(waiting_stream.next()), async { drop(node) });
+        assert_eq!(end_of_stream, Err(FollowError::Ended(NodeError::Stopped)));
+        let old_command = read_increments(&mut unread_stream, 0, 1).await.remove(0);
+        assert_eq!(unread_stream.next().await, end_of_stream);
+
+        // After a restart, the old command is part of the state, and the new stream starts after it.
         let node = start_all::<Sum>(&configs).await.remove(0);
         let (sum, mut commands) = node.follow(|sum| sum.0).await.unwrap();
-        assert!(sum == 1 && old.slot < commands.first_slot());
+        assert!(sum == 1 && old_command.slot < commands.first_slot());
         node.apply(1).await.unwrap();
-        until_sum(&mut commands, 1, 2).await;
+        read_increments(&mut commands, 1, 2).await;
     }
 }
 
 #[tokio::test]
-async fn a_slow_reader_falls_behind_alone_and_can_begin_again() {
-    let (_place, configs) = configs(1, Protocol::Multi);
+async fn only_the_slow_reader_falls_behind_and_it_can_follow_again() {
+    let (_dir, configs) = cluster_configs(1, Protocol::Multi);
     let node = start_all::<Jobs>(&configs).await.remove(0);
-    let ((_, mut slow), (_, mut quick)) = (node.follow(|_| ()).await.unwrap(), node.follow(|_| ()).await.unwrap());
+    let (_, mut slow_stream) = node.follow(|_| ()).await.unwrap();
+    let (_, mut fast_stream) = node.follow(|_| ()).await.unwrap();
+
+    // Together, these commands exceed the backlog's limit of 16 MiB.
     for number in 0..70 {
-        node.apply(long(number)).await.unwrap();
-        assert!(soon(quick.next()).await.unwrap().command == long(number));
+        node.apply(large_command(number)).await.unwrap();
+        assert!(with_timeout(fast_stream.next()).await.unwrap().command == large_command(number));
     }
     for _ in 0..2 {
-        assert_eq!(slow.next().await.map(drop), Err(FollowError::FallenBehind));
+        assert_eq!(slow_stream.next().await.map(drop), Err(FollowError::FallenBehind));
     }
-    let (_, mut again) = node.follow(|_| ()).await.unwrap();
+
+    let (_, mut new_stream) = node.follow(|_| ()).await.unwrap();
     node.apply(Command::Add((0, "next".into()))).await.unwrap();
-    assert_eq!(soon(again.next()).await.unwrap().command, Command::Add((0, "next".into())));
+    assert_eq!(with_timeout(new_stream.next()).await.unwrap().command, Command::Add((0, "next".into())));
 }
 
 #[tokio::test]
 async fn a_reader_falls_behind_when_its_node_installs_a_snapshot() {
     for protocol in [Protocol::Multi, Protocol::Raft] {
-        let (_place, configs) = configs(3, protocol);
+        let (_dir, configs) = cluster_configs(3, protocol);
         let configs: Vec<_> = configs.into_iter().map(|config| config.checkpoint_past(1_000)).collect();
         let mut nodes = start_all::<Jobs>(&configs).await;
+
+        // Stop n3 and write a command that it misses.
         nodes.pop().unwrap().read(|_| ()).await.unwrap();
         nodes[0].apply(Command::Add((0, "missed".into()))).await.unwrap();
-        // When its directory is smaller than the commands, a node has a snapshot in their place.
-        let mut written = 0;
-        until(async || {
-            nodes[0].apply(long(0)).await.unwrap();
-            written += LONG as u64;
-            configs[..2].iter().all(|config| size(config.data()) < written / 2)
+
+        // Write until n1 and n2 have compacted their logs. A data directory that is much smaller than the commands
+        // written must hold a snapshot instead of them.
+        let mut written_bytes = 0;
+        wait_until(async || {
+            nodes[0].apply(large_command(0)).await.unwrap();
+            written_bytes += LARGE_COMMAND_BYTES as u64;
+            configs[..2].iter().all(|config| directory_size(config.data()) < written_bytes / 2)
         })
         .await;
+
         drop(nodes);
-        let late = start_all::<Jobs>(&configs[2..]).await.remove(0);
-        let (state, mut commands) = late.follow_local(Jobs::clone).await.unwrap();
+        let lagging_node = start_all::<Jobs>(&configs[2..]).await.remove(0);
+        let (state, mut commands) = lagging_node.follow_local(Jobs::clone).await.unwrap();
         assert_eq!(state, Jobs::default());
+
         let _others = start_all::<Jobs>(&configs[..2]).await;
-        assert_eq!(soon(commands.next()).await.map(drop), Err(FollowError::FallenBehind), "{protocol:?}");
-        assert_ne!(late.follow(Jobs::clone).await.unwrap().0, state);
+        assert_eq!(with_timeout(commands.next()).await.map(drop), Err(FollowError::FallenBehind), "{protocol:?}");
+        assert_ne!(lagging_node.follow(Jobs::clone).await.unwrap().0, state);
     }
 }
 
 #[tokio::test]
-async fn twenty_waiting_workers_get_one_job_each_and_an_expired_claim_is_given_again() {
-    let (_place, configs) = configs(3, Protocol::Multi);
-    let (nodes, mut workers) = (start_all::<Jobs>(&configs).await, JoinSet::new());
+async fn each_worker_gets_one_job_and_an_expired_claim_is_reassigned() {
+    let (_dir, configs) = cluster_configs(3, Protocol::Multi);
+    let nodes = start_all::<Jobs>(&configs).await;
+    let mut workers = JoinSet::new();
     for worker in 0..20 {
         let node: Replicated<Jobs> = nodes[worker % 3].clone();
         workers.spawn(async move {
@@ -165,27 +202,29 @@ async fn twenty_waiting_workers_get_one_job_each_and_an_expired_claim_is_given_a
             job.1
         });
     }
+
     let names: BTreeSet<_> = (0..20).map(|number| format!("job {number}")).collect();
     for name in &names {
         nodes[0].apply(Command::Add((0, name.clone()))).await.unwrap();
     }
-    assert_eq!(BTreeSet::from_iter(soon(workers.join_all()).await), names);
+    assert_eq!(BTreeSet::from_iter(with_timeout(workers.join_all()).await), names);
 
+    // Claims last 60 seconds, so one that is backdated by 59 seconds expires almost immediately.
     nodes[0].apply(Command::Add((0, "abandoned".into()))).await.unwrap();
     let (expiry, _) = nodes[0].apply(Command::Claim { now: now() - 59 }).await.unwrap().unwrap();
     assert_eq!(nodes[1].apply(Command::Claim { now: expiry - 1 }).await, Ok(None));
-    assert_eq!(soon(wait_for_job(&nodes[2])).await.unwrap().1, "abandoned");
+    assert_eq!(with_timeout(wait_for_job(&nodes[2])).await.unwrap().1, "abandoned");
     assert_eq!(nodes[0].read(Jobs::clone).await, nodes[2].read(Jobs::clone).await);
 }
 
-/// A long command without an effect.
-fn long(number: u64) -> Command {
-    Command::Finish((number, "x".repeat(LONG)))
+/// Returns a large command that has no effect on the state.
+fn large_command(number: u64) -> Command {
+    Command::Finish((number, "x".repeat(LARGE_COMMAND_BYTES)))
 }
 
-fn size(directory: &Path) -> u64 {
+fn directory_size(directory: &Path) -> u64 {
     let files = fs::read_dir(directory).unwrap().flatten();
     files.filter_map(|file| file.metadata().ok()).map(|file| file.len()).sum()
 }
 
-const LONG: usize = 250_000;
+const LARGE_COMMAND_BYTES: usize = 250_000;

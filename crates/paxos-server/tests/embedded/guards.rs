@@ -1,4 +1,5 @@
-//! Nodes with different states, queries that panic, commands that cannot be decoded, and slow ones.
+//! Tests the safeguards against a faulty state machine or lost writes: diverging states, queries that panic, commands
+//! that can't be decoded, and slow commands.
 
 use std::{
     collections::BTreeMap,
@@ -19,9 +20,10 @@ use paxos_server::{
 use paxos_testbed::WAIT_LIMIT;
 use serde::{Deserialize, Serialize};
 
-use crate::{soon, start_all, until};
+use crate::{start_all, wait_until, with_timeout};
 
-/// Its answers never show its number.
+/// A state machine that misbehaves on request. Its answers are empty, so only comparing the states can reveal that the
+/// nodes have diverged.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 struct Faulty(u64);
 
@@ -29,12 +31,12 @@ struct Faulty(u64);
 enum Command {
     Set(u64),
     Increase,
-    /// Makes the log longer.
+    /// Makes the log longer without changing the state.
     Pad(String),
-    /// Each node gets another number.
+    /// Nondeterministic: sets a different number on each node.
     Draw,
     Sleep,
-    /// These types need the names of fields.
+    /// This variant and the next two need a format that includes field names, so the log's encoding can't handle them.
     Optional {
         #[serde(default, skip_serializing_if = "Option::is_none")]
         delay: Option<u8>,
@@ -53,7 +55,7 @@ impl StateMachine for Faulty {
     type Answer = ();
 
     fn apply(&mut self, command: Command) {
-        static NEXT: AtomicU64 = AtomicU64::new(0);
+        static NEXT_NUMBER: AtomicU64 = AtomicU64::new(0);
         self.0 = match command {
             Command::Set(number) => number,
             Command::Increase => self.0 + 1,
@@ -62,7 +64,7 @@ impl StateMachine for Faulty {
                 thread::sleep(Duration::from_millis(100));
                 self.0
             }
-            Command::Draw => NEXT.fetch_add(1, Relaxed),
+            Command::Draw => NEXT_NUMBER.fetch_add(1, Relaxed),
         };
     }
 
@@ -71,103 +73,127 @@ impl StateMachine for Faulty {
     }
 }
 
-fn configs(dir: &tempfile::TempDir, change: impl Fn(Config) -> Config) -> Vec<Config> {
+/// Returns the configurations for three nodes that serve metrics, each adjusted by `customise`.
+fn configs_with_metrics(dir: &tempfile::TempDir, customise: impl Fn(Config) -> Config) -> Vec<Config> {
     let configs = Config::on_loopback(dir, 3).unwrap().into_iter();
-    configs.map(|config| change(config.metrics(([127, 0, 0, 1], 0).into()))).collect()
+    configs.map(|config| customise(config.metrics(([127, 0, 0, 1], 0).into()))).collect()
 }
 
 async fn restart(config: &Config) -> Replicated<Faulty> {
     start_all(&[config.clone().start(Start::Member)]).await.remove(0)
 }
 
-fn metric(node: &Replicated<Faulty>, name: &str) -> u64 {
-    let (mut stream, mut text) = (TcpStream::connect(node.metrics_address().unwrap()).unwrap(), String::new());
+fn read_metric(node: &Replicated<Faulty>, name: &str) -> u64 {
+    let mut stream = TcpStream::connect(node.metrics_address().unwrap()).unwrap();
+    let mut response = String::new();
     stream.set_read_timeout(Some(WAIT_LIMIT)).unwrap();
     stream.write_all(b"GET /metrics HTTP/1.1\r\n\r\n").unwrap();
-    stream.read_to_string(&mut text).unwrap();
-    text.lines().find_map(|line| line.strip_prefix(name)?.trim().parse().ok()).unwrap()
+    stream.read_to_string(&mut response).unwrap();
+    response.lines().find_map(|line| line.strip_prefix(name)?.trim().parse().ok()).unwrap()
 }
 
-/// What `kv status` finds.
-fn status(configs: &[Config]) -> Comparison {
+/// Compares the nodes' states in the same way as `paxos kv status`.
+fn compare_states(configs: &[Config]) -> Comparison {
     let nodes = configs[0].peers().map(|(node, address)| (node, address.parse().unwrap()));
-    let (config, deadline) = (client::Config::new(nodes.collect(), "paxos".into()), Instant::now() + WAIT_LIMIT);
+    let config = client::Config::new(nodes.collect(), "paxos".into());
+    let deadline = Instant::now() + WAIT_LIMIT;
     compare(&config, &inspect(&config, deadline), deadline)
 }
 
 #[tokio::test]
-async fn idle_nodes_notice_different_states_until_they_are_equal_again() {
+async fn idle_nodes_report_divergence_until_their_states_match_again() {
     let dir = tempfile::tempdir().unwrap();
-    let configs = configs(&dir, |config| config);
+    let configs = configs_with_metrics(&dir, |config| config);
     let nodes = start_all::<Faulty>(&configs).await;
-    for (command, peers) in [(Command::Draw, 2), (Command::Set(1), 0)] {
+
+    for (command, diverged_peers) in [(Command::Draw, 2), (Command::Set(1), 0)] {
         nodes[0].apply(command).await.unwrap();
-        until(async || nodes.iter().all(|node| metric(node, DIFFERENT) == peers)).await;
-        let is_expected = |found: Comparison| found.compared.len() == 3 && found.different.is_some() == (0 < peers);
-        until(async || is_expected(status(&configs))).await;
+        wait_until(async || nodes.iter().all(|node| read_metric(node, DIVERGED_PEERS_METRIC) == diverged_peers)).await;
+        let is_expected = |comparison: Comparison| {
+            comparison.compared.len() == 3 && comparison.different.is_some() == (diverged_peers > 0)
+        };
+        wait_until(async || is_expected(compare_states(&configs))).await;
     }
 }
 
 #[tokio::test]
-async fn nodes_compare_their_states_while_writes_go_on_also_after_a_restart() {
+async fn nodes_compare_states_during_writes_and_after_a_restart() {
     let dir = tempfile::tempdir().unwrap();
-    let configs = configs(&dir, |config| config.protocol(Protocol::Raft));
+    let configs = configs_with_metrics(&dir, |config| config.protocol(Protocol::Raft));
     let mut nodes = start_all::<Faulty>(&configs).await;
+
     let ((), slot) = nodes[2].apply_with_slot(Command::Set(7)).await.unwrap();
     nodes[2].shutdown().await.unwrap();
     nodes[2] = restart(&configs[2]).await;
-    until(async || {
+
+    // The nodes keep comparing their states, and don't raise a false alarm.
+    wait_until(async || {
         nodes[0].apply(Command::Increase).await.unwrap();
-        assert!(nodes.iter().all(|node| metric(node, DIFFERENT) == 0));
-        nodes.iter().all(|node| slot.0 < metric(node, "paxos_state_compared_slot"))
+        assert!(nodes.iter().all(|node| read_metric(node, DIVERGED_PEERS_METRIC) == 0));
+        nodes.iter().all(|node| read_metric(node, "paxos_state_compared_slot") > slot.0)
     })
     .await;
+
     nodes[0].apply(Command::Draw).await.unwrap();
-    until(async || {
+    wait_until(async || {
         nodes[0].apply(Command::Increase).await.unwrap();
-        nodes.iter().all(|node| metric(node, DIFFERENT) == 2)
+        nodes.iter().all(|node| read_metric(node, DIVERGED_PEERS_METRIC) == 2)
     })
     .await;
 }
 
 #[tokio::test]
 #[cfg_attr(not(unix), ignore = "it copies files that are locked")]
-async fn a_node_notices_that_a_majority_has_returned_to_old_copies() {
+async fn a_node_detects_that_the_majority_was_rolled_back() {
     let dirs = [(); 2].map(|()| tempfile::tempdir().unwrap());
-    // The majority fetches the slots that it has not decided again.
-    let multi = configs(&dirs[0], |config| config);
-    let (_majority, newer) = with_old_copies(&multi, 0).await;
-    let newer = newer.unwrap();
-    until(async || 0 < metric(&newer, DIFFERENT)).await;
-    let is_alarm = |found: Comparison| found.ahead.contains(&newer.id()) || found.different.is_some();
-    until(async || is_alarm(status(&multi))).await;
-    // The majority stays below the snapshot of the third node. This node still must not confirm the entries of its
-    // leader.
-    let mut raft = configs(&dirs[1], |config| config.protocol(Protocol::Raft));
-    raft[2] = raft[2].clone().checkpoint_past(1_000);
-    let (_majority, newer) = with_old_copies(&raft, 200_000).await;
-    let why = match newer {
-        Ok(newer) => soon(newer.ended()).await,
-        Err(why) => why,
+
+    // In Multi-Paxos, the majority can fetch from the third node any lost slots that it hasn't decided a second time.
+    let multi_configs = configs_with_metrics(&dirs[0], |config| config);
+    let (_majority, third_node) = roll_back_majority(&multi_configs, 0).await;
+    let third_node = third_node.unwrap();
+    wait_until(async || read_metric(&third_node, DIVERGED_PEERS_METRIC) > 0).await;
+    let shows_divergence =
+        |comparison: Comparison| comparison.ahead.contains(&third_node.id()) || comparison.different.is_some();
+    wait_until(async || shows_divergence(compare_states(&multi_configs))).await;
+
+    // In Raft, the majority's log ends before the third node's snapshot. Even so, the third node must not acknowledge
+    // the leader's entries.
+    let mut raft_configs = configs_with_metrics(&dirs[1], |config| config.protocol(Protocol::Raft));
+    raft_configs[2] = raft_configs[2].clone().checkpoint_past(1_000);
+    let (_majority, third_node) = roll_back_majority(&raft_configs, 200_000).await;
+    let reason = match third_node {
+        Ok(node) => with_timeout(node.ended()).await,
+        Err(error) => error,
     };
-    assert!(matches!(&why, NodeError::Panicked(text) if text.contains("may have the only copy")), "{why}");
+    assert!(matches!(&reason, NodeError::Panicked(text) if text.contains("may have the only copy")), "{reason}");
 }
 
-/// Returns the two nodes that run with old copies, and the start of the third one.
-async fn with_old_copies(configs: &[Config], padding: usize) -> ([Node; 2], Result<Node, NodeError>) {
+/// Rolls back two of the three nodes to old copies of their data, has them choose a new command, and then restarts the
+/// third node. Returns the two nodes and the result of starting the third.
+///
+/// `padding_bytes` is the size of each of the commands that the rollback loses.
+async fn roll_back_majority(configs: &[Config], padding_bytes: usize) -> ([Node; 2], Result<Node, NodeError>) {
     let nodes = start_all::<Faulty>(configs).await;
     for node in &nodes {
         node.apply(Command::Increase).await.unwrap();
     }
+
     let files = configs[..2].iter().flat_map(|config| fs::read_dir(config.data()).unwrap());
-    let read = |file: fs::DirEntry| Some((file.path(), fs::read(file.path()).ok()?));
-    let copies: Vec<_> = files.flatten().filter_map(read).collect();
+    let read_file = |file: fs::DirEntry| Some((file.path(), fs::read(file.path()).ok()?));
+    let old_files: Vec<_> = files.flatten().filter_map(read_file).collect();
+
     for _ in 0..70 {
-        nodes[2].apply(Command::Pad("x".repeat(padding))).await.unwrap();
+        nodes[2].apply(Command::Pad("x".repeat(padding_bytes))).await.unwrap();
     }
     nodes[2].read(|_| ()).await.unwrap();
-    nodes.into_iter().rev().for_each(drop);
-    copies.iter().for_each(|(file, bytes)| fs::write(file, bytes).unwrap());
+
+    for node in nodes.into_iter().rev() {
+        drop(node);
+    }
+    for (file, bytes) in &old_files {
+        fs::write(file, bytes).unwrap();
+    }
+
     let majority = [restart(&configs[0]).await, restart(&configs[1]).await];
     majority[0].apply(Command::Set(100)).await.unwrap();
     (majority, Node::start(configs[2].clone().start(Start::Member).deadline(WAIT_LIMIT)).await)
@@ -176,16 +202,21 @@ async fn with_old_copies(configs: &[Config], padding: usize) -> ([Node; 2], Resu
 type Node = Replicated<Faulty>;
 
 #[tokio::test]
-async fn each_kind_of_read_fails_alone_if_it_panics() {
+async fn a_panicking_query_fails_without_harming_the_cluster() {
     for leases in [false, true] {
         let dir = tempfile::tempdir().unwrap();
-        let configs = configs(&dir, |config| config.leases(leases));
+        let configs = configs_with_metrics(&dir, |config| config.leases(leases));
         let mut nodes = start_all::<Faulty>(&configs).await;
-        let (client, failed) = (nodes[0].client(), Err(client::Error::Failed(Failure::Unreadable)));
-        assert_eq!(client.ask::<Faulty>(&()).await, failed);
-        until(async || client.ask_node::<Faulty>(nodes[1].id(), &()).await == failed).await;
-        let logged = Operation::Read(Custom::<Faulty>::query(&()).unwrap());
-        assert_eq!(client.execute(logged).await.map(drop), failed);
+
+        // Try a linearizable query, a query to one node, and a query that goes through the log.
+        let client = nodes[0].client();
+        let expected_error = Err(client::Error::Failed(Failure::Unreadable));
+        assert_eq!(client.ask::<Faulty>(&()).await, expected_error);
+        wait_until(async || client.ask_node::<Faulty>(nodes[1].id(), &()).await == expected_error).await;
+        let logged_query = Operation::Read(Custom::<Faulty>::query(&()).unwrap());
+        assert_eq!(client.execute(logged_query).await.map(drop), expected_error);
+
+        // The cluster still works, and a node can restart with the query in its log.
         nodes[2].apply(Command::Set(7)).await.unwrap();
         nodes[2].shutdown().await.unwrap();
         nodes[2] = restart(&configs[2]).await;
@@ -196,33 +227,39 @@ async fn each_kind_of_read_fails_alone_if_it_panics() {
 }
 
 #[tokio::test]
-async fn a_command_that_cannot_be_decoded_is_refused_with_this_cause() {
-    let (_place, configs) = crate::configs(1, Protocol::Multi);
+async fn an_undecodable_command_is_rejected_with_an_explanation() {
+    let (_dir, configs) = crate::cluster_configs(1, Protocol::Multi);
     let node = start_all::<Faulty>(&configs).await.remove(0);
-    let commands: [fn() -> Command; 3] =
+    let command_builders: [fn() -> Command; 3] =
         [|| Command::Optional { delay: None }, || Command::Json(7.into()), || Command::Flat { rest: [].into() }];
-    for command in commands {
-        let Err(Error::Encoding(why)) = node.apply(command()).await else { panic!("another result") };
-        assert!(why.contains("guards::Command") && why.contains("skip_serializing_if"), "{why}");
-        assert_eq!(node.apply_with_slot(command()).await, Err(Error::Encoding(why.clone())));
-        let expected = [client::Error::NotDone(why), client::Error::Failed(Failure::Unreadable)];
-        assert!(expected.contains(&node.client().apply::<Faulty>(&command()).await.unwrap_err()));
+
+    for build_command in command_builders {
+        let Err(Error::Encoding(reason)) = node.apply(build_command()).await else { panic!("another result") };
+        assert!(reason.contains("guards::Command") && reason.contains("skip_serializing_if"), "{reason}");
+        assert_eq!(node.apply_with_slot(build_command()).await, Err(Error::Encoding(reason.clone())));
+        let allowed_errors = [client::Error::NotDone(reason), client::Error::Failed(Failure::Unreadable)];
+        assert!(allowed_errors.contains(&node.client().apply::<Faulty>(&build_command()).await.unwrap_err()));
     }
+
     assert_eq!(node.apply(Command::Optional { delay: Some(1) }).await, Ok(()));
 }
 
 #[tokio::test]
-async fn a_slow_command_causes_a_warning() {
-    // All tests of this program share the subscriber, but only this one has a node n7.
-    let (dir, (_other, spare)) = (tempfile::tempdir().unwrap(), crate::configs(1, Protocol::Multi));
-    let (log, id) = (dir.path().join("log"), paxos_server::NodeId(7));
+async fn a_slow_command_logs_a_warning() {
+    // All the tests in this binary share the global subscriber, but only this one has a node n7.
+    let dir = tempfile::tempdir().unwrap();
+    let (_spare_dir, spare_configs) = crate::cluster_configs(1, Protocol::Multi);
+    let log_path = dir.path().join("log");
+    let id = paxos_server::NodeId(7);
     let subscriber = tracing_subscriber::fmt().with_max_level(tracing::Level::WARN).with_ansi(false);
-    subscriber.with_writer(File::create(&log).unwrap()).init();
-    let config = Config::new(id, dir.path().join("n7"), spare[0].peers().map(|(_, address)| (id, address)));
+    subscriber.with_writer(File::create(&log_path).unwrap()).init();
+
+    let config = Config::new(id, dir.path().join("n7"), spare_configs[0].peers().map(|(_, address)| (id, address)));
     let node = start_all::<Faulty>(&[config.start(Start::NewCluster)]).await.remove(0);
     node.apply(Command::Sleep).await.unwrap();
-    let log = fs::read_to_string(log).unwrap();
+
+    let log = fs::read_to_string(log_path).unwrap();
     assert!(log.lines().any(|line| line.contains("`apply` is slow") && line.contains("node=n7")), "{log}");
 }
 
-const DIFFERENT: &str = "paxos_peers_with_different_state";
+const DIVERGED_PEERS_METRIC: &str = "paxos_peers_with_different_state";

@@ -1,5 +1,5 @@
-//! The queue of jobs in the book. `follow.rs` tests it, and `xtask/tests/outside.rs` compiles it with the dependencies
-//! that the book lists.
+//! The job queue that the book uses as an example. `follow.rs` tests it, and `xtask/tests/outside.rs` compiles it with
+//! the dependencies that the book lists.
 
 use std::{
     collections::BTreeSet,
@@ -14,12 +14,12 @@ use tokio::time::timeout;
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub(crate) struct Jobs(BTreeSet<Job>);
 
-/// The time from which a job can be claimed, and its unique name.
+/// The earliest time at which the job can be claimed, and the job's unique name.
 pub(crate) type Job = (u64, String);
 
 #[derive(Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) enum Command {
-    /// Carries the current time, so that the oldest job comes first.
+    /// Adds a job. Its time should be the current time, so that the oldest job is claimed first.
     Add(Job),
     Claim {
         now: u64,
@@ -49,11 +49,11 @@ impl StateMachine for Jobs {
 
     /// Returns the next job that can be claimed at time `now`.
     fn read(&self, now: u64) -> Option<Job> {
-        self.0.first().filter(|(free_from, _)| *free_from <= now).cloned()
+        self.0.first().filter(|(available_at, _)| *available_at <= now).cloned()
     }
 }
 
-/// Seconds since the Unix epoch. Only callers read this clock; `apply` never does.
+/// Returns the seconds since the Unix epoch. Only callers read this clock; `apply` never does.
 pub(crate) fn now() -> u64 {
     UNIX_EPOCH.elapsed().unwrap_or_default().as_secs()
 }
@@ -62,8 +62,8 @@ pub(crate) fn now() -> u64 {
 // ANCHOR: wait
 pub(crate) async fn wait_for_job(node: &Replicated<Jobs>) -> Result<Job, Error> {
     loop {
-        let (free, mut commands) = node.follow(|jobs| jobs.read(now())).await?;
-        if free.is_none() {
+        let (available_job, mut commands) = node.follow(|jobs| jobs.read(now())).await?;
+        if available_job.is_none() {
             let _ = timeout(Duration::from_secs(1), commands.next()).await; // no command signals that a claim expired
         } else if let Some(job) = node.apply(Command::Claim { now: now() }).await? {
             return Ok(job);

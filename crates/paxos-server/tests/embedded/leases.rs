@@ -1,5 +1,5 @@
-//! A node that is a quorum alone needs no connection to elect itself, and must still respect the leases of its last
-//! run.
+//! Tests restarts with leases. A node that forms a quorum by itself can elect itself without contacting anyone, but
+//! must still wait for the leases from its previous run to expire.
 
 use std::{
     fs,
@@ -12,65 +12,82 @@ use paxos_server::{Config, Error, NodeError, Protocol, Replicated};
 use paxos_testbed::WAIT_LIMIT;
 use tempfile::TempDir;
 
-use crate::{Sum, soon, start_all};
+use crate::{Sum, start_all, with_timeout};
 
 #[tokio::test]
-async fn a_quorum_of_one_node_waits_for_its_earlier_leases_with_any_settings() {
-    let check = async |protocol, leases, election| {
-        let (_dir, config) = after_leases(protocol, PROMISED).await;
-        let (config, begin) = (config.leases(leases).election(election..=election), Instant::now());
+async fn a_single_node_quorum_waits_out_its_old_leases_whatever_its_new_settings() {
+    let assert_waits = async |protocol, leases, election_timeout| {
+        let (_dir, config) = node_with_old_leases(protocol, OLD_ELECTION_TIMEOUT).await;
+        let config = config.leases(leases).election(election_timeout..=election_timeout);
+        let started_at = Instant::now();
         start_all::<Sum>(&[config]).await[0].apply(1).await.unwrap();
-        assert!(PROMISED <= begin.elapsed(), "{protocol:?}, {leases}, {election:?}");
+        assert!(started_at.elapsed() >= OLD_ELECTION_TIMEOUT, "{protocol:?}, {leases}, {election_timeout:?}");
     };
-    let all = async |protocol| {
-        tokio::join!(check(protocol, false, SHORT), check(protocol, true, SHORT), check(protocol, true, PROMISED))
+
+    let check_all_settings = async |protocol| {
+        tokio::join!(
+            assert_waits(protocol, false, SHORT_TIMEOUT),
+            assert_waits(protocol, true, SHORT_TIMEOUT),
+            assert_waits(protocol, true, OLD_ELECTION_TIMEOUT)
+        )
     };
-    tokio::join!(all(Protocol::Multi), all(Protocol::Raft));
+    tokio::join!(check_all_settings(Protocol::Multi), check_all_settings(Protocol::Raft));
 }
 
 #[tokio::test]
-async fn a_waiting_node_answers_and_stops_and_its_next_start_waits_again() {
-    let (_dir, config) = after_leases(Protocol::Raft, 10 * WAIT_LIMIT).await;
-    let config = config.election(SHORT..=SHORT).metrics(([127, 0, 0, 1], 0).into()).deadline(3 * SHORT);
+async fn a_node_waiting_for_old_leases_stays_responsive_and_waits_again_after_a_restart() {
+    let (_dir, config) = node_with_old_leases(Protocol::Raft, 10 * WAIT_LIMIT).await;
+    let config =
+        config.election(SHORT_TIMEOUT..=SHORT_TIMEOUT).metrics(([127, 0, 0, 1], 0).into()).deadline(3 * SHORT_TIMEOUT);
+
     for _ in 0..2 {
-        let node = soon(Replicated::<Sum>::start(config.clone())).await.unwrap();
+        let node = with_timeout(Replicated::<Sum>::start(config.clone())).await.unwrap();
         assert!(matches!(node.apply(1).await, Err(Error::NotDone(_) | Error::Unknown(_))));
-        crate::until(async || page(&node, "metrics").contains("paxos_process_answers 1")).await;
-        assert!(page(&node, "ready").starts_with("HTTP/1.1 503"));
-        soon(node.shutdown()).await.unwrap();
+        crate::wait_until(async || http_get(&node, "metrics").contains("paxos_process_answers 1")).await;
+        assert!(http_get(&node, "ready").starts_with("HTTP/1.1 503"));
+        with_timeout(node.shutdown()).await.unwrap();
     }
 }
 
 #[tokio::test]
-async fn a_node_does_not_guess_what_it_has_promised() {
-    let (_dir, config) = after_leases(Protocol::Multi, 10 * WAIT_LIMIT).await;
+async fn a_damaged_lease_file_prevents_startup_until_it_is_removed() {
+    let (_dir, config) = node_with_old_leases(Protocol::Multi, 10 * WAIT_LIMIT).await;
     let file = config.data().join("leases");
+
     for content in [&b""[..], b"600", b"\xff"] {
         fs::write(&file, content).unwrap();
-        let started = Replicated::<Sum>::start(config.clone()).await;
-        assert!(matches!(&started, Err(NodeError::DamagedData(why)) if why.contains("remove only this file")));
+        let result = Replicated::<Sum>::start(config.clone()).await;
+        assert!(matches!(&result, Err(NodeError::DamagedData(text)) if text.contains("remove only this file")));
     }
+
     fs::remove_file(file).unwrap();
     start_all::<Sum>(&[config]).await[0].apply(1).await.unwrap();
 }
 
-/// The heaviest of three nodes, after a run with leases and this election timeout. The returned options have neither.
-async fn after_leases(protocol: Protocol, election: Duration) -> (TempDir, Config) {
+/// Runs a node once with leases and the given election timeout, and returns its directory and a configuration that has
+/// neither setting. The node is one of three, but its weight makes it a quorum by itself.
+async fn node_with_old_leases(protocol: Protocol, election_timeout: Duration) -> (TempDir, Config) {
     let dir = tempfile::tempdir().unwrap();
     let config = Config::on_loopback(&dir, 3).unwrap().remove(0);
-    let config = config.protocol(protocol).quorums("weighted:3,3:3,1,1".parse().unwrap()).heartbeat(SHORT / 5);
-    let node = Replicated::<Sum>::start(config.clone().leases(true).election(election..=election)).await.unwrap();
+    let config = config.protocol(protocol).quorums("weighted:3,3:3,1,1".parse().unwrap()).heartbeat(SHORT_TIMEOUT / 5);
+
+    let node = Replicated::<Sum>::start(config.clone().leases(true).election(election_timeout..=election_timeout))
+        .await
+        .unwrap();
     node.shutdown().await.unwrap();
     (dir, config)
 }
 
-fn page(node: &Replicated<Sum>, name: &str) -> String {
-    let (mut stream, mut text) = (TcpStream::connect(node.metrics_address().unwrap()).unwrap(), String::new());
+/// Fetches `/path` from the node's metrics endpoint, and returns the whole HTTP response.
+fn http_get(node: &Replicated<Sum>, path: &str) -> String {
+    let mut stream = TcpStream::connect(node.metrics_address().unwrap()).unwrap();
+    let mut response = String::new();
     stream.set_read_timeout(Some(WAIT_LIMIT)).unwrap();
-    stream.write_all(format!("GET /{name} HTTP/1.1\r\n\r\n").as_bytes()).unwrap();
-    stream.read_to_string(&mut text).unwrap();
-    text
+    stream.write_all(format!("GET /{path} HTTP/1.1\r\n\r\n").as_bytes()).unwrap();
+    stream.read_to_string(&mut response).unwrap();
+    response
 }
 
-const PROMISED: Duration = Duration::from_millis(1_500);
-const SHORT: Duration = Duration::from_millis(100);
+/// The election timeout of the previous run, which is how long the restarted node has to wait.
+const OLD_ELECTION_TIMEOUT: Duration = Duration::from_millis(1_500);
+const SHORT_TIMEOUT: Duration = Duration::from_millis(100);

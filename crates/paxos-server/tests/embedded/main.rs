@@ -1,4 +1,4 @@
-//! Tests nodes that are embedded in this process, using their handles.
+//! Integration tests that run nodes inside the test process and drive them through their `Replicated` handles.
 
 mod backup_files;
 mod backups;
@@ -20,7 +20,7 @@ use serde::{Deserialize, Serialize};
 use tempfile::{TempDir, tempdir};
 use tokio::time::{sleep, timeout};
 
-/// Adds numbers. An overflow is a panic in `apply`.
+/// A state machine that adds up numbers. `apply` panics on overflow.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 struct Sum(u64);
 
@@ -40,10 +40,11 @@ impl StateMachine for Sum {
     }
 }
 
-fn configs(nodes: u8, protocol: Protocol) -> (TempDir, Vec<Config>) {
-    let place = tempdir().unwrap();
-    let configs = Config::on_loopback(&place, nodes).unwrap().into_iter();
-    (place, configs.map(|config| config.protocol(protocol).deadline(WAIT_LIMIT)).collect())
+/// Returns the configuration for each node of a new cluster, and the temporary directory that holds their data.
+fn cluster_configs(node_count: u8, protocol: Protocol) -> (TempDir, Vec<Config>) {
+    let dir = tempdir().unwrap();
+    let configs = Config::on_loopback(&dir, node_count).unwrap().into_iter();
+    (dir, configs.map(|config| config.protocol(protocol).deadline(WAIT_LIMIT)).collect())
 }
 
 async fn start_all<M: StateMachine>(configs: &[Config]) -> Vec<Replicated<M>> {
@@ -54,19 +55,20 @@ async fn start_all<M: StateMachine>(configs: &[Config]) -> Vec<Replicated<M>> {
     nodes
 }
 
-/// Waits until one of the nodes leads, and returns its position.
-async fn leader_of<M: StateMachine>(nodes: &[Replicated<M>]) -> usize {
-    let mut leader = None;
-    until(async || {
-        leader = nodes.iter().position(|node| *node.leader().borrow() == Some(node.id()));
-        leader.is_some()
+/// Waits until one of the nodes is the leader, and returns its index in `nodes`.
+async fn wait_for_leader<M: StateMachine>(nodes: &[Replicated<M>]) -> usize {
+    let mut leader_index = None;
+    wait_until(async || {
+        leader_index = nodes.iter().position(|node| *node.leader().borrow() == Some(node.id()));
+        leader_index.is_some()
     })
     .await;
-    leader.unwrap()
+    leader_index.unwrap()
 }
 
-async fn until(mut condition: impl AsyncFnMut() -> bool) {
-    soon(async {
+/// Polls `condition` until it holds. Panics after `WAIT_LIMIT`.
+async fn wait_until(mut condition: impl AsyncFnMut() -> bool) {
+    with_timeout(async {
         while !condition().await {
             sleep(Duration::from_millis(10)).await;
         }
@@ -74,6 +76,7 @@ async fn until(mut condition: impl AsyncFnMut() -> bool) {
     .await;
 }
 
-async fn soon<T>(future: impl Future<Output = T>) -> T {
+/// Awaits `future`, and panics if that takes longer than `WAIT_LIMIT`.
+async fn with_timeout<T>(future: impl Future<Output = T>) -> T {
     timeout(WAIT_LIMIT, future).await.expect("the test hangs")
 }

@@ -1,4 +1,5 @@
-//! Nodes with old copies of their data, and the node that is right among them.
+//! Tests nodes that were rolled back to an old copy of their data, and what happens to the node that still has the
+//! current data.
 
 use std::{fs, path::PathBuf};
 
@@ -12,119 +13,145 @@ use paxos_raft as raft;
 use paxos_server::{Config, NodeError, Protocol, Replicated, Start, backup::Backup};
 use serde::{Serialize, de::DeserializeOwned};
 
-use crate::{Sum, leader_of, soon, start_all, until};
+use crate::{Sum, start_all, wait_for_leader, wait_until, with_timeout};
 
 #[tokio::test]
-async fn a_long_log_of_an_earlier_term_does_not_hide_an_old_copy() {
-    with_stale_end::<raft::Record<Batch>>(Protocol::Raft, |old, newer| {
-        let is_term = |record: &&_| matches!(record, raft::Record::Term(_) | raft::Record::Voted(..));
-        let Some(raft::Record::Term(term) | raft::Record::Voted(term, _)) = old.iter().rfind(is_term) else { panic!() };
-        let entries = (0..STALE).map(|slot| raft::Record::Appended(Slot(slot), *term, Entry::Noop));
-        entries.chain(newer.iter().rfind(is_term).cloned()).collect()
-    })
-    .await;
-}
-
-#[tokio::test]
-async fn a_late_vote_of_an_earlier_ballot_does_not_hide_an_old_copy() {
-    with_stale_end::<multi::Record<Batch>>(Protocol::Multi, |old, newer| {
-        let promised = |log: &[_]| {
-            log.iter().rev().find_map(|it| if let multi::Record::Promised(ballot) = it { Some(*ballot) } else { None })
+async fn a_long_log_from_an_earlier_term_does_not_hide_an_old_copy() {
+    assert_old_copy_is_detected::<raft::Record<Batch>>(Protocol::Raft, |old_log, new_log| {
+        let has_term = |record: &&_| matches!(record, raft::Record::Term(_) | raft::Record::Voted(..));
+        let Some(raft::Record::Term(term) | raft::Record::Voted(term, _)) = old_log.iter().rfind(has_term) else {
+            panic!()
         };
-        let vote = Vote { ballot: promised(old).unwrap(), value: Entry::Noop };
-        vec![multi::Record::Accepted(Slot(STALE), vote), multi::Record::Promised(promised(newer).unwrap())]
+        let entries = (0..DISTANT_SLOT).map(|slot| raft::Record::Appended(Slot(slot), *term, Entry::Noop));
+        entries.chain(new_log.iter().rfind(has_term).cloned()).collect()
     })
     .await;
 }
 
-/// Runs two of three nodes twice. A follower then gets the data of its first run, and further records. `stale_end`
-/// makes them from the logs after both runs.
-async fn with_stale_end<R: Serialize + DeserializeOwned>(protocol: Protocol, stale_end: fn(&[R], &[R]) -> Vec<R>) {
+#[tokio::test]
+async fn a_high_slot_vote_from_an_earlier_ballot_does_not_hide_an_old_copy() {
+    assert_old_copy_is_detected::<multi::Record<Batch>>(Protocol::Multi, |old_log, new_log| {
+        let last_promise = |log: &[_]| {
+            log.iter().rev().find_map(|record| match record {
+                multi::Record::Promised(ballot) => Some(*ballot),
+                _ => None,
+            })
+        };
+        let vote = Vote { ballot: last_promise(old_log).unwrap(), value: Entry::Noop };
+        vec![multi::Record::Accepted(Slot(DISTANT_SLOT), vote), multi::Record::Promised(last_promise(new_log).unwrap())]
+    })
+    .await;
+}
+
+/// Checks that a rolled-back follower stops with `OldCopy`, even if extra records make its log look up to date.
+///
+/// Runs two of three nodes twice, rolls the follower back to its data from the first run, and appends the records that
+/// `stale_tail` builds from the follower's logs after the first and the second run.
+async fn assert_old_copy_is_detected<R: Serialize + DeserializeOwned>(
+    protocol: Protocol,
+    stale_tail: fn(&[R], &[R]) -> Vec<R>,
+) {
     let dir = tempfile::tempdir().unwrap();
-    let configs = &configs(&dir, protocol)[..2];
+    let configs = &three_node_configs(&dir, protocol)[..2];
     start_all::<Sum>(configs).await[0].apply(1).await.unwrap();
-    let copies = [0, 1].map(|node| copy(&configs[node]));
+    let copies = [0, 1].map(|index| copy_files(&configs[index]));
+
     let mut nodes = start_all::<Sum>(configs).await;
     nodes[0].apply(2).await.unwrap();
-    let follower = 1 - leader_of(&nodes).await;
+    let follower = 1 - wait_for_leader(&nodes).await;
     drop(nodes.remove(follower));
-    let (config, data) = (&configs[follower], configs[follower].data());
-    let newer = Store::<R>::read(data).unwrap();
-    restore(&copies[follower]);
-    let (mut store, old) = Store::<R>::open(data, Identity::read(data).unwrap()).unwrap();
-    stale_end(&old, &newer).iter().for_each(|record| store.append(record).unwrap());
+
+    let config = &configs[follower];
+    let data_dir = configs[follower].data();
+    let new_log = Store::<R>::read(data_dir).unwrap();
+    restore_files(&copies[follower]);
+    let (mut store, old_log) = Store::<R>::open(data_dir, Identity::read(data_dir).unwrap()).unwrap();
+    for record in &stale_tail(&old_log, &new_log) {
+        store.append(record).unwrap();
+    }
     store.sync().unwrap();
     drop(store);
-    let why = end_of(config).await;
-    assert!(matches!(why, NodeError::OldCopy(_)), "{why}");
+
+    let reason = run_until_stopped(config).await;
+    assert!(matches!(reason, NodeError::OldCopy(_)), "{reason}");
 }
 
 #[tokio::test]
-async fn the_node_that_disagrees_with_old_copies_keeps_its_writes_for_a_backup() {
+async fn a_node_that_disagrees_with_a_rolled_back_majority_keeps_its_writes_for_a_backup() {
     let dir = tempfile::tempdir().unwrap();
-    let configs = configs(&dir, Protocol::Raft);
+    let configs = three_node_configs(&dir, Protocol::Raft);
     start_all::<Sum>(&configs).await[0].apply(1).await.unwrap();
-    let copies = [0, 1].map(|node| copy(&configs[node]));
+    let copies = [0, 1].map(|index| copy_files(&configs[index]));
+
     let nodes = start_all::<Sum>(&configs).await;
     for _ in 0..20 {
         nodes[2].apply(1).await.unwrap();
     }
     assert_eq!(nodes[2].read(|sum| sum.0).await.unwrap(), 21);
-    let right = term(&nodes).await;
+    let original_term = leader_term(&nodes).await;
     drop(nodes);
-    copies.iter().for_each(|copy| restore(copy));
-    let mut wrong = Vec::new();
-    until(async || {
-        wrong.clear();
-        wrong = start_all::<Sum>(&configs[..2]).await;
-        right < term(&wrong).await
+
+    // Roll back n1 and n2, and restart them until they have reached a higher term than n3 has seen.
+    for copy in &copies {
+        restore_files(copy);
+    }
+    let mut rolled_back_nodes = Vec::new();
+    wait_until(async || {
+        rolled_back_nodes.clear();
+        rolled_back_nodes = start_all::<Sum>(&configs[..2]).await;
+        leader_term(&rolled_back_nodes).await > original_term
     })
     .await;
 
-    let why = end_of(&configs[2]).await;
+    // n3 stops instead of following them, and fails in the same way at its next start.
+    let reason = run_until_stopped(&configs[2]).await;
     let is_explained =
         |text: &str| text.starts_with("Agreement: ") && text.contains("only copy of acknowledged writes");
-    assert!(matches!(&why, NodeError::Panicked(text) if is_explained(text)), "{why}");
-    assert_eq!(Replicated::<Sum>::start(configs[2].clone()).await.unwrap_err(), why);
+    assert!(matches!(&reason, NodeError::Panicked(text) if is_explained(text)), "{reason}");
+    assert_eq!(Replicated::<Sum>::start(configs[2].clone()).await.unwrap_err(), reason);
+
+    // A backup of n3 still contains the writes that the majority lost.
     let file = dir.path().join("n3.backup");
     Backup::of_directory(configs[2].data()).unwrap().save(&file).unwrap();
-    let new = Config::on_loopback(dir.path().join("saved"), 1).unwrap().remove(0);
-    let saved = start_all::<Sum>(&[new.cluster("saved").start(Start::FromBackup(file))]).await;
-    assert_eq!(saved[0].read(|sum| sum.0).await.unwrap(), 21);
+    let config = Config::on_loopback(dir.path().join("saved"), 1).unwrap().remove(0);
+    let restored_nodes = start_all::<Sum>(&[config.cluster("saved").start(Start::FromBackup(file))]).await;
+    assert_eq!(restored_nodes[0].read(|sum| sum.0).await.unwrap(), 21);
 }
 
-fn configs(dir: &tempfile::TempDir, protocol: Protocol) -> Vec<Config> {
+fn three_node_configs(dir: &tempfile::TempDir, protocol: Protocol) -> Vec<Config> {
     Config::on_loopback(dir, 3).unwrap().into_iter().map(|config| config.protocol(protocol)).collect()
 }
 
-/// The term of a leader.
-async fn term(nodes: &[Replicated<Sum>]) -> u64 {
+/// Waits until one of the nodes is the leader, and returns its term.
+async fn leader_term(nodes: &[Replicated<Sum>]) -> u64 {
     let mut ballot = None;
-    until(async || {
-        ballot = nodes[leader_of(nodes).await].status().await.unwrap().ballot;
+    wait_until(async || {
+        ballot = nodes[wait_for_leader(nodes).await].status().await.unwrap().ballot;
         ballot.is_some()
     })
     .await;
     ballot.unwrap().round
 }
 
-/// Starts a node that must end by itself.
-async fn end_of(config: &Config) -> NodeError {
+/// Starts a node that is expected to stop by itself, and returns the reason.
+async fn run_until_stopped(config: &Config) -> NodeError {
     match Replicated::<Sum>::start(config.clone()).await {
-        Ok(node) => soon(node.ended()).await,
-        Err(why) => why,
+        Ok(node) => with_timeout(node.ended()).await,
+        Err(error) => error,
     }
 }
 
-/// The files of a stopped node.
-fn copy(config: &Config) -> Vec<(PathBuf, Vec<u8>)> {
+/// Returns the path and contents of each file in a stopped node's data directory.
+fn copy_files(config: &Config) -> Vec<(PathBuf, Vec<u8>)> {
     let files = fs::read_dir(config.data()).unwrap().map(|file| file.unwrap().path());
     files.map(|file| (file.clone(), fs::read(file).unwrap())).collect()
 }
 
-fn restore(copy: &[(PathBuf, Vec<u8>)]) {
-    copy.iter().for_each(|(file, bytes)| fs::write(file, bytes).unwrap());
+fn restore_files(copy: &[(PathBuf, Vec<u8>)]) {
+    for (file, bytes) in copy {
+        fs::write(file, bytes).unwrap();
+    }
 }
 
-/// A slot far after those of the test.
-const STALE: u64 = 100;
+/// A slot far beyond those that the tests' commands use.
+const DISTANT_SLOT: u64 = 100;

@@ -1,4 +1,4 @@
-//! A node whose peers' addresses belong to another cluster with the same name.
+//! Tests a node whose peers' addresses have been taken over by a different cluster with the same name.
 
 use std::time::Duration;
 
@@ -10,16 +10,20 @@ use tempfile::tempdir;
 use crate::{Sum, start_all};
 
 #[tokio::test]
-async fn a_handle_never_leaves_the_cluster_of_its_node() {
-    let place = tempdir().unwrap();
-    let configs = Config::on_loopback(place.path(), 3).unwrap();
+async fn a_handle_never_sends_commands_to_another_cluster() {
+    let dir = tempdir().unwrap();
+    let configs = Config::on_loopback(dir.path(), 3).unwrap();
     assert_eq!(start_all::<Sum>(&configs).await[0].apply(1).await, Ok(1));
-    let peers: Vec<_> = configs[0].peers().skip(1).collect();
-    let other = |id| Config::new(NodeId(id), place.path().join(format!("other{id}")), peers.clone());
-    let others = start_all::<Sum>(&[2, 3].map(|id| other(id).start(Start::NewCluster).deadline(WAIT_LIMIT))).await;
-    assert_eq!(others[0].apply(10).await, Ok(10));
 
-    let alone = paxos_server::Replicated::<Sum>::start(configs[0].clone().deadline(Duration::from_secs(1)));
-    assert!(alone.await.unwrap().apply(100).await.is_err());
-    assert_eq!(others[0].read(|sum| sum.0).await, Ok(10));
+    // Start a new cluster at the addresses of n2 and n3.
+    let peers: Vec<_> = configs[0].peers().skip(1).collect();
+    let other_config = |id| Config::new(NodeId(id), dir.path().join(format!("other{id}")), peers.clone());
+    let other_nodes =
+        start_all::<Sum>(&[2, 3].map(|id| other_config(id).start(Start::NewCluster).deadline(WAIT_LIMIT))).await;
+    assert_eq!(other_nodes[0].apply(10).await, Ok(10));
+
+    // The original n1 now has no quorum, and its command must not reach the new cluster.
+    let config = configs[0].clone().deadline(Duration::from_secs(1));
+    assert!(paxos_server::Replicated::<Sum>::start(config).await.unwrap().apply(100).await.is_err());
+    assert_eq!(other_nodes[0].read(|sum| sum.0).await, Ok(10));
 }

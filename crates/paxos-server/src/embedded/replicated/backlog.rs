@@ -1,100 +1,109 @@
-//! The executed commands that some reader has not got yet. All readers share one copy of each, and a node never
-//! waits for them.
+//! Buffers executed commands until every subscriber has read them. All readers share a single copy of each command, and
+//! the node never waits for a reader.
 
 use std::collections::{BTreeSet, VecDeque};
 
-/// A queue with several readers, and with limits. If it is full, it drops its slowest readers, so the writer never
-/// waits.
+/// A bounded broadcast queue. When it is full, it drops its slowest readers instead of blocking the writer. Items are
+/// numbered consecutively from 0, in the order in which they are pushed.
 pub(super) struct Backlog<T> {
-    /// The items from the number `first` on, each with its size.
+    /// The items that at least one reader still needs, each with its size in bytes.
     items: VecDeque<(T, usize)>,
-    first: u64,
-    bytes: usize,
-    /// The slowest reader comes first.
+    /// The index of the item at the front of `items`.
+    first_index: u64,
+    total_bytes: usize,
+    /// Each reader's cursor, slowest reader first.
     readers: BTreeSet<Cursor>,
-    /// The number of readers that have ever joined.
-    joined: u64,
+    /// The ID of the most recently added reader. IDs are never reused.
+    last_reader_id: u64,
 }
 
-/// The place of one reader.
+/// A reader's position in the backlog.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Cursor {
-    /// The number of its next item.
-    next: u64,
-    reader: u64,
+    /// The index of the next item to read.
+    next_index: u64,
+    reader_id: u64,
 }
 
-/// The reader was dropped, so it has missed items.
+/// The error for a reader that was dropped from the backlog and has therefore missed items.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) struct Dropped;
+pub(super) struct Lagged;
 
 impl<T: Clone> Backlog<T> {
     pub(super) const fn new() -> Self {
-        Self { items: VecDeque::new(), first: 0, bytes: 0, readers: BTreeSet::new(), joined: 0 }
+        Self { items: VecDeque::new(), first_index: 0, total_bytes: 0, readers: BTreeSet::new(), last_reader_id: 0 }
     }
 
     pub(super) fn has_readers(&self) -> bool {
         !self.readers.is_empty()
     }
 
-    /// Adds a reader, which gets all later items.
-    pub(super) fn join(&mut self) -> Cursor {
-        self.joined += 1;
-        let cursor = Cursor { next: self.end(), reader: self.joined };
+    /// Adds a reader, which will receive every item pushed from now on.
+    pub(super) fn add_reader(&mut self) -> Cursor {
+        self.last_reader_id += 1;
+        let cursor = Cursor { next_index: self.end_index(), reader_id: self.last_reader_id };
         self.readers.insert(cursor);
         cursor
     }
 
-    pub(super) fn leave(&mut self, cursor: Cursor) {
+    pub(super) fn remove_reader(&mut self, cursor: Cursor) {
         self.readers.remove(&cursor);
         self.trim();
     }
 
-    pub(super) fn drop_readers(&mut self) {
+    pub(super) fn drop_all_readers(&mut self) {
         self.readers.clear();
         self.trim();
     }
 
-    /// Adds an item with this many bytes.
+    /// Appends an item of size `bytes`, then drops the slowest readers until the backlog is within its limits.
     pub(super) fn push(&mut self, item: T, bytes: usize) {
         self.items.push_back((item, bytes));
-        self.bytes += bytes;
+        self.total_bytes += bytes;
         self.trim();
-        while MAX_ITEMS < self.items.len() || MAX_BYTES < self.bytes {
+
+        while self.items.len() > MAX_ITEMS || self.total_bytes > MAX_BYTES {
             self.readers.pop_first();
             self.trim();
         }
     }
 
-    /// Returns the next item of a reader, and advances its cursor. `None` if it has got all items.
-    pub(super) fn next(&mut self, cursor: &mut Cursor) -> Result<Option<T>, Dropped> {
+    /// Returns the reader's next item and advances its cursor, or returns `None` if the reader has caught up.
+    pub(super) fn next(&mut self, cursor: &mut Cursor) -> Result<Option<T>, Lagged> {
         if !self.readers.contains(cursor) {
-            return Err(Dropped);
+            return Err(Lagged);
         }
-        let Some((item, _)) = self.items.get((cursor.next - self.first) as usize).cloned() else { return Ok(None) };
+        let Some((item, _)) = self.items.get((cursor.next_index - self.first_index) as usize).cloned() else {
+            return Ok(None);
+        };
+
         self.readers.remove(cursor);
-        cursor.next += 1;
+        cursor.next_index += 1;
         self.readers.insert(*cursor);
         self.trim();
+
         Ok(Some(item))
     }
 
-    fn end(&self) -> u64 {
-        self.first + self.items.len() as u64
+    /// Returns the index that the next pushed item will get.
+    fn end_index(&self) -> u64 {
+        self.first_index + self.items.len() as u64
     }
 
-    /// Frees the items that all readers have got.
+    /// Frees the items that every reader has already read.
     fn trim(&mut self) {
-        let needed = self.readers.first().map_or(self.end(), |slowest| slowest.next);
-        self.bytes -= self.items.drain(..(needed - self.first) as usize).map(|(_, bytes)| bytes).sum::<usize>();
-        self.first = needed;
+        let first_needed = self.readers.first().map_or(self.end_index(), |slowest| slowest.next_index);
+        let freed_count = (first_needed - self.first_index) as usize;
+        self.total_bytes -= self.items.drain(..freed_count).map(|(_, bytes)| bytes).sum::<usize>();
+        self.first_index = first_needed;
+
         if !self.has_readers() {
             self.items.shrink_to_fit();
         }
     }
 }
 
-/// The limits, which the documentation of `Commands` and the book repeat.
+// If you change these limits, also update the book and the documentation of `Commands`.
 const MAX_ITEMS: usize = 65_536;
 const MAX_BYTES: usize = 16 << 20;
 
@@ -103,33 +112,46 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_limit_drops_only_the_reader_that_exceeds_it_and_frees_its_items() {
-        for (fit, bytes) in [(MAX_ITEMS, 1), (16, MAX_BYTES / 16)] {
+    fn exceeding_a_limit_drops_only_the_slowest_reader() {
+        for (capacity, item_bytes) in [(MAX_ITEMS, 1), (16, MAX_BYTES / 16)] {
             let mut backlog = Backlog::new();
-            let (mut slow, mut quick) = (backlog.join(), backlog.join());
-            (0..fit).for_each(|item| backlog.push(item, bytes));
-            assert_eq!(backlog.next(&mut quick), Ok(Some(0)));
-            backlog.push(fit, bytes);
-            assert_eq!((backlog.next(&mut slow), backlog.items.len()), (Err(Dropped), fit));
-            (1..=fit).for_each(|item| assert_eq!(backlog.next(&mut quick), Ok(Some(item))));
-            assert_eq!((backlog.next(&mut quick), backlog.next(&mut slow)), (Ok(None), Err(Dropped)));
-            assert_eq!((backlog.items.len(), backlog.bytes), (0, 0));
+            let mut slow = backlog.add_reader();
+            let mut fast = backlog.add_reader();
+            for item in 0..capacity {
+                backlog.push(item, item_bytes);
+            }
+            assert_eq!(backlog.next(&mut fast), Ok(Some(0)));
+
+            // The backlog is full, and only the slow reader still needs the first item.
+            backlog.push(capacity, item_bytes);
+            assert_eq!((backlog.next(&mut slow), backlog.items.len()), (Err(Lagged), capacity));
+
+            for item in 1..=capacity {
+                assert_eq!(backlog.next(&mut fast), Ok(Some(item)));
+            }
+            assert_eq!((backlog.next(&mut fast), backlog.next(&mut slow)), (Ok(None), Err(Lagged)));
+            assert_eq!((backlog.items.len(), backlog.total_bytes), (0, 0));
         }
     }
 
     #[test]
-    fn an_item_stays_only_for_the_readers_that_have_joined_before_it() {
+    fn an_item_is_kept_only_for_readers_added_before_it() {
         let mut backlog = Backlog::new();
         backlog.push('a', 1);
-        let early = backlog.join();
+        let early_reader = backlog.add_reader();
         backlog.push('b', 1);
-        let mut late = backlog.join();
+        let mut late_reader = backlog.add_reader();
         backlog.push('c', 1);
-        assert_eq!(backlog.bytes, 2);
-        backlog.leave(early);
-        assert_eq!((backlog.bytes, backlog.next(&mut late)), (1, Ok(Some('c'))));
+        assert_eq!(backlog.total_bytes, 2);
+
+        backlog.remove_reader(early_reader);
+        assert_eq!((backlog.total_bytes, backlog.next(&mut late_reader)), (1, Ok(Some('c'))));
+
         backlog.push('d', 1);
-        backlog.drop_readers();
-        assert_eq!((backlog.bytes, backlog.has_readers(), backlog.next(&mut late)), (0, false, Err(Dropped)));
+        backlog.drop_all_readers();
+        assert_eq!(
+            (backlog.total_bytes, backlog.has_readers(), backlog.next(&mut late_reader)),
+            (0, false, Err(Lagged))
+        );
     }
 }

@@ -1,4 +1,4 @@
-//! Saves a backup of a node in this process.
+//! Saves a backup of an embedded node.
 
 use std::{panic::resume_unwind, path::PathBuf};
 
@@ -17,38 +17,46 @@ use crate::{
 };
 
 impl EmbeddedNode {
+    /// Downloads a backup from this node and saves it to `path`.
     pub(super) async fn backup(&self, path: PathBuf) -> Result<Summary, BackupError> {
-        // The summary says that writes may be missing, so the reason for a failure is not needed.
-        let mut claim = Completeness::Unknown;
-        let mut confirmed = Slot(0);
-        let caught_up = self.reading(async {
+        // Try to catch up with the leader. If that fails, the error can be ignored, because the backup's summary will
+        // report that writes may be missing.
+        let mut completeness = Completeness::Unknown;
+        let mut confirmed_slot = Slot(0);
+        let catch_up = self.run_read(async {
             let slot = self.current_slot().await?;
-            claim = Completeness::Behind;
-            self.ask(slot, Ask::Status.into()).await.map(|_| slot)
+            completeness = Completeness::Behind;
+            self.send_request(slot, Ask::Status.into()).await.map(|_| slot)
         });
-        // Each request waits for this slot, because a node that finds out that it has lost its data starts again at
-        // slot 0.
-        if let Ok(slot) = caught_up.await {
-            (claim, confirmed) = (Completeness::Complete(slot), slot);
+        // Every download request waits for the confirmed slot, because a node that discovers that it has lost its data
+        // restarts from slot 0.
+        if let Ok(slot) = catch_up.await {
+            completeness = Completeness::Complete(slot);
+            confirmed_slot = slot;
         }
+
+        // The slow, blocking work runs on another thread. Its requests are relayed through this future, so they stop
+        // when the future is dropped.
         let cluster = self.cluster.clone();
         let id = self.id;
-        // Another thread does the long work. Its requests pass through this future, so they end when it is dropped.
-        let (requests, mut requested) = mpsc::channel(1);
-        let mut ask = move |ask: WireRequest| {
-            let (reply, replied) = oneshot::channel();
-            let _ = requests.blocking_send((ask, reply)); // if this fails, so does the next line
-            replied.blocking_recv().unwrap_or(Err(ClientError::TimedOut))
+        let (request_sender, mut request_receiver) = mpsc::channel(1);
+        let mut send_request = move |request: WireRequest| {
+            let (reply_sender, reply_receiver) = oneshot::channel();
+            let _ = request_sender.blocking_send((request, reply_sender)); // if this fails, so does the next line
+            reply_receiver.blocking_recv().unwrap_or(Err(ClientError::TimedOut))
         };
-        let saving = spawn_blocking(move || {
-            let backup = Backup::download(&cluster, id, claim, &mut ask)?;
+        let save_task = spawn_blocking(move || {
+            let backup = Backup::download(&cluster, id, completeness, &mut send_request)?;
             backup.save(path).map(|()| backup.summary().clone())
         });
-        while let Some((ask, reply)) = requested.recv().await {
-            let answer = self.reading(self.ask(confirmed, ask)).await;
-            let _ = reply.send(answer.map_err(|error| ClientError::Unsent(error.to_string()))); // the thread waits
+
+        while let Some((request, reply_sender)) = request_receiver.recv().await {
+            let response = self.run_read(self.send_request(confirmed_slot, request)).await;
+            // The other thread is waiting for this reply, so sending it can't fail.
+            let _ = reply_sender.send(response.map_err(|error| ClientError::Unsent(error.to_string())));
         }
-        saving.await.unwrap_or_else(|error| match error.try_into_panic() {
+
+        save_task.await.unwrap_or_else(|error| match error.try_into_panic() {
             Ok(panic) => resume_unwind(panic),
             Err(cancelled) => Err(BackupError::Unanswered(id, ClientError::Unsent(cancelled.to_string()))),
         })

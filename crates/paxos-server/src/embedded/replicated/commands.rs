@@ -1,4 +1,4 @@
-//! [`Commands`], the stream of the commands that a node executes.
+//! [`Commands`], a subscription to the commands that a node executes.
 
 use std::{error, fmt, marker::PhantomData};
 
@@ -8,25 +8,25 @@ use paxos_messages::Slot;
 use tokio::{select, sync::watch, task::coop::consume_budget};
 
 use super::{
-    backlog::Dropped,
-    feed::{Encoded, Item, Reader},
-    reports::{Phase, ended},
+    backlog::Lagged,
+    feed::{EncodedCommand, FeedItem, Reader},
+    reports::{Phase, wait_until_ended},
 };
 use crate::NodeError;
 
-/// The commands that a node executes, from [`Replicated::follow`](crate::Replicated::follow) on.
+/// A stream of the commands that a node executes after a call to [`Replicated::follow`](crate::Replicated::follow).
 ///
-/// Each command comes once, in the order of the log, and with the same slot and position at all nodes. The stream has
-/// the commands of all clients and of a [`NodePart`](crate::NodePart). It has no queries, no refused commands, and no
-/// second copy of a command that its client has repeated.
+/// Each command is delivered once, in log order, and has the same slot and position on every node. The stream includes
+/// the commands of all clients and of any [`NodePart`](crate::NodePart). It leaves out queries, rejected commands, and
+/// duplicates caused by client retries.
 ///
-/// The node never waits for a reader. For all readers together, it keeps at most 65,536 unread commands, and at most 16
-/// MiB of them and their answers. A reader that needs more has [fallen behind](FollowError::FallenBehind). Without
-/// readers, the node keeps nothing.
+/// The node never waits for a reader. Across all readers, it buffers at most 65,536 unread commands, and at most 16 MiB
+/// of commands and answers. A reader that lags further has [fallen behind](FollowError::FallenBehind). Nothing is
+/// buffered while there are no readers.
 ///
-/// The stream does not keep its node running, and does not survive a restart. A new stream begins with a state that
-/// includes the commands in between, but does not deliver them. So if no work may be lost, keep it in the state until a
-/// command marks it as done.
+/// The stream doesn't keep its node running, and doesn't survive a restart. A new stream starts from a state that
+/// reflects the commands executed in the meantime, but doesn't deliver those commands. If work must not be lost, keep
+/// it in the state until a command marks it as done.
 #[must_use = "the node keeps commands for this stream until it is dropped"]
 pub struct Commands<M> {
     reader: Reader,
@@ -35,40 +35,43 @@ pub struct Commands<M> {
     machine: PhantomData<fn() -> M>,
 }
 
-/// A command that a node has executed. `C` and `A` are the commands and answers of the state machine.
+/// A command that a node has executed, with its answer. `C` and `A` are the state machine's command and answer types.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Executed<C, A> {
-    /// The slot of the log that contains the command. To see its effect at another node, pass `slot.next()` to
+    /// The log slot that contains the command. To see the command's effect on another node, pass `slot.next()` to
     /// [`read_after`](crate::Replicated::read_after).
     pub slot: Slot,
-    /// The number of commands that were executed before it in this slot.
+    /// The command's index among the commands executed in this slot, starting at 0.
     pub position: u32,
-    /// The [version](StateMachine::VERSION) that has executed it. During an update, this is an earlier one than yours.
+    /// The state machine [version](StateMachine::VERSION) that executed the command. During a rolling upgrade, this is
+    /// older than your program's version.
     pub version: u32,
     /// The command.
     pub command: C,
-    /// Its answer. `None` if the answer is longer than 256 KiB, or cannot be encoded and decoded.
+    /// The state machine's answer, or `None` if it is longer than 256 KiB or can't be encoded and decoded.
     pub answer: Option<A>,
 }
 
-/// Why [`Commands::next`] returns no command.
+/// The reason why [`Commands::next`] didn't return a command.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum FollowError {
-    /// The reader has missed commands, because it was too slow, or because the node has installed a snapshot or has
-    /// found out that its data is lost. All further calls return this error: call [`follow`](crate::Replicated::follow)
-    /// again.
+    /// The reader has missed commands, because it was too slow, or because the node installed a snapshot or discovered
+    /// that it had lost its data. Every later call returns this error too, so call
+    /// [`follow`](crate::Replicated::follow) again.
     FallenBehind,
-    /// At this place in the stream, [`upgrade`](StateMachine::upgrade) has converted the state. No command is missed,
-    /// and the next call continues. But a reader with its own copy of the state must call `follow` again.
+    /// [`upgrade`](StateMachine::upgrade) converted the state at this point in the stream. No commands were missed, and
+    /// the next call resumes the stream. However, a reader that keeps its own copy of the state must call `follow`
+    /// again.
     Upgraded {
         /// The version that is now in effect.
         version: u32,
     },
-    /// An earlier version has executed a command that the type of this version cannot decode. The next call continues.
+    /// An earlier version executed a command that this version's command type can't decode. The next call resumes the
+    /// stream after that command.
     Undecodable(String),
-    /// The node no longer runs, and the reader has got all its commands.
+    /// The node has stopped, and the reader has received all the commands that it executed.
     Ended(NodeError),
 }
 
@@ -77,33 +80,37 @@ impl<M: StateMachine> Commands<M> {
         Self { reader, phase, first_slot, machine: PhantomData }
     }
 
-    /// The slot at which the stream has begun. The state that `follow` has read includes exactly the slots below it.
+    /// Returns the slot at which the stream started. The state that `follow` read includes exactly the slots below it.
     #[must_use]
     pub const fn first_slot(&self) -> Slot {
         self.first_slot
     }
 
-    /// Waits for the next command, without a time limit. If you drop the future, as `select!` and `timeout` do, no
-    /// command is lost.
+    /// Waits for the next command, with no timeout. This method is cancel safe: no command is lost if you drop the
+    /// future, as `select!` and `timeout` do.
     ///
     /// # Errors
     ///
-    /// If the reader has fallen behind, at an upgrade, and at the end of the node: see [`FollowError`].
+    /// Returns a [`FollowError`] if the reader has fallen behind, the state was upgraded, the command can't be decoded,
+    /// or the node has stopped.
     pub async fn next(&mut self) -> Result<Executed<M::Command, M::Answer>, FollowError> {
-        consume_budget().await; // a reader of a busy node always finds a command, and must let other tasks run
+        // On a busy node there is always a command ready, so yield now and then to let other tasks run.
+        consume_budget().await;
+
         let item = select! {
             biased;
             item = self.reader.next() => item?,
-            why = ended(&self.phase) => self.reader.try_next()?.ok_or(FollowError::Ended(why))?,
+            reason = wait_until_ended(&self.phase) => self.reader.try_next()?.ok_or(FollowError::Ended(reason))?,
         };
+
         match item {
-            Item::Command(encoded) => Self::decoded(&encoded),
-            Item::Upgrade { version } => Err(FollowError::Upgraded { version }),
+            FeedItem::Command(encoded) => Self::decode_command(&encoded),
+            FeedItem::Upgrade { version } => Err(FollowError::Upgraded { version }),
         }
     }
 
-    fn decoded(encoded: &Encoded) -> Result<Executed<M::Command, M::Answer>, FollowError> {
-        let Encoded { slot, position, version, .. } = *encoded;
+    fn decode_command(encoded: &EncodedCommand) -> Result<Executed<M::Command, M::Answer>, FollowError> {
+        let EncodedCommand { slot, position, version, .. } = *encoded;
         let command = decode(&encoded.command).map_err(|error| FollowError::Undecodable(error.to_string()))?;
         let answer = encoded.answer.as_ref().and_then(|answer| decode(answer).ok());
         Ok(Executed { slot, position, version, command, answer })
@@ -116,8 +123,8 @@ impl<M> fmt::Debug for Commands<M> {
     }
 }
 
-impl From<Dropped> for FollowError {
-    fn from(_: Dropped) -> Self {
+impl From<Lagged> for FollowError {
+    fn from(_: Lagged) -> Self {
         Self::FallenBehind
     }
 }
@@ -133,14 +140,14 @@ impl fmt::Display for FollowError {
                      continue"
                 )
             }
-            Self::Undecodable(why) => {
+            Self::Undecodable(reason) => {
                 write!(
                     f,
-                    "cannot decode a command from an earlier version: {why}. Every version must be able to decode \
+                    "cannot decode a command from an earlier version: {reason}. Every version must be able to decode \
                      all earlier commands"
                 )
             }
-            Self::Ended(why) => why.fmt(f),
+            Self::Ended(reason) => reason.fmt(f),
         }
     }
 }

@@ -1,4 +1,4 @@
-//! The errors that the methods of an embedded node return.
+//! The error type that an embedded node's methods return.
 
 use std::{error, fmt};
 
@@ -8,38 +8,40 @@ use paxos_kv::{
     members::Objection,
 };
 
-use super::wording::for_handle;
+use super::error_text::adapt_advice;
 use crate::NodeError;
 
-/// Why a call of [`Replicated`](crate::Replicated) has no result. Only after [`Unknown`](Self::Unknown) can a command
-/// have an effect.
+/// An error from a [`Replicated`](crate::Replicated) method. A failed command has no effect, except possibly after
+/// [`Unknown`](Self::Unknown).
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Error {
-    /// No quorum has answered before the deadline, or the node is overloaded. You can try again. The text is the last
-    /// problem.
+    /// The request wasn't executed, because no quorum replied before the deadline or the node is overloaded. It is safe
+    /// to retry. The string describes the most recent failure.
     NotDone(String),
-    /// The command was executed once, or will be executed once, or never. To apply it again can execute it twice.
+    /// The outcome is unknown: the command may have been executed, may be executed later, or may never be. It runs at
+    /// most once, but applying it again could execute it twice.
     Unknown(String),
-    /// The cluster does not accept the command, for example because it is too long.
+    /// The cluster rejected the command, for example because it is too long.
     Failed(Failure),
-    /// The command was not executed, because these nodes need an update first.
+    /// The command wasn't executed, because the listed nodes must be upgraded first.
     Outdated(Outdated),
-    /// The members cannot change in this way. A new node may already be a learner.
+    /// The membership change was rejected. A new node may already have been added as a learner.
     Refused(Objection),
-    /// The function of a read has panicked with this message. The node continues.
+    /// The closure passed to a read panicked with this message. The node keeps running.
     Panicked(String),
-    /// The command was not executed, because its own type cannot encode and decode it. The text says what to change.
+    /// The command wasn't executed, because its type can't encode it and decode it again. The string explains what to
+    /// change.
     Encoding(String),
-    /// This node no longer runs.
+    /// This node has stopped.
     Ended(NodeError),
 }
 
 impl From<client::Error> for Error {
     fn from(error: client::Error) -> Self {
         match error {
-            client::Error::NotDone(why) => Self::NotDone(why),
-            client::Error::Unknown(why) => Self::Unknown(why),
+            client::Error::NotDone(reason) => Self::NotDone(reason),
+            client::Error::Unknown(reason) => Self::Unknown(reason),
             client::Error::Failed(failure) => Self::Failed(failure),
         }
     }
@@ -48,7 +50,7 @@ impl From<client::Error> for Error {
 impl From<ChangeError> for Error {
     fn from(error: ChangeError) -> Self {
         match error {
-            ChangeError::Refused(objection) => Self::Refused(objection),
+            ChangeError::Refused(rejection) => Self::Refused(rejection),
             ChangeError::Unanswered(error) => error.into(),
         }
     }
@@ -57,16 +59,16 @@ impl From<ChangeError> for Error {
 impl fmt::Display for Error {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::NotDone(why) => write!(f, "the request was not executed: {why}"),
-            Self::Unknown(why) => write!(f, "outcome unknown: {why}"),
+            Self::NotDone(reason) => write!(f, "the request was not executed: {reason}"),
+            Self::Unknown(reason) => write!(f, "outcome unknown: {reason}"),
             Self::Failed(failure) => failure.fmt(f),
             Self::Outdated(outdated) => write!(f, "the command was rejected: {outdated}"),
-            Self::Refused(objection) => {
-                write!(f, "the membership change was rejected: {}", for_handle(&objection.to_string()))
+            Self::Refused(rejection) => {
+                write!(f, "the membership change was rejected: {}", adapt_advice(&rejection.to_string()))
             }
             Self::Panicked(message) => write!(f, "the read panicked: {message}"),
-            Self::Encoding(why) => write!(f, "the command was rejected: {why}"),
-            Self::Ended(why) => why.fmt(f),
+            Self::Encoding(reason) => write!(f, "the command was rejected: {reason}"),
+            Self::Ended(reason) => reason.fmt(f),
         }
     }
 }

@@ -1,5 +1,5 @@
-//! Passes the executed commands from the thread of a node to its readers. They stay encoded, so each reader pays for
-//! its own decoding, and a command needs no `Clone` or `Send`.
+//! Passes executed commands from the node's thread to their subscribers, called readers. The commands stay encoded, so
+//! each reader bears the cost of its own decoding, and the command type doesn't have to be `Clone` or `Send`.
 
 use std::{
     panic::RefUnwindSafe,
@@ -10,31 +10,32 @@ use paxos_kv::{Execution, Witness};
 use paxos_messages::Slot;
 use tokio::sync::Notify;
 
-use super::backlog::{Backlog, Cursor, Dropped};
+use super::backlog::{Backlog, Cursor, Lagged};
 
-/// What the node and all readers share.
+/// A broadcast channel from the node to all of its readers.
 pub(super) struct Feed {
-    state: Mutex<State>,
+    state: Mutex<FeedState>,
     changed: Notify,
 }
 
-struct State {
-    backlog: Backlog<Item>,
-    /// The position of the next command in its slot. Readers join only between two slots.
-    position: u32,
-    /// Whether the readers have not been woken for the last items.
-    has_news: bool,
+struct FeedState {
+    backlog: Backlog<FeedItem>,
+    /// The position of the next command within its slot. Readers are only added between slots.
+    next_position: u32,
+    /// Whether items have been pushed since the readers were last woken.
+    needs_wakeup: bool,
 }
 
+/// An event in the feed: either a command was executed, or the state machine was upgraded.
 #[derive(Clone)]
-pub(super) enum Item {
-    Command(Arc<Encoded>),
+pub(super) enum FeedItem {
+    Command(Arc<EncodedCommand>),
     Upgrade { version: u32 },
 }
 
-/// An `Executed` before it is decoded. It has its own copy of the bytes, so that it keeps no batch or snapshot in
-/// memory.
-pub(super) struct Encoded {
+/// An `Executed` command in encoded form. It owns a copy of the bytes, so that it doesn't keep a whole batch or
+/// snapshot in memory.
+pub(super) struct EncodedCommand {
     pub(super) slot: Slot,
     pub(super) position: u32,
     pub(super) version: u32,
@@ -42,7 +43,7 @@ pub(super) struct Encoded {
     pub(super) answer: Option<Box<[u8]>>,
 }
 
-/// One reader. The feed keeps no items for it after it is dropped.
+/// The receiving end of a feed. Dropping it releases the items that were kept for it.
 pub(super) struct Reader {
     feed: Arc<Feed>,
     cursor: Cursor,
@@ -50,28 +51,28 @@ pub(super) struct Reader {
 
 impl Feed {
     pub(super) fn new() -> Self {
-        let state = State { backlog: Backlog::new(), position: 0, has_news: false };
+        let state = FeedState { backlog: Backlog::new(), next_position: 0, needs_wakeup: false };
         Self { state: Mutex::new(state), changed: Notify::new() }
     }
 
-    /// Adds a reader. Call this on the thread of the node, so that the reader begins at a known slot.
-    pub(super) fn reader(self: Arc<Self>) -> Reader {
-        let cursor = self.lock().backlog.join();
+    /// Adds a reader. Call this on the node's thread, so that the reader starts at a known slot.
+    pub(super) fn subscribe(self: Arc<Self>) -> Reader {
+        let cursor = self.lock().backlog.add_reader();
         Reader { feed: self, cursor }
     }
 
-    /// Tells all readers that the next command does not continue the last one.
-    pub(super) fn interrupt(&self) {
-        self.lock().backlog.drop_readers();
+    /// Drops all readers and wakes them, because the next command won't follow on from the previous one.
+    pub(super) fn disconnect_readers(&self) {
+        self.lock().backlog.drop_all_readers();
         self.changed.notify_waiters();
     }
 
-    fn lock(&self) -> MutexGuard<'_, State> {
+    fn lock(&self) -> MutexGuard<'_, FeedState> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-// No code of the application runs while the state is locked.
+// A panic can't corrupt the feed, because no application code runs while its state is locked.
 impl RefUnwindSafe for Feed {}
 
 impl Witness for Feed {
@@ -80,40 +81,44 @@ impl Witness for Feed {
         if !state.backlog.has_readers() {
             return;
         }
+
         let Execution { slot, version, is_upgrade, .. } = *execution;
         if let Some((command, answer)) = execution.command_and_answer() {
             let bytes = command.len() + answer.map_or(0, <[u8]>::len);
-            let position = state.position;
-            let encoded = Encoded { slot, position, version, command: command.into(), answer: answer.map(Box::from) };
-            state.backlog.push(Item::Command(Arc::new(encoded)), bytes);
-            state.position += 1;
+            let position = state.next_position;
+            let encoded =
+                EncodedCommand { slot, position, version, command: command.into(), answer: answer.map(Box::from) };
+            state.backlog.push(FeedItem::Command(Arc::new(encoded)), bytes);
+            state.next_position += 1;
         } else if is_upgrade {
-            state.backlog.push(Item::Upgrade { version }, 0);
+            state.backlog.push(FeedItem::Upgrade { version }, 0);
         } else {
             return;
         }
-        state.has_news = true;
+
+        state.needs_wakeup = true;
     }
 
     fn after_slot(&self, _: Slot) {
         let mut state = self.lock();
-        state.position = 0;
-        if std::mem::take(&mut state.has_news) {
+        state.next_position = 0;
+
+        if std::mem::take(&mut state.needs_wakeup) {
             drop(state);
             self.changed.notify_waiters();
         }
     }
 
     fn restored(&self) {
-        self.interrupt();
+        self.disconnect_readers();
     }
 }
 
 impl Reader {
-    /// Waits for the next item. If the future is dropped, no item is lost.
-    pub(super) async fn next(&mut self) -> Result<Item, Dropped> {
+    /// Waits for the next item. This is cancel safe: dropping the future doesn't lose an item.
+    pub(super) async fn next(&mut self) -> Result<FeedItem, Lagged> {
         loop {
-            // This comes first. Otherwise the reader could miss an item that arrives after the check.
+            // Register for the notification first, or an item that arrives just after the check could be missed.
             let changed = self.feed.changed.notified();
             if let Some(item) = self.feed.lock().backlog.next(&mut self.cursor)? {
                 return Ok(item);
@@ -122,14 +127,14 @@ impl Reader {
         }
     }
 
-    /// The next item, if there is one already.
-    pub(super) fn try_next(&mut self) -> Result<Option<Item>, Dropped> {
+    /// Returns the next item if one is available, without waiting.
+    pub(super) fn try_next(&mut self) -> Result<Option<FeedItem>, Lagged> {
         self.feed.lock().backlog.next(&mut self.cursor)
     }
 }
 
 impl Drop for Reader {
     fn drop(&mut self) {
-        self.feed.lock().backlog.leave(self.cursor);
+        self.feed.lock().backlog.remove_reader(self.cursor);
     }
 }

@@ -1,4 +1,5 @@
-//! Runs an embedded node on a thread, and waits for it. This part of `Replicated` does not depend on the state machine.
+//! Runs an embedded node on its own thread, sends it requests and waits for it to stop. This is the part of
+//! `Replicated` that isn't generic over the state machine.
 
 use std::{
     any::Any,
@@ -27,9 +28,9 @@ use tokio::{
 
 use super::{
     Error,
+    error_text::{adapt_advice, adapt_error},
     feed::{Feed, Reader},
-    reports::{Phase, Reports, Store, ended},
-    wording::{for_handle, node_error},
+    reports::{EmbeddedOwner, Phase, StoreStatus, wait_until_ended},
 };
 use crate::{
     NodeError,
@@ -39,146 +40,176 @@ use crate::{
     start::host::Host,
 };
 
-/// A node on threads of its own. It stops when this value is dropped.
+/// A node that runs on its own threads. Dropping this value stops the node.
 pub(super) struct EmbeddedNode {
     pub(super) id: NodeId,
     pub(super) cluster: String,
     pub(super) client: Client,
-    /// Has the connections and timers of all callers, whose own runtimes may be idle.
+    /// Drives the connections and timers for all callers, because the callers' own runtimes may be idle.
     pub(super) runtime: Runtime,
     pub(super) leader: watch::Receiver<Option<NodeId>>,
     pub(super) phase: watch::Receiver<Phase>,
-    pub(super) stopping: ShutdownSignal,
-    pub(super) shutdown: Once,
-    store: watch::Receiver<Store>,
-    has_leader: bool,
+    pub(super) shutdown_signal: ShutdownSignal,
+    /// Ensures that a graceful shutdown is requested only once.
+    pub(super) shutdown_once: Once,
+    store: watch::Receiver<StoreStatus>,
+    /// Whether the protocol has a leader at all.
+    is_leader_based: bool,
+    /// How long a read may take.
     deadline: Duration,
     feed: Arc<Feed>,
-    slots: Arc<SlotRequests>,
-    /// Closes when the node has ended. `drop` cannot wait for an async channel.
-    running: Mutex<mpsc::Receiver<()>>,
+    slot_requests: Arc<SlotRequests>,
+    /// Closes when the node has stopped. This is a blocking channel, because `drop` can't wait on an async one.
+    exit_receiver: Mutex<mpsc::Receiver<()>>,
 }
 
-/// The requests for the current slot.
+/// Lets concurrent reads share their requests to the leader for the current slot.
 struct SlotRequests {
-    /// The number of requests that have begun.
-    begun: AtomicU64,
-    /// The number and the result of the last successful one. It is locked during a request.
-    last: AsyncMutex<(u64, Slot)>,
+    /// How many requests have been started. Requests are numbered from 1.
+    started_count: AtomicU64,
+    /// The number of the last successful request, and the slot that it returned. Locked while a request is in flight.
+    last_result: AsyncMutex<(u64, Slot)>,
 }
 
 impl EmbeddedNode {
-    /// Calls `run` on a new thread, and waits until the node has read its log, or must wait for another machine.
+    /// Calls `run` on a new thread. Returns once the node has replayed its log, or has reported that it must wait for
+    /// another machine.
     pub(super) async fn start(settings: Settings, run: fn(Host) -> Result<(), NodeError>) -> Result<Self, NodeError> {
         let node = Self::spawn(settings, run)?;
-        let mut phase = node.phase.clone();
-        let phase = phase.wait_for(|phase| !matches!(phase, Phase::Starts)).await.map(|phase| phase.clone());
-        // A store gets its first visit after its log is replayed, and none if the state machine panics.
-        if !matches!(phase, Ok(Phase::Waits)) {
+        let mut phase_receiver = node.phase.clone();
+        let phase = phase_receiver.wait_for(|phase| !matches!(phase, Phase::Starting)).await.map(|phase| phase.clone());
+
+        // The store only accepts a visit after it has replayed its log, and never does if the state machine panics. A
+        // successful visit therefore shows that the node has started.
+        if !matches!(phase, Ok(Phase::Waiting)) {
             while let Err(error) = node.visit(Slot(0), |_| ()).await {
-                if let Error::Ended(why) = error {
-                    return Err(why);
+                if let Error::Ended(reason) = error {
+                    return Err(reason);
                 }
-                node.runtime.enter(async { sleep(PAUSE).await }).await;
+                node.runtime.enter(async { sleep(STARTUP_POLL_INTERVAL).await }).await;
             }
         }
+
         Ok(node)
     }
 
+    /// Spawns the node's thread and creates the client, without waiting for the node to start.
     fn spawn(settings: Settings, run: fn(Host) -> Result<(), NodeError>) -> Result<Self, NodeError> {
-        let (id, has_leader) = (settings.id, settings.protocol.has_leader());
+        let id = settings.id;
+        let is_leader_based = settings.protocol.has_leader();
         let (nodes, config) = settings.for_bound_client();
         let runtime = Runtime::start(format!("{id} handle")).map_err(NodeError::from_thread_spawn)?;
+
         let feed = Arc::new(Feed::new());
-        let stopping = ShutdownSignal::default();
-        let phase = watch::channel(Phase::Starts);
-        let store = watch::channel(Store::default());
-        let leader = watch::channel(None);
-        let reports =
-            Reports { phase: phase.0.clone(), store: store.0, leader: leader.0, feed: Arc::clone(&feed), has_leader };
-        let host = Host { settings, stopping: stopping.clone(), owner: Arc::new(reports) };
-        let (runs, running) = mpsc::channel();
+        let shutdown_signal = ShutdownSignal::default();
+        let (phase_sender, phase) = watch::channel(Phase::Starting);
+        let (store_sender, store) = watch::channel(StoreStatus::default());
+        let (leader_sender, leader) = watch::channel(None);
+        let owner = EmbeddedOwner {
+            phase: phase_sender.clone(),
+            store: store_sender,
+            leader: leader_sender,
+            feed: Arc::clone(&feed),
+            is_leader_based,
+        };
+        let host = Host { settings, stopping: shutdown_signal.clone(), owner: Arc::new(owner) };
+
+        let (exit_sender, exit_receiver) = mpsc::channel();
         let spawned = thread::Builder::new().name(format!("{id} host")).spawn(move || {
-            let ended = catch_panic(|| run(host)).map_err(NodeError::Panicked).flatten();
-            phase.0.send_replace(Phase::Ended(ended.err().map_or(NodeError::Stopped, node_error)));
-            drop(runs);
+            let result = catch_panic(|| run(host)).map_err(NodeError::Panicked).flatten();
+            phase_sender.send_replace(Phase::Ended(result.err().map_or(NodeError::Stopped, adapt_error)));
+            drop(exit_sender);
         });
         spawned.map_err(NodeError::from_thread_spawn)?;
-        let own = store.1.clone();
+
+        let local_store = store.clone();
         let client = Client::beside(nodes, &config, id, runtime.clone(), move || {
-            let access = own.borrow().access.clone()?;
-            Some(Arc::new(move |ask: Ask| access.submit(ask.into())) as AskOwn)
+            let handle = local_store.borrow().handle.clone()?;
+            Some(Arc::new(move |request: Ask| handle.submit(request.into())) as AskOwn)
         });
+
         Ok(Self {
             id,
             cluster: config.cluster,
             client,
             runtime,
-            leader: leader.1,
-            phase: phase.1,
-            stopping,
-            shutdown: Once::new(),
-            store: store.1,
-            has_leader,
+            leader,
+            phase,
+            shutdown_signal,
+            shutdown_once: Once::new(),
+            store,
+            is_leader_based,
             deadline: config.deadline,
             feed,
-            slots: Arc::new(SlotRequests { begun: AtomicU64::new(0), last: AsyncMutex::new((0, Slot(0))) }),
-            running: Mutex::new(running),
+            slot_requests: Arc::new(SlotRequests {
+                started_count: AtomicU64::new(0),
+                last_result: AsyncMutex::new((0, Slot(0))),
+            }),
+            exit_receiver: Mutex::new(exit_receiver),
         })
     }
 
     pub(super) async fn ended(&self) -> NodeError {
-        ended(&self.phase).await
+        wait_until_ended(&self.phase).await
     }
 
-    fn check(&self) -> Result<(), NodeError> {
-        if let Phase::Ended(why) = &*self.phase.borrow() { Err(why.clone()) } else { Ok(()) }
+    fn ensure_not_stopped(&self) -> Result<(), NodeError> {
+        if let Phase::Ended(reason) = &*self.phase.borrow() { Err(reason.clone()) } else { Ok(()) }
     }
 
-    /// Runs a request that changes something. If this node leaves in order meanwhile, the next leader completes it.
-    pub(super) async fn writing<T>(
+    /// Runs a request that modifies the state. If this node shuts down gracefully or is removed in the meantime, the
+    /// request continues and the next leader completes it. If the node fails, the outcome is unknown.
+    pub(super) async fn run_write<T>(
         &self,
         request: impl Future<Output = Result<T, impl Into<Error>>>,
     ) -> Result<T, Error> {
-        self.check().map_err(Error::Ended)?;
-        let failed =
-            async { Some(self.ended().await).filter(|why| !matches!(why, NodeError::Stopped | NodeError::Removed)) };
-        select! {
-            biased;
-            result = self.runtime.enter(request) => result.map_err(|error| self.explained(error.into())),
-            Some(why) = failed => Err(Error::Unknown(why.to_string())),
-        }
-    }
+        self.ensure_not_stopped().map_err(Error::Ended)?;
 
-    /// Runs a request that changes nothing, until the deadline or the end of the node.
-    pub(super) async fn reading<T>(&self, request: impl Future<Output = Result<T, Error>>) -> Result<T, Error> {
-        let late = |_| Error::NotDone(format!("{} didn't respond within {:?}", self.id, self.deadline));
-        let request = async { timeout(self.deadline, request).await.map_err(late)? };
-        select! {
-            biased;
-            why = self.ended() => Err(Error::Ended(why)),
-            result = self.runtime.enter(request) => result.map_err(|error| self.explained(error)),
-        }
-    }
-
-    /// The client only knows how its last attempt has failed. This node may know why.
-    fn explained(&self, error: Error) -> Error {
-        match error {
-            Error::NotDone(why) => {
-                let cause = self.obstacle().map(|obstacle| format!(". {} {obstacle}", self.id));
-                Error::NotDone(for_handle(&why) + &cause.unwrap_or_default())
+        let node_failure = async {
+            match self.ended().await {
+                NodeError::Stopped | NodeError::Removed => None,
+                failure => Some(failure),
             }
-            Error::Unknown(why) => Error::Unknown(for_handle(&why)),
+        };
+        select! {
+            biased;
+            result = self.runtime.enter(request) => result.map_err(|error| self.explain_error(error.into())),
+            Some(failure) = node_failure => Err(Error::Unknown(failure.to_string())),
+        }
+    }
+
+    /// Runs a read-only request, and gives up when the deadline passes or the node stops.
+    pub(super) async fn run_read<T>(&self, request: impl Future<Output = Result<T, Error>>) -> Result<T, Error> {
+        let timed_out = |_| Error::NotDone(format!("{} didn't respond within {:?}", self.id, self.deadline));
+        let request = async { timeout(self.deadline, request).await.map_err(timed_out)? };
+        select! {
+            biased;
+            reason = self.ended() => Err(Error::Ended(reason)),
+            result = self.runtime.enter(request) => result.map_err(|error| self.explain_error(error)),
+        }
+    }
+
+    /// Adapts the advice in a client's error for an embedded node, and adds the likely cause. The client only knows how
+    /// its last attempt failed, whereas this node may know why.
+    fn explain_error(&self, error: Error) -> Error {
+        match error {
+            Error::NotDone(reason) => {
+                let cause = self.describe_obstacle().map(|obstacle| format!(". {} {obstacle}", self.id));
+                Error::NotDone(adapt_advice(&reason) + &cause.unwrap_or_default())
+            }
+            Error::Unknown(reason) => Error::Unknown(adapt_advice(&reason)),
             error => error,
         }
     }
 
-    /// Why this node cannot serve requests, as the rest of a sentence that begins with the node.
-    fn obstacle(&self) -> Option<&'static str> {
-        let waits = matches!(*self.phase.borrow(), Phase::Waits);
-        let has_no_leader = self.has_leader && self.leader.borrow().is_none();
+    /// Describes why this node can't serve requests, if it knows. The text completes a sentence that starts with the
+    /// node's ID.
+    fn describe_obstacle(&self) -> Option<&'static str> {
+        let is_waiting = matches!(*self.phase.borrow(), Phase::Waiting);
+        let is_leader_unknown = self.is_leader_based && self.leader.borrow().is_none();
         let store = self.store.borrow();
-        if waits {
+
+        if is_waiting {
             Some(
                 "hasn't started yet, because it is waiting for `add_member` or `replace_member`, or for its host \
                  name to resolve",
@@ -188,102 +219,115 @@ impl EmbeddedNode {
                 "has found no data, so it can't vote unless it recovers from other nodes, all of which must reply. \
                  If this is the first start of a new cluster, start all its nodes with `Start::NewCluster`",
             )
-        } else if has_no_leader && store.applied == Slot(0) {
+        } else if is_leader_unknown && store.applied == Slot(0) {
             Some(
                 "doesn't know of a leader yet. A new cluster needs a quorum of nodes that were started with \
                  `Start::NewCluster`",
             )
+        } else if is_leader_unknown {
+            Some("doesn't know of a leader. Check that a quorum of nodes is running and that they can reach each other")
         } else {
-            has_no_leader.then_some(
-                "doesn't know of a leader. Check that a quorum of nodes is running and that they can reach each other",
-            )
+            None
         }
     }
 
-    /// A slot after all commands that were answered before this call. Concurrent reads share one request to the leader,
-    /// but only one that begins after them.
+    /// Returns a slot that comes after every command that completed before this call.
+    ///
+    /// Concurrent reads share one request to the leader. A read can only use a request that started after the read did,
+    /// because an earlier request could miss a completed command.
     pub(super) async fn current_slot(&self) -> Result<Slot, Error> {
-        let (client, slots) = (self.client.clone(), Arc::clone(&self.slots));
-        let earlier = slots.begun.load(SeqCst);
+        let client = self.client.clone();
+        let slot_requests = Arc::clone(&self.slot_requests);
+        let started_before_call = slot_requests.started_count.load(SeqCst);
+
         let request = async move {
-            let mut last = slots.last.lock().await;
-            if last.0 <= earlier {
-                let number = slots.begun.fetch_add(1, SeqCst) + 1;
-                *last = (number, client.current_slot().await?);
+            let mut last_result = slot_requests.last_result.lock().await;
+            let (last_number, _) = *last_result;
+            if last_number <= started_before_call {
+                let number = slot_requests.started_count.fetch_add(1, SeqCst) + 1;
+                *last_result = (number, client.current_slot().await?);
             }
-            Ok(last.1)
+            Ok(last_result.1)
         };
         self.runtime.run(request).await
     }
 
-    /// Returns a function for a visit. It adds a reader of the commands, and returns it with the slot at which it
-    /// begins.
-    pub(super) fn subscription(&self) -> impl FnOnce() -> (Reader, Slot) + Send + use<> {
-        let (feed, store) = (Arc::clone(&self.feed), self.store.clone());
-        move || (feed.reader(), store.borrow().applied)
+    /// Returns a closure that subscribes to the feed, and gives back the new reader and the slot at which it starts.
+    /// Call the closure on the node's thread, inside [`visit`](Self::visit).
+    pub(super) fn subscribe_fn(&self) -> impl FnOnce() -> (Reader, Slot) + Send + use<> {
+        let feed = Arc::clone(&self.feed);
+        let store = self.store.clone();
+        move || (feed.subscribe(), store.borrow().applied)
     }
 
-    /// Sends a request to this node, as soon as it has applied all slots below `slot`.
-    pub(super) async fn ask(&self, slot: Slot, ask: WireRequest) -> Result<Reply, Error> {
-        self.store_at(slot).await?.submit(ask).map_err(unsent)?.await.map_err(|_| self.unanswered())
+    /// Sends a request to this node once it has applied all slots below `slot`, and waits for the response.
+    pub(super) async fn send_request(&self, slot: Slot, request: WireRequest) -> Result<Reply, Error> {
+        self.wait_for_store(slot)
+            .await?
+            .submit(request)
+            .map_err(not_sent_error)?
+            .await
+            .map_err(|_| self.no_response_error())
     }
 
-    /// Calls `visit` with the state, as soon as this node has applied all slots below `slot`.
+    /// Calls `visitor` with the store's state, on the node's thread, once the node has applied all slots below `slot`.
     pub(super) async fn visit<T: Send + 'static>(
         &self,
         slot: Slot,
-        visit: impl FnOnce(&dyn Any) -> T + Send + 'static,
+        visitor: impl FnOnce(&dyn Any) -> T + Send + 'static,
     ) -> Result<T, Error> {
-        let (caller, result) = oneshot::channel();
-        let visit = move |state: &dyn Any| {
-            IS_NODE.set(true);
-            if !caller.is_closed() {
-                let _ = caller.send(catch_panic(|| visit(state))); // the caller may have stopped waiting
+        let (result_sender, result_receiver) = oneshot::channel();
+        let send_result = move |state: &dyn Any| {
+            IS_NODE_THREAD.set(true);
+            if !result_sender.is_closed() {
+                let _ = result_sender.send(catch_panic(|| visitor(state))); // the caller may have stopped waiting
             }
         };
-        self.store_at(slot).await?.visit(Box::new(visit)).map_err(unsent)?;
-        result.await.map_err(|_| self.unanswered())?.map_err(Error::Panicked)
+
+        self.wait_for_store(slot).await?.visit(Box::new(send_result)).map_err(not_sent_error)?;
+        result_receiver.await.map_err(|_| self.no_response_error())?.map_err(Error::Panicked)
     }
 
-    async fn store_at(&self, slot: Slot) -> Result<Arc<dyn StoreHandle>, Error> {
+    /// Waits until the store is running and has applied all slots below `slot`, and returns a handle to it.
+    async fn wait_for_store(&self, slot: Slot) -> Result<Arc<dyn StoreHandle>, Error> {
         let mut store = self.store.clone();
-        let reached = async {
-            store.wait_for(|store| store.access.is_some() && slot <= store.applied).await.ok()?.access.clone()
+        let caught_up = async {
+            store.wait_for(|store| store.handle.is_some() && store.applied >= slot).await.ok()?.handle.clone()
         };
         select! {
             biased;
-            Some(access) = reached => Ok(access),
-            why = self.ended() => Err(Error::Ended(why)),
+            Some(handle) = caught_up => Ok(handle),
+            reason = self.ended() => Err(Error::Ended(reason)),
         }
     }
 
-    fn unanswered(&self) -> Error {
+    fn no_response_error(&self) -> Error {
         Error::NotDone(format!("{} is stopping or overloaded", self.id))
     }
 }
 
 impl Drop for EmbeddedNode {
     fn drop(&mut self) {
-        self.stopping.request(StopMode::Immediate);
-        if !IS_NODE.get()
-            && let Ok(running) = self.running.get_mut()
+        self.shutdown_signal.request(StopMode::Immediate);
+        if !IS_NODE_THREAD.get()
+            && let Ok(exit_receiver) = self.exit_receiver.get_mut()
         {
-            let _ = running.recv_timeout(STOP_TIMEOUT); // the node never sends, it only closes the channel
+            let _ = exit_receiver.recv_timeout(STOP_TIMEOUT); // the node never sends, it only closes the channel
         }
     }
 }
 
-fn unsent(error: AskError) -> Error {
+fn not_sent_error(error: AskError) -> Error {
     Error::NotDone(error.to_string())
 }
 
 thread_local! {
-    /// Whether this thread runs a node. The function of a read can own the last handle, and a node cannot wait for its
-    /// own end.
-    static IS_NODE: Cell<bool> = const { Cell::new(false) };
+    /// Whether this thread runs a node. A read's closure may own the last handle and drop it on the node's thread. In
+    /// that case, `drop` must not block, because the node can't wait for itself to stop.
+    static IS_NODE_THREAD: Cell<bool> = const { Cell::new(false) };
 }
 
-/// The pause before a starting node is visited again.
-const PAUSE: Duration = Duration::from_millis(5);
+/// How often to check whether a starting node has replayed its log.
+const STARTUP_POLL_INTERVAL: Duration = Duration::from_millis(5);
 /// How long `drop` waits for a node whose disk or state machine hangs.
 const STOP_TIMEOUT: Duration = Duration::from_secs(30);

@@ -1,4 +1,5 @@
-//! The channels through which an embedded node tells its handles its phase, its store and the leader.
+//! The channels through which an embedded node reports its lifecycle phase, its store's status and the current leader
+//! to its handles.
 
 use std::{any::Any, net::SocketAddr, sync::Arc};
 
@@ -18,96 +19,105 @@ use crate::{
     },
 };
 
-/// The [`Owner`] of an embedded node. Only the node has it, so the channels close when the node has ended.
-pub(super) struct Reports {
+/// The [`Owner`] of an embedded node, which publishes the node's reports on watch channels. Only the node holds it, so
+/// the channels close when the node stops.
+pub(super) struct EmbeddedOwner {
     pub(super) phase: Sender<Phase>,
-    pub(super) store: Sender<Store>,
+    pub(super) store: Sender<StoreStatus>,
     pub(super) leader: Sender<Option<NodeId>>,
     pub(super) feed: Arc<Feed>,
-    /// Without a leader, each store reports that it leads.
-    pub(super) has_leader: bool,
+    /// Whether the protocol has a leader at all. With a leaderless protocol, every store reports itself as the leader,
+    /// and those reports are ignored.
+    pub(super) is_leader_based: bool,
 }
 
+/// Where a node is in its lifecycle.
 #[derive(Clone)]
 pub(super) enum Phase {
-    Starts,
-    /// See [`Owner::on_waiting`].
-    Waits,
-    Runs {
+    Starting,
+    /// The node can't start until a leader or a name server replies. See [`Owner::on_waiting`].
+    Waiting,
+    Running {
         metrics: Option<SocketAddr>,
     },
-    /// The ports and the directory are free.
+    /// The node has stopped, and has released its ports and data directory.
     Ended(NodeError),
 }
 
-/// Waits until the node has ended, and returns the reason.
-pub(super) async fn ended(phase: &Receiver<Phase>) -> NodeError {
+/// Waits until the node has stopped, and returns the reason.
+pub(super) async fn wait_until_ended(phase: &Receiver<Phase>) -> NodeError {
     let _ = phase.clone().wait_for(|phase| matches!(phase, Phase::Ended(_))).await;
     match &*phase.borrow() {
-        Phase::Ended(why) => why.clone(),
+        Phase::Ended(reason) => reason.clone(),
         _ => unreachable!("the thread of the host reports the end before it closes the channel"),
     }
 }
 
-/// The running store. All fields are in one channel, because a store that starts again begins at an earlier slot.
-pub(super) struct Store {
-    pub(super) access: Option<Arc<dyn StoreHandle>>,
-    /// The first slot that it has not applied.
+/// The status of the node's store. The fields share one channel so that they change together, because a restarted store
+/// resumes from an earlier slot.
+pub(super) struct StoreStatus {
+    /// `None` while the store isn't running.
+    pub(super) handle: Option<Arc<dyn StoreHandle>>,
+    /// The first slot that the store hasn't applied.
     pub(super) applied: Slot,
     pub(super) recovery: RecoveryTracker,
 }
 
-impl Default for Store {
+impl Default for StoreStatus {
     fn default() -> Self {
-        Self { access: None, applied: Slot(0), recovery: RecoveryTracker::default() }
+        Self { handle: None, applied: Slot(0), recovery: RecoveryTracker::default() }
     }
 }
 
-impl Owner for Reports {
+impl Owner for EmbeddedOwner {
     fn is_standalone(&self) -> bool {
         false
     }
 
     fn on_waiting(&self) {
-        self.phase.send_replace(Phase::Waits);
+        self.phase.send_replace(Phase::Waiting);
     }
 
     fn before_start(&self, recovery: &RecoveryTracker) -> Option<Arc<dyn Witness>> {
         self.store.send_modify(|store| store.recovery = recovery.clone());
-        self.feed.interrupt(); // an earlier store may have had readers
+        self.feed.disconnect_readers(); // a previous store may have had readers
         Some(self.feed.clone())
     }
 
-    fn attach(&self, _: &Settings, node: Arc<dyn StoreHandle>, _: &Monitor) -> Result<Box<dyn Any>, NodeError> {
-        self.store.send_modify(|store| store.access = Some(node));
-        Ok(Box::new(Attached(self.store.clone(), self.leader.clone())))
+    fn attach(&self, _: &Settings, handle: Arc<dyn StoreHandle>, _: &Monitor) -> Result<Box<dyn Any>, NodeError> {
+        self.store.send_modify(|store| store.handle = Some(handle));
+        Ok(Box::new(StoreGuard { store: self.store.clone(), leader: self.leader.clone() }))
     }
 
     fn on_ready(&self, ready: &ReadyInfo<'_>) {
-        self.phase.send_replace(Phase::Runs { metrics: ready.metrics });
+        self.phase.send_replace(Phase::Running { metrics: ready.metrics });
     }
 
     fn on_output(&self, output: &Output) {
         match output {
             Output::Applied { slot, .. } => self.store.send_modify(|store| store.applied = slot.next()),
             Output::Restored { upto } => self.store.send_modify(|store| store.applied = *upto),
-            Output::Leads { ballot } if self.has_leader => publish(&self.leader, Some(ballot.node)),
-            Output::Follows { leader } if self.has_leader => publish(&self.leader, *leader),
+            Output::Leads { ballot } if self.is_leader_based => publish_leader(&self.leader, Some(ballot.node)),
+            Output::Follows { leader } if self.is_leader_based => publish_leader(&self.leader, *leader),
             Output::Leads { .. } | Output::Follows { .. } | Output::Answer { .. } => {}
         }
     }
 }
 
-/// Withdraws the reports of a store when it has ended.
-struct Attached(Sender<Store>, Sender<Option<NodeId>>);
+/// Resets the published store status and leader when dropped, which happens when the store stops.
+struct StoreGuard {
+    store: Sender<StoreStatus>,
+    leader: Sender<Option<NodeId>>,
+}
 
-impl Drop for Attached {
+impl Drop for StoreGuard {
     fn drop(&mut self) {
-        self.0.send_replace(Store::default());
-        publish(&self.1, None);
+        self.store.send_replace(StoreStatus::default());
+        publish_leader(&self.leader, None);
     }
 }
 
-fn publish(channel: &Sender<Option<NodeId>>, leader: Option<NodeId>) {
-    channel.send_if_modified(|known| std::mem::replace(known, leader) != leader);
+/// Updates the leader, and notifies the receivers only if it has changed.
+fn publish_leader(channel: &Sender<Option<NodeId>>, leader: Option<NodeId>) {
+    channel.send_if_modified(|current| std::mem::replace(current, leader) != leader);
 }
