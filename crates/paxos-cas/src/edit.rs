@@ -1,22 +1,22 @@
-//! Changes of a text, for examples, scripts and checkers.
+//! [`Edit`], a change type for registers that hold strings. The examples, scripts and checkers use it.
 
 use alloc::{format, string::String};
 use core::{fmt, str::FromStr};
 
 use crate::Change;
 
-/// A change of a register that contains a text.
+/// A change to a register that holds a string.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum Edit {
-    /// Reads the value: the function x → x. This is a change like any other, so the value is chosen when the answer is
-    /// sent.
+    /// Reads the value, using the identity function x → x. A read is a change like any other, so the value that it
+    /// returns has been chosen.
     Get,
-    /// Writes this value.
+    /// Replaces the value.
     Put(String),
-    /// Writes the second value if the register contains the first one (compare-and-set).
+    /// Compare-and-swap: writes the second value if the register holds the first.
     Swap(String, String),
-    /// Appends this text to the value.
+    /// Appends this string to the value.
     Append(String),
     /// Deletes the value.
     Delete,
@@ -25,58 +25,63 @@ pub enum Edit {
 impl Change for Edit {
     type State = String;
 
-    fn apply(&self, text: Option<&String>) -> Option<String> {
+    fn apply(&self, current: Option<&String>) -> Option<String> {
         match self {
             Self::Put(new) => Some(new.clone()),
-            Self::Swap(old, new) if text == Some(old) => Some(new.clone()),
-            Self::Append(more) => Some(text.cloned().unwrap_or_default() + more),
+            Self::Swap(old, new) if current == Some(old) => Some(new.clone()),
+            Self::Append(suffix) => Some(current.cloned().unwrap_or_default() + suffix),
             Self::Delete => None,
-            Self::Get | Self::Swap(..) => text.cloned(),
+            Self::Get | Self::Swap(..) => current.cloned(),
         }
     }
 }
 
-/// Shown as `get`, `put red`, `swap red blue`, `append x`, `delete`. A text that is not one word is in quotes.
+/// Formats an edit as `get`, `put red`, `swap red blue`, `append x` or `delete`. An argument that isn't a single word
+/// is quoted.
 impl fmt::Display for Edit {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Get => f.write_str("get"),
             Self::Put(new) => write!(f, "put {}", Word(new)),
             Self::Swap(old, new) => write!(f, "swap {} {}", Word(old), Word(new)),
-            Self::Append(more) => write!(f, "append {}", Word(more)),
+            Self::Append(suffix) => write!(f, "append {}", Word(suffix)),
             Self::Delete => f.write_str("delete"),
         }
     }
 }
 
-/// Shows a text as one word of a line, in quotes if necessary.
+/// Formats a string as a single word, quoting it if necessary.
 struct Word<'a>(&'a str);
 
 impl fmt::Display for Word<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self(text) = self;
-        if !(text.is_empty() || text.starts_with('"') || text.contains(char::is_whitespace)) {
+        let needs_quotes = text.is_empty() || text.starts_with('"') || text.contains(char::is_whitespace);
+        if !needs_quotes {
             return f.write_str(text);
         }
-        let escaped = |character| match character {
+
+        let escape = |character| match character {
             '"' | '\\' => format!("\\{character}"),
             '\n' => "\\n".into(),
             '\r' => "\\r".into(),
             '\t' => "\\t".into(),
             _ => character.into(),
         };
-        write!(f, "\"{}\"", text.chars().map(escaped).collect::<String>())
+        write!(f, "\"{}\"", text.chars().map(escape).collect::<String>())
     }
 }
 
-/// Parses the first word of a line. Returns its text, and the rest of the line.
-fn word(line: &str) -> Option<(String, &str)> {
+/// Parses the first word of `line`, which may be quoted. Returns the unescaped word and the rest of the line.
+fn parse_word(line: &str) -> Option<(String, &str)> {
     let line = line.trim_start();
     let Some(quoted) = line.strip_prefix('"') else {
         let (word, rest) = line.split_at(line.find(char::is_whitespace).unwrap_or(line.len()));
         return (!word.is_empty()).then(|| (word.into(), rest));
     };
-    let (mut text, mut characters) = (String::new(), quoted.chars());
+
+    let mut text = String::new();
+    let mut characters = quoted.chars();
     loop {
         match characters.next()? {
             '"' => return Some((text, characters.as_str())),
@@ -91,31 +96,33 @@ fn word(line: &str) -> Option<(String, &str)> {
     }
 }
 
-/// Parses the text that `Display` shows.
+/// Parses the format that `Display` produces.
 impl FromStr for Edit {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
+        // An edit has at most three words. Reading a fourth shows whether there are too many.
         let mut rest = text;
-        let all = [(); 4].map(|()| {
-            let (word, after) = word(rest)?;
-            rest = after;
+        let words = [(); 4].map(|()| {
+            let (word, remainder) = parse_word(rest)?;
+            rest = remainder;
             Some(word)
         });
-        Ok(match all.each_ref().map(Option::as_deref) {
-            // There are more words, or a quotation mark is missing.
-            _ if !rest.trim().is_empty() => return Err(format!("invalid change {text:?}: expected {CHANGES}")),
+
+        Ok(match words.each_ref().map(Option::as_deref) {
+            // The input has too many words or an unclosed quote.
+            _ if !rest.trim().is_empty() => return Err(format!("invalid change {text:?}: expected {SYNTAX_HELP}")),
             [Some("get"), None, ..] => Self::Get,
             [Some("put"), Some(new), None, _] => Self::Put(new.into()),
             [Some("swap"), Some(old), Some(new), None] => Self::Swap(old.into(), new.into()),
-            [Some("append"), Some(more), None, _] => Self::Append(more.into()),
+            [Some("append"), Some(suffix), None, _] => Self::Append(suffix.into()),
             [Some("delete"), None, ..] => Self::Delete,
-            _ => return Err(format!("invalid change {text:?}: expected {CHANGES}")),
+            _ => return Err(format!("invalid change {text:?}: expected {SYNTAX_HELP}")),
         })
     }
 }
 
-const CHANGES: &str = "`get`, `put VALUE`, `swap OLD NEW`, `append VALUE` or `delete`";
+const SYNTAX_HELP: &str = "`get`, `put VALUE`, `swap OLD NEW`, `append VALUE` or `delete`";
 
 #[cfg(test)]
 mod tests {
@@ -123,24 +130,27 @@ mod tests {
 
     use super::*;
 
-    /// The parser must accept every change as it is shown, with any text, because recorded runs of a simulation are
-    /// saved as scripts.
+    /// Recorded simulation runs are saved as scripts, so the parser must accept every edit that `Display` can produce,
+    /// whatever strings it contains.
     #[test]
-    fn every_change_can_be_parsed_from_its_text() {
-        let few = ["", "a", " ", "\"", "\\", "\n", "\r", "\t"];
-        let texts: Vec<String> = few.iter().flat_map(|one| few.map(|other| format!("{one}{other}b{one}"))).collect();
-        let texts = || few.iter().map(ToString::to_string).chain(texts.iter().cloned());
+    fn edits_round_trip_through_text() {
+        let fragments = ["", "a", " ", "\"", "\\", "\n", "\r", "\t"];
+        let combinations: Vec<String> =
+            fragments.iter().flat_map(|outer| fragments.map(|inner| format!("{outer}{inner}b{outer}"))).collect();
+        let texts = || fragments.iter().map(ToString::to_string).chain(combinations.iter().cloned());
         let edits = texts().flat_map(|text| {
             let swap = Edit::Swap(text.clone(), "c".into());
             [Edit::Put(text.clone()), Edit::Append(text.clone()), swap, Edit::Swap("c".into(), text)]
         });
+
         for edit in edits.chain([Edit::Get, Edit::Delete]) {
             assert_eq!(edit.to_string().parse(), Ok(edit));
         }
-        for wrong in
+
+        for invalid in
             ["", "put", "put \"a", "put a \"b", "delete \"x", "put a b", "swap a", "swap a b c", "get a", "swap \"\""]
         {
-            assert!(wrong.parse::<Edit>().is_err(), "{wrong}");
+            assert!(invalid.parse::<Edit>().is_err(), "{invalid}");
         }
     }
 }

@@ -33,7 +33,7 @@
 //! - `register.rs` defines a register's contents and what a change is. `edit.rs` implements changes to a string.
 //! - `acceptors.rs` keeps one acceptor per register.
 //! - `round.rs` tracks a single change at its proposer, and `proposer.rs` manages all of these rounds.
-//! - `past.rs` provides the numbers that nodes use to detect an outdated copy of their data.
+//! - `past.rs` summarises what a node has stored, so that a node running on an old copy of its data can be detected.
 //! - `observed.rs` presents a register as a log of its changes, so that checkers written for logs can check it too.
 //!
 //! # Example
@@ -61,7 +61,7 @@
 //! for change in [Edit::Put("red".into()), Edit::Append("dish".into())] {
 //!     replica.step(Event::Request(Request::Change("colour", change)), &mut out);
 //!     while !(out.sends.is_empty() && out.sends_after_sync.is_empty()) {
-//!         let mut now = std::mem::take(&mut out.sends); // these messages may leave at once
+//!         let mut now = std::mem::take(&mut out.sends); // these messages can be sent immediately
 //!         out.records.clear(); // a real driver writes and syncs the records here ...
 //!         now.append(&mut out.sends_after_sync); // ... and only then sends the votes
 //!         for sent in now {

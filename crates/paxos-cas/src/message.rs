@@ -1,5 +1,5 @@
-//! The messages, records and requests of CASPaxos. The messages are those of Basic Paxos, with the key of the register,
-//! and with one more ballot.
+//! The messages, records, requests and outputs of CASPaxos. The messages are those of Basic Paxos, extended with the
+//! register's key and one extra ballot.
 //!
 //! | the paper (Rystsov, *CASPaxos*, 2018, §2.2) | here |
 //! |---|---|
@@ -18,88 +18,90 @@ use paxos_process::NodeSet;
 
 use crate::Change;
 
-/// A message between the nodes about the register `key`. `R` is the content of a register.
+/// A message between nodes, usually about the register `key`. `R` is the type of a register's contents.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum Message<K, R> {
     /// Phase 1a: "Promise me this ballot, and report your vote."
     Prepare {
-        /// The key of the register.
+        /// The register's key.
         key: K,
         /// The ballot to promise.
         ballot: Ballot,
     },
     /// Phase 1b: "I will not vote in a lower ballot, and this is my last vote."
     Promise {
-        /// The key of the register.
+        /// The register's key.
         key: K,
         /// The promised ballot.
         ballot: Ballot,
-        /// The vote with the highest ballot, if there is one.
+        /// The acceptor's highest-ballot vote, if it has voted.
         accepted: Option<Vote<R>>,
-        /// If there is no vote: the ballot up to which this acceptor has removed registers. This register may be one of
-        /// them.
+        /// The ballot up to which this acceptor has removed registers, possibly including this one. Only set if there
+        /// is no vote.
         forgotten: Option<Ballot>,
     },
-    /// Phase 2a: "Vote for this content."
+    /// Phase 2a: "Vote for these register contents."
     Accept {
-        /// The key of the register.
+        /// The register's key.
         key: K,
         /// The ballot in which the proposer was elected.
         ballot: Ballot,
-        /// The new content of the register: the value that phase 1 found, with the change applied.
+        /// The register's new contents: the value found in phase 1, with the change applied.
         register: R,
-        /// "Also promise me this ballot." It is the proposer's next ballot. So the next change does not need phase 1.
-        /// `None` if the register is to be removed.
+        /// The proposer's next ballot. An acceptor that votes also promises this ballot, so that the next change can
+        /// skip phase 1. `None` if the register is about to be removed.
         next: Option<Ballot>,
     },
-    /// Phase 2b: "I have voted for your proposal. If you asked for a promise of the next ballot, you have that too."
+    /// Phase 2b: "I have voted for your proposal, and promised your next ballot if you sent one."
     Accepted {
-        /// The key of the register.
+        /// The register's key.
         key: K,
         /// The ballot of the vote.
         ballot: Ballot,
     },
-    /// "No, I have promised a higher ballot."
+    /// A negative acknowledgement: "I have already promised a higher ballot."
     Refused {
-        /// The key of the register.
+        /// The register's key.
         key: K,
         /// The refused ballot.
         ballot: Ballot,
         /// The higher ballot that the acceptor has promised.
         promised: Ballot,
-        /// The phase of this answer, as in `paxos_messages::single`.
+        /// The phase that this reply belongs to, as in `paxos_messages::single`.
         phase: Phase,
     },
-    /// "All nodes have voted for an empty register in this ballot. If this is still your vote, remove the register."
+    /// Completes a removal: "All nodes have voted for an empty register in this ballot. If that is still your latest
+    /// vote, remove the register."
     Forget {
-        /// The key of the register.
+        /// The register's key.
         key: K,
         /// The ballot of the vote for the empty register.
         ballot: Ballot,
     },
-    /// From a node to itself, when the new set of acceptors is on its disk. The node then starts to use this set. It
-    /// ignores the message if it has recorded another set in the meantime.
+    /// Sent by a node to itself once a new set of acceptors is durable, so that it starts using that set. The node
+    /// ignores the message if it has recorded a different set in the meantime.
     Settled {
-        /// The acceptors.
+        /// The new set of acceptors.
         members: NodeSet,
     },
-    /// Phase 2a of a [removal](Request::Collect), if the acceptors have ever changed: "Vote for this empty register, if
-    /// you have the same acceptors." With other acceptors there is no answer, and the register is not removed.
+    /// Phase 2a of a [removal](Request::Collect) in a cluster whose membership has changed at least once: "Vote for
+    /// this empty register if your set of acceptors is the same as mine." A node with a different set doesn't reply,
+    /// and the register isn't removed.
     AcceptEmpty {
-        /// The key of the register.
+        /// The register's key.
         key: K,
         /// The ballot in which the proposer was elected.
         ballot: Ballot,
-        /// The content of the register, without a value.
+        /// The register's contents, which have no value.
         register: R,
-        /// The acceptors that the proposer asks.
+        /// The proposer's set of acceptors.
         members: NodeSet,
     },
 }
 
 impl<K, R> Message<K, R> {
-    /// The phase of this message.
+    /// Returns the protocol phase that this message belongs to.
     pub const fn phase(&self) -> Phase {
         match self {
             Self::Prepare { .. } | Self::Promise { .. } => Phase::Elect,
@@ -111,14 +113,14 @@ impl<K, R> Message<K, R> {
     }
 }
 
-/// Records that must survive a crash. The ballots of a proposer need no records of their own. A proposer only uses a
-/// ballot that its own acceptor has promised, and this promise is a record.
+/// A record that must survive a crash. A proposer doesn't record its ballots, because it only proposes in a ballot that
+/// its own acceptor has promised, and that promise is already recorded.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum Record<K, R> {
-    /// The acceptor of a register has promised or voted.
+    /// A promise or a vote by the acceptor of this register.
     Of(K, single::Record<R>),
-    /// The node has promised this ballot for all registers that it does not store.
+    /// The node has promised this ballot for every register that it doesn't store.
     Forgotten(Ballot),
     /// This register was removed.
     Removed(K),
@@ -126,12 +128,12 @@ pub enum Record<K, R> {
     Members(NodeSet),
 }
 
-/// The timers of a replica.
+/// A replica's timers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum Timer {
-    /// Unfinished changes start again, in a higher ballot. The time should be much longer than a change takes. The
-    /// driver selects a random length, so that two proposers do not interrupt each other again and again.
+    /// Retries unfinished changes in a higher ballot. The timeout should be much longer than a change normally takes.
+    /// The driver randomises it so that two proposers don't keep interrupting each other.
     Retry,
 }
 
@@ -143,73 +145,76 @@ impl Timed for Timer {
     }
 }
 
-/// A request of the application to its node.
+/// A request from the application to its node.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum Request<K, C> {
-    /// Change a register. A node makes and answers the changes of one register in the order of the requests.
+    /// Changes a register. A node applies the changes to each register, and reports their results, in the order in
+    /// which they were requested.
     Change(K, C),
-    /// Remove a register that was deleted. All acceptors must vote for the removal.
+    /// Garbage-collects a deleted register. Every acceptor must vote for the removal.
     ///
-    /// No register is removed while the acceptors [change](Self::Members): from when the first node gets the new set
-    /// until all nodes have it. Otherwise one node could give an old value to a new acceptor, while another node
-    /// removes the register from all acceptors except the new one. Then the deleted value would return. While a node
-    /// changes its acceptors, it refuses this request, and gives up earlier removals that are not finished. At all
-    /// times, a node votes only for removals by nodes with the same acceptors.
+    /// No register is removed during a [membership change](Self::Members), which lasts from when the first node
+    /// receives the new set until all nodes have it. Otherwise one node could copy an old value to a new acceptor while
+    /// another node removes the register from all the old acceptors, and the deleted value would reappear. A node that
+    /// is changing its acceptors therefore rejects this request and abandons its unfinished removals. In addition, a
+    /// node only ever votes for a removal if the proposer has the same set of acceptors.
     Collect(K),
-    /// Set the acceptors. The new set must have one node more or one node less than the old one.
+    /// Changes the set of acceptors (a membership change). The new set must add or remove a single node.
     ///
-    /// - Send this request to every node, and again to nodes that were down.
-    /// - If a node leaves, send the request to the leaving node first. Send it to the others only when the leaving node
-    ///   has answered, or is permanently gone.
-    /// - Start the next change of acceptors only when every node has answered. No register is removed in the meantime.
-    /// - The other nodes do not answer a new node before they have received this request.
+    /// - Send this request to every node, and resend it to any node that was down.
+    /// - If a node is leaving, send it the request first. Don't send the request to the others until the leaving node
+    ///   has responded or is permanently gone.
+    /// - Don't start the next membership change until every node has responded. No register is removed in the meantime.
+    /// - A node doesn't reply to a new member until it has received this request.
     ///
-    /// The quorums must be majorities before and after the change. With other quorums, such a step is not safe.
+    /// The quorums must be majorities both before and after the change. With other quorum systems, adding or removing a
+    /// node in this way is unsafe.
     Members(NodeSet),
 }
 
-/// A report of a node to its application.
+/// A result that a node reports to its application.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum Output<K, C, S, R> {
-    /// A change was made.
+    /// A change has taken effect.
     Changed {
-        /// The key of the register.
+        /// The register's key.
         key: K,
-        /// The change.
+        /// The requested change.
         change: C,
         /// The value before the change.
         before: Option<S>,
-        /// The chosen content of the register, with this change.
+        /// The register's chosen contents, which include this change.
         register: R,
     },
-    /// The outcome of a change is unknown: it may have been made or not. A node that is not an acceptor also reports
-    /// this, and makes no changes.
+    /// The outcome of a change is unknown: it may or may not have taken effect. A node that isn't an acceptor can't
+    /// make changes, and reports this for every one.
     Unknown {
-        /// The key of the register.
+        /// The register's key.
         key: K,
-        /// The change.
+        /// The requested change.
         change: C,
     },
-    /// The register was removed: all acceptors have voted for the empty register, and no longer need to store it.
+    /// The register was garbage-collected: every acceptor has voted for the empty register and no longer needs to store
+    /// it.
     Collected(K),
-    /// The register was not removed. It contains a value, or not all acceptors have voted, or the acceptors are
-    /// changing, or this node is not an acceptor.
+    /// The register wasn't removed, because it holds a value, some acceptor hasn't voted, a membership change is in
+    /// progress, or this node isn't an acceptor.
     Kept(K),
-    /// The change of acceptors is finished at this node: a quorum of the new acceptors has stored all registers of this
-    /// node again. A node that is no longer an acceptor reports this at once, and writes nothing. If the acceptors have
-    /// ever changed, a node also reports this after each restart.
+    /// This node has finished a membership change: it has rewritten all its registers to a quorum of the new acceptors.
+    /// A node that is no longer an acceptor reports this immediately, without rewriting anything. Once the membership
+    /// has changed, a node also reports this after every restart.
     Members(NodeSet),
-    /// This node refuses this change of acceptors. The new set is empty or differs from the current one by more than
-    /// one node, or the last change is not finished, or the quorums are not majorities.
+    /// This node has rejected a membership change, because the new set is empty or differs from the current one by more
+    /// than one node, the previous change hasn't finished, or the quorums aren't majorities.
     Refused(NodeSet),
 }
 
-/// An event for a replica. `C` is the type of changes.
+/// An input event for a replica whose change type is `C`.
 pub type Event<K, C, H = ()> = paxos_process::Event<Message<K, RegisterOf<C, H>>, Timer, Request<K, C>>;
 
-/// The effects of a replica. `C` is the type of changes.
+/// The effects of a replica whose change type is `C`.
 pub type Effects<K, C, H = ()> = paxos_process::Effects<
     Message<K, RegisterOf<C, H>>,
     Record<K, RegisterOf<C, H>>,
@@ -217,5 +222,5 @@ pub type Effects<K, C, H = ()> = paxos_process::Effects<
     Output<K, C, <C as Change>::State, RegisterOf<C, H>>,
 >;
 
-/// The content of a register that `C` changes.
+/// The contents of a register whose change type is `C`.
 pub type RegisterOf<C, H = ()> = crate::Register<<C as Change>::State, H>;

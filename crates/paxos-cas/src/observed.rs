@@ -1,38 +1,38 @@
-//! Translates the messages and outputs of a replica into facts for the checkers. A register becomes a log of its
-//! changes.
+//! Translates a replica's messages and outputs into facts for the invariant checkers, presenting a register as a log of
+//! its changes.
 //!
-//! CASPaxos guarantees: "Once a client gets a confirmation of the change it's guaranteed that all future states are its
-//! descendants" (§2.2). The checkers of logs can check this. For example, a value that was made by three changes is
-//! presented as a log with four slots. A vote for the value is then a vote in each of these slots, all in the same
-//! ballot:
+//! CASPaxos guarantees that "once a client gets a confirmation of the change it's guaranteed that all future states are
+//! its descendants" (§2.2). The checkers written for logs can verify this. For example, a value that results from three
+//! changes is presented as a log with four slots, and a vote for that value counts as a vote in each slot, all in the
+//! same ballot:
 //!
 //! ```text
 //!  slot    s0      s1         s2         s3
 //!  value   no-op   change 1   change 2   change 3
 //! ```
 //!
-//! The no-op is the common beginning of all these logs. Two invariants then express the guarantee:
+//! Every such log starts with the same no-op. Two invariants then express the guarantee:
 //!
-//! - `Agreement`: of two chosen values, one descends from the other.
+//! - `Agreement`: given any two chosen values, one descends from the other.
 //! - `ChosenStaysChosen`: every later proposal descends from each chosen value.
 //!
-//! The slots exist only for the checkers, not in the protocol.
+//! The slots exist only for the checkers. The protocol itself has none.
 //!
-//! If a register has lost its last changes, its log looks like one that has not grown yet. So a proposal also shows its
-//! end: it proposes a no-op in the next slot. If a change was chosen there, `ChosenStaysChosen` fails as soon as a
-//! proposal does not include this change, for a read as well as for a write. No acceptor votes for this no-op, so the
-//! next change can use its slot.
+//! A register that has lost its latest changes looks like a log that hasn't grown yet. To tell the two apart, each
+//! proposal marks its end by proposing a no-op in the next slot. If a change was chosen in that slot,
+//! `ChosenStaysChosen` fails as soon as any proposal omits the change, whether it is a read or a write. No acceptor
+//! votes for this no-op, so its slot stays free for the next change.
 //!
-//! As in Raft, such a log can become shorter. An acceptor may have voted for a change that no other acceptor has. In a
-//! higher ballot, it can then vote for a value without this change.
+//! As in Raft, a log can shrink. An acceptor that has voted for a change that reached no other acceptor may later vote,
+//! in a higher ballot, for a value without that change.
 //!
-//! A register that was removed and created again does not descend from its earlier values. So its changes have separate
-//! slots with much higher numbers. No node stores which registers were removed. If a register is missing and any
-//! register was removed, a checker of votes cannot know whether its vote was removed or lost. But a checker of the
-//! client history detects a lost value.
+//! A register that is removed and then recreated doesn't descend from its earlier values, so its changes go into a
+//! separate range of much higher slots. Nodes don't record which registers they have removed. Once any register has
+//! been removed, a checker that looks at votes therefore can't tell whether a missing register was removed or lost.
+//! Checking the client history still detects a lost value.
 //!
-//! Registers and their promises are independent of each other. So this file presents only one register, [`JUDGED`]. A
-//! checker of the client history covers all of them.
+//! Registers and their promises are independent of each other, so this module exposes only one register, [`JUDGED`].
+//! The client history check covers all of them.
 
 use alloc::{vec, vec::Vec};
 
@@ -44,31 +44,35 @@ use crate::{
     message::{Message, Output, RegisterOf, Request},
 };
 
-/// The key of the only register that this file shows to the checkers.
+/// The key of the only register that the invariant checkers observe.
 pub const JUDGED: char = 'x';
 
-/// The first slot for the changes of a register that has been empty since this ballot. Higher ballots have higher
-/// slots, with room for more changes than any checked run has.
-fn first(since: Option<Ballot>) -> Slot {
+/// Returns the slot at which a register's log starts, if the register has been empty since the ballot `since`. Each
+/// ballot has its own range of 2¹⁶ slots, which is more than any checked run needs, and higher ballots have higher
+/// ranges.
+fn base_slot(since: Option<Ballot>) -> Slot {
     Slot(since.map_or(0, |Ballot { round, node }| (round << 6 | u64::from(node.0)) << 16))
 }
 
-/// The slot of the first change that a register still lists. If it lists all of them, the slot of the no-op before
-/// them.
-fn begin<S, C, H: Listed<C>>(register: &Register<S, H>) -> Slot {
-    let (earlier, _) = register.lineage.listed();
-    Slot(first(register.since).0 + earlier + u64::from(0 < earlier))
+/// Returns the slot of the oldest change that `register` still lists, or that of the initial no-op if it lists every
+/// change.
+fn first_listed_slot<S, C, H: Listed<C>>(register: &Register<S, H>) -> Slot {
+    let (dropped_count, _) = register.lineage.listed();
+    Slot(base_slot(register.since).0 + dropped_count + u64::from(dropped_count > 0))
 }
 
-/// The changes that made a register, after a no-op for its beginning.
-fn changes<'a, S, C: Clone + 'a, H: Listed<C>>(register: &'a Register<S, H>) -> impl Iterator<Item = Entry<C>> {
-    let (earlier, changes) = register.lineage.listed();
-    (earlier == 0).then_some(Entry::Noop).into_iter().chain(changes.iter().cloned().map(Entry::Command))
+/// Returns the changes that `register` lists as log entries, preceded by the initial no-op if none has been dropped.
+fn log_entries<'a, S, C: Clone + 'a, H: Listed<C>>(register: &'a Register<S, H>) -> impl Iterator<Item = Entry<C>> {
+    let (dropped_count, changes) = register.lineage.listed();
+    let initial_noop = (dropped_count == 0).then_some(Entry::Noop);
+    initial_noop.into_iter().chain(changes.iter().cloned().map(Entry::Command))
 }
 
-/// The same changes, each with its slot.
-fn slots<'a, S, C: Clone + 'a, H: Listed<C>>(register: &'a Register<S, H>) -> impl Iterator<Item = (Slot, Entry<C>)> {
-    begin(register).and_later().zip(changes(register))
+/// Like [`log_entries`], but pairs each entry with its slot.
+fn numbered_entries<'a, S, C: Clone + 'a, H: Listed<C>>(
+    register: &'a Register<S, H>,
+) -> impl Iterator<Item = (Slot, Entry<C>)> {
+    first_listed_slot(register).and_later().zip(log_entries(register))
 }
 
 impl<C: Change, H: Listed<C>> Observed for Replica<char, C, H> {
@@ -86,20 +90,22 @@ impl<C: Change, H: Listed<C>> Observed for Replica<char, C, H> {
             }
             Message::Accept { key: JUDGED, ballot, register, .. }
             | Message::AcceptEmpty { key: JUDGED, ballot, register, .. } => {
-                let (ballot, quorum) = (*ballot, self.proposer.elected_by(&JUDGED));
-                let whole = changes(register).chain([Entry::Noop]); // nothing follows the last change
-                let slots = begin(register).and_later();
+                let ballot = *ballot;
+                let quorum = self.proposer.elected_by(&JUDGED);
+                let entries = log_entries(register).chain([Entry::Noop]); // the no-op marks the end
+                let slots = first_listed_slot(register).and_later();
                 let propose = |(slot, value)| Fact::Proposed { slot, ballot, value, quorum };
-                Some(Fact::All(slots.zip(whole).map(propose).collect()))
+                Some(Fact::All(slots.zip(entries).map(propose).collect()))
             }
             Message::Accepted { key: JUDGED, ballot } => {
                 let Vote { value: register, .. } = self.acceptors().of(&JUDGED)?.accepted()?;
-                let values = changes(register).collect();
-                let vote = Fact::VotedAll { ballot: *ballot, from: begin(register), values };
-                // The vote also contains a promise of the next ballot, which is as binding as any other promise.
+                let values = log_entries(register).collect();
+                let vote = Fact::VotedAll { ballot: *ballot, from: first_listed_slot(register), values };
+
+                // A vote also promises the next ballot, and that promise is as binding as any other.
                 let Memory { promised, from, votes, .. } = self.memory();
-                let next = promised.filter(|promised| ballot < promised);
-                let promise = next.map(|ballot| Fact::Promised { ballot, from, votes });
+                let next_ballot = promised.filter(|promised| promised > ballot);
+                let promise = next_ballot.map(|ballot| Fact::Promised { ballot, from, votes });
                 Some(Fact::All([vote].into_iter().chain(promise).collect()))
             }
             _ => None,
@@ -109,9 +115,11 @@ impl<C: Change, H: Listed<C>> Observed for Replica<char, C, H> {
 
     fn told(&self, output: &Output<char, C, C::State, RegisterOf<C, H>>) -> Option<Fact<Entry<C>>> {
         let Output::Changed { key: JUDGED, register, .. } = output else { return None };
-        let before = Some(begin(register)).filter(|upto| Slot(0) < *upto).map(|upto| Fact::Installed { upto });
-        let learned = slots(register).map(|(slot, value)| Fact::Learned { slot, value });
-        Some(Fact::All(before.into_iter().chain(learned).collect()))
+
+        let upto = first_listed_slot(register);
+        let installed = (upto > Slot(0)).then_some(Fact::Installed { upto });
+        let learned = numbered_entries(register).map(|(slot, value)| Fact::Learned { slot, value });
+        Some(Fact::All(installed.into_iter().chain(learned).collect()))
     }
 
     fn wanted(request: &Request<char, C>) -> Option<Entry<C>> {
@@ -128,12 +136,13 @@ impl<C: Change, H: Listed<C>> Observed for Replica<char, C, H> {
             return Memory {
                 promised,
                 promises: Vec::new(),
-                from: first(self.acceptors().forgotten()),
+                from: base_slot(self.acceptors().forgotten()),
                 votes: Vec::new(),
             };
         };
-        let votes = slots(register).map(|(slot, value)| (slot, Vote { ballot: *ballot, value }));
-        Memory { promised, promises: Vec::new(), from: begin(register), votes: votes.collect() }
+
+        let votes = numbered_entries(register).map(|(slot, value)| (slot, Vote { ballot: *ballot, value }));
+        Memory { promised, promises: Vec::new(), from: first_listed_slot(register), votes: votes.collect() }
     }
 
     fn phase(message: &Message<char, RegisterOf<C, H>>) -> Phase {

@@ -1,8 +1,9 @@
-//! What the acceptors and the messages prove about the disk of a node: see [`Past`].
+//! Summarises what a node has stored on disk as a [`Past`], which drivers compare to detect a node that is running on
+//! an old copy of its data.
 //!
-//! Each register has its own ballots, and a [`Past`] has room for one. It is the highest promise or vote in any
-//! register, which also stays when its register is removed. So a missing vote in a register with lower ballots is not
-//! noticed.
+//! Each register has its own ballots, but a [`Past`] holds only one. We use the highest promise or vote across all
+//! registers, including removed ones. As a result, a vote that is missing from a register with lower ballots goes
+//! undetected.
 
 use paxos_acceptor::single::Acceptor;
 use paxos_messages::{Ballot, Slot};
@@ -11,26 +12,29 @@ use paxos_process::{NodeId, Past, Value};
 use crate::{Acceptors, Message};
 
 impl<K: Value, R: Value> Acceptors<K, R> {
+    /// Summarises this node's own promises and votes.
     pub(crate) fn own_past(&self) -> Past {
-        let removed = self.forgotten().map_or(Past::NONE, |ballot| ballot.as_voted(Slot::END));
-        self.of.values().map(Acceptor::own_past).fold(removed, Past::merge)
+        let removed_registers = self.forgotten().map_or(Past::NONE, |ballot| ballot.as_voted(Slot::END));
+        self.by_key.values().map(Acceptor::own_past).fold(removed_registers, Past::merge)
     }
 
-    /// A proposer asks for votes only in a ballot that its own acceptor has promised.
+    /// Returns what this node's votes prove about the disk of `proposer`, which only proposes in ballots that its own
+    /// acceptor has promised.
     pub(crate) fn past_of(&self, proposer: NodeId) -> Past {
-        let votes = self.of.values().filter_map(|acceptor| Some(acceptor.accepted()?.ballot));
-        votes.filter(|ballot| ballot.node == proposer).max().map_or(Past::NONE, Ballot::as_promised)
+        let voted_ballots = self.by_key.values().filter_map(|acceptor| Some(acceptor.accepted()?.ballot));
+        voted_ballots.filter(|ballot| ballot.node == proposer).max().map_or(Past::NONE, Ballot::as_promised)
     }
 }
 
 impl<K, R> Message<K, R> {
+    /// Returns what this message proves about its sender's disk.
     pub(crate) const fn past(&self) -> Past {
         match self {
             Self::Promise { ballot, .. } | Self::Accept { ballot, .. } | Self::AcceptEmpty { ballot, .. } => {
                 ballot.as_promised()
             }
             Self::Accepted { ballot, .. } => ballot.as_voted(Slot::END),
-            // A `Prepare` leaves before its ballot is on disk.
+            // A `Prepare` is sent before its ballot is durable.
             Self::Prepare { .. } | Self::Refused { .. } | Self::Forget { .. } | Self::Settled { .. } => Past::NONE,
         }
     }

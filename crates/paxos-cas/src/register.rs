@@ -1,4 +1,4 @@
-//! The content of a register, and how it is changed.
+//! Defines a register's contents, the changes that can be applied to it, and the change history that checkers use.
 
 use alloc::{collections::BTreeMap, vec::Vec};
 
@@ -18,31 +18,31 @@ pub trait Change: Value {
 }
 // ANCHOR_END: change
 
-/// The content of a register: its value, and the information that prevents a change from being made twice.
+/// A register's contents: its value, plus the metadata that keeps a change from being applied twice.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Register<S, H = ()> {
-    /// The value. `None` if it was deleted, or if there never was one.
+    /// The value, or `None` if it has been deleted or was never set.
     pub value: Option<S>,
-    /// For each proposer, the ballot of its last change that is included in the value. A proposer makes only one change
-    /// of a register at a time. So this ballot shows whether an earlier attempt without an answer has succeeded.
+    /// For each proposer, the ballot of its latest change that the value includes. A proposer makes only one change to
+    /// a register at a time, so it can tell from this ballot whether an unacknowledged earlier attempt succeeded.
     pub changed: BTreeMap<NodeId, Ballot>,
-    /// Before its first change, this register was empty, and may have been removed in a ballot up to this one. So
-    /// changes from lower ballots can be missing in `changed`. `None` if no register was removed.
+    /// The highest ballot in which this register may have been removed before its first change. Changes from lower
+    /// ballots may be missing from `changed`. `None` if no register had been removed.
     pub since: Option<Ballot>,
-    /// All changes that led to the value, for checkers: see [`Lineage`].
+    /// The history of changes that led to the value, for use by checkers: see [`Lineage`].
     pub lineage: H,
 }
 
 impl<S: Value, H: Value + Default> Register<S, H> {
-    /// Creates an empty register. `since` is the ballot up to which it may have been removed before.
+    /// Creates an empty register. `since` is the highest ballot in which it may previously have been removed.
     #[must_use]
     pub fn empty(since: Option<Ballot>) -> Self {
         Self { value: None, changed: BTreeMap::new(), since, lineage: H::default() }
     }
 
-    /// The register after `change`, which `node` has made in `ballot`. A change that does not change the value is not
-    /// recorded, because it can safely be made again.
+    /// Applies `change`, which `node` proposes in `ballot`, and returns the resulting register. A change that leaves
+    /// the value as it was isn't recorded, because it is safe to apply again.
     #[must_use]
     pub fn after<C: Change<State = S>>(mut self, change: &C, node: NodeId, ballot: Ballot) -> Self
     where
@@ -58,17 +58,18 @@ impl<S: Value, H: Value + Default> Register<S, H> {
     }
 }
 
-/// The list of all changes that a register contains. Applications do not need it, and use `()`. Checkers use `Vec<C>`:
-/// CASPaxos guarantees that every later value descends from every earlier one, and this can only be checked with the
-/// complete list.
+/// The history of changes that produced a register's value.
+///
+/// Applications don't need a history and use `()`. Checkers use `Vec<C>`, because it takes the complete history to
+/// verify the CASPaxos guarantee that every later value descends from every earlier one.
 pub trait Lineage<C>: Value + Default {
-    /// Adds a change.
+    /// Appends a change to the history.
     fn add(&mut self, change: &C);
 }
 
-/// A lineage that a checker can read.
+/// A [`Lineage`] whose changes a checker can read.
 pub trait Listed<C>: Lineage<C> {
-    /// The number of changes that are no longer listed, and the changes after them.
+    /// Returns the number of old changes that have been dropped from the history, and the changes that remain.
     fn listed(&self) -> (u64, &[C]);
 }
 
@@ -88,16 +89,18 @@ impl<C: Value> Listed<C> for Vec<C> {
     }
 }
 
-/// The last changes of a register, for runs of any length. With `Vec<C>`, each change costs as much as all changes
-/// before it.
+/// A [`Lineage`] that keeps only a register's last twelve changes, which makes it suitable for runs of any length. With
+/// `Vec<C>`, each change costs as much as all the earlier ones together.
 ///
-/// A checker finds a value that does not descend from a chosen one, as long as the change that makes the difference is
-/// listed. It can miss one whose last twelve changes all come after this change and were never chosen. Until a register
-/// has more changes, the checks are the same as with `Vec<C>`.
+/// A checker detects a value that doesn't descend from a chosen one as long as the change in which they differ is still
+/// listed. It can miss a value whose last twelve changes all come after that change and were never chosen. For a
+/// register with up to twelve changes, the checks are the same as with `Vec<C>`.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Recent<C> {
+    /// The number of older changes that have been dropped.
     earlier: u64,
+    /// The most recent changes, oldest first.
     last: Vec<C>,
 }
 
@@ -109,7 +112,7 @@ impl<C> Default for Recent<C> {
 
 impl<C: Value> Lineage<C> for Recent<C> {
     fn add(&mut self, change: &C) {
-        if self.last.len() == RECENT {
+        if self.last.len() == MAX_RECENT_CHANGES {
             self.last.remove(0);
             self.earlier += 1;
         }
@@ -123,5 +126,5 @@ impl<C: Value> Listed<C> for Recent<C> {
     }
 }
 
-/// The number of changes in [`Recent`].
-const RECENT: usize = 12;
+/// The number of changes that [`Recent`] keeps.
+const MAX_RECENT_CHANGES: usize = 12;

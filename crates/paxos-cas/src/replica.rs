@@ -1,4 +1,4 @@
-//! A node with its proposer and its acceptors. This file passes each message to the role that needs it.
+//! Combines a proposer and the acceptors into one node, and dispatches each event to the role that handles it.
 
 use alloc::vec::Vec;
 
@@ -12,38 +12,39 @@ use crate::{
     round::Job,
 };
 
-/// A node of CASPaxos. `K` is the type of keys, and `C` the type of changes. For `H` see [`Lineage`]; applications use
-/// the default.
+/// A CASPaxos node. `K` is the key type and `C` is the change type. `H` is the registers' [`Lineage`], which
+/// applications can leave at its default.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Replica<K, C: Change, H = ()> {
     id: NodeId,
     pub(crate) proposer: Proposer<K, C, H>,
     acceptors: Acceptors<K, RegisterOf<C, H>>,
-    /// The last recorded set of acceptors, if it has ever changed.
-    recorded: Option<NodeSet>,
+    /// The most recently recorded set of acceptors, or `None` if the membership has never changed. The proposer
+    /// switches to this set once the record is durable.
+    recorded_members: Option<NodeSet>,
 }
 
 impl<K: Value, C: Change, H: Lineage<C>> Replica<K, C, H> {
-    /// Creates node `id` of the cluster whose acceptors `quorums` describes. After a restart, replay its records before
-    /// you use it.
+    /// Creates node `id` of a cluster with the acceptors and quorums given by `quorums`. After a restart, replay the
+    /// node's records before using it.
     #[must_use]
     pub const fn new(id: NodeId, quorums: Quorums) -> Self {
-        Self { id, proposer: Proposer::new(id, quorums), acceptors: Acceptors::new(), recorded: None }
+        Self { id, proposer: Proposer::new(id, quorums), acceptors: Acceptors::new(), recorded_members: None }
     }
 
-    /// The ID of this node.
+    /// Returns this node's ID.
     #[must_use]
     pub const fn id(&self) -> NodeId {
         self.id
     }
 
-    /// The promises and votes of this node.
+    /// Returns this node's acceptors, which hold its promises and votes.
     #[must_use]
     pub const fn acceptors(&self) -> &Acceptors<K, RegisterOf<C, H>> {
         &self.acceptors
     }
 
-    /// The acceptors that the proposer of this node asks.
+    /// Returns the set of acceptors that this node's proposer currently uses.
     #[must_use]
     pub const fn members(&self) -> NodeSet {
         self.proposer.quorums.members()
@@ -58,58 +59,69 @@ impl<K: Value, C: Change, H: Lineage<C>> Process for Replica<K, C, H> {
     type Output = Output<K, C, C::State, RegisterOf<C, H>>;
 
     fn step(&mut self, event: Event<K, C, H>, out: &mut Effects<K, C, H>) {
-        let Self { id, proposer, acceptors, recorded } = self;
+        let Self { id, proposer, acceptors, recorded_members } = self;
+
         match event {
-            // No record shows whether the last change of acceptors was finished, so the node repeats it.
-            Event::Start if recorded.is_some() => proposer.settle(proposer.quorums, acceptors, out),
+            // The records don't show whether the last membership change finished, so the node repeats it.
+            Event::Start if recorded_members.is_some() => proposer.switch_acceptors(proposer.quorums, acceptors, out),
             Event::Start => {}
-            Event::Timeout(Timer::Retry) => proposer.retry(acceptors, out),
-            Event::Request(Request::Change(key, change)) => proposer.ask(key, Job::Change(change), acceptors, out),
+            Event::Timeout(Timer::Retry) => proposer.on_retry_timeout(acceptors, out),
+            Event::Request(Request::Change(key, change)) => proposer.enqueue(key, Job::Change(change), acceptors, out),
+
+            // Nothing may be removed during a membership change.
             Event::Request(Request::Collect(key))
                 if proposer.is_rewriting()
-                    || recorded.is_some_and(|recorded| recorded != proposer.quorums.members()) =>
+                    || recorded_members.is_some_and(|recorded| recorded != proposer.quorums.members()) =>
             {
                 out.emit(Output::Kept(key));
             }
-            Event::Request(Request::Collect(key)) => proposer.ask(key, Job::Collect(*recorded), acceptors, out),
-            Event::Request(Request::Members(members)) if !proposer.may_become(members, *recorded) => {
+            Event::Request(Request::Collect(key)) => {
+                proposer.enqueue(key, Job::Collect(*recorded_members), acceptors, out)
+            }
+
+            Event::Request(Request::Members(members)) if !proposer.may_change_to(members, *recorded_members) => {
                 out.emit(Output::Refused(members));
             }
             Event::Request(Request::Members(members)) => {
-                *recorded = Some(members);
-                proposer.keep(acceptors, out);
+                *recorded_members = Some(members);
+                proposer.abandon_removals(acceptors, out);
                 out.persist(Record::Members(members));
                 out.send_after_sync(NodeSet::only(*id), Message::Settled { members });
             }
+
             Event::Receive { from, message } => match message {
-                // Do not answer a new node that is not yet in this node's set of acceptors. When this node removes a
-                // register, the new node does not take part. So the new node could keep the old value, and the deleted
-                // value would return.
+                // Ignore a new node until it is in this node's set of acceptors. Until then it takes no part in this
+                // node's removals, so it could keep an old value and bring it back after the register has been deleted.
                 Message::Prepare { .. } | Message::Accept { .. } if !proposer.quorums.members().contains(from) => {}
-                // For the same reason, do not vote for a removal if the proposer has other acceptors, or does not know
-                // that the acceptors have changed.
-                Message::Accept { next: None, register, .. } if recorded.is_some() && register.value.is_none() => {}
+                // For the same reason, don't vote for a removal if the proposer has a different set of acceptors or
+                // doesn't know that the set has changed.
+                Message::Accept { next: None, register, .. }
+                    if recorded_members.is_some() && register.value.is_none() => {}
                 Message::AcceptEmpty { members, .. }
-                    if *recorded != Some(members) || proposer.quorums.members() != members => {}
+                    if *recorded_members != Some(members) || proposer.quorums.members() != members => {}
+
                 Message::Prepare { ref key, .. }
                 | Message::Accept { ref key, .. }
                 | Message::AcceptEmpty { ref key, .. } => {
                     let key = key.clone();
                     acceptors.receive(from, message, out);
-                    proposer.outbid(&key, acceptors);
+                    proposer.evict_if_outbid(&key, acceptors);
                 }
                 Message::Forget { key, ballot } => {
-                    proposer.forget(&key);
+                    proposer.evict(&key);
                     acceptors.forget(key, ballot, out);
                 }
                 Message::Promise { .. } | Message::Accepted { .. } | Message::Refused { .. } => {
                     proposer.receive(from, message, acceptors, out);
                 }
+
+                // Only this node's own message about its latest recorded set counts, and only if no rewrite is in
+                // progress.
                 Message::Settled { members }
-                    if from != *id || *recorded != Some(members) || proposer.is_rewriting() => {}
+                    if from != *id || *recorded_members != Some(members) || proposer.is_rewriting() => {}
                 Message::Settled { members } => {
                     let quorums = Quorums::majority(members).expect("a member set is never empty");
-                    proposer.settle(quorums, acceptors, out);
+                    proposer.switch_acceptors(quorums, acceptors, out);
                 }
             },
         }
@@ -117,7 +129,7 @@ impl<K: Value, C: Change, H: Lineage<C>> Process for Replica<K, C, H> {
 
     fn replay(&mut self, record: Self::Record) {
         if let Record::Members(members) = record {
-            self.recorded = Some(members);
+            self.recorded_members = Some(members);
             self.proposer.quorums = Quorums::majority(members).expect("a recorded member set is never empty");
         } else {
             self.acceptors.replay(record);
@@ -125,7 +137,7 @@ impl<K: Value, C: Change, H: Lineage<C>> Process for Replica<K, C, H> {
     }
 
     fn checkpoint(&self) -> Vec<Self::Record> {
-        self.acceptors.checkpoint().into_iter().chain(self.recorded.map(Record::Members)).collect()
+        self.acceptors.checkpoint().into_iter().chain(self.recorded_members.map(Record::Members)).collect()
     }
 
     fn wait(&self, _: Timer) -> Option<Wait> {

@@ -1,4 +1,4 @@
-//! One register at its proposer: the jobs for this register, and the progress of the first one.
+//! The proposer's state for a single register: a queue of jobs, and the two Paxos phases that execute the first one.
 
 use alloc::{collections::VecDeque, vec::Vec};
 use core::mem;
@@ -12,15 +12,17 @@ use crate::{
     message::{Effects, Message, Output, RegisterOf},
 };
 
-/// A job for a register.
+/// An operation that the proposer performs on a register.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) enum Job<C> {
-    /// Make this change for a client.
+    /// Applies a client's change.
     Change(C),
-    /// Write the register again without a change, to a quorum of the current acceptors.
+    /// Writes the register back unchanged to a quorum of the current acceptors.
     Rewrite,
-    /// Remove the register if it has no value. For this, all acceptors vote for the empty register, and then remove it.
-    /// The job contains the current acceptors if they have ever changed. Nodes with other acceptors must then not vote.
+    /// Removes the register if it has no value. All acceptors first vote for the empty register and then remove it.
+    ///
+    /// If the membership has ever changed, this holds the current set of acceptors, and nodes with a different set must
+    /// not vote.
     Collect(Option<NodeSet>),
 }
 
@@ -30,75 +32,90 @@ impl<C> Job<C> {
     }
 }
 
-/// The facts about its node that a round needs.
-pub(crate) struct Here<'a, K> {
+/// What a round needs to know about its node and its register.
+pub(crate) struct RoundContext<'a, K> {
     pub(crate) id: NodeId,
     pub(crate) quorums: &'a Quorums,
     pub(crate) key: &'a K,
-    /// The ballot that the acceptor of this node has promised for the register.
+    /// The ballot that this node's acceptor has promised for the register.
     pub(crate) promised: Option<Ballot>,
 }
 
-/// The jobs for a register, and the current ballot for the first one.
+/// A register's queue of jobs, and the progress of the first one.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct Round<C: Change, H> {
     pub(crate) jobs: VecDeque<Job<C>>,
-    /// The ballots in which the change of the first job was proposed, each with the value before the change. Ballots in
-    /// which the change had no effect on the value are left out.
-    tried: Vec<(Ballot, Option<C::State>)>,
+    /// The ballots in which the first job's change has been proposed, each with the value from before the change.
+    /// Attempts that left the value as it was are omitted.
+    attempts: Vec<(Ballot, Option<C::State>)>,
     pub(crate) ballot: Option<Ballot>,
     stage: Stage<C, H>,
+    /// The acceptors that have refused the current ballot.
     refused_by: NodeSet,
-    outbid: Option<Ballot>,
-    /// Whether a refusal has started a new ballot since the timer last started one.
-    hurried: bool,
-    /// The number of times that the timer has started a new ballot, up to [`MOST_RETRIES`].
-    retries: u8,
-    /// The number of times that the timer must fire without effect before it starts the next ballot.
-    rest: u8,
-    /// Whether the round was already in progress when the timer was set.
-    pub(crate) slow: bool,
+    /// The highest promise that a refusal has reported.
+    highest_rival_ballot: Option<Ballot>,
+    /// Whether refusals have triggered an immediate retry since the timer last triggered one.
+    has_retried_early: bool,
+    /// The number of retries that the timer has triggered, capped at [`MAX_BACKOFF_EXPONENT`]. Each one doubles the
+    /// backoff.
+    backoff_exponent: u8,
+    /// The number of timeouts to sit out before the next retry.
+    timeouts_to_skip: u8,
+    /// Whether the round was already running when the timer was set. All rounds share one timer.
+    pub(crate) predates_timer: bool,
 }
 
 /// The phase of the current ballot.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 enum Stage<C: Change, H> {
-    /// Phase 1: the acceptors that have promised, their highest vote, and the highest ballot in which they have removed
-    /// registers.
-    Electing { promised_by: NodeSet, highest: Option<Vote<RegisterOf<C, H>>>, forgotten: Option<Ballot> },
-    /// Phase 2: the acceptors that have elected this proposer, those that have voted, the value before the change, and
-    /// the proposal.
-    Proposing { elected_by: NodeSet, voted_by: NodeSet, before: Option<C::State>, offer: Offer<RegisterOf<C, H>> },
+    /// Phase 1: collecting promises.
+    Electing {
+        promised_by: NodeSet,
+        /// The highest-ballot vote that the promises have reported.
+        highest_vote: Option<Vote<RegisterOf<C, H>>>,
+        /// The highest ballot in which any of these acceptors has removed registers.
+        forgotten: Option<Ballot>,
+    },
+    /// Phase 2: collecting votes.
+    Proposing {
+        /// The acceptors whose promises elected this proposer.
+        elected_by: NodeSet,
+        voted_by: NodeSet,
+        /// The register's value before the change.
+        before: Option<C::State>,
+        proposal: Proposal<RegisterOf<C, H>>,
+    },
 }
 
-/// The content that the acceptors are asked to vote for, and the ballot that they are asked to promise with their vote.
+/// The register contents that the acceptors are asked to vote for, and the next ballot, which they promise along with
+/// their vote.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub(crate) struct Offer<R> {
+pub(crate) struct Proposal<R> {
     pub(crate) register: R,
     pub(crate) next: Option<Ballot>,
 }
 
-/// The result of a ballot: the acceptors that have voted in it, and the proposal.
-pub(crate) type Left<C, H> = (NodeSet, Offer<RegisterOf<C, H>>);
+/// The outcome of phase 2: the acceptors that have voted, and the proposal that they voted for.
+pub(crate) type BallotResult<C, H> = (NodeSet, Proposal<RegisterOf<C, H>>);
 
 impl<C: Change, H: Lineage<C>> Round<C, H> {
     pub(crate) fn new() -> Self {
-        let stage = Stage::Electing { promised_by: NodeSet::EMPTY, highest: None, forgotten: None };
+        let stage = Stage::Electing { promised_by: NodeSet::EMPTY, highest_vote: None, forgotten: None };
         Self {
             jobs: VecDeque::new(),
-            tried: Vec::new(),
+            attempts: Vec::new(),
             ballot: None,
             stage,
             refused_by: NodeSet::EMPTY,
-            outbid: None,
-            hurried: false,
-            retries: 0,
-            rest: 0,
-            slow: false,
+            highest_rival_ballot: None,
+            has_retried_early: false,
+            backoff_exponent: 0,
+            timeouts_to_skip: 0,
+            predates_timer: false,
         }
     }
 
-    /// The acceptors whose promises count for the current ballot.
+    /// Returns the acceptors that have promised the current ballot.
     pub(crate) const fn elected_by(&self) -> NodeSet {
         match self.stage {
             Stage::Electing { promised_by, .. } => promised_by,
@@ -106,100 +123,115 @@ impl<C: Change, H: Lineage<C>> Round<C, H> {
         }
     }
 
-    /// Phase 1a, in a ballot that is higher than all known ones.
+    /// Phase 1a: sends `Prepare` for a ballot higher than any that this node knows of.
     ///
-    /// The message leaves at once, although there is no record of the ballot yet. The proposer uses the ballot only
-    /// when it proposes a value. For this it needs the promise of its own node, and that promise is sent only when it
-    /// is on disk.
-    pub(crate) fn open<K: Value>(&mut self, here: &Here<'_, K>, out: &mut Effects<K, C, H>) {
-        let Some(ballot) = Ballot::above(here.promised.max(self.outbid), here.id) else {
-            return; // there is no higher round
+    /// The message is sent immediately, before the ballot is recorded. This is safe because the proposer can't propose
+    /// a value in the ballot until it has its own acceptor's promise, which is only sent once it is durable.
+    pub(crate) fn open_ballot<K: Value>(&mut self, context: &RoundContext<'_, K>, out: &mut Effects<K, C, H>) {
+        let Some(ballot) = Ballot::above(context.promised.max(self.highest_rival_ballot), context.id) else {
+            return; // the ballot numbers are exhausted
         };
+
         self.ballot = Some(ballot);
         self.refused_by = NodeSet::EMPTY;
-        self.stage = Stage::Electing { promised_by: NodeSet::EMPTY, highest: None, forgotten: None };
-        out.send(here.quorums.members(), Message::Prepare { key: here.key.clone(), ballot });
+        self.stage = Stage::Electing { promised_by: NodeSet::EMPTY, highest_vote: None, forgotten: None };
+        out.send(context.quorums.members(), Message::Prepare { key: context.key.clone(), ballot });
     }
 
-    /// Collects the answers to phase 1. Returns whether the job is finished.
-    pub(crate) fn promise<K: Value>(
+    /// Counts a promise and starts phase 2 once there are enough. Returns whether the job has finished.
+    pub(crate) fn on_promise<K: Value>(
         &mut self,
-        here: &Here<'_, K>,
+        context: &RoundContext<'_, K>,
         from: NodeId,
-        (reported, floor): (Option<Vote<RegisterOf<C, H>>>, Option<Ballot>),
+        (reported_vote, reported_forgotten): (Option<Vote<RegisterOf<C, H>>>, Option<Ballot>),
         out: &mut Effects<K, C, H>,
     ) -> bool {
-        let Stage::Electing { promised_by, highest, forgotten } = &mut self.stage else { return false };
+        let Stage::Electing { promised_by, highest_vote, forgotten } = &mut self.stage else { return false };
+
         promised_by.insert(from);
-        *forgotten = floor.max(*forgotten);
-        if reported.as_ref().map(|vote| vote.ballot) > highest.as_ref().map(|vote| vote.ballot) {
-            *highest = reported;
+        *forgotten = reported_forgotten.max(*forgotten);
+        if reported_vote.as_ref().map(|vote| vote.ballot) > highest_vote.as_ref().map(|vote| vote.ballot) {
+            *highest_vote = reported_vote;
         }
-        if !is_elected(here, *promised_by) {
+        if !is_elected(context, *promised_by) {
             return false;
         }
+
         // "If they all contain the empty value, then the proposer defines the current state as ∅; otherwise, it picks
         // the value of the tuple with the highest ballot number" (§2.2).
-        let (elected_by, forgotten) = (*promised_by, *forgotten);
-        let found = highest.take().map_or_else(|| RegisterOf::<C, H>::empty(forgotten), |vote| vote.value);
-        self.propose(here, elected_by, found, out)
+        let elected_by = *promised_by;
+        let forgotten = *forgotten;
+        let current = highest_vote.take().map_or_else(|| RegisterOf::<C, H>::empty(forgotten), |vote| vote.value);
+        self.propose(context, elected_by, current, out)
     }
 
-    /// Phase 2a: proposes the value that was found, with the change applied. Returns whether the job is finished,
-    /// because nothing has to be proposed.
+    /// Phase 2a: applies the job's change to `current`, the register found in phase 1, and proposes the result. Returns
+    /// true if the job has finished because there is nothing to propose.
     pub(crate) fn propose<K: Value>(
         &mut self,
-        here: &Here<'_, K>,
+        context: &RoundContext<'_, K>,
         elected_by: NodeSet,
-        found: RegisterOf<C, H>,
+        current: RegisterOf<C, H>,
         out: &mut Effects<K, C, H>,
     ) -> bool {
         let (Some(job), Some(ballot)) = (self.jobs.front(), self.ballot) else { return false };
-        let key = here.key.clone();
-        // An earlier attempt without an answer may have succeeded. Then the value that was found includes the change.
-        let last = found.changed.get(&here.id);
-        let succeeded = self.tried.iter().find(|(ballot, _)| Some(ballot) == last);
-        let (before, register) = match (job, succeeded) {
-            (Job::Collect(_), _) if found.value.is_some() => {
+        let key = context.key.clone();
+
+        // An unacknowledged earlier attempt may have succeeded, in which case `current` already includes the change.
+        let last_own_ballot = current.changed.get(&context.id);
+        let successful_attempt = self.attempts.iter().find(|(ballot, _)| Some(ballot) == last_own_ballot);
+        let (before, register) = match (job, successful_attempt) {
+            (Job::Collect(_), _) if current.value.is_some() => {
                 out.emit(Output::Kept(key));
                 return true;
             }
-            (Job::Collect(_) | Job::Rewrite, _) => (None, found),
-            (Job::Change(_), Some((_, before))) => (before.clone(), found),
-            // An earlier attempt may have succeeded, and the register may have been deleted and removed after that.
-            // Then a new attempt would make the change a second time.
-            (Job::Change(change), None) if self.tried.first().is_some_and(|(first, _)| Some(*first) < found.since) => {
+            (Job::Collect(_) | Job::Rewrite, _) => (None, current),
+            (Job::Change(_), Some((_, before))) => (before.clone(), current),
+            // An earlier attempt may have succeeded before the register was deleted and removed. Another attempt would
+            // then apply the change twice.
+            (Job::Change(change), None)
+                if self.attempts.first().is_some_and(|(first_ballot, _)| Some(*first_ballot) < current.since) =>
+            {
                 out.emit(Output::Unknown { key, change: change.clone() });
                 return true;
             }
             (Job::Change(change), None) => {
-                let before = found.value.clone();
-                let register = found.after(change, here.id, ballot);
+                let before = current.value.clone();
+                let register = current.after(change, context.id, ballot);
                 if register.value != before {
-                    self.tried.push((ballot, before.clone()));
+                    self.attempts.push((ballot, before.clone()));
                 }
                 (before, register)
             }
         };
-        // No change may continue from a register that will be removed.
-        let next = Ballot::above(Some(ballot), here.id).filter(|_| !job.is_removal());
-        let offer = Offer { register: register.clone(), next };
-        self.stage = Stage::Proposing { elected_by, voted_by: NodeSet::EMPTY, before, offer };
+
+        // A removal doesn't request the next ballot, because no change may build on a register that is being removed.
+        let next = if job.is_removal() { None } else { Ballot::above(Some(ballot), context.id) };
+        let proposal = Proposal { register: register.clone(), next };
+        self.stage = Stage::Proposing { elected_by, voted_by: NodeSet::EMPTY, before, proposal };
+
         let message = match *job {
             Job::Collect(Some(members)) => Message::AcceptEmpty { key, ballot, register, members },
             _ => Message::Accept { key, ballot, register, next },
         };
-        out.send(here.quorums.members(), message);
+        out.send(context.quorums.members(), message);
         false
     }
 
-    /// Counts a vote. Returns whether the job is finished, because the proposal is chosen.
-    pub(crate) fn accepted<K: Value>(&mut self, here: &Here<'_, K>, from: NodeId, out: &mut Effects<K, C, H>) -> bool {
-        let Stage::Proposing { voted_by, before, offer, .. } = &mut self.stage else { return false };
+    /// Counts a vote. Returns true if the job has finished because its proposal is chosen.
+    pub(crate) fn on_accepted<K: Value>(
+        &mut self,
+        context: &RoundContext<'_, K>,
+        from: NodeId,
+        out: &mut Effects<K, C, H>,
+    ) -> bool {
+        let Stage::Proposing { voted_by, before, proposal, .. } = &mut self.stage else { return false };
         voted_by.insert(from);
-        let (key, members) = (here.key.clone(), here.quorums.members());
+
+        let key = context.key.clone();
+        let members = context.quorums.members();
         match self.jobs.front() {
-            // §3.1, step 2a: "with max quorum size". All acceptors must vote, so that none of them keeps a vote for
+            // §3.1, step 2a: "with max quorum size". Every acceptor must vote, so that none is left with a vote for
             // another value.
             Some(Job::Collect(_)) if members.is_subset(*voted_by) => {
                 out.emit(Output::Collected(key.clone()));
@@ -207,94 +239,103 @@ impl<C: Change, H: Lineage<C>> Round<C, H> {
                 out.send(members, Message::Forget { key, ballot });
                 true
             }
-            Some(Job::Change(change)) if here.quorums.is_phase2(*voted_by) => {
-                let (change, before, register) = (change.clone(), before.take(), offer.register.clone());
+            Some(Job::Change(change)) if context.quorums.is_phase2(*voted_by) => {
+                let change = change.clone();
+                let before = before.take();
+                let register = proposal.register.clone();
                 out.emit(Output::Changed { key, change, before, register });
                 true
             }
-            Some(Job::Rewrite) => here.quorums.is_phase2(*voted_by),
+            Some(Job::Rewrite) => context.quorums.is_phase2(*voted_by),
             Some(Job::Collect(_) | Job::Change(_)) | None => false,
         }
     }
 
-    /// An acceptor has promised a higher ballot. This ballot continues while a quorum of the others can still answer.
-    /// If this is no longer possible, a new ballot starts at once, but only one until the timer fires. Otherwise two
-    /// proposers could refuse each other again and again. Returns false, because a refusal never finishes the job.
-    pub(crate) fn refused<K: Value>(
+    /// Handles a refusal from an acceptor that has promised a higher ballot. Always returns false, because a refusal
+    /// never finishes a job.
+    ///
+    /// The current ballot continues as long as the other acceptors can still form a quorum. If they can't, the proposer
+    /// retries immediately, but only once per timeout. Otherwise two proposers could keep outbidding each other.
+    pub(crate) fn on_refused<K: Value>(
         &mut self,
-        here: &Here<'_, K>,
+        context: &RoundContext<'_, K>,
         from: NodeId,
         promised: Ballot,
         out: &mut Effects<K, C, H>,
     ) -> bool {
-        if let Stage::Proposing { offer, .. } = &self.stage
-            && offer.next == Some(promised)
+        if let Stage::Proposing { proposal, .. } = &self.stage
+            && proposal.next == Some(promised)
         {
-            return false; // the acceptor has already voted, and this answers a repeated message
+            return false; // the acceptor has already voted and is replying to a duplicate message
         }
-        self.outbid = self.outbid.max(Some(promised));
+
+        self.highest_rival_ballot = self.highest_rival_ballot.max(Some(promised));
         self.refused_by.insert(from);
-        let others = here.quorums.members().iter().filter(|node| !self.refused_by.contains(*node)).collect();
+        let remaining = context.quorums.members().iter().filter(|node| !self.refused_by.contains(*node)).collect();
         let may_succeed = match self.stage {
-            Stage::Electing { .. } => is_elected(here, others),
-            Stage::Proposing { .. } => here.quorums.is_phase2(others),
+            Stage::Electing { .. } => is_elected(context, remaining),
+            Stage::Proposing { .. } => context.quorums.is_phase2(remaining),
         };
-        if may_succeed || self.hurried {
+        if may_succeed || self.has_retried_early {
             return false;
         }
-        self.hurried = true;
-        self.open(here, out);
+
+        self.has_retried_early = true;
+        self.open_ballot(context, out);
         false
     }
 
-    /// The timer has fired. Returns whether a new ballot must start. A round that began after the timer was set may
-    /// still succeed. After each timeout, the next ballot also gets more time: see `retry`.
-    pub(crate) fn is_due(&mut self) -> bool {
-        let due = self.slow && self.rest == 0;
-        self.rest -= u8::from(self.slow && !due);
-        self.slow = true;
-        due
+    /// Advances the backoff when the retry timer fires, and returns whether the job is due for a retry. A round that
+    /// started after the timer was set may still succeed, so it isn't due yet. See `retry` for how the backoff grows.
+    pub(crate) fn count_timeout(&mut self) -> bool {
+        let is_due = self.predates_timer && self.timeouts_to_skip == 0;
+        if self.predates_timer && !is_due {
+            self.timeouts_to_skip -= 1;
+        }
+        self.predates_timer = true;
+        is_due
     }
 
-    /// The job has taken too long, so a new ballot starts. A removal is given up instead, because it needs the votes of
-    /// all acceptors, and the jobs after it would have to wait. Returns whether the job is finished.
+    /// Starts a new ballot for a job that has taken too long. A removal is abandoned instead, because it needs every
+    /// acceptor's vote and would hold up the jobs behind it. Returns whether the job has finished.
     ///
-    /// Each ballot gets twice as much time as the last one, up to a limit. There are two reasons:
+    /// Each ballot gets twice as much time as the previous one, up to a limit, for two reasons:
     ///
-    /// - A proposer that is refused again and again must wait longer. With two proposers, random timers are enough. But
-    ///   with five proposers on slow links, one of them would always interrupt another one too early.
-    /// - Messages and disks can be slower than the timer. Answers to an old ballot do not count, so one ballot must
-    ///   last until its answers arrive.
-    pub(crate) fn retry<K: Value>(&mut self, here: &Here<'_, K>, out: &mut Effects<K, C, H>) -> bool {
+    /// - A proposer that keeps being refused must back off. Random timeouts are enough for two proposers, but with five
+    ///   proposers on slow links, one would always interrupt another before it could finish.
+    /// - Messages and disks can be slower than the timer. Replies to an old ballot don't count, so some ballot must
+    ///   last long enough for its replies to arrive.
+    pub(crate) fn retry<K: Value>(&mut self, context: &RoundContext<'_, K>, out: &mut Effects<K, C, H>) -> bool {
         if self.jobs.front().is_some_and(Job::is_removal) {
-            out.emit(Output::Kept(here.key.clone()));
+            out.emit(Output::Kept(context.key.clone()));
             return true;
         }
-        self.retries = MOST_RETRIES.min(self.retries + 1);
-        self.rest = (1 << self.retries) - 1;
-        self.hurried = false;
-        self.open(here, out);
+
+        self.backoff_exponent = (self.backoff_exponent + 1).min(MAX_BACKOFF_EXPONENT);
+        self.timeouts_to_skip = (1 << self.backoff_exponent) - 1;
+        self.has_retried_early = false;
+        self.open_ballot(context, out);
         false
     }
 
-    /// Removes the first job, which is finished. Returns it with the result of its last ballot.
-    pub(crate) fn finish(&mut self) -> (Option<Job<C>>, Option<Left<C, H>>) {
+    /// Removes the first job, which has finished, and resets the round. Returns that job and the result of its last
+    /// ballot.
+    pub(crate) fn finish_job(&mut self) -> (Option<Job<C>>, Option<BallotResult<C, H>>) {
         let jobs = mem::take(&mut self.jobs);
         let finished = mem::replace(self, Self { jobs, ..Self::new() });
-        let left = match finished.stage {
+        let result = match finished.stage {
             Stage::Electing { .. } => None,
-            Stage::Proposing { voted_by, offer, .. } => Some((voted_by, offer)),
+            Stage::Proposing { voted_by, proposal, .. } => Some((voted_by, proposal)),
         };
-        (self.jobs.pop_front(), left)
+        (self.jobs.pop_front(), result)
     }
 }
 
-/// Whether these promises are enough: a quorum that includes this node. Its own promise is on disk, so this proposer
-/// does not use the ballot again after a restart.
-pub(crate) fn is_elected<K>(here: &Here<'_, K>, promised_by: NodeSet) -> bool {
-    promised_by.contains(here.id) && here.quorums.is_phase1(promised_by)
+/// Whether `promised_by` is a phase-1 quorum that includes this node. The node's own promise is durable, which keeps
+/// the proposer from reusing the ballot after a restart.
+pub(crate) fn is_elected<K>(context: &RoundContext<'_, K>, promised_by: NodeSet) -> bool {
+    promised_by.contains(context.id) && context.quorums.is_phase1(promised_by)
 }
 
-/// The time for a ballot is doubled at most this many times, to 16 times the length of the timer. So a node that was
-/// cut off does not pause for long after it is connected again.
-const MOST_RETRIES: u8 = 4;
+/// Caps the backoff at 16 times the retry timeout, so that a node that was cut off resumes soon after it reconnects.
+const MAX_BACKOFF_EXPONENT: u8 = 4;

@@ -1,7 +1,8 @@
-//! Golden scripts: runs of CASPaxos as text, with their expected results. Those in `rare` are for cases that are
-//! seldom.
+//! Golden tests, which run CASPaxos scripts and compare the results with the stored ones. The scripts in `rare` cover
+//! uncommon cases.
 //!
-//! `UPDATE_GOLDEN=1 cargo test -p paxos-cas` writes the results again. Check the difference before you commit it.
+//! To regenerate the stored results, run `UPDATE_GOLDEN=1 cargo test -p paxos-cas`. Review the diff before you commit
+//! it.
 
 use std::path::Path;
 
@@ -11,16 +12,17 @@ use paxos_quorums::Quorums;
 use paxos_sim::{Header, World, golden};
 
 #[test]
-fn scripts_give_their_stored_results() {
-    let fresh = |header: &Header| {
-        // The number of nodes that are acceptors at first. Without this option, all nodes are acceptors.
+fn scripts_produce_their_expected_output() {
+    let new_world = |header: &Header| {
+        // The `acceptors` option sets the initial number of acceptors. By default, every node is one.
         let quorums = header.options.get("acceptors").map_or(header.quorums, |count| {
             Quorums::majority(NodeSet::first(u8::try_from(*count).expect("the number of acceptors is small")))
                 .expect("the acceptors have majorities")
         });
         World::new(header.setting(), |id| Replica::<char, Edit, Vec<Edit>>::new(id, quorums))
     };
-    let tests = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests");
-    let count = ["scripts", "rare"].map(|folder| golden(tests.join(folder), fresh));
-    assert!(12 <= count[0] && 3 <= count[1], "scripts are missing: {count:?}");
+
+    let tests_dir = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests");
+    let script_counts = ["scripts", "rare"].map(|dir| golden(tests_dir.join(dir), new_world));
+    assert!(script_counts[0] >= 12 && script_counts[1] >= 3, "scripts are missing: {script_counts:?}");
 }

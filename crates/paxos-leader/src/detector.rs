@@ -26,14 +26,14 @@ use paxos_messages::multi::Timer;
 use paxos_process::{Awaited, Effects, NodeId, NodeSet, Wait};
 use paxos_quorums::{Joint, Quorums};
 
-/// What a node knows about the current leader.
+/// A failure detector, which holds what one node knows about the current leader.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize))]
 pub struct Detector {
     id: NodeId,
     quorums: Joint,
     /// The leader, as far as this node knows. `None` until a leader is known, after the election timer has fired, and
-    /// after this node has lost the leadership.
+    /// after this node has stopped leading.
     leader: Option<NodeId>,
     /// The number of this node's latest `Probe` or `PreVote`. Replies to earlier ones don't count.
     round: u64,
@@ -51,18 +51,18 @@ pub struct Detector {
     /// lease that relies on this node. Remembering only the latest isn't enough: a node that has missed a membership
     /// change can be elected by outdated voters and send heartbeats while the real leader still holds its lease.
     followed: NodeSet,
-    /// True if this node was asked to start an election but may not vote for itself yet.
+    /// Whether an election was requested but has been postponed, because this node may not vote for itself yet.
     eager: bool,
     #[cfg_attr(feature = "serde", serde(skip))]
-    first_probe: FirstProbe,
+    first_probe: ProbesAtStart,
 }
 
 /// Whether a node probes at startup as well as after a timeout.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-struct FirstProbe(bool);
+struct ProbesAtStart(bool);
 
-/// Hashes nothing, because saved searches contain detector hashes.
-impl Hash for FirstProbe {
+/// Adds nothing to the hash, so that the detector hashes in saved searches stay valid.
+impl Hash for ProbesAtStart {
     fn hash<H: Hasher>(&self, _: &mut H) {}
 }
 
@@ -70,29 +70,27 @@ impl Detector {
     /// Creates the detector for node `id`, with no known leader.
     #[must_use]
     pub const fn new(id: NodeId, quorums: Quorums) -> Self {
-        let (quorums, [willing, alive, followed]) = (Joint::only(quorums), [NodeSet::EMPTY; 3]);
-        let [leased, started, eager] = [false; 3];
         Self {
             id,
-            quorums,
+            quorums: Joint::only(quorums),
             leader: None,
             round: 0,
-            willing,
-            alive,
-            leased,
-            started,
-            followed,
-            eager,
-            first_probe: FirstProbe(false),
+            willing: NodeSet::EMPTY,
+            alive: NodeSet::EMPTY,
+            leased: false,
+            started: false,
+            followed: NodeSet::EMPTY,
+            eager: false,
+            first_probe: ProbesAtStart(false),
         }
     }
 
-    /// Call this when the log's voters change.
+    /// Updates the quorums. Call this when the log's voters change.
     pub const fn set_voters(&mut self, quorums: Joint) {
         self.quorums = quorums;
     }
 
-    /// This node and the nodes that have replied since the last call to [`has_quorum`](Self::has_quorum).
+    /// Returns this node and the nodes that have replied since the last call to [`has_quorum`](Self::has_quorum).
     #[must_use]
     pub const fn all_alive(&self) -> NodeSet {
         self.alive.with(self.id)
@@ -110,8 +108,8 @@ impl Detector {
     }
 
     /// Sets whether the node probes at startup.
-    pub const fn set_probing_at_start(&mut self, is_on: bool) {
-        self.first_probe = FirstProbe(is_on);
+    pub const fn set_probing_at_start(&mut self, enabled: bool) {
+        self.first_probe = ProbesAtStart(enabled);
     }
 
     /// Whether the node should probe right after [`start`](Self::start). With leases it doesn't, because any leases
@@ -143,16 +141,19 @@ impl Detector {
         self.leader.filter(|leader| *leader != self.id)
     }
 
-    /// Whose messages `timer` is waiting for: see [`Process::awaited`](paxos_process::Process::awaited). With leases,
-    /// the timers must not be shortened, because the leader may still be running and serving reads.
+    /// Returns whose messages `timer` is waiting for: see [`Process::awaited`](paxos_process::Process::awaited). With
+    /// leases, the timers must not be shortened, because the leader may still be running and serving reads.
     #[must_use]
     pub fn awaited(&self, timer: Timer) -> Option<Awaited> {
-        let leader = self.leader.filter(|_| !self.leased && matches!(timer, Timer::Election | Timer::Suspicion))?;
+        if self.leased || !matches!(timer, Timer::Election | Timer::Suspicion) {
+            return None;
+        }
+        let leader = self.leader?;
         Some(if leader == self.id { Awaited::Others } else { Awaited::Node(leader) })
     }
 
-    /// What must happen before `timer` fires: see [`Process::wait`](paxos_process::Process::wait). The two timers that
-    /// leases depend on keep their configured lengths.
+    /// Returns what must happen before `timer` fires: see [`Process::wait`](paxos_process::Process::wait). The two
+    /// timers that leases depend on keep their configured lengths.
     #[must_use]
     pub fn wait(&self, timer: Timer, is_candidate: bool) -> Option<Wait> {
         match timer {
@@ -175,10 +176,12 @@ impl Detector {
         (self.leader.is_none() || self.willing.contains(self.id)) && !self.started
     }
 
-    /// Call this when the minimum election timeout has elapsed without a message from the leader. This node keeps
-    /// following its leader. Returns true if it should now start an election that it had to postpone earlier.
+    /// Marks the leader as suspected. Call this when the minimum election timeout has elapsed without a message from
+    /// the leader. This node keeps following that leader. Returns true if the node should now start an election that it
+    /// had to postpone earlier.
     pub fn suspect(&mut self) -> bool {
-        (self.started, self.followed) = (false, NodeSet::EMPTY);
+        self.started = false;
+        self.followed = NodeSet::EMPTY;
         if self.other_leader().is_some() {
             self.willing = NodeSet::only(self.id);
         }
@@ -192,10 +195,11 @@ impl Detector {
         self.may_vote_without(NodeSet::EMPTY)
     }
 
-    /// Like [`may_vote`](Self::may_vote), for a protocol that knows that the nodes in `ended` no longer hold leases.
+    /// Like [`may_vote`](Self::may_vote), but ignores the nodes in `without_lease`, which the protocol knows no longer
+    /// hold a lease.
     #[must_use]
-    pub fn may_vote_without(&self, ended: NodeSet) -> bool {
-        !self.started && self.followed.is_subset(ended)
+    pub fn may_vote_without(&self, without_lease: NodeSet) -> bool {
+        !self.started && self.followed.is_subset(without_lease)
     }
 
     /// Whether this node started so recently that a leader may still rely on a reply it sent before restarting.
@@ -215,9 +219,13 @@ impl Detector {
     /// new round in which this node asks the others whether they have a leader. Returns true if this node is a quorum
     /// by itself and so can start an election immediately.
     pub fn on_election_timeout<M, R, O>(&mut self, out: &mut Effects<M, R, Timer, O>) -> bool {
-        (self.leader, self.started, self.followed) = (None, false, NodeSet::EMPTY);
+        self.leader = None;
+        self.started = false;
+        self.followed = NodeSet::EMPTY;
+
         self.round += 1;
         self.willing = NodeSet::only(self.id);
+
         out.set_timer(Timer::Election);
         out.cancel_timer(Timer::Suspicion);
         self.is_enough(self.willing)
@@ -232,9 +240,9 @@ impl Detector {
     /// Records that `from` doesn't hear from a leader either and would take part in an election. Returns true if the
     /// willing nodes now form a quorum both for the election and for the votes that follow it.
     pub fn on_willing(&mut self, from: NodeId, round: u64) -> bool {
-        let current = round == self.round && self.leader.is_none() && !self.willing.is_empty();
-        if current && self.willing.insert(from) && self.is_enough(self.willing) {
-            self.willing = NodeSet::EMPTY; // one election for each `Probe` or `PreVote`
+        let is_current_probe = round == self.round && self.leader.is_none() && !self.willing.is_empty();
+        if is_current_probe && self.willing.insert(from) && self.is_enough(self.willing) {
+            self.willing = NodeSet::EMPTY; // each `Probe` or `PreVote` starts at most one election
             return true;
         }
         false
@@ -246,11 +254,13 @@ impl Detector {
         self.quorums.is_phase1(nodes) && self.quorums.is_phase2(nodes)
     }
 
-    /// Call this when a message from a leader arrives. Returns true if the leader is new.
+    /// Records that a message from `leader` has arrived, and restarts the timers. Returns true if the leader is new.
     pub fn heard<M, R, O>(&mut self, leader: NodeId, out: &mut Effects<M, R, Timer, O>) -> bool {
         out.set_timer(Timer::Election);
         out.set_timer(Timer::Suspicion);
-        (self.willing, self.eager) = (NodeSet::EMPTY, false);
+
+        self.willing = NodeSet::EMPTY;
+        self.eager = false;
         if self.leased && leader != self.id {
             self.followed.insert(leader);
         }

@@ -1,4 +1,5 @@
-//! The parts of a driver that don't depend on the disk or the network.
+//! A small driver for library users. It manages a process's timers and event loop, and leaves the disk and the network
+//! to the user's [`Io`].
 
 use alloc::{collections::BTreeMap, vec, vec::Vec};
 use core::{mem, time::Duration};
@@ -28,8 +29,9 @@ pub trait Io<P: Process> {
     /// Returns an error unless the records are certain to be durable.
     fn sync(&mut self) -> Result<(), Self::Error>;
 
-    /// Whether a single message or record may hold all the commands of a tick, up to the log's window. This is faster
-    /// when there are many small commands. By default, each holds one command or one part of a snapshot.
+    /// Whether a single message or record may hold a whole batch: all the commands of a tick, up to the log's window.
+    /// This is faster when there are many small commands. By default, each holds one command or one chunk of a
+    /// snapshot.
     fn takes_joined(&self) -> bool {
         false
     }
@@ -46,24 +48,25 @@ pub trait Io<P: Process> {
 /// [pasts](paxos_process::Past) to detect that.
 pub struct Driver<P: Process> {
     process: P,
-    /// The inputs since the last tick.
+    /// The inputs queued since the last tick.
     inputs: Vec<EventOf<P>>,
     out: EffectsOf<P>,
-    chores: Chores<P>,
+    local: LocalState<P>,
     has_started: bool,
     has_failed: bool,
 }
 
-/// The effects that are handled inside the node.
-struct Chores<P: Process> {
+/// The state behind the effects that need no I/O: timers, outputs and the node's messages to itself.
+struct LocalState<P: Process> {
     id: NodeId,
     timeouts: Timeouts,
     /// The time of the last tick.
     now: Duration,
     deadlines: BTreeMap<P::Timer, Duration>,
-    random: u64,
-    /// The messages that the process has sent to itself.
-    own: Vec<EventOf<P>>,
+    /// The state of the pseudorandom generator that picks the timers' lengths.
+    rng_state: u64,
+    /// The messages that the process has sent to itself and not yet received.
+    loopback: Vec<EventOf<P>>,
     outputs: Vec<P::Output>,
 }
 
@@ -75,23 +78,26 @@ impl<P: Process<Timer: Timed>> Driver<P> {
     ///
     /// Panics if the process can't have written these records: see [`Process::replay`].
     pub fn new(id: NodeId, mut process: P, records: impl IntoIterator<Item = P::Record>) -> Self {
-        records.into_iter().for_each(|record| process.replay(record));
-        let chores = Chores {
+        for record in records {
+            process.replay(record);
+        }
+
+        let local = LocalState {
             id,
             timeouts: Timeouts::default(),
             now: Duration::ZERO,
             deadlines: BTreeMap::new(),
-            random: id.0.into(),
-            own: Vec::new(),
+            rng_state: id.0.into(),
+            loopback: Vec::new(),
             outputs: Vec::new(),
         };
-        Self { process, inputs: Vec::new(), out: Effects::new(), chores, has_started: false, has_failed: false }
+        Self { process, inputs: Vec::new(), out: Effects::new(), local, has_started: false, has_failed: false }
     }
 
     /// Overrides the default timeouts. With leases, all nodes must use the same minimum election timeout.
     #[must_use]
     pub fn with_timeouts(mut self, timeouts: Timeouts) -> Self {
-        self.chores.timeouts = timeouts;
+        self.local.timeouts = timeouts;
         self
     }
 
@@ -125,26 +131,31 @@ impl<P: Process<Timer: Timed>> Driver<P> {
             !self.has_failed,
             "cannot tick after the disk has failed. Create a new driver from the records on disk"
         );
+
+        // The flag is cleared at the end, so it stays set if any step returns an error.
         self.has_failed = true;
-        self.chores.now = now;
-        if !mem::replace(&mut self.has_started, true) {
-            self.handle(vec![Event::Start], io)?;
+        self.local.now = now;
+        if !self.has_started {
+            self.has_started = true;
+            self.handle_events(vec![Event::Start], io)?;
         }
-        // Timers such as a lease's fire first, so that no read uses an expired lease. Timers that await a message fire
-        // last, because a queued heartbeat can make an election unnecessary: see `Overdue`.
-        self.fire(|process, timer| process.awaited(timer).is_none(), io)?;
+
+        // Timers that don't await a message, such as a lease's, fire first so that no read uses an expired lease. The
+        // others fire last, because a queued heartbeat can make an election unnecessary: see `Overdue`.
+        self.fire_due_timers(|process, timer| process.awaited(timer).is_none(), io)?;
         let inputs = mem::take(&mut self.inputs);
-        self.handle(inputs, io)?;
-        self.fire(|process, timer| process.awaited(timer).is_some(), io)?;
+        self.handle_events(inputs, io)?;
+        self.fire_due_timers(|process, timer| process.awaited(timer).is_some(), io)?;
+
         self.has_failed = false;
-        Ok(mem::take(&mut self.chores.outputs))
+        Ok(mem::take(&mut self.local.outputs))
     }
 
     /// The deadline for the next tick, or `None` if no tick is needed until an input arrives.
     #[must_use]
     pub fn next_tick(&self) -> Option<Duration> {
         let has_work = !self.has_started || !self.inputs.is_empty();
-        if has_work { Some(self.chores.now) } else { self.chores.deadlines.values().min().copied() }
+        if has_work { Some(self.local.now) } else { self.local.deadlines.values().min().copied() }
     }
 
     /// The process being driven. After a successful tick, all its records have been appended, so its
@@ -154,76 +165,100 @@ impl<P: Process<Timer: Timed>> Driver<P> {
         &self.process
     }
 
-    /// Fires the selected timers that are due, earliest first.
-    fn fire<I: Io<P>>(&mut self, is_selected: impl Fn(&P, P::Timer) -> bool, io: &mut I) -> Result<(), I::Error> {
-        let due = self.chores.deadlines.iter().filter(|(_, at)| **at <= self.chores.now);
-        let mut due: Vec<_> = due.map(|(timer, at)| (*at, *timer)).collect();
+    /// Fires the due timers that match `is_selected`, earliest first.
+    fn fire_due_timers<I: Io<P>>(
+        &mut self,
+        is_selected: impl Fn(&P, P::Timer) -> bool,
+        io: &mut I,
+    ) -> Result<(), I::Error> {
+        let due = self.local.deadlines.iter().filter(|(_, deadline)| **deadline <= self.local.now);
+        let mut due: Vec<_> = due.map(|(timer, deadline)| (*deadline, *timer)).collect();
         due.sort_unstable();
-        for (at, timer) in due {
+
+        for (deadline, timer) in due {
             // Handling an earlier timer may have cancelled or restarted this one.
-            if self.chores.deadlines.get(&timer) == Some(&at) && is_selected(&self.process, timer) {
-                self.chores.deadlines.remove(&timer);
-                self.handle(vec![Event::Timeout(timer)], io)?;
+            if self.local.deadlines.get(&timer) == Some(&deadline) && is_selected(&self.process, timer) {
+                self.local.deadlines.remove(&timer);
+                self.handle_events(vec![Event::Timeout(timer)], io)?;
             }
         }
         Ok(())
     }
 
     /// Handles `events`, and then the messages that the process sends to itself.
-    fn handle<I: Io<P>>(&mut self, mut events: Vec<EventOf<P>>, io: &mut I) -> Result<(), I::Error> {
+    fn handle_events<I: Io<P>>(&mut self, mut events: Vec<EventOf<P>>, io: &mut I) -> Result<(), I::Error> {
         while !events.is_empty() {
-            turn(&mut self.process, events, &mut self.out, &mut Around { chores: &mut self.chores, io })?;
-            events = mem::take(&mut self.chores.own);
+            turn(&mut self.process, events, &mut self.out, &mut DriverContext { local: &mut self.local, io })?;
+            events = mem::take(&mut self.local.loopback);
         }
         Ok(())
     }
 }
 
-impl<P: Process<Timer: Timed>> Chores<P> {
+impl<P: Process<Timer: Timed>> LocalState<P> {
     /// Picks a timer's length. Nodes with equal timeouts would keep starting elections at the same moment, so the
     /// length depends on the node's ID, the time and the earlier lengths. The multiplier comes from Knuth's
     /// multiplicative hashing.
-    fn length(&mut self, timer: P::Timer) -> Duration {
-        let (shortest, longest) = timer.length(&self.timeouts).into_inner();
-        let mixed = self.random.rotate_left(29) ^ u64::from(self.now.subsec_nanos()) ^ u64::from(self.id.0) << 32;
-        self.random = mixed.wrapping_mul(0x9e37_79b9_7f4a_7c15);
-        let share = (self.random >> 48) as u32;
-        shortest.saturating_add(longest.saturating_sub(shortest) / (1 << 16) * share)
+    fn pick_timer_length(&mut self, timer: P::Timer) -> Duration {
+        let (min, max) = timer.length(&self.timeouts).into_inner();
+        let mixed = self.rng_state.rotate_left(29) ^ u64::from(self.now.subsec_nanos()) ^ u64::from(self.id.0) << 32;
+        self.rng_state = mixed.wrapping_mul(0x9e37_79b9_7f4a_7c15);
+
+        // The top 16 bits give the position between `min` and `max`, in units of 2⁻¹⁶.
+        let fraction = (self.rng_state >> 48) as u32;
+        min.saturating_add(max.saturating_sub(min) / (1 << 16) * fraction)
     }
 }
 
-/// The view of the driver that `turn` works with.
-struct Around<'a, P: Process, I> {
-    chores: &'a mut Chores<P>,
+/// The [`Environment`] through which `turn` performs a process's effects.
+struct DriverContext<'a, P: Process, I> {
+    local: &'a mut LocalState<P>,
     io: &'a mut I,
 }
 
-impl<P: Process<Timer: Timed>, I: Io<P>> Environment<P> for Around<'_, P, I> {
+impl<P: Process<Timer: Timed>, I: Io<P>> Environment<P> for DriverContext<'_, P, I> {
     type Error = I::Error;
 
     fn send(&mut self, messages: &mut Vec<Outgoing<P::Message>>) {
-        let (id, takes_joined) = (self.chores.id, self.io.takes_joined());
+        let id = self.local.id;
+        let takes_joined = self.io.takes_joined();
         for Outgoing { to, message } in messages.drain(..) {
-            let mut send = |message: &P::Message| to.without(id).iter().for_each(|other| self.io.send(other, message));
-            match P::parts(&message).filter(|_| !takes_joined) {
-                Some(parts) => parts.for_each(|part| send(&part)),
-                None => send(&message),
+            let mut send_to_peers = |message: &P::Message| {
+                for peer in to.without(id) {
+                    self.io.send(peer, message);
+                }
+            };
+            match P::parts(&message) {
+                Some(parts) if !takes_joined => {
+                    for part in parts {
+                        send_to_peers(&part);
+                    }
+                }
+                _ => send_to_peers(&message),
             }
+
             if to.contains(id) {
-                self.chores.own.push(Event::Receive { from: id, message });
+                self.local.loopback.push(Event::Receive { from: id, message });
             }
         }
     }
 
     fn deliver(&mut self, outputs: &mut Vec<P::Output>) {
-        self.chores.outputs.append(outputs);
+        self.local.outputs.append(outputs);
     }
 
     fn append(&mut self, records: &mut Vec<P::Record>) -> Result<(), I::Error> {
-        records.drain(..).try_for_each(|record| match P::record_parts(&record).filter(|_| !self.io.takes_joined()) {
-            Some(mut parts) => parts.try_for_each(|part| self.io.append(&part)),
-            None => self.io.append(&record),
-        })
+        for record in records.drain(..) {
+            match P::record_parts(&record) {
+                Some(parts) if !self.io.takes_joined() => {
+                    for part in parts {
+                        self.io.append(&part)?;
+                    }
+                }
+                _ => self.io.append(&record)?,
+            }
+        }
+        Ok(())
     }
 
     fn sync(&mut self) -> Result<(), I::Error> {
@@ -234,10 +269,10 @@ impl<P: Process<Timer: Timed>, I: Io<P>> Environment<P> for Around<'_, P, I> {
         for operation in timers.drain(..) {
             match operation {
                 TimerOp::Set(timer) => {
-                    let deadline = self.chores.now.saturating_add(self.chores.length(timer));
-                    self.chores.deadlines.insert(timer, deadline);
+                    let deadline = self.local.now.saturating_add(self.local.pick_timer_length(timer));
+                    self.local.deadlines.insert(timer, deadline);
                 }
-                TimerOp::Cancel(timer) => _ = self.chores.deadlines.remove(&timer),
+                TimerOp::Cancel(timer) => _ = self.local.deadlines.remove(&timer),
             }
         }
     }

@@ -16,39 +16,43 @@ use paxos_process::NodeId;
 /// The pending leadership transfers, each waiting for its successor. The first successor to catch up takes over.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Handover {
-    is_on: bool,
+    is_enabled: bool,
     backs_off: bool,
-    rounds: BTreeMap<NodeId, Round>,
-    /// For each node that has failed to take over, the number of election timeouts left before it may be asked again.
-    rests: BTreeMap<NodeId, u8>,
+    /// The current catch-up round of each successor.
+    rounds: BTreeMap<NodeId, CatchUpRound>,
+    /// For each node that has failed to take over, the number of election timeouts until it may be tried again.
+    backoffs: BTreeMap<NodeId, u8>,
 }
 
+/// One round of a successor's catch-up.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-struct Round {
+struct CatchUpRound {
     /// At the start of the round, the successor had all slots below this one.
-    first: Slot,
+    start: Slot,
     /// The round ends when the successor has all slots below this one.
-    goal: Slot,
-    /// The successor's latest report.
+    target: Slot,
+    /// According to its latest report, the successor has all slots below this one.
     reached: Slot,
-    /// A request lasts for the rest of the current election timeout and then for one more full timeout.
+    /// Whether the request expires at the next election timeout. A request lasts for the rest of the timeout in which
+    /// it arrives, and then for one more.
     is_last_timeout: bool,
 }
 
-impl Round {
-    const fn begin(reached: Slot, end: Slot, is_last_timeout: bool) -> Self {
-        Self { first: reached, goal: end, reached, is_last_timeout }
+impl CatchUpRound {
+    const fn new(reached: Slot, log_end: Slot, is_last_timeout: bool) -> Self {
+        Self { start: reached, target: log_end, reached, is_last_timeout }
     }
 }
 
 impl Handover {
-    /// Creates a `Handover` with no pending requests. If `is_on` is false, the leader doesn't wait for its successor.
+    /// Creates a `Handover` with no pending requests. If `is_enabled` is false, the leader doesn't wait for its
+    /// successor.
     #[must_use]
-    pub const fn new(is_on: bool) -> Self {
-        Self { is_on, backs_off: false, rounds: BTreeMap::new(), rests: BTreeMap::new() }
+    pub const fn new(is_enabled: bool) -> Self {
+        Self { is_enabled, backs_off: false, rounds: BTreeMap::new(), backoffs: BTreeMap::new() }
     }
 
-    /// Sets [`Tuning::backs_off`](paxos_messages::Tuning::backs_off). Without it,
+    /// Sets the [`Tuning::backs_off`](paxos_messages::Tuning::backs_off) option. If it is off,
     /// [`on_step_down_for`](Self::on_step_down_for) and [`on_new_leader`](Self::on_new_leader) do nothing.
     #[must_use]
     pub const fn backing_off(mut self, backs_off: bool) -> Self {
@@ -56,7 +60,7 @@ impl Handover {
         self
     }
 
-    /// The value given to [`backing_off`](Self::backing_off).
+    /// Whether the [`backing_off`](Self::backing_off) option is set.
     #[must_use]
     pub const fn backs_off(&self) -> bool {
         self.backs_off
@@ -65,65 +69,74 @@ impl Handover {
     /// Whether the leader waits for its successor.
     #[must_use]
     pub const fn is_on(&self) -> bool {
-        self.is_on
+        self.is_enabled
     }
 
     /// Requests a transfer to `successor`, which has reported having all slots below `reached`. The leader's log ends
-    /// at `end`. Returns whether a round starts, in which case the leader should send a heartbeat for the successor to
-    /// reply to. Repeating a request has no effect.
-    pub fn request(&mut self, successor: NodeId, reached: Slot, end: Slot) -> bool {
-        let is_new = !self.rounds.contains_key(&successor) && !self.rests.contains_key(&successor);
+    /// at `log_end`. Returns whether a round starts, in which case the leader should send a heartbeat for the successor
+    /// to reply to. A duplicate request has no effect.
+    pub fn request(&mut self, successor: NodeId, reached: Slot, log_end: Slot) -> bool {
+        let is_new = !self.rounds.contains_key(&successor) && !self.backoffs.contains_key(&successor);
         if is_new {
-            self.rounds.insert(successor, Round::begin(reached, end, false));
+            self.rounds.insert(successor, CatchUpRound::new(reached, log_end, false));
         }
         is_new
     }
 
-    /// Records that `from` has all slots below `reached`, while the leader's log ends at `end`. Returns whether the
-    /// leader should transfer leadership to it now.
-    pub fn answer(&mut self, from: NodeId, reached: Slot, end: Slot) -> bool {
+    /// Records a reply in which `from` reports having all slots below `reached`, while the leader's log ends at
+    /// `log_end`. Returns whether the leader should transfer leadership to `from` now.
+    pub fn answer(&mut self, from: NodeId, reached: Slot, log_end: Slot) -> bool {
         let Some(round) = self.rounds.get_mut(&from) else { return false };
         round.reached = reached;
-        if reached < round.goal {
+        if reached < round.target {
             return false;
         }
-        let has_caught_up = end.0.saturating_sub(reached.0) <= reached.0.saturating_sub(round.first.0);
-        *round = Round::begin(reached, end, round.is_last_timeout);
+
+        let missing_slots = log_end.0.saturating_sub(reached.0);
+        let received_slots = reached.0.saturating_sub(round.start.0);
+        let has_caught_up = missing_slots <= received_slots;
+
+        *round = CatchUpRound::new(reached, log_end, round.is_last_timeout);
         if has_caught_up {
             self.cancel();
         }
         has_caught_up
     }
 
-    /// Call this when the leader's election timer fires, with `end` as the end of its log. A request is dropped at its
-    /// second timeout.
-    pub fn on_election_timeout(&mut self, end: Slot) {
+    /// Call this when the leader's election timer fires, passing the end of its log. A request is dropped at its second
+    /// timeout.
+    pub fn on_election_timeout(&mut self, log_end: Slot) {
         self.rounds.retain(|_, round| !round.is_last_timeout);
-        self.rounds.values_mut().for_each(|round| *round = Round::begin(round.reached, end, true));
-        self.rests.values_mut().for_each(|timeouts| *timeouts -= 1);
-        self.rests.retain(|_, timeouts| 0 < *timeouts);
+        for round in self.rounds.values_mut() {
+            *round = CatchUpRound::new(round.reached, log_end, true);
+        }
+
+        for timeouts_left in self.backoffs.values_mut() {
+            *timeouts_left -= 1;
+        }
+        self.backoffs.retain(|_, timeouts_left| *timeouts_left > 0);
     }
 
     /// Records that the leader paused for `successor`, but the transfer failed. The leader ignores transfers to that
     /// node for a while, because repeated requests would otherwise cause one pause after another.
     pub fn fail(&mut self, successor: NodeId) {
-        if self.is_on {
-            self.rests.insert(successor, REST);
+        if self.is_enabled {
+            self.backoffs.insert(successor, BACKOFF_ELECTION_TIMEOUTS);
         }
     }
 
-    /// The leader steps down so that `successor` can take over. Nothing will report a failure, so the transfer counts
-    /// as [failed](Self::fail) until this node follows `successor`.
+    /// Records that the leader is stepping down so that `successor` can take over. Nothing will report a failure, so
+    /// the transfer counts as [failed](Self::fail) until this node follows `successor`.
     pub fn on_step_down_for(&mut self, successor: NodeId) {
         if self.backs_off {
             self.fail(successor);
         }
     }
 
-    /// This node now follows `leader`, which has thus shown that it can take over.
+    /// Records that this node now follows `leader`. That node has shown that it can take over, so its backoff ends.
     pub fn on_new_leader(&mut self, leader: NodeId) {
         if self.backs_off {
-            self.rests.remove(&leader);
+            self.backoffs.remove(&leader);
         }
     }
 
@@ -134,14 +147,15 @@ impl Handover {
     }
 }
 
-/// Hashes nothing unless a request or a backoff is pending, because saved searches contain replica hashes.
+/// Adds nothing to the hash unless a request or a backoff is pending, so that the replica hashes in saved searches stay
+/// valid.
 impl Hash for Handover {
     fn hash<H: Hasher>(&self, state: &mut H) {
-        if !self.rounds.is_empty() || !self.rests.is_empty() {
-            (&self.rounds, &self.rests).hash(state);
+        if !self.rounds.is_empty() || !self.backoffs.is_empty() {
+            (&self.rounds, &self.backoffs).hash(state);
         }
     }
 }
 
 /// The backoff after a failed transfer: the number of election timeouts for which the leader serves without pausing.
-const REST: u8 = 16;
+const BACKOFF_ELECTION_TIMEOUTS: u8 = 16;

@@ -31,8 +31,9 @@ pub(crate) struct Lease {
 #[cfg_attr(feature = "serde", derive(serde::Serialize))]
 struct Asked {
     lease: u64,
-    /// Heartbeats with this number or a higher one were sent after the timer was set.
+    /// The first heartbeat round that counts. Heartbeats from this round on were sent after the lease's timer was set.
     round: u64,
+    /// The nodes that have acknowledged such a heartbeat.
     answered: NodeSet,
 }
 
@@ -48,36 +49,45 @@ impl Lease {
     /// A lease's timer is started one heartbeat early. If the timer and the heartbeat came from the same step, the
     /// driver could send the heartbeat, be interrupted, and set the timer too late. Starting the timer too early only
     /// shortens the lease.
-    pub(crate) fn tick<M, R, O>(&mut self, round: u64, out: &mut Effects<M, R, Timer, O>) -> bool {
-        let lease = if self.asked.is_none() { self.next.take() } else { None };
-        self.asked = lease.map(|lease| Asked { lease, round, answered: NodeSet::EMPTY }).or(self.asked);
+    pub(crate) fn before_heartbeat<M, R, O>(&mut self, round: u64, out: &mut Effects<M, R, Timer, O>) -> bool {
+        // Request the lease whose timer is already running, unless an earlier request is still pending.
+        let requested = if self.asked.is_none() { self.next.take() } else { None };
+        if let Some(lease) = requested {
+            self.asked = Some(Asked { lease, round, answered: NodeSet::EMPTY });
+        }
+
+        // Start the timer for the lease that the next heartbeat will request.
         let next = self.next.unwrap_or(self.last + 1);
-        (self.last, self.next) = (next, Some(next));
+        self.last = next;
+        self.next = Some(next);
         out.set_timer(Timer::Lease(next));
-        lease.is_some()
+
+        requested.is_some()
     }
 
     /// Records that `from`, which may be the leader itself, has acknowledged the heartbeat of this `round`. `is_quorum`
     /// decides whether enough nodes have done so.
-    pub(crate) fn answer(&mut self, from: NodeId, round: u64, is_quorum: impl Fn(NodeSet) -> bool) {
-        let Some(asked) = self.asked.as_mut().filter(|asked| asked.round <= round) else { return };
-        asked.answered.insert(from);
-        if is_quorum(asked.answered) {
-            self.held = Some(asked.lease);
+    pub(crate) fn on_heartbeat_reply(&mut self, from: NodeId, round: u64, is_quorum: impl Fn(NodeSet) -> bool) {
+        let Some(request) = self.asked.as_mut().filter(|request| round >= request.round) else { return };
+        request.answered.insert(from);
+        if is_quorum(request.answered) {
+            self.held = Some(request.lease);
             self.asked = None;
         }
     }
 
-    /// Ends this lease because its timer has fired.
-    pub(crate) fn end(&mut self, lease: u64) {
+    /// Ends the lease with this number, whose timer has fired.
+    pub(crate) fn expire(&mut self, lease: u64) {
         self.next.take_if(|next| *next == lease);
-        self.asked.take_if(|asked| asked.lease == lease);
+        self.asked.take_if(|request| request.lease == lease);
         self.held.take_if(|held| *held == lease);
     }
 
-    /// Drops all leases when this node stops leading. Timers that are still running are harmless, because lease numbers
-    /// are never reused.
-    pub(crate) const fn give_up(&mut self) {
-        (self.next, self.asked, self.held) = (None, None, None);
+    /// Drops all leases, for example when this node stops leading. Timers that are still running are harmless, because
+    /// lease numbers are never reused.
+    pub(crate) const fn clear(&mut self) {
+        self.next = None;
+        self.asked = None;
+        self.held = None;
     }
 }

@@ -7,8 +7,8 @@
 //! - [`Reads`] handles reads that bypass the log. A leader may serve them once a quorum has confirmed that it still
 //!   leads. With leases, one confirmation remains valid for a limited time.
 //! - [`Receipts`] distinguish a lost message from one that is still queued on a saturated link.
-//! - [`Handover`] lets a leader keep serving during a leadership transfer until its successor has caught up.
-//! - [`step_together`] groups the commands that a leader can propose in a single message.
+//! - [`Handover`] tracks a leadership transfer, so that the leader can keep serving until its successor has caught up.
+//! - [`step_together`] batches the commands that a leader can propose in a single message.
 //! - [`Options`] holds a log's settings.
 //!
 //! These types set timers and produce outputs, but they don't send messages or write records. The protocol queries the
@@ -45,6 +45,8 @@
 
 extern crate alloc;
 
+mod batching;
+mod deprecated;
 mod detector;
 mod driver;
 mod handover;
@@ -52,9 +54,8 @@ mod lease;
 mod overlap;
 mod reads;
 mod receipts;
-mod renamed;
-mod together;
 
+pub use batching::step_together;
 pub use detector::Detector;
 pub use driver::{Driver, Io};
 pub use handover::Handover;
@@ -63,7 +64,6 @@ pub use paxos_process as process;
 pub use paxos_quorums as quorums;
 pub use reads::Reads;
 pub use receipts::Receipts;
-pub use together::step_together;
 
 /// A log's settings. The nodes of a cluster may use different values, except that they must agree on `window` if the
 /// membership can change.
@@ -78,8 +78,8 @@ pub struct Options {
 }
 
 impl Default for Options {
-    /// A window of 64 slots, and up to 65,536 slots retained for lagging members. These take little memory: see
-    /// [`Snapshots`](paxos_messages::multi::Snapshots).
+    /// Returns a window of 64 slots, with up to 65,536 slots retained for lagging members. The retained slots take
+    /// little memory: see [`Snapshots`](paxos_messages::multi::Snapshots).
     fn default() -> Self {
         Self { window: 64, retain: 1 << 16 }
     }

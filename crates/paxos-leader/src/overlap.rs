@@ -11,57 +11,62 @@ use paxos_process::{NodeId, NodeSet};
 
 /// The pending reads, oldest first, or `None` if rounds don't overlap.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Overlap(Option<VecDeque<Asked>>);
+pub(crate) struct OverlappingReads(Option<VecDeque<PendingRead>>);
 
+/// A read that is waiting for a quorum to confirm the leader.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-struct Asked {
-    read: u64,
+struct PendingRead {
+    id: u64,
     /// The round that was started for this read.
     round: u64,
     /// The nodes that have replied in this round or a later one.
-    answered: NodeSet,
+    confirmed_by: NodeSet,
 }
 
-impl Overlap {
-    pub(crate) const fn new(is_on: bool) -> Self {
-        Self(if is_on { Some(VecDeque::new()) } else { None })
+impl OverlappingReads {
+    pub(crate) const fn new(is_enabled: bool) -> Self {
+        Self(if is_enabled { Some(VecDeque::new()) } else { None })
     }
 
-    pub(crate) const fn is_on(&self) -> bool {
+    pub(crate) const fn is_enabled(&self) -> bool {
         self.0.is_some()
     }
 
-    /// Starts the next `round` for this read if rounds overlap, and returns whether they do.
-    pub(crate) fn ask(&mut self, read: u64, round: &mut u64) -> bool {
-        let Some(asked) = &mut self.0 else { return false };
+    /// If rounds overlap, queues `read`, advances `round` to start a round for it, and returns true. Otherwise returns
+    /// false.
+    pub(crate) fn try_push(&mut self, read: u64, round: &mut u64) -> bool {
+        let Some(pending) = &mut self.0 else { return false };
         *round += 1;
-        asked.push_back(Asked { read, round: *round, answered: NodeSet::EMPTY });
+        pending.push_back(PendingRead { id: read, round: *round, confirmed_by: NodeSet::EMPTY });
         true
     }
 
     /// Records a reply to the heartbeat of `round`. It also counts for earlier rounds, whose replies may have been
     /// lost.
-    pub(crate) fn answer(&mut self, from: NodeId, round: u64) {
-        for asked in self.0.iter_mut().flatten().take_while(|asked| asked.round <= round) {
-            asked.answered.insert(from);
+    pub(crate) fn on_heartbeat_reply(&mut self, from: NodeId, round: u64) {
+        let Some(pending) = &mut self.0 else { return };
+        for read in pending.iter_mut().take_while(|read| read.round <= round) {
+            read.confirmed_by.insert(from);
         }
     }
 
     /// Removes and yields the reads that enough nodes have confirmed, oldest first.
-    pub(crate) fn take(&mut self, is_enough: impl Fn(NodeSet) -> bool) -> impl Iterator<Item = u64> {
+    pub(crate) fn take_confirmed(&mut self, is_quorum: impl Fn(NodeSet) -> bool) -> impl Iterator<Item = u64> {
         core::iter::from_fn(move || {
-            let asked = self.0.as_mut()?;
-            asked.front().filter(|oldest| is_enough(oldest.answered))?;
-            asked.pop_front().map(|oldest| oldest.read)
+            let pending = self.0.as_mut()?;
+            if !is_quorum(pending.front()?.confirmed_by) {
+                return None;
+            }
+            pending.pop_front().map(|oldest| oldest.id)
         })
     }
 }
 
-/// Hashes nothing if rounds don't overlap, because saved searches contain hashes of such replicas.
-impl Hash for Overlap {
+/// Adds nothing to the hash if rounds don't overlap, so that the hashes of such replicas in saved searches stay valid.
+impl Hash for OverlappingReads {
     fn hash<H: Hasher>(&self, state: &mut H) {
-        if let Some(asked) = &self.0 {
-            asked.hash(state);
+        if let Some(pending) = &self.0 {
+            pending.hash(state);
         }
     }
 }

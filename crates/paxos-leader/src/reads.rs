@@ -18,7 +18,7 @@ use paxos_messages::multi::{Output, Refusal, Timer};
 use paxos_process::{Effects, NodeId, NodeSet};
 use paxos_quorums::{Joint, Quorums};
 
-use crate::{lease::Lease, overlap::Overlap};
+use crate::{lease::Lease, overlap::OverlappingReads};
 
 /// The reads that are waiting for a quorum to confirm the leader.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -28,24 +28,23 @@ pub struct Reads {
     round: u64,
     /// The first round whose replies confirm the reads in `asking`.
     since: u64,
-    /// The reads that were requested before round `since` began.
+    /// The reads that are being confirmed now. They were requested before round `since` started.
     asking: Vec<u64>,
     /// The reads that were requested later. They wait for the next round.
     waiting: Vec<u64>,
     /// The nodes that have replied in round `since` or later.
     answered: NodeSet,
-    /// `None` if the leader asks a quorum for every read.
+    /// The leader's leases, or `None` if it needs a quorum's confirmation for every read.
     lease: Option<Lease>,
-    /// If rounds overlap, all reads wait here.
+    /// If rounds overlap, all reads wait here instead of in `asking` and `waiting`.
     #[cfg_attr(feature = "serde", serde(skip))]
-    overlap: Overlap,
+    overlap: OverlappingReads,
 }
 
 impl Reads {
     /// Creates a `Reads` with no pending reads.
     #[must_use]
     pub const fn new() -> Self {
-        let overlap = Overlap::new(false);
         Self {
             round: 0,
             since: 0,
@@ -53,20 +52,20 @@ impl Reads {
             waiting: Vec::new(),
             answered: NodeSet::EMPTY,
             lease: None,
-            overlap,
+            overlap: OverlappingReads::new(false),
         }
     }
 
     /// Sets whether each read starts a round immediately instead of waiting for the current round to end. Call this
     /// before the first read.
-    pub fn set_overlapping(&mut self, is_on: bool) {
-        self.overlap = Overlap::new(is_on);
+    pub fn set_overlapping(&mut self, enabled: bool) {
+        self.overlap = OverlappingReads::new(enabled);
     }
 
     /// Whether rounds [overlap](Self::set_overlapping).
     #[must_use]
     pub const fn are_overlapping(&self) -> bool {
-        self.overlap.is_on()
+        self.overlap.is_enabled()
     }
 
     /// Sets whether the leader uses leases.
@@ -92,13 +91,14 @@ impl Reads {
         self.lease.as_ref().is_some_and(Lease::is_held)
     }
 
-    /// Adds a read. Returns true if this starts a new round, in which case the leader must send a heartbeat.
+    /// Queues a read for confirmation. Returns true if this starts a new round, in which case the leader must send a
+    /// heartbeat.
     pub fn ask(&mut self, read: u64) -> bool {
-        if self.overlap.ask(read, &mut self.round) {
+        if self.overlap.try_push(read, &mut self.round) {
             return true;
         }
         self.waiting.push(read);
-        self.asking.is_empty() && self.next_round()
+        self.asking.is_empty() && self.start_next_round()
     }
 
     /// Records a reply to a heartbeat of `round`. Once a quorum has replied, that round's reads can be served. Returns
@@ -111,10 +111,11 @@ impl Reads {
         out: &mut Effects<M, R, T, Output<V>>,
     ) -> bool {
         if let Some(lease) = &mut self.lease {
-            lease.answer(from, round, |nodes| quorums.is_phase2(nodes));
+            lease.on_heartbeat_reply(from, round, |nodes| quorums.is_phase2(nodes));
         }
-        self.overlap.answer(from, round);
-        out.outputs.extend(self.overlap.take(|nodes| quorums.is_phase2(nodes)).map(Output::Readable));
+        self.overlap.on_heartbeat_reply(from, round);
+        out.outputs.extend(self.overlap.take_confirmed(|nodes| quorums.is_phase2(nodes)).map(Output::Readable));
+
         if round < self.since || self.asking.is_empty() {
             return false; // the heartbeat predates these reads, or no read is waiting
         }
@@ -122,16 +123,22 @@ impl Reads {
         if !quorums.is_phase2(self.answered) {
             return false;
         }
+
         out.outputs.extend(self.asking.drain(..).map(Output::Readable));
-        self.next_round()
+        self.start_next_round()
     }
 
-    fn next_round(&mut self) -> bool {
+    /// Starts confirming the waiting reads. Returns true if there are any, in which case a new round has started.
+    fn start_next_round(&mut self) -> bool {
         core::mem::swap(&mut self.asking, &mut self.waiting);
         self.answered = NodeSet::EMPTY;
-        self.round += u64::from(!self.asking.is_empty());
+
+        let has_reads = !self.asking.is_empty();
+        if has_reads {
+            self.round += 1;
+        }
         self.since = self.round;
-        !self.asking.is_empty()
+        has_reads
     }
 
     /// Like [`confirm`](Self::confirm), for a log whose voters never change.
@@ -147,29 +154,33 @@ impl Reads {
 
     /// Ends this leader's leases. Call this when the voters change, because the new voters may not have granted them.
     pub fn end_leases(&mut self) {
-        self.lease.iter_mut().for_each(Lease::give_up);
+        if let Some(lease) = &mut self.lease {
+            lease.clear();
+        }
     }
 
     /// Call this before each regular heartbeat. With leases, the heartbeat may request a new lease, which starts a new
     /// round.
     pub fn tick<M, R, O>(&mut self, out: &mut Effects<M, R, Timer, O>) {
-        if let Some(lease) = &mut self.lease {
-            self.round += u64::from(lease.tick(self.round + 1, out));
+        let Some(lease) = &mut self.lease else { return };
+        let requests_lease = lease.before_heartbeat(self.round + 1, out);
+        if requests_lease {
+            self.round += 1;
         }
     }
 
-    /// Ends this lease because its timer has fired.
+    /// Ends the lease with this number, whose timer has fired.
     pub fn end_lease(&mut self, lease: u64) {
         if let Some(leases) = &mut self.lease {
-            leases.end(lease);
+            leases.expire(lease);
         }
     }
 
     /// Fails all pending reads because this node is no longer the leader.
     pub fn give_up<M, R, T, V>(&mut self, leader: Option<NodeId>, out: &mut Effects<M, R, T, Output<V>>) {
         self.end_leases();
-        let why = Refusal::NotLeader(leader);
-        let reads = self.asking.drain(..).chain(self.waiting.drain(..)).chain(self.overlap.take(|_| true));
-        out.outputs.extend(reads.map(|read| Output::Unreadable { read, why }));
+        let reason = Refusal::NotLeader(leader);
+        let reads = self.asking.drain(..).chain(self.waiting.drain(..)).chain(self.overlap.take_confirmed(|_| true));
+        out.outputs.extend(reads.map(|read| Output::Unreadable { read, why: reason }));
     }
 }

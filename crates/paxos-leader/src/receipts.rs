@@ -1,4 +1,4 @@
-//! Tells whether an unanswered message was lost or is still queued on a saturated link.
+//! Determines whether an unacknowledged message was lost or is still queued on a saturated link.
 //!
 //! A timer can't tell the difference, and guessing wrong is expensive: each retransmission lengthens the queue, which
 //! makes even more messages look lost. But a connection delivers its messages in order. The leader therefore follows
@@ -40,7 +40,7 @@ impl Receipts {
     /// Records that `from` has replied to a heartbeat of this `round`.
     pub fn answer(&mut self, from: NodeId, round: u64) {
         if let Some(awaited) = &mut self.0
-            && awaited.get(&from).is_some_and(|first| *first <= round)
+            && awaited.get(&from).is_some_and(|first_round| round >= *first_round)
         {
             awaited.remove(&from);
         }
@@ -53,7 +53,7 @@ impl Receipts {
     }
 }
 
-/// Hashes nothing if receipts are disabled, because saved searches contain hashes of replicas without receipts.
+/// Adds nothing to the hash if receipts are disabled, so that the hashes of such replicas in saved searches stay valid.
 impl Hash for Receipts {
     fn hash<H: Hasher>(&self, state: &mut H) {
         if let Some(awaited) = &self.0 {

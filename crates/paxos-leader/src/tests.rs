@@ -14,48 +14,55 @@ use crate::{Detector, Handover, Reads};
 type Effects = paxos_messages::multi::Effects<u64>;
 
 const ME: NodeId = NodeId(1);
-const OTHER: NodeId = NodeId(2);
+const SECOND: NodeId = NodeId(2);
 const THIRD: NodeId = NodeId(3);
 
-fn majority(n: u8) -> Quorums {
-    Quorums::majority(NodeSet::first(n)).unwrap()
+fn majority(node_count: u8) -> Quorums {
+    Quorums::majority(NodeSet::first(node_count)).unwrap()
 }
 
 /// A quorum of willing nodes, including this one, starts exactly one election for each `Probe` or `PreVote`.
 #[test]
 fn a_quorum_of_willing_nodes_starts_one_election() {
-    let (mut detector, mut out) = (Detector::new(ME, majority(5)), Effects::new());
-    assert!(!detector.on_willing(OTHER, 0), "this node has asked no question");
+    let mut detector = Detector::new(ME, majority(5));
+    let mut out = Effects::new();
+    assert!(!detector.on_willing(SECOND, 0), "this node has asked no question");
+
     assert!(!detector.on_election_timeout(&mut out));
     assert_eq!(detector.round(), 1, "the other nodes must be asked");
     assert_eq!(out.timers, [TimerOp::Set(Timer::Election), TimerOp::Cancel(Timer::Suspicion)]);
-    assert!(!detector.on_willing(OTHER, 0), "an answer to an earlier question does not count");
-    assert!(!detector.on_willing(OTHER, 1) && !detector.on_willing(OTHER, 1), "each node counts once");
+    assert!(!detector.on_willing(SECOND, 0), "an answer to an earlier question does not count");
+    assert!(!detector.on_willing(SECOND, 1) && !detector.on_willing(SECOND, 1), "each node counts once");
     assert!(detector.on_willing(THIRD, 1));
     assert!(!detector.on_willing(NodeId(4), 1), "one election for each question");
+
     detector.on_election_timeout(&mut out);
-    assert!(!detector.on_willing(OTHER, 1) && !detector.on_willing(OTHER, 2));
+    assert!(!detector.on_willing(SECOND, 1) && !detector.on_willing(SECOND, 2));
     detector.heard(THIRD, &mut out);
     assert!(!detector.on_willing(THIRD, 2), "the node has a leader again");
 }
 
 #[test]
-fn a_node_that_is_a_quorum_asks_no_other_node() {
-    let is_alone = |quorums| Detector::new(ME, quorums).on_election_timeout(&mut Effects::new());
+fn a_node_skips_the_probe_only_if_it_is_a_quorum_by_itself() {
+    let can_campaign_alone = |quorums| Detector::new(ME, quorums).on_election_timeout(&mut Effects::new());
     let flexible = |phase1, phase2| Quorums::flexible(NodeSet::first(3), phase1, phase2).unwrap();
-    assert!(is_alone(majority(1)));
-    assert!(!is_alone(flexible(3, 1)), "the node cannot elect itself");
-    assert!(!is_alone(flexible(1, 3)), "the node cannot choose a value alone");
+
+    assert!(can_campaign_alone(majority(1)));
+    assert!(!can_campaign_alone(flexible(3, 1)), "the node cannot elect itself");
+    assert!(!can_campaign_alone(flexible(1, 3)), "the node cannot choose a value alone");
 }
 
 #[test]
 fn a_node_follows_a_leader_until_the_timer_fires() {
-    let (mut detector, mut out) = (Detector::new(ME, majority(3)), Effects::new());
+    let mut detector = Detector::new(ME, majority(3));
+    let mut out = Effects::new();
     assert!(detector.heard(THIRD, &mut out), "the leader is new");
     assert!(!detector.heard(THIRD, &mut out), "the leader is known");
     assert_eq!(detector.leader(), Some(THIRD));
+
     detector.on_election_timeout(&mut out);
     assert_eq!(detector.leader(), None);
+
     detector.elected(&mut out);
     assert_eq!(detector.leader(), Some(ME), "a leader follows itself");
     detector.deposed(&mut out);
@@ -65,10 +72,12 @@ fn a_node_follows_a_leader_until_the_timer_fires() {
 /// A follower refuses to replace its leader only for the minimum election timeout after each message from that leader.
 #[test]
 fn a_follower_that_suspects_its_leader_helps_to_replace_it() {
-    let (mut detector, mut out) = (Detector::new(ME, majority(3)), Effects::new());
+    let mut detector = Detector::new(ME, majority(3));
+    let mut out = Effects::new();
     assert!(detector.is_willing(), "a new node has no leader");
     detector.suspect();
-    assert!(!detector.on_willing(OTHER, 0), "this node has asked no question");
+    assert!(!detector.on_willing(SECOND, 0), "this node has asked no question");
+
     for _ in 0..2 {
         detector.heard(THIRD, &mut out);
         assert!(out.timers.contains(&TimerOp::Set(Timer::Suspicion)) && !detector.is_willing());
@@ -78,7 +87,8 @@ fn a_follower_that_suspects_its_leader_helps_to_replace_it() {
         detector.election_goes_on(&mut out);
         assert!(detector.is_willing(), "the first candidate may fail too");
     }
-    assert!(!detector.on_willing(OTHER, 0), "this node has asked no question");
+    assert!(!detector.on_willing(SECOND, 0), "this node has asked no question");
+
     detector.elected(&mut out);
     assert_eq!(out.timers[out.timers.len() - 2..], [TimerOp::Cancel(Timer::Suspicion), TimerOp::Set(Timer::Heartbeat)]);
     detector.suspect();
@@ -89,17 +99,21 @@ fn a_follower_that_suspects_its_leader_helps_to_replace_it() {
 /// and neither does the leader's own vote.
 #[test]
 fn a_vote_for_the_leader_restarts_the_timers() {
-    let (mut detector, mut out) = (Detector::new(ME, majority(3)), Effects::new());
+    let mut detector = Detector::new(ME, majority(3));
+    let mut out = Effects::new();
     detector.voted_for(THIRD, &mut out);
     assert_eq!((detector.leader(), out.timers.len()), (None, 0), "only a heartbeat makes a leader known");
+
     detector.heard(THIRD, &mut out);
     detector.suspect();
     out.timers.clear();
-    detector.voted_for(OTHER, &mut out);
+    detector.voted_for(SECOND, &mut out);
     assert!(detector.is_willing() && out.timers.is_empty());
+
     detector.voted_for(THIRD, &mut out);
     assert_eq!(out.timers, [Timer::Election, Timer::Suspicion].map(TimerOp::Set));
     assert!(!detector.is_willing());
+
     detector.elected(&mut out);
     out.timers.clear();
     detector.voted_for(ME, &mut out);
@@ -108,59 +122,77 @@ fn a_vote_for_the_leader_restarts_the_timers() {
 
 /// At each check, a leader counts only the replies that have arrived since the previous check.
 #[test]
-fn a_leader_counts_answers_since_its_last_check() {
-    for (quorums, needed) in
+fn a_leader_counts_only_replies_since_its_last_check() {
+    for (quorums, required_replies) in
         [(majority(1), 0), (majority(4), 2), (Quorums::flexible(NodeSet::first(5), 4, 2).unwrap(), 1)]
     {
-        let (mut detector, mut out) = (Detector::new(ME, quorums), Effects::new());
+        let mut detector = Detector::new(ME, quorums);
+        let mut out = Effects::new();
         detector.elected(&mut out);
-        for answers in 0..4 {
-            quorums.members().without(ME).iter().take(answers).for_each(|id| detector.alive(id));
-            assert_eq!(detector.has_quorum(&mut out), needed <= answers.min(quorums.members().len() - 1), "{answers}");
+
+        for replies in 0..4 {
+            for id in quorums.members().without(ME).iter().take(replies) {
+                detector.alive(id);
+            }
+            let received_replies = replies.min(quorums.members().len() - 1);
+            assert_eq!(detector.has_quorum(&mut out), received_replies >= required_replies, "{replies}");
         }
-        assert_eq!(detector.has_quorum(&mut out), needed == 0, "answers before the last check do not count");
+        assert_eq!(detector.has_quorum(&mut out), required_replies == 0, "answers before the last check do not count");
     }
 }
 
 /// A lease's timer starts one heartbeat before the heartbeat that a quorum must acknowledge, and the lease ends when
 /// that timer fires. Replies to earlier heartbeats don't count.
 #[test]
-fn a_lease_ends_with_a_timer_that_started_before_its_heartbeat() {
-    let (quorums, mut reads, mut out) = (majority(3), Reads::new(), Effects::new());
+fn a_lease_lasts_from_a_quorum_of_replies_until_its_timer_fires() {
+    let quorums = majority(3);
+    let mut reads = Reads::new();
+    let mut out = Effects::new();
     reads.set_leased(true);
-    let answer = |reads: &mut Reads, from, round| {
+    let has_lease_after_reply = |reads: &mut Reads, from, round| {
         assert!(!reads.answer(from, round, &quorums, &mut Effects::new()), "no read waits");
         reads.has_lease()
     };
+
     reads.tick(&mut out);
     assert_eq!((reads.round(), &out.timers[..]), (0, &[TimerOp::Set(Timer::Lease(1))][..]));
-    assert!(!answer(&mut reads, ME, 0) && !answer(&mut reads, OTHER, 0), "the heartbeat of the lease was not sent yet");
+    assert!(
+        !has_lease_after_reply(&mut reads, ME, 0) && !has_lease_after_reply(&mut reads, SECOND, 0),
+        "the heartbeat of the lease was not sent yet"
+    );
+
     reads.tick(&mut out);
-    assert!(!answer(&mut reads, ME, 1) && !answer(&mut reads, THIRD, 0));
-    assert!(answer(&mut reads, OTHER, 1), "a quorum has answered");
+    assert!(!has_lease_after_reply(&mut reads, ME, 1) && !has_lease_after_reply(&mut reads, THIRD, 0));
+    assert!(has_lease_after_reply(&mut reads, SECOND, 1), "a quorum has answered");
+
     reads.tick(&mut out);
-    assert!(answer(&mut reads, ME, 2), "the first lease lasts while the next one waits for its answers");
+    assert!(has_lease_after_reply(&mut reads, ME, 2), "the first lease lasts while the next one waits for its answers");
     reads.end_lease(1);
     assert!(!reads.has_lease(), "the next lease has only one answer");
-    assert!(answer(&mut reads, OTHER, 2));
+    assert!(has_lease_after_reply(&mut reads, SECOND, 2));
+
     reads.give_up(None, &mut Effects::new());
-    assert!(!reads.has_lease() && !answer(&mut reads, THIRD, 2), "this node no longer leads");
+    assert!(!reads.has_lease() && !has_lease_after_reply(&mut reads, THIRD, 2), "this node no longer leads");
 }
 
 /// With leases, a node votes for another node only if it hasn't heard from a leader for the minimum election timeout.
 /// After a restart it doesn't know when the last message arrived, so it waits for that whole timeout.
 #[test]
-fn a_follower_waits_before_it_votes() {
-    let (mut detector, mut out) = (Detector::new(ME, majority(3)), Effects::new());
+fn a_follower_waits_for_leases_to_expire_before_voting() {
+    let mut detector = Detector::new(ME, majority(3));
+    let mut out = Effects::new();
     detector.set_leased(true);
+
     detector.start(&mut out);
     assert!(!detector.may_vote() && !detector.may_campaign());
     assert!(detector.suspect(), "the node may start the election now");
     assert!(detector.may_vote() && !detector.suspect());
-    detector.heard(OTHER, &mut out);
+
+    detector.heard(SECOND, &mut out);
     assert!(!detector.may_vote());
     detector.suspect();
     assert!(detector.may_vote());
+
     detector.elected(&mut out);
     assert!(detector.may_vote(), "this ends its own lease");
 }
@@ -169,16 +201,20 @@ fn a_follower_waits_before_it_votes() {
 /// election ends the wait.
 #[test]
 fn a_follower_waits_for_every_leader_that_it_has_followed() {
-    let (mut detector, mut out) = (Detector::new(ME, majority(3)), Effects::new());
+    let mut detector = Detector::new(ME, majority(3));
+    let mut out = Effects::new();
     detector.set_leased(true);
-    detector.heard(OTHER, &mut out);
-    assert!(detector.may_vote_without(NodeSet::only(OTHER)));
+    detector.heard(SECOND, &mut out);
+    assert!(detector.may_vote_without(NodeSet::only(SECOND)));
+
     detector.heard(THIRD, &mut out);
     assert!(!detector.may_vote_without(NodeSet::only(THIRD)));
+
     detector.elected(&mut out);
     assert!(!detector.may_vote() && !out.timers.contains(&TimerOp::Cancel(Timer::Suspicion)));
     detector.deposed(&mut out);
     assert!(!detector.may_vote());
+
     detector.suspect();
     assert!(detector.may_vote());
 }
@@ -186,60 +222,82 @@ fn a_follower_waits_for_every_leader_that_it_has_followed() {
 /// A read may be served only after a quorum has replied to a heartbeat that was sent after the read was requested. This
 /// holds for every sequence of six reads and replies, even if rounds overlap.
 #[test]
-fn a_read_waits_for_answers_to_a_later_heartbeat() {
+fn a_read_waits_for_replies_to_a_later_heartbeat() {
     let quorums = majority(3);
-    for (sequence, overlap) in (0..5_usize.pow(6)).flat_map(|sequence| [(sequence, false), (sequence, true)]) {
-        let (mut reads, mut out, mut next) = (Reads::new(), Effects::new(), 0);
-        reads.set_overlapping(overlap);
+    for (sequence, is_overlapping) in (0..5_usize.pow(6)).flat_map(|sequence| [(sequence, false), (sequence, true)]) {
+        let mut reads = Reads::new();
+        let mut out = Effects::new();
+        let mut read_count = 0;
+        reads.set_overlapping(is_overlapping);
         // The round in which each read was requested, and the round and sender of each reply.
-        let (mut came, mut answers) = (Vec::new(), Vec::<(u64, NodeId)>::new());
-        for turn in 0..6_u32 {
-            let (before, round) = (out.outputs.len(), reads.round());
-            let begins = match sequence / 5_usize.pow(turn) % 5 {
+        let mut request_rounds = Vec::new();
+        let mut replies = Vec::<(u64, NodeId)>::new();
+
+        // Each base-5 digit of `sequence` is one step: 0 requests a read, 1 to 3 are replies from that node in the
+        // current round, and 4 is a reply from n3 in the previous round.
+        for step in 0..6_u32 {
+            let earlier_outputs = out.outputs.len();
+            let round = reads.round();
+            let starts_round = match sequence / 5_usize.pow(step) % 5 {
                 0 => {
-                    came.push(round);
-                    next += 1;
-                    reads.ask(next - 1)
+                    request_rounds.push(round);
+                    read_count += 1;
+                    reads.ask(read_count - 1)
                 }
-                which => {
-                    let round = if which < 4 { round } else { round.saturating_sub(1) };
-                    let from = NodeId(which.min(3) as u8);
-                    answers.push((round, from));
+                digit => {
+                    let round = if digit < 4 { round } else { round.saturating_sub(1) };
+                    let from = NodeId(digit.min(3) as u8);
+                    replies.push((round, from));
                     reads.answer(from, round, &quorums, &mut out)
                 }
             };
-            assert_eq!(begins, reads.round() == round + 1, "a new round starts only if the result says so");
-            let later = |came| answers.iter().filter(move |(round, _)| came < *round).map(|(_, from)| *from);
-            let is_confirmed = |came| 2 <= later(came).collect::<NodeSet>().len();
-            for output in &out.outputs[before..] {
+            assert_eq!(starts_round, reads.round() == round + 1, "a new round starts only if the result says so");
+
+            let repliers_after =
+                |request_round| replies.iter().filter(move |(round, _)| *round > request_round).map(|(_, from)| *from);
+            let is_confirmed = |request_round| repliers_after(request_round).collect::<NodeSet>().len() >= 2;
+            for output in &out.outputs[earlier_outputs..] {
                 let Output::Readable(read) = output else { panic!("{output:?}") };
-                let came = came[usize::try_from(*read).unwrap()];
-                assert!(is_confirmed(came), "read {read} was requested in round {came}: {answers:?}");
+                let request_round = request_rounds[usize::try_from(*read).unwrap()];
+                assert!(is_confirmed(request_round), "read {read} was requested in round {request_round}: {replies:?}");
             }
-            let confirmed = came.iter().filter(|came| is_confirmed(**came)).count();
-            assert!(!overlap || out.outputs.len() == confirmed, "no read waits longer: {came:?}, {answers:?}");
-            assert!(!overlap || reads.round() == next, "each read begins its round at once");
+
+            let confirmed = request_rounds.iter().filter(|round| is_confirmed(**round)).count();
+            assert!(
+                !is_overlapping || out.outputs.len() == confirmed,
+                "no read waits longer: {request_rounds:?}, {replies:?}"
+            );
+            assert!(!is_overlapping || reads.round() == read_count, "each read begins its round at once");
         }
-        let answered = out.outputs.len() as u64;
+
+        // When the node stops leading, every remaining read fails, in order.
+        let served_count = out.outputs.len() as u64;
         reads.give_up(None, &mut out);
-        assert_eq!(out.outputs.len() as u64, next, "each read has one answer");
-        let why = Refusal::NotLeader(None);
-        let given_up = (answered..next).map(|read| Output::Unreadable { read, why });
-        assert!(out.outputs.iter().skip(answered as usize).cloned().eq(given_up));
+        assert_eq!(out.outputs.len() as u64, read_count, "each read has one answer");
+        let reason = Refusal::NotLeader(None);
+        let failed_reads = (served_count..read_count).map(|read| Output::Unreadable { read, why: reason });
+        assert!(out.outputs.iter().skip(served_count as usize).cloned().eq(failed_reads));
     }
 }
 
 #[test]
-fn a_successor_has_caught_up_when_it_lacks_no_more_than_a_round_has_brought() {
-    let (successor, mut handover) = (NodeId(2), Handover::new(true));
+fn a_successor_catches_up_when_it_is_missing_no_more_than_it_just_received() {
+    let successor = NodeId(2);
+    let mut handover = Handover::new(true);
     assert!(handover.request(successor, Slot(2), Slot(5)) && !handover.request(successor, Slot(2), Slot(7)));
-    let (mut after_timeout, mut behind) = (handover.clone(), handover.clone());
-    let answer = |handover: &mut Handover, (reached, end)| handover.answer(successor, Slot(reached), Slot(end));
-    assert_eq!([(4, 5), (5, 8), (8, 8)].map(|it| answer(&mut handover, it)), [false, true, false]);
-    assert_eq!([(5, 9), (8, 9), (9, 13)].map(|it| answer(&mut behind, it)), [false, false, true]);
-    answer(&mut after_timeout, (4, 9));
+    let mut after_timeout = handover.clone();
+    let mut lagging = handover.clone();
+
+    // Each report is a pair: the slot that the successor has reached, and the end of the leader's log.
+    let has_caught_up =
+        |handover: &mut Handover, (reached, log_end)| handover.answer(successor, Slot(reached), Slot(log_end));
+    assert_eq!([(4, 5), (5, 8), (8, 8)].map(|report| has_caught_up(&mut handover, report)), [false, true, false]);
+    assert_eq!([(5, 9), (8, 9), (9, 13)].map(|report| has_caught_up(&mut lagging, report)), [false, false, true]);
+
+    // An election timeout starts a new round, so the progress made before it no longer counts.
+    has_caught_up(&mut after_timeout, (4, 9));
     after_timeout.on_election_timeout(Slot(9));
-    assert_eq!([(8, 9), (9, 15)].map(|it| answer(&mut after_timeout, it)), [false, false]);
+    assert_eq!([(8, 9), (9, 15)].map(|report| has_caught_up(&mut after_timeout, report)), [false, false]);
 }
 
 #[test]

@@ -1,68 +1,74 @@
-//! The change that adds a learner together with its [role](Roles).
+//! Plans the membership change that adds a learner and records its [role](Roles), which says whether the learner should
+//! later become a voter.
 
 use alloc::string::{String, ToString};
 
 use paxos_process::NodeId;
 
-use crate::{Configuration, Goal, Members, Objection, Roles, roles::NOTE};
+use crate::{Configuration, Goal, Members, Objection, Roles, roles::NOTE_ID};
 
-/// One call that adds a learner with its role. The learner gets the first unused ID from 1 on.
+/// A single request to add a learner with a given role. The learner gets the lowest unused ID, starting at 1.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Addition {
     address: String,
     should_vote: bool,
-    /// `None` if the change has no note.
-    call: Option<u32>,
-    planned: Option<NodeId>,
+    /// The ID of this request, or `None` if the change has no roles note.
+    request_id: Option<u32>,
+    planned_id: Option<NodeId>,
 }
 
 impl Addition {
-    /// `call` is a random number, by which this call recognises its change.
+    /// Creates a request to add a learner at `address`. `request_id` is a random number by which the request recognises
+    /// its own change.
     #[must_use]
-    pub const fn new(address: String, should_vote: bool, call: u32) -> Self {
-        Self { address, should_vote, call: Some(call), planned: None }
+    pub const fn new(address: String, should_vote: bool, request_id: u32) -> Self {
+        Self { address, should_vote, request_id: Some(request_id), planned_id: None }
     }
 
-    /// An addition without a role, for a leader that refuses the note as an
-    /// [invalid address](Objection::InvalidAddress). It cannot tell its change from that of another such call with the
-    /// same address.
+    /// Creates a request that doesn't record a role, for a leader that rejects the roles note as an
+    /// [invalid address](Objection::InvalidAddress). Two such requests with the same address can't tell their changes
+    /// apart.
     #[must_use]
     pub const fn without_note(address: String) -> Self {
-        Self { address, should_vote: false, call: None, planned: None }
+        Self { address, should_vote: false, request_id: None, planned_id: None }
     }
 
-    /// The ID in the last change that [`next`](Self::next) has returned. In the end, it is that of the new member.
+    /// Returns the learner's ID in the last change that [`next`](Self::next) returned. Once the addition is complete,
+    /// this is the new member's ID.
     #[must_use]
     pub const fn id(&self) -> Option<NodeId> {
-        self.planned
+        self.planned_id
     }
 
-    /// The change that adds the learner, or `None` if this call has added it. If another change was chosen instead of
-    /// the last one, the result has the next unused ID.
+    /// Returns the change that adds the learner, or `None` if this request has already added it. If a different change
+    /// was chosen in place of the previous attempt, the new attempt uses the next unused ID.
     ///
     /// # Errors
     ///
-    /// If another call has added a member with this address, or for the reasons of [`Goal::next`].
-    pub fn next(&mut self, now: &Configuration) -> Result<Option<Members>, Objection> {
-        let mut roles = Roles::of(&now.members);
-        let is_own = |id| match self.call {
-            Some(call) => roles.has_call(call),
-            None => now.members.addresses.get(&id) == Some(&self.address) && roles.should_vote(id).is_none(),
+    /// Returns an error if another request has added a member with this address, or if [`Goal::next`] fails.
+    pub fn next(&mut self, current: &Configuration) -> Result<Option<Members>, Objection> {
+        let mut roles = Roles::of(&current.members);
+        let is_own_learner = |id| match self.request_id {
+            Some(request_id) => roles.has_request(request_id),
+            None => current.members.addresses.get(&id) == Some(&self.address) && roles.should_vote(id).is_none(),
         };
-        if self.planned.is_some_and(is_own) {
+        if self.planned_id.is_some_and(is_own_learner) {
             return Ok(None);
         }
-        let id = now.unused().without(NOTE).iter().next().ok_or(Objection::NoIdLeft)?;
+
+        let id = current.unused().without(NOTE_ID).iter().next().ok_or(Objection::NoIdLeft)?;
         let goal = Goal { joins: Some((id, self.address.clone())), only_learns: true, ..Goal::default() };
-        let mut next = goal.next(now)?.expect("the ID is unused, so the goal is not reached");
-        if let Some(call) = self.call {
-            roles.add(id, self.should_vote, call, next.learners);
-            if next.nodes().contains(NOTE) {
+        let mut next = goal.next(current)?.expect("the ID is unused, so the goal is not reached");
+
+        if let Some(request_id) = self.request_id {
+            roles.add(id, self.should_vote, request_id, next.learners);
+            if next.nodes().contains(NOTE_ID) {
                 return Err(Objection::InvalidAddress(roles.to_string()));
             }
-            next.addresses.insert(NOTE, roles.to_string());
+            next.addresses.insert(NOTE_ID, roles.to_string());
         }
-        self.planned = Some(id);
+
+        self.planned_id = Some(id);
         Ok(Some(next))
     }
 }
@@ -78,78 +84,92 @@ mod tests {
 
     const N4: NodeId = NodeId(4);
 
-    fn first() -> Configuration {
+    fn initial() -> Configuration {
         "members 0: n1 n2 n3; since s0".parse().unwrap()
     }
 
-    /// The leader proposes `next`, and it is chosen. The change passes as text, as in the log.
-    fn after(now: &Configuration, mut next: Members) -> Configuration {
-        Roles::carry(&now.members, &mut next);
-        now.after(Slot(1), &Change::To(next.to_string().parse().unwrap())).unwrap()
+    /// Returns the configuration after the leader has proposed `next` and it has been chosen. The change is converted
+    /// to text and back, as it would be in the log.
+    fn apply_change(current: &Configuration, mut next: Members) -> Configuration {
+        Roles::carry(&current.members, &mut next);
+        current.after(Slot(1), &Change::To(next.to_string().parse().unwrap())).unwrap()
     }
 
-    fn learner(id: NodeId, address: &str) -> Goal {
+    fn learner_goal(id: NodeId, address: &str) -> Goal {
         Goal { joins: Some((id, address.into())), only_learns: true, ..Goal::default() }
     }
 
     #[test]
-    fn of_two_overlapping_calls_each_gets_only_its_own_member_and_role() {
-        for (votes, other) in [(true, "a:1"), (false, "a:1"), (true, "b:1"), (false, "b:1")] {
-            let (mut winner, mut loser) =
-                (Addition::new("a:1".into(), votes, 1), Addition::new(other.into(), !votes, 2));
-            let mut unnoted = Addition::without_note("a:1".into());
-            let [change, ..] = [&mut winner, &mut loser, &mut unnoted].map(|it| it.next(&first()).unwrap().unwrap());
-            let mut now = after(&first(), change);
-            assert_eq!(unnoted.next(&now), Err(Objection::Address(N4, "a:1".into())));
-            match loser.next(&now) {
+    fn concurrent_requests_each_get_their_own_member_and_role() {
+        for (should_vote, loser_address) in [(true, "a:1"), (false, "a:1"), (true, "b:1"), (false, "b:1")] {
+            let mut winner = Addition::new("a:1".into(), should_vote, 1);
+            let mut loser = Addition::new(loser_address.into(), !should_vote, 2);
+            let mut without_note = Addition::without_note("a:1".into());
+
+            // All three plan a change from the same configuration, but only the winner's is chosen.
+            let [change, ..] = [&mut winner, &mut loser, &mut without_note]
+                .map(|addition| addition.next(&initial()).unwrap().unwrap());
+            let mut current = apply_change(&initial(), change);
+
+            assert_eq!(without_note.next(&current), Err(Objection::Address(N4, "a:1".into())));
+            match loser.next(&current) {
                 Ok(change) => {
-                    now = after(&now, change.unwrap());
-                    assert_eq!((loser.next(&now), loser.id(), other), (Ok(None), Some(NodeId(5)), "b:1"));
-                    assert_eq!(Roles::of(&now.members).should_vote(NodeId(5)), Some(!votes));
+                    current = apply_change(&current, change.unwrap());
+                    assert_eq!((loser.next(&current), loser.id(), loser_address), (Ok(None), Some(NodeId(5)), "b:1"));
+                    assert_eq!(Roles::of(&current.members).should_vote(NodeId(5)), Some(!should_vote));
                 }
-                Err(objection) => assert_eq!(objection, Objection::Address(N4, other.into())),
+                Err(rejection) => assert_eq!(rejection, Objection::Address(N4, loser_address.into())),
             }
-            assert_eq!((winner.next(&now), winner.id()), (Ok(None), Some(N4)));
-            assert_eq!(Roles::of(&now.members).should_vote(N4), Some(votes));
+
+            assert_eq!((winner.next(&current), winner.id()), (Ok(None), Some(N4)));
+            assert_eq!(Roles::of(&current.members).should_vote(N4), Some(should_vote));
         }
     }
 
     #[test]
-    fn a_call_does_not_take_the_learner_of_an_operator() {
-        let mut call = Addition::new("a:1".into(), true, 1);
-        call.next(&first()).unwrap();
-        let now = after(&first(), learner(N4, "a:1").next(&first()).unwrap().unwrap());
-        assert_eq!(call.next(&now), Err(Objection::Address(N4, "a:1".into())));
-        assert_eq!(Roles::of(&now.members).should_vote(N4), None);
+    fn a_request_does_not_claim_a_learner_added_by_an_operator() {
+        let mut addition = Addition::new("a:1".into(), true, 1);
+        addition.next(&initial()).unwrap();
+        let current = apply_change(&initial(), learner_goal(N4, "a:1").next(&initial()).unwrap().unwrap());
+
+        assert_eq!(addition.next(&current), Err(Objection::Address(N4, "a:1".into())));
+        assert_eq!(Roles::of(&current.members).should_vote(N4), None);
     }
 
     #[test]
-    fn an_operator_gets_no_learner_that_votes_or_will_vote() {
-        for votes in [false, true] {
-            let now = after(&first(), Addition::new("a:1".into(), votes, 1).next(&first()).unwrap().unwrap());
-            assert_eq!(learner(N4, "a:1").check(&now), if votes { Err(Objection::Votes(N4)) } else { Ok(()) });
+    fn a_current_or_future_voter_cannot_be_added_as_a_learner() {
+        for should_vote in [false, true] {
+            let current = apply_change(
+                &initial(),
+                Addition::new("a:1".into(), should_vote, 1).next(&initial()).unwrap().unwrap(),
+            );
+            assert_eq!(
+                learner_goal(N4, "a:1").check(&current),
+                if should_vote { Err(Objection::Votes(N4)) } else { Ok(()) }
+            );
         }
-        assert_eq!(learner(NodeId(1), "a:1").check(&first()), Err(Objection::Votes(NodeId(1))));
+        assert_eq!(learner_goal(NodeId(1), "a:1").check(&initial()), Err(Objection::Votes(NodeId(1))));
     }
 
     #[test]
-    fn roles_outlast_other_changes_and_all_ids_fit() {
-        let mut now = first();
+    fn roles_survive_other_changes_until_the_ids_run_out() {
+        let mut current = initial();
         for id in 4..NodeId::LIMIT {
-            let mut call = Addition::new(format!("a:{id}"), id % 2 == 0, id.into());
-            now = after(&now, call.next(&now).unwrap().unwrap());
-            now = after(&now, now.moved(&[(NodeId(1), format!("b:{id}"))].into()).unwrap());
-            assert_eq!(call.next(&now), Ok(None));
+            let mut addition = Addition::new(format!("a:{id}"), id % 2 == 0, id.into());
+            current = apply_change(&current, addition.next(&current).unwrap().unwrap());
+            current = apply_change(&current, current.moved(&[(NodeId(1), format!("b:{id}"))].into()).unwrap());
+            assert_eq!(addition.next(&current), Ok(None));
         }
-        let roles = Roles::of(&now.members);
+
+        let roles = Roles::of(&current.members);
         assert!((4..NodeId::LIMIT).all(|id| roles.should_vote(NodeId(id)) == Some(id % 2 == 0)));
-        assert_eq!(Addition::new("c:1".into(), true, 0).next(&now), Err(Objection::NoIdLeft));
+        assert_eq!(Addition::new("c:1".into(), true, 0).next(&current), Err(Objection::NoIdLeft));
     }
 
     #[test]
-    fn the_address_of_a_real_n0_is_no_note() {
-        let now: Configuration = "members 1: n0 n1, n0 at a:1; since s0".parse().unwrap();
-        assert!(matches!(Addition::new("b:1".into(), true, 1).next(&now), Err(Objection::InvalidAddress(_))));
-        assert!(after(&now, "members 2: n1".parse().unwrap()).members.addresses.is_empty());
+    fn the_address_of_a_real_n0_is_not_treated_as_a_note() {
+        let current: Configuration = "members 1: n0 n1, n0 at a:1; since s0".parse().unwrap();
+        assert!(matches!(Addition::new("b:1".into(), true, 1).next(&current), Err(Objection::InvalidAddress(_))));
+        assert!(apply_change(&current, "members 2: n1".parse().unwrap()).members.addresses.is_empty());
     }
 }

@@ -1,4 +1,4 @@
-//! The members of a log, and what a change does to them.
+//! Defines a log's membership, the commands that change it, and the effect of each command.
 
 use alloc::{collections::BTreeMap, string::String};
 
@@ -8,146 +8,158 @@ use paxos_quorums::Quorums;
 
 use crate::Objection;
 
-/// The nodes of a log.
+/// The members of a log: its voters and its learners.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Members {
-    /// The first members have number 0, and each change has the next number. So a change that is chosen twice, or that
-    /// was planned for other members, has no effect.
+    /// The version of this membership. It starts at 0, and each change must carry the next number. A change therefore
+    /// has no effect if it is chosen twice or was planned against a different membership.
     pub number: u64,
-    /// The voters, and which sets of them are quorums.
+    /// The voters and their quorum system.
     pub quorums: Quorums,
-    /// Nodes that get the log, but whose votes do not count.
+    /// The non-voting members. They receive the log, but their votes don't count.
     pub learners: NodeSet,
-    /// Lamport's α: a change in slot i names the voters from slot i + α on. The first change sets it permanently. It is
-    /// 1 in Raft.
+    /// Lamport's α: a change in slot i determines the voters from slot i + α onwards. The first change fixes this value
+    /// permanently. In Raft, it is 1.
     pub window: u64,
-    /// Where the nodes listen, for drivers and clients. The protocols do not read the addresses. Each has 1 to 255
-    /// visible ASCII characters, and no comma or semicolon. If n0 is no member, its entry can be a note with
-    /// [`Roles`](crate::Roles).
+    /// The address on which each node listens. Only drivers and clients use these, never the protocols. An address
+    /// consists of 1 to 255 visible ASCII characters other than commas and semicolons. If n0 isn't a member, its entry
+    /// may hold a note that encodes the [`Roles`](crate::Roles) instead.
     pub addresses: BTreeMap<NodeId, String>,
 }
 
 impl Members {
-    /// The nodes whose votes count.
+    /// Returns the nodes whose votes count.
     #[must_use]
     pub const fn voters(&self) -> NodeSet {
         self.quorums.members()
     }
 
-    /// The voters and the learners.
+    /// Returns all members, both voters and learners.
     #[must_use]
     pub const fn nodes(&self) -> NodeSet {
         self.voters().union(self.learners)
     }
 }
 
-/// A command that changes the members of a log.
+/// A command that changes a log's membership.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Change {
-    /// These are the next members.
+    /// Switches to these members.
     To(Members),
-    /// The old voters may stop, because a quorum of the new voters has stored all slots below this one. It is the first
-    /// slot of the new voters. In Raft, this is the entry that ends the joint consensus.
+    /// Completes a change of voters. The slot is the first one that belongs to the new voters. A quorum of them has
+    /// stored every slot below it, so the old voters may stop. In Raft, this is the entry that ends joint consensus.
     Settle(Slot),
 }
 
-/// The members of a log after some of its slots.
+/// A log's membership as of a particular slot, including any change that is still in progress.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Configuration {
-    /// The members that the last change has named.
+    /// The members specified by the latest change.
     pub members: Members,
-    /// The slot of this change. It is 0 for the first members.
+    /// The slot of the latest change, or slot 0 for the initial members.
     pub since: Slot,
-    /// The voters before this change, until it is settled. `None` if the change has kept the voters and their quorums.
+    /// The previous voters, until the latest change is settled. `None` if that change affected neither the voters nor
+    /// their quorums.
     pub old: Option<Quorums>,
-    /// The nodes that were members, and are none now. Their IDs are never used again, because ballots contain them: a
-    /// new node with an old ID could open the same ballot a second time.
+    /// The former members. Their IDs are never reused, because ballots contain node IDs: a new node with an old ID
+    /// could open the same ballot a second time.
     pub removed: NodeSet,
 }
 
 impl Configuration {
-    /// The members with which a log begins. `window` is the α that the first change should have.
+    /// Creates a log's initial configuration. `window` is the α that the first change should specify.
     #[must_use]
     pub const fn first(quorums: Quorums, window: u64) -> Self {
         let members = Members { number: 0, quorums, learners: NodeSet::EMPTY, window, addresses: BTreeMap::new() };
         Self { members, since: Slot(0), old: None, removed: NodeSet::EMPTY }
     }
 
-    /// The configuration after `change` in `slot`. Returns `None` if the change has no effect.
+    /// Returns the configuration that results from applying `change` in `slot`, or `None` if the change has no effect.
     #[must_use]
     pub fn after(&self, slot: Slot, change: &Change) -> Option<Self> {
         match change {
-            Change::To(members) => self.allows(members).is_ok().then(|| Self {
-                members: members.clone(),
-                since: slot,
-                old: Some(self.members.quorums).filter(|old| *old != members.quorums),
-                removed: self.removed.union(self.members.nodes().difference(members.nodes())),
-            }),
-            // The new voters themselves must choose this command.
-            Change::Settle(first) => {
-                (self.switch() == Some(*first) && *first <= slot).then(|| Self { old: None, ..self.clone() })
+            Change::To(members) if self.allows(members).is_ok() => {
+                let old_quorums = self.members.quorums;
+                let leaving = self.members.nodes().difference(members.nodes());
+                Some(Self {
+                    members: members.clone(),
+                    since: slot,
+                    old: (old_quorums != members.quorums).then_some(old_quorums),
+                    removed: self.removed.union(leaving),
+                })
             }
+            // This command must be chosen by the new voters, so it only counts in one of their slots.
+            Change::Settle(switch_slot) if self.switch() == Some(*switch_slot) && slot >= *switch_slot => {
+                Some(Self { old: None, ..self.clone() })
+            }
+            Change::To(_) | Change::Settle(_) => None,
         }
     }
 
-    /// Whether `members` can be the next ones.
+    /// Checks that `members` is a valid successor to this configuration.
     ///
     /// # Errors
     ///
-    /// The reason why the change would have no effect.
+    /// Returns the reason why a change to `members` would have no effect.
     pub fn allows(&self, members: &Members) -> Result<(), Objection> {
-        let used = members.nodes().intersection(self.removed);
+        let reused_ids = members.nodes().intersection(self.removed);
         if self.members.number.checked_add(1) != Some(members.number) {
             Err(Objection::Outdated)
         } else if self.old.is_some() {
-            Err(Objection::InProgress) // so the slots that are not chosen yet have at most two sets of voters
-        } else if let Some(node) = used.iter().next() {
+            Err(Objection::InProgress) // limits the unchosen slots to at most two sets of voters
+        } else if let Some(node) = reused_ids.iter().next() {
             Err(Objection::Used(node))
-        } else if members.window == 0 || 0 < self.members.number && members.window != self.members.window {
+        } else if members.window == 0 || (self.members.number > 0 && members.window != self.members.window) {
             Err(Objection::Window(self.members.window))
         } else {
             Ok(())
         }
     }
 
-    /// The first slot of the new voters, while a change of the voters is not settled.
+    /// While a change of voters is unsettled, returns the slot at which the new voters take over. Otherwise returns
+    /// `None`.
     #[must_use]
     pub fn switch(&self) -> Option<Slot> {
         self.old.map(|_| Slot(self.since.0.saturating_add(self.members.window)))
     }
 
-    /// The voters of `slot`. It must be less than α slots after the last slot that this configuration includes, and not
-    /// before this slot.
+    /// Returns the voters for `slot`. The slot must be no earlier than the last slot that this configuration covers,
+    /// and less than α slots after it.
     #[must_use]
     pub fn voters(&self, slot: Slot) -> Quorums {
-        self.old.filter(|_| Some(slot) < self.switch()).unwrap_or(self.members.quorums)
+        match self.old {
+            Some(old) if Some(slot) < self.switch() => old,
+            _ => self.members.quorums,
+        }
     }
 
-    /// Whether an application may propose `change` now. It must have an effect, and the window of this node.
+    /// Whether an application may propose `change` now. The change must have an effect and specify the same window as
+    /// this node.
     #[must_use]
     pub fn may_propose(&self, change: &Change) -> bool {
         matches!(change, Change::To(next) if self.allows(next).is_ok() && next.window == self.members.window)
     }
 
-    /// The old and the new voters. Only they may lead.
+    /// Returns both the old and the new voters. Only these nodes may lead.
     #[must_use]
     pub fn all_voters(&self) -> NodeSet {
         self.old.map_or(NodeSet::EMPTY, |old| old.members()).union(self.members.voters())
     }
 
-    /// The nodes that get the log: the members, and the old voters until the change is settled.
+    /// Returns the nodes that receive the log: the members, plus the old voters until the change is settled.
     #[must_use]
     pub fn nodes(&self) -> NodeSet {
         self.all_voters().union(self.members.learners)
     }
 
-    /// The IDs that a new node can have.
+    /// Returns the IDs that are still available for new nodes.
     #[must_use]
     pub fn unused(&self) -> NodeSet {
-        (0..NodeId::LIMIT).map(NodeId).collect::<NodeSet>().difference(self.nodes().union(self.removed))
+        let all_ids: NodeSet = (0..NodeId::LIMIT).map(NodeId).collect();
+        all_ids.difference(self.nodes().union(self.removed))
     }
 
-    /// The removed nodes that the log no longer needs.
+    /// Returns the removed nodes that the log no longer needs and that can therefore be shut down.
     #[must_use]
     pub fn may_stop(&self) -> NodeSet {
         self.removed.difference(self.nodes())

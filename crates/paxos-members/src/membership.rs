@@ -1,4 +1,4 @@
-//! How a replica finds the changes in its log, and remembers their results.
+//! Lets a replica recognise the membership changes in its log and keep track of the resulting configurations.
 
 use alloc::{
     string::{String, ToString},
@@ -16,36 +16,39 @@ use paxos_messages::{Bytes, Slot, multi::Entry};
 
 use crate::{Change, Configuration, Report};
 
-/// A replica whose members can change.
+/// A replica whose membership can change.
 pub trait Changeable {
-    /// What this node knows about the members, as far as their changes are chosen. `None` if the replica was created
-    /// with fixed members.
+    /// Returns this node's view of the membership, based only on chosen changes. `None` if the replica was created with
+    /// a fixed membership.
     fn report(&self) -> Option<Report>;
 
-    /// The newest configuration that this node uses. A driver needs connections to its [nodes](Configuration::nodes).
-    /// In Raft, it may not be chosen yet. `None` if the replica was created with fixed members.
+    /// Returns the newest configuration that this node uses, which in Raft may not be chosen yet. A driver needs a
+    /// connection to each of its [nodes](Configuration::nodes). `None` if the replica was created with a fixed
+    /// membership.
     fn configuration(&self) -> Option<&Configuration>;
 }
 
-/// How the commands of an application, of type `V`, represent changes.
+/// Converts between membership changes and an application's commands, which have type `V`.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Commands<V> {
-    read: Function<fn(&V) -> Option<Change>>,
-    write: Function<fn(&Change) -> V>,
+    decode: Function<fn(&V) -> Option<Change>>,
+    encode: Function<fn(&Change) -> V>,
 }
 
 impl<V> Commands<V> {
-    /// `read` returns the change that a command is, or `None` for all other commands. It is called for each command, so
-    /// it should be quick. `write` creates the command for a change. All nodes of a log need the same functions.
+    /// Creates the conversion from two functions, which must be the same on all nodes of a log.
+    ///
+    /// `decode` returns the membership change that a command represents, or `None` for any other command. It is called
+    /// for every command, so it should be fast. `encode` creates the command for a change.
     #[must_use]
-    pub const fn new(read: fn(&V) -> Option<Change>, write: fn(&Change) -> V) -> Self {
-        Self { read: Function(read), write: Function(write) }
+    pub const fn new(decode: fn(&V) -> Option<Change>, encode: fn(&Change) -> V) -> Self {
+        Self { decode: Function(decode), encode: Function(encode) }
     }
 }
 
 impl<V: fmt::Display + FromStr> Commands<V> {
-    /// For commands that can be any text, as in scripts: a change is its text, such as `members 1: n1 n2 n4`. The
-    /// replica panics when it must create a command, if `V` cannot be such a text.
+    /// Represents each change by its text, such as `members 1: n1 n2 n4`. This suits commands that can hold any text,
+    /// as in scripts. If `V` can't be parsed from such a text, the replica panics when it has to create a command.
     #[must_use]
     pub fn text() -> Self {
         Self::new(
@@ -60,8 +63,8 @@ impl<V: fmt::Display + FromStr> Commands<V> {
     }
 }
 
-/// A function in the state of a process. It never changes, and its address differs between runs. So comparisons and
-/// hashes ignore it.
+/// Wraps a function that is part of a process's state. Comparisons and hashes ignore the function, because it never
+/// changes and its address differs from run to run.
 #[derive(Clone, Copy)]
 pub struct Function<F>(pub F);
 
@@ -95,91 +98,104 @@ impl<F> fmt::Debug for Function<F> {
     }
 }
 
-/// The configurations of a log on one node. The node needs the earlier ones for its snapshots, and in Raft when a
-/// leader removes entries. They need no records, because the log contains the changes.
+/// One node's history of its log's configurations.
+///
+/// The node needs the earlier configurations to take snapshots and, in Raft, to roll back when a leader truncates its
+/// log. The history needs no records of its own, because the changes are in the log.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize), serde(bound = ""))]
 pub struct Membership<V> {
     #[cfg_attr(feature = "serde", serde(skip))]
     commands: Commands<V>,
-    /// Each configuration, with the slot after its change, in slot order. The first members are never removed.
+    /// The configurations in slot order, each paired with the slot that follows its change. The initial configuration
+    /// is never removed.
     configurations: Vec<(Slot, Configuration)>,
 }
 
 impl<V> Membership<V> {
-    /// Creates the membership of a log without changes.
+    /// Creates the history of a log that contains no membership changes yet.
     #[must_use]
-    pub fn new(first: Configuration, commands: Commands<V>) -> Self {
-        Self { commands, configurations: vec![(Slot(0), first)] }
+    pub fn new(initial: Configuration, commands: Commands<V>) -> Self {
+        Self { commands, configurations: vec![(Slot(0), initial)] }
     }
 
-    /// How commands represent changes.
+    /// Returns the conversion between changes and commands.
     #[must_use]
     pub const fn commands(&self) -> &Commands<V> {
         &self.commands
     }
 
-    /// The change that `command` is, if it is one.
+    /// Returns the membership change that `command` represents, if any.
     pub fn recognise(&self, command: &V) -> Option<Change> {
-        self.commands.read.0(command)
+        self.commands.decode.0(command)
     }
 
-    /// The change that `entry` is, if it is one.
+    /// Returns the membership change that `entry` holds, if any.
     pub fn change(&self, entry: &Entry<V>) -> Option<Change> {
         if let Entry::Command(command) = entry { self.recognise(command) } else { None }
     }
 
-    /// The command for `change`.
+    /// Returns the command that represents `change`.
     #[must_use]
     pub fn command(&self, change: &Change) -> V {
-        self.commands.write.0(change)
+        self.commands.encode.0(change)
     }
 
-    /// The configuration with which the log has begun.
+    /// Returns the log's initial configuration.
     #[must_use]
     pub fn first(&self) -> &Configuration {
         &self.configurations[0].1
     }
 
-    /// The configuration after all changes so far.
+    /// Returns the configuration that results from all changes so far.
     #[must_use]
     pub fn newest(&self) -> &Configuration {
         self.at(Slot(u64::MAX))
     }
 
-    /// The configuration after all slots below `upto`.
+    /// Returns the configuration that results from the slots below `upto`.
     #[must_use]
     pub fn at(&self, upto: Slot) -> &Configuration {
-        &self.configurations[self.configurations.partition_point(|(end, _)| *end <= upto) - 1].1
+        let count = self.configurations.partition_point(|(valid_from, _)| *valid_from <= upto);
+        &self.configurations[count - 1].1
     }
 
-    /// Applies the change in `slot`, which is after all earlier changes. Returns whether it has an effect.
+    /// Applies the change in `slot`, which must come after all earlier changes. Returns whether the change had an
+    /// effect.
     pub fn apply(&mut self, slot: Slot, change: &Change) -> bool {
-        self.newest().after(slot, change).map(|next| self.configurations.push((slot.next(), next))).is_some()
+        let Some(next) = self.newest().after(slot, change) else { return false };
+        self.configurations.push((slot.next(), next));
+        true
     }
 
-    /// Takes back the changes from `slot` on, because a leader of Raft has removed their entries.
+    /// Rolls back the changes from `slot` onwards, after a Raft leader has truncated their entries.
     pub fn forget_from(&mut self, slot: Slot) {
-        self.configurations.retain(|(end, _)| *end <= slot);
+        self.configurations.retain(|(valid_from, _)| *valid_from <= slot);
     }
 
-    /// What a snapshot of the slots below `upto` must carry, because it replaces their changes. Returns `None` if they
-    /// contain no change: the snapshot then has the form that earlier versions can read.
+    /// Encodes the configuration for a snapshot of the slots below `upto`, which must carry it because it replaces the
+    /// changes in those slots. Returns `None` if they contain no changes, so that the snapshot keeps the format that
+    /// earlier versions can read.
     #[must_use]
     pub fn for_snapshot(&self, upto: Slot) -> Option<Bytes> {
-        let text = Some(self.at(upto)).filter(|at| 0 < at.members.number)?.to_string();
-        Some(text.as_bytes().into())
+        let configuration = self.at(upto);
+        if configuration.members.number == 0 {
+            return None;
+        }
+        Some(configuration.to_string().as_bytes().into())
     }
 
-    /// Reads the result of [`for_snapshot`](Self::for_snapshot). Returns `None` if the bytes are no configuration.
+    /// Decodes the result of [`for_snapshot`](Self::for_snapshot). Returns `None` if the bytes aren't a valid
+    /// configuration.
     #[must_use]
     pub fn of_snapshot(bytes: &Bytes) -> Option<Configuration> {
         String::from_utf8_lossy(bytes.as_slice()).parse().ok()
     }
 
-    /// A snapshot of the slots below `upto` was installed, and `configuration` is the result of their changes.
+    /// Records that a snapshot of the slots below `upto` has been installed. `configuration` is the result of the
+    /// changes in those slots.
     pub fn install(&mut self, upto: Slot, configuration: Configuration) {
-        let place = self.configurations.partition_point(|(end, _)| *end <= upto);
-        self.configurations.insert(place, (upto, configuration));
+        let index = self.configurations.partition_point(|(valid_from, _)| *valid_from <= upto);
+        self.configurations.insert(index, (upto, configuration));
     }
 }

@@ -1,4 +1,4 @@
-//! The reasons against a change of members.
+//! The reasons for rejecting a membership change, and their error messages.
 
 use alloc::{
     format,
@@ -9,70 +9,72 @@ use core::fmt;
 
 use paxos_process::{NodeId, NodeSet};
 
-/// Why the members cannot change in the requested way, or not yet.
+/// The reason why a membership change was rejected, either permanently or for the time being.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[non_exhaustive]
 pub enum Objection {
-    /// The protocol has no leader, or the replica was created with fixed members.
+    /// The protocol is leaderless, or the replica was created with a fixed membership.
     Fixed,
-    /// The change does not have the next number, because the members have changed since it was planned.
+    /// The change doesn't carry the next number, because the membership has changed since it was planned.
     Outdated,
-    /// The last change is not settled yet.
+    /// The previous change hasn't been settled yet.
     InProgress,
-    /// This ID has belonged to a node that was removed.
+    /// This ID belonged to a node that has been removed.
     Used(NodeId),
-    /// The change has another α than the log, which has this one.
+    /// The change specifies a different window (α) from the log's, which is given here.
     Window(u64),
-    /// This node is not a member, and has never been one.
+    /// This node isn't a member and never has been.
     Unknown(NodeId),
-    /// This member has this address, which does not fit the request.
+    /// The request conflicts with this member, which already has this address.
     Address(NodeId, String),
-    /// The text cannot be the address of a member.
+    /// This string isn't a valid address.
     InvalidAddress(String),
     /// The change would remove this node, which is the last voter.
     LastVoter(NodeId),
-    /// The rule for quorums does not fit the new voters, for this reason.
+    /// The quorum system doesn't fit the new voters. The string gives the reason.
     Quorums(String),
-    /// This node would become a voter, but has not caught up.
+    /// This node would become a voter, but it hasn't caught up yet.
     Behind(NodeId),
-    /// The new voters have no quorum without these nodes, which do not answer the leader or are far behind.
+    /// The new voters would have no quorum without these nodes, which aren't replying to the leader or are far behind.
     NoQuorum(NodeSet),
-    /// The leader does not know that these nodes run a version that can read changes. The driver finds this out.
+    /// The leader can't confirm that these nodes run a version that supports membership changes. The driver detects
+    /// this.
     Version(NodeSet),
-    /// The old voters can choose values, but cannot elect a leader without these nodes, which do not answer.
+    /// The old voters can choose values, but they can't elect a leader without these nodes, which aren't replying.
     NoElection(NodeSet),
-    /// One member does not reach another one. The driver finds this out.
+    /// One member can't connect to another. The driver detects this.
     Unreachable {
-        /// The node that calls.
+        /// The node that tried to connect.
         from: NodeId,
-        /// The node that is called.
+        /// The node that couldn't be reached.
         to: NodeId,
-        /// The address of `to` in the change.
+        /// The address that the change gives for `to`.
         address: String,
-        /// What happens at this address.
+        /// What went wrong when connecting to that address.
         why: String,
-        /// Another address, at which `to` answers.
+        /// A different address at which `to` does respond, if one is known.
         found: Option<String>,
     },
-    /// The node `new` should replace `old`, but another change has removed `old`.
+    /// `new` was meant to replace `old`, but another change has already removed `old`.
     Replaced {
-        /// The node that should leave.
+        /// The node that was meant to leave.
         old: NodeId,
-        /// The node that should take its place.
+        /// The node that was meant to take its place.
         new: NodeId,
     },
-    /// Each ID belongs to a member, or to a removed node.
+    /// Every ID belongs to a current or former member.
     NoIdLeft,
-    /// The options of this node would have no address of the log any more, so it would take itself for a copy. It must
-    /// be started with this address first. The driver finds this out.
+    /// After the change, none of the addresses in this node's options would match the log, so the node would mistake
+    /// itself for a copy. It must first be restarted with the address given here. The driver detects this.
     NotStartedAt(NodeId, String),
-    /// This node should stay a learner, but it votes, or another call has added it to vote.
+    /// This node was meant to stay a learner, but it is a voter or was added by another request to become one.
     Votes(NodeId),
 }
 
 impl Objection {
-    /// Whether the objection can end without a step of the operator, so that it is worth asking again for some time.
+    /// Whether the rejection may be temporary. It can then go away without any action by the operator, so the request
+    /// is worth retrying for a while.
     #[must_use]
     pub const fn may_pass(&self) -> bool {
         matches!(
@@ -88,7 +90,7 @@ impl Objection {
     }
 }
 
-// Logs and other errors quote these texts, so each stays on one line.
+// Logs and other error messages quote these messages, so each must be a single line.
 impl fmt::Display for Objection {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
@@ -107,7 +109,7 @@ impl fmt::Display for Objection {
                 write!(f, "invalid address {text:?}: expected the HOST:PORT at which other nodes can reach the node")
             }
             Self::LastVoter(node) => write!(f, "{node} is the last voter. Add another one first"),
-            Self::Quorums(why) => write!(f, "the quorum system would not fit the voters ({why})"),
+            Self::Quorums(reason) => write!(f, "the quorum system would not fit the voters ({reason})"),
             Self::Behind(node) => {
                 write!(f, "{node} has not caught up. Check that it is running, and give it more time")
             }
@@ -115,13 +117,13 @@ impl fmt::Display for Objection {
                 f,
                 "the cluster would have no quorum afterwards without {} (not responding or far behind). First start \
                  or replace any node that is down, and wait for any that is catching up",
-                list(*nodes)
+                format_nodes(*nodes)
             ),
             Self::NoElection(nodes) => write!(
                 f,
                 "the change requires an election, and with these quorums no leader can be elected without {}. Start \
                  these nodes first",
-                list(*nodes)
+                format_nodes(*nodes)
             ),
             Self::Unreachable { from, to, address, why, found } => {
                 write!(f, "{from} cannot reach {to} at {address}: {why}. ")?;
@@ -158,15 +160,16 @@ impl fmt::Display for Objection {
                 f,
                 "{} may be running a version that doesn't support membership changes. Upgrade and start these nodes \
                  first",
-                list(*nodes)
+                format_nodes(*nodes)
             ),
         }
     }
 }
 
-/// A text such as `n1, n2 and n3`.
-fn list(nodes: NodeSet) -> String {
-    match &nodes.iter().map(|node| node.to_string()).collect::<Vec<_>>()[..] {
+/// Formats `nodes` as a list such as `n1, n2 and n3`.
+fn format_nodes(nodes: NodeSet) -> String {
+    let names: Vec<_> = nodes.iter().map(|node| node.to_string()).collect();
+    match &names[..] {
         [others @ .., last] if !others.is_empty() => format!("{} and {last}", others.join(", ")),
         names => names.concat(),
     }

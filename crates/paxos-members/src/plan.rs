@@ -1,8 +1,8 @@
-//! The changes that add, replace or remove a node, and the checks before each of them.
+//! Plans the changes that add, replace or remove a node, and checks each change before it is proposed.
 //!
-//! Any set of voters can safely follow any other. But if the new voters have no running quorum, the log stops, and no
-//! further change can repair this. So a new node first gets the log as a learner (Ongaro's dissertation, 2014, §4.2.1),
-//! and the leader refuses a change whose voters do not answer.
+//! Any set of voters can safely follow any other. But if the new voters don't have a running quorum, the log stalls,
+//! and no further change can fix that. A new node therefore first catches up as a learner (Ongaro's dissertation, 2014,
+//! §4.2.1), and the leader rejects a change whose voters aren't responding.
 
 use alloc::{
     collections::BTreeMap,
@@ -13,75 +13,79 @@ use paxos_messages::Slot;
 use paxos_process::{NodeId, NodeSet};
 use paxos_quorums::{Quorums, Rule};
 
-use crate::{Configuration, Members, Objection, Roles, text::is_address};
+use crate::{Configuration, Members, Objection, Roles, text::is_valid_address};
 
-/// What a node knows about the members. Only a leader knows the other nodes' progress.
+/// A node's view of the membership. Only a leader knows the other nodes' progress.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Report {
-    /// The node that reports.
+    /// The node that made this report.
     pub node: NodeId,
-    /// The configuration after all slots below `learned`.
+    /// The configuration that results from the slots below `learned`.
     pub configuration: Configuration,
-    /// The first slot that this node does not know to be chosen.
+    /// The first slot that this node doesn't know to be chosen.
     pub learned: Slot,
-    /// The first slot that each node lacks, as it has last reported to this leader.
+    /// The first slot that each node is missing, according to its latest report to this leader.
     pub progress: BTreeMap<NodeId, Slot>,
-    /// This node, and the nodes that have answered it since its last check. Right after a check, running nodes are
-    /// missing until their next answer. A leader in `paxos-server` has a clock, and reports the nodes that can vote
-    /// now.
+    /// This node and the nodes that have replied to it since its last quorum check. Right after a check, even running
+    /// nodes are absent until they next reply. A leader in `paxos-server` has a clock, so it instead reports the nodes
+    /// that can vote now.
     pub alive: NodeSet,
 }
 
 impl Report {
-    /// The number of chosen slots that `node` lacks, as far as this node knows.
+    /// Returns the number of chosen slots that `node` is missing, as far as this node knows.
     #[must_use]
     pub fn lag(&self, node: NodeId) -> u64 {
         let progress = if node == self.node { Some(&self.learned) } else { self.progress.get(&node) };
         self.learned.0.saturating_sub(progress.map_or(0, |slot| slot.0))
     }
 
-    /// The nodes that answer, and lack few slots. This is a guess for drivers without a clock, because slots can be
-    /// large.
+    /// Returns the nodes that are responding and are missing only a few slots. This is an estimate for drivers without
+    /// a clock: slots can be large, so their number is only a rough guide.
     #[must_use]
     pub fn ready(&self) -> NodeSet {
-        self.alive.iter().filter(|node| self.lag(*node) <= NEAR).collect()
+        self.alive.iter().filter(|node| self.lag(*node) <= MAX_LAG_SLOTS).collect()
     }
 
-    /// Whether the leader should propose these members.
+    /// Checks whether the leader should propose a change to `members`.
     ///
     /// # Errors
     ///
-    /// If the change would have no effect, or could stop the log.
+    /// Returns an error if the change would have no effect or could stall the log.
     pub fn check(&self, members: &Members) -> Result<(), Objection> {
         self.check_with(members, self.ready())
     }
 
-    /// The same as [`check`](Self::check), for a driver that has measured which nodes are `ready` to vote.
+    /// Like [`check`](Self::check), for a driver that has measured which nodes are `ready` to vote.
     ///
     /// # Errors
     ///
-    /// If the change would have no effect, or could stop the log.
+    /// Returns an error if the change would have no effect or could stall the log.
     pub fn check_with(&self, members: &Members, ready: NodeSet) -> Result<(), Objection> {
-        let now = &self.configuration;
-        now.allows(members)?;
-        if members.window != now.members.window {
-            return Err(Objection::Window(now.members.window));
+        let current = &self.configuration;
+        current.allows(members)?;
+        if members.window != current.members.window {
+            return Err(Objection::Window(current.members.window));
         }
-        // In a short log, a node without any slot is near too. So a new voter must also have the last change.
-        let since = self.learned.0.saturating_sub(now.since.0);
-        let mut new = members.voters().difference(now.members.voters()).iter();
-        if let Some(node) = new.find(|node| !ready.contains(*node) || since <= self.lag(*node)) {
+
+        // In a short log, even a node with no slots at all counts as ready, so a new voter must also have the latest
+        // change.
+        let slots_since_change = self.learned.0.saturating_sub(current.since.0);
+        let mut added_voters = members.voters().difference(current.members.voters()).iter();
+        if let Some(node) = added_voters.find(|node| !ready.contains(*node) || self.lag(*node) >= slots_since_change) {
             return Err(Objection::Behind(node));
         }
-        // A quorum is enough. If all voters had to answer, a dead one could never be replaced.
-        let (old, new) = (now.members.quorums, members.quorums);
+
+        // A quorum of ready voters is enough. If all of them had to respond, a dead voter could never be replaced.
+        let (old, new) = (current.members.quorums, members.quorums);
         if old != new && !(new.is_phase1(ready) && new.is_phase2(ready)) {
             return Err(Objection::NoQuorum(new.members().difference(ready)));
         }
-        // If old slots remain after the change, the leader fills them in a new ballot. A working leader only shows that
-        // the old voters have a phase-2 quorum.
-        if old != new && 1 < members.window && !old.is_phase1(self.alive) {
+
+        // If some slots after the change still belong to the old voters, the leader fills them in a new ballot, which
+        // takes a phase-1 quorum. A working leader only proves that the old voters have a phase-2 quorum.
+        if old != new && members.window > 1 && !old.is_phase1(self.alive) {
             return Err(Objection::NoElection(old.members().difference(self.alive)));
         }
         Ok(())
@@ -89,22 +93,27 @@ impl Report {
 }
 
 impl Configuration {
-    /// The change that gives members these `addresses`. It can name several, so that two members can swap theirs.
+    /// Returns the change that moves members to new `addresses`. It can move several at once, so that two members can
+    /// swap addresses.
     ///
     /// # Errors
     ///
-    /// If a node is no member, or if an address is invalid or would belong to two members.
+    /// Returns an error if a node isn't a member, or if an address is invalid or would be shared by two members.
     pub fn moved(&self, addresses: &BTreeMap<NodeId, String>) -> Result<Members, Objection> {
         let mut next = Members { number: self.members.number.saturating_add(1), ..self.members.clone() };
         next.addresses.extend(addresses.clone());
         next.addresses.retain(|node, _| self.members.nodes().iter().any(|member| member == *node));
+
         for (node, address) in addresses {
             if !next.addresses.contains_key(node) {
                 return Err(Objection::Unknown(*node));
-            } else if !is_address(address) {
+            }
+            if !is_valid_address(address) {
                 return Err(Objection::InvalidAddress(address.clone()));
-            } else if let Some((other, _)) = next.addresses.iter().find(|(other, at)| *other != node && *at == address)
-            {
+            }
+            let conflict =
+                next.addresses.iter().find(|(other, other_address)| *other != node && *other_address == address);
+            if let Some((other, _)) = conflict {
                 return Err(Objection::Address(*other, address.clone()));
             }
         }
@@ -112,104 +121,131 @@ impl Configuration {
     }
 }
 
-/// What an operator wants. It can take two changes, because a new node is a learner first.
+/// An operator's request to add, replace or remove a node. Reaching the goal can take two changes, because a new node
+/// starts as a learner.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Goal {
-    /// A node that should be a member, and its address.
+    /// The node to add, and its address.
     pub joins: Option<(NodeId, String)>,
-    /// Whether this node should stay a learner.
+    /// Whether the added node should stay a learner instead of becoming a voter.
     pub only_learns: bool,
-    /// A node that should no longer be a member. It leaves in the same change in which the other one becomes a voter.
+    /// The node to remove. It leaves in the same change that makes the added node a voter.
     pub leaves: Option<NodeId>,
-    /// The rule for the quorums of the new voters. By default, the rule stays the same.
+    /// The quorum rule for the new voters, or `None` to keep the current rule.
     pub rule: Option<Rule>,
 }
 
 impl Goal {
-    /// The next change towards this goal, or `None` if it is reached. The result depends only on the configuration. So
-    /// it is harmless to begin again after any step.
+    /// Returns the next change towards this goal, or `None` if the goal has been reached. The result depends only on
+    /// the configuration, so it is safe to start over after any step.
     ///
     /// # Errors
     ///
-    /// If the goal cannot be reached, or if the last change is not settled yet.
-    pub fn next(&self, now: &Configuration) -> Result<Option<Members>, Objection> {
-        let mut next = now.members.clone();
+    /// Returns an error if the goal can't be reached, or if the previous change hasn't been settled yet.
+    pub fn next(&self, current: &Configuration) -> Result<Option<Members>, Objection> {
+        let mut next = current.members.clone();
         let mut voters = next.voters();
-        next.addresses.retain(|node, _| now.members.nodes().contains(*node));
+        next.addresses.retain(|node, _| current.members.nodes().contains(*node));
+
+        // Work out who the voters will be once the goal is reached.
         if let Some(node) = self.leaves {
-            if !next.nodes().union(now.removed).contains(node) {
+            if !next.nodes().union(current.removed).contains(node) {
                 return Err(Objection::Unknown(node));
             }
             voters = voters.without(node);
         }
         if let Some((node, address)) = &self.joins {
-            self.check_joining(*node, address, now)?;
+            self.check_joining(*node, address, current)?;
             next.addresses.insert(*node, address.clone());
-            voters = if self.only_learns { voters } else { voters.with(*node) };
-        }
-        // The quorums are checked before the first step, so that an impossible goal leaves no learner behind.
-        let quorums = self.quorums(voters, now.members.quorums)?;
-        match self.joins {
-            Some((node, _)) if !next.nodes().contains(node) => next.learners = next.learners.with(node),
-            _ => {
-                let learners = self.leaves.map_or(next.learners, |node| next.learners.without(node));
-                (next.quorums, next.learners) = (quorums, learners.difference(voters));
+            if !self.only_learns {
+                voters = voters.with(*node);
             }
         }
-        if now.old.is_some() {
+
+        // Check the final quorums before the first step, so that an impossible goal doesn't leave a learner behind.
+        let quorums = self.target_quorums(voters, current.members.quorums)?;
+        match self.joins {
+            // First step: add the new node as a learner.
+            Some((node, _)) if !next.nodes().contains(node) => next.learners = next.learners.with(node),
+            // Final step: switch to the new voters.
+            _ => {
+                let learners = self.leaves.map_or(next.learners, |node| next.learners.without(node));
+                next.quorums = quorums;
+                next.learners = learners.difference(voters);
+            }
+        }
+
+        if current.old.is_some() {
             return Err(Objection::InProgress);
         }
-        let is_reached = (next.quorums, next.learners) == (now.members.quorums, now.members.learners);
-        Ok((!is_reached).then(|| Members { number: next.number.saturating_add(1), ..next }))
+        let is_reached = (next.quorums, next.learners) == (current.members.quorums, current.members.learners);
+        if is_reached {
+            return Ok(None);
+        }
+        Ok(Some(Members { number: next.number.saturating_add(1), ..next }))
     }
 
-    /// Checks that other changes have left room for this goal. Call this before each [step](Self::next), with the same
-    /// configuration. A step has no effect after another change, so only one of two operators can replace a node.
+    /// Checks that no other change has conflicted with this goal. Call this before each [step](Self::next), with the
+    /// same configuration. A step has no effect if another change gets in first, so when two operators try to replace
+    /// the same node, only one succeeds.
     ///
     /// # Errors
     ///
-    /// If the node that should be replaced is gone, if the learner is meant to vote, or if no ID is left.
-    pub fn check(&self, now: &Configuration) -> Result<(), Objection> {
-        let Some((new, _)) = self.joins else { return Ok(()) };
-        if now.removed.contains(new) {
-            return Err(if now.unused().is_empty() { Objection::NoIdLeft } else { Objection::Used(new) });
+    /// Returns an error if the node to be replaced is already gone, if the learner is meant to vote, or if no IDs are
+    /// left.
+    pub fn check(&self, current: &Configuration) -> Result<(), Objection> {
+        let Some((new_node, _)) = self.joins else { return Ok(()) };
+        if current.removed.contains(new_node) {
+            return Err(if current.unused().is_empty() { Objection::NoIdLeft } else { Objection::Used(new_node) });
         }
-        let votes = now.members.voters().contains(new) || Roles::of(&now.members).should_vote(new) == Some(true);
-        if self.only_learns && votes {
-            return Err(Objection::Votes(new));
+
+        let is_or_will_be_voter = current.members.voters().contains(new_node)
+            || Roles::of(&current.members).should_vote(new_node) == Some(true);
+        if self.only_learns && is_or_will_be_voter {
+            return Err(Objection::Votes(new_node));
         }
-        let adds_voter = !self.only_learns && !now.members.voters().contains(new);
+
+        let adds_voter = !self.only_learns && !current.members.voters().contains(new_node);
         match self.leaves {
-            Some(old) if adds_voter && now.removed.contains(old) => Err(Objection::Replaced { old, new }),
+            Some(old) if adds_voter && current.removed.contains(old) => Err(Objection::Replaced { old, new: new_node }),
             _ => Ok(()),
         }
     }
 
-    fn check_joining(&self, node: NodeId, address: &str, now: &Configuration) -> Result<(), Objection> {
-        let mut known = now.members.addresses.iter().filter(|(other, _)| now.members.nodes().contains(**other));
-        if !is_address(address) {
+    /// Checks that `node` can join at `address`.
+    fn check_joining(&self, node: NodeId, address: &str, current: &Configuration) -> Result<(), Objection> {
+        // A member conflicts if it has the same ID but another address, or the same address but another ID.
+        let mut member_addresses =
+            current.members.addresses.iter().filter(|(other, _)| current.members.nodes().contains(**other));
+        let conflict = member_addresses.find(|(other, other_address)| (**other == node) != (*other_address == address));
+
+        if !is_valid_address(address) {
             Err(Objection::InvalidAddress(address.into()))
-        } else if now.removed.contains(node) || self.leaves == Some(node) {
+        } else if current.removed.contains(node) || self.leaves == Some(node) {
             Err(Objection::Used(node))
-        } else if let Some((other, at)) = known.find(|(other, at)| (**other == node) != (*at == address)) {
-            Err(Objection::Address(*other, at.clone()))
+        } else if let Some((other, other_address)) = conflict {
+            Err(Objection::Address(*other, other_address.clone()))
         } else {
             Ok(())
         }
     }
 
-    fn quorums(&self, voters: NodeSet, now: Quorums) -> Result<Quorums, Objection> {
-        match (self.leaves, self.rule, now.rule()) {
-            (Some(last), ..) if voters.is_empty() => Err(Objection::LastVoter(last)),
-            // Weights belong to the voters in the order of their IDs, so other voters would get the weights in silence.
-            (_, None, Rule::Weighted(..)) if voters != now.members() => {
+    /// Returns the quorums that `voters` will have, under this goal's rule or else the current one.
+    fn target_quorums(&self, voters: NodeSet, current: Quorums) -> Result<Quorums, Objection> {
+        match (self.leaves, self.rule, current.rule()) {
+            (Some(last_voter), ..) if voters.is_empty() => Err(Objection::LastVoter(last_voter)),
+            // Weights are assigned to the voters in order of ID, so with different voters they would silently move to
+            // other nodes.
+            (_, None, Rule::Weighted(..)) if voters != current.members() => {
                 Err(Objection::Quorums("their weights must be specified".into()))
             }
-            (_, rule, same) => rule.unwrap_or(same).of(voters).map_err(|why| Objection::Quorums(why.to_string())),
+            (_, rule, current_rule) => {
+                rule.unwrap_or(current_rule).of(voters).map_err(|error| Objection::Quorums(error.to_string()))
+            }
         }
     }
 }
 
-/// A node that lacks more slots than this is far behind. The last report of a node is up to one heartbeat old, so a
-/// node that keeps up with a busy log seems to lack a few hundred slots.
-const NEAR: u64 = 1_024;
+/// A node that is missing more slots than this counts as far behind. A node's latest report can be a heartbeat old, so
+/// even one that keeps up with a busy log appears to be missing a few hundred slots.
+const MAX_LAG_SLOTS: u64 = 1_024;

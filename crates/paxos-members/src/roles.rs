@@ -1,12 +1,12 @@
-//! Learners whose role is decided by the change that adds them.
+//! Records whether each new learner should later become a voter, as part of the change that adds it.
 //!
-//! An operator with a [`Goal`](crate::Goal) waits until the learner has caught up, and then asks for its vote. A caller
-//! that does not wait must leave this wish in the cluster. A command of its own would not do: it could be executed
-//! without the change, and would then count for the member of another caller. So the change itself carries the role,
-//! and the number of its call.
+//! An operator with a [`Goal`](crate::Goal) waits for the learner to catch up and then promotes it. A caller that
+//! doesn't wait has to store that intention in the cluster. A separate command wouldn't work: it could be executed
+//! without the change, and would then apply to another caller's member. The change itself therefore carries the
+//! learner's role and the ID of the request that added it.
 //!
-//! [`Members`] has no field for them, and all versions must read a change alike. So they are a note in the place of the
-//! address of n0, which nodes store but do not call:
+//! [`Members`] has no field for these, and all versions must parse a change in the same way. They are therefore encoded
+//! as a *note* that takes the place of n0's address, which nodes store but never connect to:
 //!
 //! ```text
 //! members 2: n1 n2 n3, learners n4 n5, n0 at roles/vote=4/stay=5/calls=9c01e7d2+51aa03f8, n4 at host:7004, n5 at host:7005
@@ -17,77 +17,103 @@ use core::fmt;
 
 use paxos_process::{NodeId, NodeSet};
 
-use crate::{Members, text::is_address};
+use crate::{Members, text::is_valid_address};
 
-/// The roles that the learners were added with.
+/// The roles with which the learners were added: each is either to be promoted to a voter or to stay a learner.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Roles {
-    vote: NodeSet,
-    stay: NodeSet,
-    /// The calls that have added a member, the newest first. The oldest ones are dropped when the note is full.
-    calls: Vec<u32>,
+    /// The learners that should become voters once they have caught up.
+    future_voters: NodeSet,
+    permanent_learners: NodeSet,
+    /// The IDs of the requests that have added a member, newest first. The oldest are dropped when the note is full.
+    request_ids: Vec<u32>,
 }
 
 impl Roles {
-    /// The roles in the note of these members. There are none without a note.
+    /// Reads the roles from the note in `members`. If there is no note, there are no roles.
     #[must_use]
     pub fn of(members: &Members) -> Self {
-        members.addresses.get(&NOTE).and_then(|text| Self::read(text)).unwrap_or_default()
+        members.addresses.get(&NOTE_ID).and_then(|text| Self::parse(text)).unwrap_or_default()
     }
 
-    /// Whether this entry of [`Members::addresses`] is the note.
+    /// Whether the entry for `node` in [`Members::addresses`] is the roles note rather than an address.
     #[must_use]
     pub fn is_note(members: &Members, node: NodeId) -> bool {
-        node == NOTE && !members.nodes().contains(node) && Self::of(members) != Self::default()
+        node == NOTE_ID && !members.nodes().contains(node) && Self::of(members) != Self::default()
     }
 
-    /// Copies the note of the members `now` into the `next` ones, unless they have their own. The leader calls this,
-    /// because only an [`Addition`](crate::Addition) plans a change with a note.
-    pub fn carry(now: &Members, next: &mut Members) {
-        if Self::is_note(now, NOTE) && !next.nodes().contains(NOTE) {
-            next.addresses.entry(NOTE).or_insert_with(|| now.addresses[&NOTE].clone());
+    /// Copies the roles note from `current` to `next`, unless `next` has its own. The leader calls this to preserve the
+    /// note, because only the changes planned by an [`Addition`](crate::Addition) include one.
+    pub fn carry(current: &Members, next: &mut Members) {
+        if Self::is_note(current, NOTE_ID) && !next.nodes().contains(NOTE_ID) {
+            next.addresses.entry(NOTE_ID).or_insert_with(|| current.addresses[&NOTE_ID].clone());
         }
     }
 
-    /// Whether `learner` should vote when it has caught up. `None` if its change has not said so.
+    /// Whether `learner` should become a voter once it has caught up. `None` if the change that added it didn't specify
+    /// a role.
     #[must_use]
     pub fn should_vote(&self, learner: NodeId) -> Option<bool> {
-        self.vote.union(self.stay).contains(learner).then(|| self.vote.contains(learner))
-    }
-
-    pub(crate) fn has_call(&self, call: u32) -> bool {
-        self.calls.contains(&call)
-    }
-
-    /// Notes the role and the call of the learner `new`. Forgets the roles of nodes that are not among the `learners`.
-    pub(crate) fn add(&mut self, new: NodeId, should_vote: bool, call: u32, learners: NodeSet) {
-        let (vote, stay) = (self.vote.intersection(learners), self.stay.intersection(learners));
-        (self.vote, self.stay) = if should_vote { (vote.with(new), stay) } else { (vote, stay.with(new)) };
-        self.calls.insert(0, call);
-        while !is_address(&self.to_string()) {
-            self.calls.pop(); // all IDs leave room for five calls
+        if self.future_voters.contains(learner) {
+            Some(true)
+        } else if self.permanent_learners.contains(learner) {
+            Some(false)
+        } else {
+            None
         }
     }
 
-    fn read(text: &str) -> Option<Self> {
-        let (vote, rest) = text.strip_prefix("roles/vote=")?.split_once("/stay=")?;
-        let (stay, calls) = rest.split_once("/calls=")?;
-        let node = |id: &str| NodeId::try_from(id.parse::<u8>().ok()?).ok();
-        let nodes = |list: &str| list.split_terminator('+').map(node).collect::<Option<NodeSet>>();
-        let calls = calls.split_terminator('+').map(|call| u32::from_str_radix(call, 16).ok());
-        Some(Self { vote: nodes(vote)?, stay: nodes(stay)?, calls: calls.collect::<Option<_>>()? })
+    pub(crate) fn has_request(&self, request_id: u32) -> bool {
+        self.request_ids.contains(&request_id)
+    }
+
+    /// Records the role of `new_learner` and the request that added it. Drops the roles of nodes that are no longer in
+    /// `learners`.
+    pub(crate) fn add(&mut self, new_learner: NodeId, should_vote: bool, request_id: u32, learners: NodeSet) {
+        self.future_voters = self.future_voters.intersection(learners);
+        self.permanent_learners = self.permanent_learners.intersection(learners);
+        if should_vote {
+            self.future_voters = self.future_voters.with(new_learner);
+        } else {
+            self.permanent_learners = self.permanent_learners.with(new_learner);
+        }
+
+        self.request_ids.insert(0, request_id);
+        while !is_valid_address(&self.to_string()) {
+            self.request_ids.pop(); // five requests fit even if every node ID is listed
+        }
+    }
+
+    fn parse(text: &str) -> Option<Self> {
+        let (future_voters, rest) = text.strip_prefix("roles/vote=")?.split_once("/stay=")?;
+        let (permanent_learners, request_ids) = rest.split_once("/calls=")?;
+
+        let parse_node = |id: &str| NodeId::try_from(id.parse::<u8>().ok()?).ok();
+        let parse_nodes = |list: &str| list.split_terminator('+').map(parse_node).collect::<Option<NodeSet>>();
+        let request_ids = request_ids.split_terminator('+').map(|id| u32::from_str_radix(id, 16).ok());
+        Some(Self {
+            future_voters: parse_nodes(future_voters)?,
+            permanent_learners: parse_nodes(permanent_learners)?,
+            request_ids: request_ids.collect::<Option<_>>()?,
+        })
     }
 }
 
-// This text is a format: logs and snapshots store it, and nodes of other versions parse it.
+// This format must stay stable: logs and snapshots store it, and nodes running other versions parse it.
 impl fmt::Display for Roles {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let nodes = |nodes: NodeSet| nodes.iter().map(|node| node.0.to_string()).collect::<Vec<_>>().join("+");
-        let calls: Vec<_> = self.calls.iter().map(|call| format!("{call:08x}")).collect();
-        write!(f, "roles/vote={}/stay={}/calls={}", nodes(self.vote), nodes(self.stay), calls.join("+"))
+        let format_nodes = |set: NodeSet| set.iter().map(|node| node.0.to_string()).collect::<Vec<_>>().join("+");
+        let request_ids: Vec<_> = self.request_ids.iter().map(|id| format!("{id:08x}")).collect();
+        write!(
+            f,
+            "roles/vote={}/stay={}/calls={}",
+            format_nodes(self.future_voters),
+            format_nodes(self.permanent_learners),
+            request_ids.join("+")
+        )
     }
 }
 
-/// The ID whose address is the note. Clients of etcd take it for a missing member, so their clusters rarely have this
-/// node.
-pub(crate) const NOTE: NodeId = NodeId(0);
+/// The node ID whose address entry holds the note. etcd clients treat ID 0 as a missing member, so their clusters
+/// rarely have a real n0.
+pub(crate) const NOTE_ID: NodeId = NodeId(0);

@@ -1,4 +1,5 @@
-//! Changes and configurations as text. Logs, snapshots and messages store this text, so its form must stay readable.
+//! The text format of membership changes and configurations. Logs, snapshots and messages store this text, so it must
+//! always remain parsable.
 //!
 //! ```text
 //! members 1: n1 n2 n4                                   the number of the change, and the voters
@@ -7,7 +8,7 @@
 //! members 1: n1 n2 n4; since s6; removed n3; old n1 n2 n3 by majority          a configuration
 //! ```
 //!
-//! Without their parts, there are no learners, the quorums are majorities, and the window is 1.
+//! Omitted parts default to no learners, majority quorums and a window of 1.
 
 use alloc::{collections::BTreeMap, format, string::String};
 use core::{fmt, str::FromStr};
@@ -23,12 +24,14 @@ impl fmt::Display for Members {
         write!(f, "members {}", self.number)?;
         write_nodes(":", self.voters(), f)?;
         write_nodes(", learners", self.learners, f)?;
+
         if self.quorums.rule() != Rule::Majority {
             write!(f, ", quorums {}", self.quorums.rule())?;
         }
         if self.window != 1 {
             write!(f, ", window {}", self.window)?;
         }
+
         self.addresses.iter().try_for_each(|(node, address)| write!(f, ", {node} at {address}"))
     }
 }
@@ -52,7 +55,7 @@ impl fmt::Display for Configuration {
     }
 }
 
-/// Writes nothing if there are no nodes.
+/// Writes `label` followed by `nodes`, or nothing if `nodes` is empty.
 fn write_nodes(label: &str, nodes: NodeSet, f: &mut fmt::Formatter<'_>) -> fmt::Result {
     f.write_str(if nodes.is_empty() { "" } else { label })?;
     nodes.iter().try_for_each(|node| write!(f, " {node}"))
@@ -62,8 +65,8 @@ impl FromStr for Members {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        let expected = "`members 1: n1 n2 n4, learners n5, quorums majority, window 64, n5 at host:7005`";
-        members(text).ok_or_else(|| format!("invalid members {text:?}: expected something like {expected}"))
+        let example = "`members 1: n1 n2 n4, learners n5, quorums majority, window 64, n5 at host:7005`";
+        parse_members(text).ok_or_else(|| format!("invalid members {text:?}: expected something like {example}"))
     }
 }
 
@@ -71,7 +74,7 @@ impl FromStr for Change {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        match text.strip_prefix("settled below ").and_then(slot) {
+        match text.strip_prefix("settled below ").and_then(parse_slot) {
             Some(slot) => Ok(Self::Settle(slot)),
             None => text.parse().map(Self::To),
         }
@@ -82,65 +85,77 @@ impl FromStr for Configuration {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        configuration(text).ok_or_else(|| format!("invalid configuration {text:?}"))
+        parse_configuration(text).ok_or_else(|| format!("invalid configuration {text:?}"))
     }
 }
 
-fn members(text: &str) -> Option<Members> {
+fn parse_members(text: &str) -> Option<Members> {
     let (number, rest) = text.strip_prefix("members ")?.split_once(':')?;
     let mut parts = rest.split(", ");
-    let voters = nodes(parts.next()?)?;
-    let (mut learners, mut rule, mut window, mut addresses) = (NodeSet::EMPTY, Rule::Majority, 1, BTreeMap::new());
+    let voters = parse_nodes(parts.next()?)?;
+
+    let mut learners = NodeSet::EMPTY;
+    let mut rule = Rule::Majority;
+    let mut window = 1;
+    let mut addresses = BTreeMap::new();
     for part in parts {
         match part.trim().split_once(' ')? {
-            ("learners", list) => learners = nodes(list).filter(|nodes| nodes.intersection(voters).is_empty())?,
+            ("learners", list) => learners = parse_nodes(list).filter(|nodes| nodes.intersection(voters).is_empty())?,
             ("quorums", text) => rule = text.parse().ok()?,
-            ("window", slots) => window = slots.parse().ok().filter(|slots| 0 < *slots)?,
-            (id, at) => _ = addresses.insert(node(id)?, at.strip_prefix("at ").filter(|at| is_address(at))?.into()),
+            ("window", slots) => window = slots.parse().ok().filter(|slots| *slots > 0)?,
+            (id, rest) => {
+                let id = parse_node(id)?;
+                let address = rest.strip_prefix("at ").filter(|address| is_valid_address(address))?;
+                addresses.insert(id, address.into());
+            }
         }
     }
+
     Some(Members { number: number.parse().ok()?, quorums: rule.of(voters).ok()?, learners, window, addresses })
 }
 
-fn configuration(text: &str) -> Option<Configuration> {
+fn parse_configuration(text: &str) -> Option<Configuration> {
     let mut parts = text.split("; ");
-    let (members, since) = (members(parts.next()?)?, slot(parts.next()?.strip_prefix("since ")?)?);
+    let members = parse_members(parts.next()?)?;
+    let since = parse_slot(parts.next()?.strip_prefix("since ")?)?;
     let mut configuration = Configuration { members, since, old: None, removed: NodeSet::EMPTY };
+
     for part in parts {
         match part.split_once(' ')? {
-            ("removed", list) => configuration.removed = nodes(list)?,
-            ("old", voters) => configuration.old = Some(quorums(voters)?),
+            ("removed", list) => configuration.removed = parse_nodes(list)?,
+            ("old", voters) => configuration.old = Some(parse_quorums(voters)?),
             _ => return None,
         }
     }
     Some(configuration)
 }
 
-fn quorums(text: &str) -> Option<Quorums> {
+fn parse_quorums(text: &str) -> Option<Quorums> {
     let (voters, rule) = text.split_once(" by ")?;
-    rule.parse::<Rule>().ok()?.of(nodes(voters)?).ok()
+    rule.parse::<Rule>().ok()?.of(parse_nodes(voters)?).ok()
 }
 
-fn nodes(list: &str) -> Option<NodeSet> {
-    list.split_whitespace().map(node).collect()
+fn parse_nodes(list: &str) -> Option<NodeSet> {
+    list.split_whitespace().map(parse_node).collect()
 }
 
-fn node(word: &str) -> Option<NodeId> {
+fn parse_node(word: &str) -> Option<NodeId> {
     NodeId::try_from(word.strip_prefix('n')?.parse::<u8>().ok()?).ok()
 }
 
-fn slot(word: &str) -> Option<Slot> {
+fn parse_slot(word: &str) -> Option<Slot> {
     word.strip_prefix('s')?.parse().ok().map(Slot)
 }
 
-/// Whether `text` can be stored as an address. It must not look like a further part of the members.
-pub(crate) fn is_address(text: &str) -> bool {
+/// Whether `text` can be stored as an address. It must not contain any of the separators of the text format.
+pub(crate) fn is_valid_address(text: &str) -> bool {
     (1..=255).contains(&text.len()) && text.bytes().all(|byte| byte.is_ascii_graphic() && !b",;".contains(&byte))
 }
 
-/// Serde uses the text too, because only parsing checks that the quorums overlap.
+/// Implements `Serialize` and `Deserialize` through the text format, because only the parser checks that the quorums
+/// intersect.
 #[cfg(feature = "serde")]
-macro_rules! as_text {
+macro_rules! impl_serde_as_text {
     ($($name:ident),*) => {$(
         impl serde::Serialize for $name {
             fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
@@ -157,4 +172,4 @@ macro_rules! as_text {
 }
 
 #[cfg(feature = "serde")]
-as_text!(Members, Change, Configuration);
+impl_serde_as_text!(Members, Change, Configuration);

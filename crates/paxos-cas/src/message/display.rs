@@ -1,4 +1,4 @@
-//! Text forms of the types of CASPaxos, for scripts, traces and diagrams. Requests can also be parsed.
+//! Formats the CASPaxos types as text for scripts, traces and diagrams, and parses requests from that text.
 
 use alloc::{format, string::String};
 use core::{fmt, str::FromStr};
@@ -9,21 +9,22 @@ use paxos_process::{NodeId, NodeSet};
 use super::{Message, Output, Record, Request, Timer};
 use crate::Register;
 
-/// Shows the value, or `nothing`.
+/// Formats the register's value, or `nothing` if it has none.
 impl<S: fmt::Display, H> fmt::Display for Register<S, H> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        value(self.value.as_ref(), f)
+        write_value(self.value.as_ref(), f)
     }
 }
 
-fn value<S: fmt::Display>(value: Option<&S>, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-    match value {
+fn write_value<S: fmt::Display>(state: Option<&S>, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+    match state {
         Some(value) => value.fmt(f),
         None => f.write_str("nothing"),
     }
 }
 
-/// Shown as `Prepare x b1.1`, `Promise x b1.2 voted red in b1.1`, `Accept x b1.1 red, next b2.1`.
+/// Formats a message as, for example, `Prepare x b1.1`, `Promise x b1.2 voted red in b1.1` or
+/// `Accept x b1.1 red, next b2.1`.
 impl<K: fmt::Display, R: fmt::Display> fmt::Display for Message<K, R> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
@@ -33,11 +34,17 @@ impl<K: fmt::Display, R: fmt::Display> fmt::Display for Message<K, R> {
                 if let Some(Vote { ballot, value }) = accepted {
                     write!(f, " voted {value} in {ballot}")?;
                 }
-                forgotten.map_or(Ok(()), |upto| write!(f, " forgotten to {upto}"))
+                if let Some(forgotten) = forgotten {
+                    write!(f, " forgotten to {forgotten}")?;
+                }
+                Ok(())
             }
             Self::Accept { key, ballot, register, next } => {
                 write!(f, "Accept {key} {ballot} {register}")?;
-                next.map_or(Ok(()), |next| write!(f, ", next {next}"))
+                if let Some(next) = next {
+                    write!(f, ", next {next}")?;
+                }
+                Ok(())
             }
             Self::Accepted { key, ballot } => write!(f, "Accepted {key} {ballot}"),
             Self::Refused { key, ballot, promised, .. } => write!(f, "Refused {key} {ballot} for {promised}"),
@@ -74,7 +81,7 @@ impl<K: fmt::Display, C: fmt::Display, S: fmt::Display, R: fmt::Display> fmt::Di
         match self {
             Self::Changed { key, change, before, register } => {
                 write!(f, "{key} {change}: {register}, was ")?;
-                value(before.as_ref(), f)
+                write_value(before.as_ref(), f)
             }
             Self::Unknown { key, change } => write!(f, "{key} {change}: unknown"),
             Self::Collected(key) => write!(f, "{key} is collected"),
@@ -85,7 +92,7 @@ impl<K: fmt::Display, C: fmt::Display, S: fmt::Display, R: fmt::Display> fmt::Di
     }
 }
 
-/// Shown as `x put red`, `collect x`, `members n1 n2 n3`.
+/// Formats a request as, for example, `x put red`, `collect x` or `members n1 n2 n3`.
 impl<K: fmt::Display, C: fmt::Display> fmt::Display for Request<K, C> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
@@ -99,25 +106,27 @@ impl<K: fmt::Display, C: fmt::Display> fmt::Display for Request<K, C> {
     }
 }
 
-/// Parses the text that `Display` shows. A key is one word, but not `collect` or `members`.
+/// Parses the format that `Display` produces. A key can be any single word except `collect` and `members`.
 impl<K: FromStr, C: FromStr<Err: fmt::Display>> FromStr for Request<K, C> {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        let (first, rest) = text.trim().split_once(' ').unwrap_or((text.trim(), ""));
-        let key = |word: &str| word.trim().parse().map_err(|_| format!("invalid key {word:?} in the request {text:?}"));
-        match first {
-            "collect" => key(rest).map(Self::Collect),
+        let (first_word, rest) = text.trim().split_once(' ').unwrap_or((text.trim(), ""));
+        let parse_key =
+            |word: &str| word.trim().parse().map_err(|_| format!("invalid key {word:?} in the request {text:?}"));
+
+        match first_word {
+            "collect" => parse_key(rest).map(Self::Collect),
             "members" => {
-                let node = |word: &str| word.trim_start_matches('n').parse::<u8>().ok().map(NodeId::try_from);
-                let members: Option<NodeSet> = rest.split_whitespace().map(|word| node(word)?.ok()).collect();
+                let parse_node = |word: &str| word.trim_start_matches('n').parse::<u8>().ok().map(NodeId::try_from);
+                let members: Option<NodeSet> = rest.split_whitespace().map(|word| parse_node(word)?.ok()).collect();
                 let members = members.filter(|members| !members.is_empty());
                 members.map(Self::Members).ok_or_else(|| {
                     format!("invalid request {text:?}: expected a list of nodes, such as `members n1 n2`")
                 })
             }
             _ => Ok(Self::Change(
-                key(first)?,
+                parse_key(first_word)?,
                 rest.parse().map_err(|error| format!("invalid request {text:?}: {error}"))?,
             )),
         }

@@ -1,12 +1,12 @@
-//! Batching of commands that arrive together.
+//! Batches commands that arrive together, so that a leader can propose them in a single message.
 
 use alloc::vec::Vec;
 
 use paxos_messages::multi::Request;
 use paxos_process::{EffectsOf, Event, EventOf, Process};
 
-/// Handles several events, like [`Process::step_all`], but passes each run of two or more consecutive commands to
-/// `propose`.
+/// Handles several events like [`Process::step_all`], but batches commands: each run of two or more consecutive
+/// commands is passed to `propose` in a single call.
 pub fn step_together<P: Process<Request = Request<V>>, V>(
     process: &mut P,
     events: impl IntoIterator<Item = EventOf<P>>,
@@ -15,8 +15,13 @@ pub fn step_together<P: Process<Request = Request<V>>, V>(
 ) {
     let mut events = events.into_iter();
     if matches!(events.size_hint(), (_, Some(0 | 1))) {
-        return events.for_each(|event| process.step(event, out));
+        // There is at most one event, so there is nothing to batch.
+        for event in events {
+            process.step(event, out);
+        }
+        return;
     }
+
     let mut commands = Vec::new();
     loop {
         let event = events.next();
@@ -28,11 +33,17 @@ pub fn step_together<P: Process<Request = Request<V>>, V>(
             commands.push(command);
             continue;
         }
+
+        // The run of commands has ended, so propose it before handling the event that follows.
         match commands.len() {
             0 => {}
-            1 => commands.drain(..).for_each(|one| process.step(Event::Request(Request::Propose(one)), out)),
+            1 => {
+                let command = commands.remove(0);
+                process.step(Event::Request(Request::Propose(command)), out);
+            }
             _ => propose(process, core::mem::take(&mut commands), out),
         }
+
         let Some(event) = event else { return };
         process.step(event, out);
     }
