@@ -1,4 +1,4 @@
-//! Commands, their conflicts and their dependencies.
+//! The [`Command`] trait that applications implement, and the types that describe conflicts and dependencies.
 
 mod keys;
 
@@ -9,58 +9,61 @@ use paxos_process::{NodeId, Value};
 
 pub use keys::{Cell, Highest, Keys, Numbers};
 
-/// A command of the application. All functions must give the same result on every node.
+/// A command for the replicated state machine. Every method must be deterministic, so that it gives the same result on
+/// every node.
 pub trait Command: Value {
-    /// The name of a part of the state.
+    /// Identifies one part of the application's state.
     type Key: Value;
-    /// The state of one key.
+    /// The state stored under one key.
     type State: Value + Default;
-    /// The result of a command.
+    /// The result of executing a command.
     type Answer: Value;
 
-    /// The keys that the command needs. They decide which commands conflict.
+    /// Returns which keys the command reads or writes. This determines which commands conflict.
     fn access(&self) -> Access<Self::Key>;
 
-    /// Executes a command that [writes](Access::Writes), on the state of its key.
+    /// Executes a command that [writes](Access::Writes), given the state of its key.
     fn write(&self, state: &mut Self::State) -> Self::Answer;
 
-    /// Executes a command that reads. It may look only at the keys that [`access`](Self::access) names.
+    /// Executes a read-only command. It may read only the keys that [`access`](Self::access) declares.
     fn read(&self, keys: &Keys<Self>) -> Self::Answer;
 
-    /// About the size of the command in bytes. It limits the size of messages, and the memory for old commands.
+    /// Returns the approximate size of the command in bytes. The replica uses it to limit the size of messages and the
+    /// memory taken by retained commands.
     fn bytes(&self) -> usize;
 
-    /// About the size of a key and its state in bytes.
+    /// Returns the approximate size of a key and its state in bytes.
     fn bytes_of(key: &Self::Key, state: &Self::State) -> usize;
 
-    /// Two numbers of your choice, such as the number and the size of the values. [`Keys::totals`] has their sums. They
-    /// must be 0 for the default state.
+    /// Returns two application-defined counters for a key, such as the number of values and their size.
+    /// [`Keys::totals`] sums them over all keys. Both must be 0 for the default state.
     fn counts_of(_key: &Self::Key, _state: &Self::State) -> [u64; 2] {
         [0; 2]
     }
 }
 
-/// What a command does with which keys.
+/// The keys that a command accesses, and whether it reads or writes them.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum Access<K> {
-    /// It can change this key.
+    /// The command may modify this key.
     Writes(K),
-    /// It reads this key.
+    /// The command reads this key.
     Reads(K),
-    /// It can read all keys, for example a range of them.
+    /// The command may read any key, as a range query does.
     ReadsAll,
 }
 
 impl<K: PartialEq> Access<K> {
-    /// Whether the order of two commands matters: one of them writes a key that the other one reads or writes.
+    /// Whether two commands conflict, meaning that one of them writes a key that the other reads or writes. The
+    /// execution order matters only for conflicting commands.
     #[must_use]
     pub fn conflicts(&self, other: &Self) -> bool {
-        let is_shared = self.key().zip(other.key()).is_none_or(|(one, other)| one == other);
-        is_shared && (self.writes() || other.writes())
+        let keys_overlap = self.key().zip(other.key()).is_none_or(|(key, other_key)| key == other_key);
+        keys_overlap && (self.writes() || other.writes())
     }
 
-    /// The key, or `None` for all keys.
+    /// The key that is accessed, or `None` if the command may read all keys.
     #[must_use]
     pub const fn key(&self) -> Option<&K> {
         match self {
@@ -69,18 +72,18 @@ impl<K: PartialEq> Access<K> {
         }
     }
 
-    /// Whether the command can change its key.
+    /// Whether the command may modify its key.
     #[must_use]
     pub const fn writes(&self) -> bool {
         matches!(self, Self::Writes(_))
     }
 }
 
-/// The value of one instance of Paxos.
+/// The value that the nodes agree on for a command ID, using one instance of Paxos.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum Content<C> {
-    /// Nothing. A recovery proposes it if it is certain that the command was not committed.
+    /// A no-op, which recovery proposes when it is certain that the command was not committed.
     Noop,
     /// The command and its dependencies.
     Command(C, Deps),
@@ -94,31 +97,33 @@ impl<C> Content<C> {
     }
 }
 
-/// A set of commands, as the highest one of each owner. Each also *covers* all earlier commands of its owner. So the
-/// dependencies of a command are small, however many conflicting commands came before it.
+/// A dependency set, stored as the highest command ID of each owner.
+///
+/// Each entry also *covers* all earlier commands of the same owner. This keeps a command's dependencies small, however
+/// many conflicting commands came before it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Deps(Vec<CommandId>);
 
 impl Deps {
-    /// The highest number of this owner, or 0.
+    /// Returns the highest command number of `owner` in the set, or 0 if there is none.
     #[must_use]
     pub fn of(&self, owner: NodeId) -> u64 {
         self.iter().find(|id| id.owner == owner).map_or(0, |id| id.number)
     }
 
-    /// Whether the set contains this command.
+    /// Whether the set contains `id`, either as an entry or because it has a later command of the same owner.
     #[must_use]
     pub fn covers(&self, id: CommandId) -> bool {
         id.number <= self.of(id.owner)
     }
 
-    /// The highest command of each owner, in the order of the owners.
+    /// Iterates over the highest command of each owner, in order of owner.
     pub fn iter(&self) -> impl Iterator<Item = CommandId> {
         self.0.iter().copied()
     }
 
-    /// Adds a command, and all earlier ones of its owner.
+    /// Adds a command, which implicitly adds all earlier commands of its owner.
     pub fn add(&mut self, id: CommandId) {
         match self.0.binary_search_by_key(&id.owner, |highest| highest.owner) {
             Ok(position) => self.0[position] = self.0[position].max(id),
@@ -126,33 +131,37 @@ impl Deps {
         }
     }
 
-    /// Adds all commands of another set.
+    /// Adds all the commands in `other`.
     pub fn merge(&mut self, other: &Self) {
-        other.iter().for_each(|id| self.add(id));
-    }
-
-    /// The first command of this owner that is not in the set.
-    pub(crate) fn next(&self, owner: NodeId) -> CommandId {
-        CommandId { owner, number: self.of(owner).saturating_add(1) }
-    }
-
-    /// Adds the next commands of this owner, as long as `belongs` returns true.
-    pub(crate) fn advance(&mut self, owner: NodeId, mut belongs: impl FnMut(CommandId) -> bool) {
-        while belongs(self.next(owner)) {
-            self.add(self.next(owner));
+        for id in other.iter() {
+            self.add(id);
         }
     }
 
-    /// The commands of this owner that are not in this set, but in `larger`.
-    pub(crate) fn until(&self, larger: &Self, owner: NodeId) -> impl Iterator<Item = CommandId> + use<> {
-        (self.next(owner).number..=larger.of(owner)).map(move |number| CommandId { owner, number })
+    /// Returns the first command of `owner` that is not in the set.
+    pub(crate) fn next_id(&self, owner: NodeId) -> CommandId {
+        CommandId { owner, number: self.of(owner).saturating_add(1) }
+    }
+
+    /// Adds consecutive commands of `owner` for as long as `should_add` returns true.
+    pub(crate) fn extend_while(&mut self, owner: NodeId, mut should_add: impl FnMut(CommandId) -> bool) {
+        while should_add(self.next_id(owner)) {
+            self.add(self.next_id(owner));
+        }
+    }
+
+    /// Iterates over the commands of `owner` that `larger` covers and this set doesn't.
+    pub(crate) fn gap_to(&self, larger: &Self, owner: NodeId) -> impl Iterator<Item = CommandId> + use<> {
+        (self.next_id(owner).number..=larger.of(owner)).map(move |number| CommandId { owner, number })
     }
 }
 
 impl FromIterator<CommandId> for Deps {
     fn from_iter<I: IntoIterator<Item = CommandId>>(ids: I) -> Self {
         let mut deps = Self::default();
-        ids.into_iter().for_each(|id| deps.add(id));
+        for id in ids {
+            deps.add(id);
+        }
         deps
     }
 }

@@ -1,4 +1,4 @@
-//! What a node knows about the commands. All of this follows from its records.
+//! The consensus instances of a node, one per command. All of this state can be rebuilt from the node's records.
 
 use alloc::{
     collections::{BTreeMap, BTreeSet},
@@ -11,159 +11,185 @@ use paxos_process::{NodeId, Process as _};
 
 use crate::{Access, Command, Content, Deps, Record};
 
-/// A command that this node has not executed yet.
+/// A node's state for an *open* command, which is one that it hasn't executed yet.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct Instance<C> {
-    /// The command and its first dependencies, as its owner has proposed them.
-    pub(crate) first: Option<(C, Deps)>,
-    /// The answer of this node to the `PreAccept`.
-    pub(crate) answered: Option<Deps>,
-    /// The promise and the vote of this node, by the rules of Basic Paxos.
+    /// The command and its initial dependencies, as proposed by its owner.
+    pub(crate) proposal: Option<(C, Deps)>,
+    /// The dependencies that this node sent in reply to the `PreAccept`.
+    pub(crate) replied_deps: Option<Deps>,
+    /// The Basic Paxos acceptor that holds this node's promise and vote.
     pub(crate) acceptor: Acceptor<Content<C>>,
+    /// The chosen content, once this node has learned it.
     pub(crate) committed: Option<Content<C>>,
 }
 
 impl<C: Command> Instance<C> {
-    const NEW: Self = Self { first: None, answered: None, acceptor: Acceptor::new(), committed: None };
+    const EMPTY: Self = Self { proposal: None, replied_deps: None, acceptor: Acceptor::new(), committed: None };
 
-    /// The command and its first dependencies, if this node has added nothing to them.
-    pub(crate) fn matching(&self) -> Option<&(C, Deps)> {
-        self.first.as_ref().filter(|(_, first)| self.answered.as_ref() == Some(first))
+    /// Returns the owner's proposal if this node pre-accepted it without adding any dependencies.
+    pub(crate) fn matching_proposal(&self) -> Option<&(C, Deps)> {
+        self.proposal.as_ref().filter(|(_, initial_deps)| self.replied_deps.as_ref() == Some(initial_deps))
     }
 
+    /// Returns the records that recreate this instance when they are replayed.
     pub(crate) fn checkpoint(&self, id: CommandId) -> impl Iterator<Item = Record<C>> {
-        let seen = |(command, first)| Record::Seen { id, command, first, answered: self.answered.clone() };
-        let votes = self.acceptor.checkpoint().into_iter().map(move |record| Record::Of(id, record));
-        let committed = self.committed.clone().map(|content| Record::Committed(id, content));
-        self.first.clone().map(seen).into_iter().chain(votes).chain(committed)
+        let to_seen_record =
+            |(command, first)| Record::Seen { id, command, first, answered: self.replied_deps.clone() };
+        let acceptor_records = self.acceptor.checkpoint().into_iter().map(move |record| Record::Of(id, record));
+        let commit_record = self.committed.clone().map(|content| Record::Committed(id, content));
+        self.proposal.clone().map(to_seen_record).into_iter().chain(acceptor_records).chain(commit_record)
     }
 }
 
-/// The ballot of the slow path. Only the owner uses round 0, and `Ballot::FAST` has node 0.
+/// Returns the ballot that `owner` uses on the slow path. Round 0 is reserved for the owner, and the node is at least 1
+/// because `Ballot::FAST` uses node 0.
 pub(crate) fn slow_ballot(owner: NodeId) -> Ballot {
     Ballot { round: 0, node: owner.max(NodeId(1)) }
 }
 
-/// All commands that this node has heard of.
+/// All the commands that this node has heard of, both open and executed.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct Instances<C: Command> {
+    /// The commands that haven't been executed yet.
     pub(crate) open: BTreeMap<CommandId, Instance<C>>,
-    /// What the open commands do, as far as this node knows, and their IDs by their keys.
+    /// How each open command accesses the keys, if this node has seen the command.
     accesses: BTreeMap<CommandId, Access<C::Key>>,
-    by_key: BTreeMap<Option<C::Key>, BTreeSet<CommandId>>,
-    pub(crate) executed: Executed,
-    /// The highest commands that any message has named. The node may lack earlier ones.
-    pub(crate) known: Deps,
-    /// For each owner, the commands until the first one whose key this node does not know.
-    pub(crate) gapless: Deps,
-    /// For each owner, the commands until the first one that is not committed here.
-    pub(crate) committed: Deps,
+    /// The IDs in `accesses`, indexed by key. Commands that read all keys are listed under `None`.
+    ids_by_key: BTreeMap<Option<C::Key>, BTreeSet<CommandId>>,
+    pub(crate) executed: ExecutedSet,
+    /// The highest command of each owner that any message has mentioned. The node may be missing earlier ones.
+    pub(crate) highest_known: Deps,
+    /// Each owner's commands up to the first gap, where a gap is a command whose key this node doesn't know.
+    pub(crate) indexed_prefix: Deps,
+    /// Each owner's commands up to the first one that is not committed at this node.
+    pub(crate) committed_prefix: Deps,
 }
 
 impl<C: Command> Instances<C> {
     pub(crate) fn new() -> Self {
-        let (open, accesses, by_key, executed, known, gapless, committed) = Default::default();
-        Self { open, accesses, by_key, executed, known, gapless, committed }
+        Self {
+            open: BTreeMap::new(),
+            accesses: BTreeMap::new(),
+            ids_by_key: BTreeMap::new(),
+            executed: ExecutedSet::default(),
+            highest_known: Deps::default(),
+            indexed_prefix: Deps::default(),
+            committed_prefix: Deps::default(),
+        }
     }
 
-    /// The instance of a command that is not executed.
+    /// Returns the instance of an unexecuted command, creating it if necessary.
     pub(crate) fn entry(&mut self, id: CommandId) -> &mut Instance<C> {
-        self.known.add(id);
-        self.open.entry(id).or_insert(Instance::NEW)
+        self.highest_known.add(id);
+        self.open.entry(id).or_insert(Instance::EMPTY)
     }
 
     pub(crate) fn promised(&self, id: CommandId) -> Option<Ballot> {
         self.open.get(&id)?.acceptor.promised()
     }
 
-    /// The content of a command that is committed, but not executed.
-    pub(crate) fn content(&self, id: CommandId) -> Option<&Content<C>> {
+    /// Returns the content of a command that is committed but not yet executed.
+    pub(crate) fn committed_content(&self, id: CommandId) -> Option<&Content<C>> {
         self.open.get(&id)?.committed.as_ref()
     }
 
     pub(crate) fn is_committed(&self, id: CommandId) -> bool {
-        self.executed.contains(id) || self.content(id).is_some()
+        self.executed.contains(id) || self.committed_content(id).is_some()
     }
 
-    /// Notes what an open command does.
+    /// Indexes an open command by the key that it accesses.
     pub(crate) fn index(&mut self, id: CommandId, access: Access<C::Key>) {
-        self.by_key.entry(access.key().cloned()).or_default().insert(id);
+        self.ids_by_key.entry(access.key().cloned()).or_default().insert(id);
         self.accesses.insert(id, access);
     }
 
-    /// The number of open commands of `owner` with this key.
+    /// Returns the number of open commands that `owner` has on `key`.
     pub(crate) fn count_open(&self, key: &Option<C::Key>, owner: NodeId) -> usize {
-        self.by_key.get(key).map_or(0, |ids| ids.range(CommandId::upto(owner, u64::MAX)).count())
+        self.ids_by_key.get(key).map_or(0, |ids| ids.range(CommandId::upto(owner, u64::MAX)).count())
     }
 
-    /// The open commands in `among` that conflict with the command `id`.
-    pub(crate) fn conflicts(&self, id: CommandId, access: &Access<C::Key>, among: &Deps) -> Vec<CommandId> {
-        let sets: Vec<_> = match access.key() {
-            Some(key) => [Some(key.clone()), None].iter().filter_map(|key| self.by_key.get(key)).collect(),
-            None => self.by_key.values().collect(),
+    /// Returns the open commands in `candidates` that conflict with command `id`, whose access is `access`.
+    pub(crate) fn conflicts(&self, id: CommandId, access: &Access<C::Key>, candidates: &Deps) -> Vec<CommandId> {
+        let id_sets: Vec<_> = match access.key() {
+            Some(key) => [Some(key.clone()), None].iter().filter_map(|key| self.ids_by_key.get(key)).collect(),
+            None => self.ids_by_key.values().collect(),
         };
-        let mut found = Vec::new();
-        for (ids, last) in sets.into_iter().flat_map(|ids| among.iter().map(move |last| (ids, last))) {
-            let covered = ids.range(CommandId::upto(last.owner, last.number));
-            found.extend(covered.filter(|other| **other != id && self.accesses[*other].conflicts(access)));
-        }
-        found
-    }
 
-    /// Removes an executed command. Returns its instance, and its key if this node has known it.
-    pub(crate) fn close(&mut self, id: CommandId) -> (Option<Instance<C>>, Option<Option<C::Key>>) {
-        self.executed.insert(id);
-        let key = self.accesses.remove(&id).map(|access| access.key().cloned());
-        if let Some((key, ids)) = key.as_ref().and_then(|key| Some((key, self.by_key.get_mut(key)?))) {
-            ids.remove(&id);
-            if ids.is_empty() {
-                self.by_key.remove(key);
+        let mut conflicting = Vec::new();
+        for ids in id_sets {
+            for highest in candidates.iter() {
+                let covered = ids.range(CommandId::upto(highest.owner, highest.number));
+                conflicting.extend(covered.filter(|other| **other != id && self.accesses[*other].conflicts(access)));
             }
         }
+        conflicting
+    }
+
+    /// Marks a command as executed and removes it from the open commands. Returns its instance, and its key if the
+    /// command had been indexed.
+    pub(crate) fn close(&mut self, id: CommandId) -> (Option<Instance<C>>, Option<Option<C::Key>>) {
+        self.executed.insert(id);
+
+        let key = self.accesses.remove(&id).map(|access| access.key().cloned());
+        if let Some(key) = &key
+            && let Some(ids) = self.ids_by_key.get_mut(key)
+        {
+            ids.remove(&id);
+            if ids.is_empty() {
+                self.ids_by_key.remove(key);
+            }
+        }
+
         (self.open.remove(&id), key)
     }
 
-    /// Updates `gapless` and `committed`, after news about a command of this owner.
-    pub(crate) fn advance(&mut self, owner: NodeId) {
-        let Self { open, accesses, executed, gapless, committed, .. } = self;
-        let is_committed = |id| executed.contains(id) || open.get(&id).is_some_and(|open| open.committed.is_some());
-        gapless.advance(owner, |id| accesses.contains_key(&id) || is_committed(id));
-        committed.advance(owner, is_committed);
+    /// Extends `indexed_prefix` and `committed_prefix` after this node has learned more about a command of `owner`.
+    pub(crate) fn advance_prefixes(&mut self, owner: NodeId) {
+        let Self { open, accesses, executed, indexed_prefix, committed_prefix, .. } = self;
+        let is_committed =
+            |id| executed.contains(id) || open.get(&id).is_some_and(|instance| instance.committed.is_some());
+        indexed_prefix.extend_while(owner, |id| accesses.contains_key(&id) || is_committed(id));
+        committed_prefix.extend_while(owner, is_committed);
     }
 
-    /// The commands of this owner in `among` that are not committed here, the oldest first.
-    pub(crate) fn missing(&self, among: &Deps, owner: NodeId) -> impl Iterator<Item = CommandId> {
-        self.committed.until(among, owner).filter(|id| !self.is_committed(*id))
+    /// Iterates over the commands of `owner` in `candidates` that are not committed at this node, oldest first.
+    pub(crate) fn uncommitted(&self, candidates: &Deps, owner: NodeId) -> impl Iterator<Item = CommandId> {
+        self.committed_prefix.gap_to(candidates, owner).filter(|id| !self.is_committed(*id))
     }
 }
 
-/// The commands that a node has executed, with the no-ops. Commands that do not conflict are executed in any order, so
-/// this set can have gaps.
+/// The commands that a node has executed, including no-ops. Commands that don't conflict can execute in any order, so
+/// the set can have gaps.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
-pub(crate) struct Executed {
-    /// The commands of each owner until the first gap, and those after it.
-    pub(crate) gapless: Deps,
-    pub(crate) later: BTreeSet<CommandId>,
+pub(crate) struct ExecutedSet {
+    /// Each owner's executed commands up to the first gap.
+    pub(crate) prefix: Deps,
+    /// The executed commands that come after a gap.
+    pub(crate) after_gap: BTreeSet<CommandId>,
 }
 
-impl Executed {
+impl ExecutedSet {
     pub(crate) fn contains(&self, id: CommandId) -> bool {
-        self.gapless.covers(id) || self.later.contains(&id)
+        self.prefix.covers(id) || self.after_gap.contains(&id)
     }
 
     pub(crate) fn len(&self) -> u64 {
-        self.gapless.iter().fold(self.later.len() as u64, |sum, last| sum.saturating_add(last.number))
+        self.prefix.iter().fold(self.after_gap.len() as u64, |sum, highest| sum.saturating_add(highest.number))
     }
 
     pub(crate) fn insert(&mut self, id: CommandId) {
-        if !self.gapless.covers(id) {
-            self.later.insert(id);
+        if !self.prefix.covers(id) {
+            self.after_gap.insert(id);
         }
-        self.gapless.advance(id.owner, |next| self.later.remove(&next));
+        self.prefix.extend_while(id.owner, |next| self.after_gap.remove(&next));
     }
 
-    pub(crate) fn merge(&mut self, gapless: &Deps, later: impl Iterator<Item = CommandId>) {
-        self.gapless.merge(gapless);
-        core::mem::take(&mut self.later).into_iter().chain(later).for_each(|id| self.insert(id));
+    pub(crate) fn merge(&mut self, prefix: &Deps, after_gap: impl Iterator<Item = CommandId>) {
+        self.prefix.merge(prefix);
+        // The longer prefix may have closed gaps, so insert this set's own commands again as well.
+        for id in core::mem::take(&mut self.after_gap).into_iter().chain(after_gap) {
+            self.insert(id);
+        }
     }
 }

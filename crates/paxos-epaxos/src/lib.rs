@@ -38,7 +38,7 @@
 //!   - `execution.rs` computes the execution order.
 //!   - `recovery.rs` completes a command whose owner has stopped, and `suspicion.rs` decides when to do so.
 //!   - `catch_up.rs` and `snapshot.rs` bring a node up to date after it has missed commands.
-//!   - `short.rs` avoids sending a large command more than once.
+//!   - `short_forms.rs` avoids sending a large command more than once.
 //!   - `past.rs` stops a node that was started from an outdated copy of its data.
 //! - `observed.rs` defines what checkers can observe.
 //!
@@ -85,8 +85,8 @@
 //!   that owner's lower numbers.
 //! - **The owner votes last in the fast ballot**, and commits only once that vote is on its disk. If an owner reports
 //!   no vote during recovery, it therefore cannot have committed, even if it has restarted.
-//! - **Requests are retransmitted** until they are answered. A node that knows the result replies to every request with
-//!   it.
+//! - **Requests are retransmitted** until a reply arrives. A node that already knows the outcome sends it in reply to
+//!   every request.
 //! - **A late report ends the validation step of recovery immediately** if it contains a vote or comes from the owner.
 //!   The paper waits first.
 //! - **A no-op doesn't conflict with anything.** Instead, a node never forgets that it has seen a command on a key.

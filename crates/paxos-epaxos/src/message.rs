@@ -9,15 +9,15 @@ use paxos_messages::{Ballot, CommandId, Phase, Timed, Timeouts, Vote, single};
 
 use crate::{Cell, Command, Content, Deps, Numbers};
 
-/// An event of a replica.
+/// An input to a [`Replica`](crate::Replica): its startup, a message, a timeout or a request.
 pub type Event<C> = paxos_process::Event<Message<C>, Timer, Request<C>>;
-/// The effects of a replica.
+/// The messages, records, timer operations and outputs that a [`Replica`](crate::Replica) produces in a step.
 pub type Effects<C> = paxos_process::Effects<Message<C>, Record<C>, Timer, Output<C>>;
 
-/// A message between nodes. In each, `id` is the command that it is about.
+/// A message between nodes. The `id` field identifies the command that the message concerns.
 ///
-/// With [`sending_once`](crate::Replica::sending_once), an owner also sends `Waiting`, `PreAcceptOk` and `AcceptOk`, as
-/// short forms of `PreAccept`, `Accept` and `Commit`.
+/// With [`sending_once`](crate::Replica::sending_once), an owner also uses `Waiting`, `PreAcceptOk` and `AcceptOk` as
+/// short forms of `PreAccept`, `Accept` and `Commit`, respectively.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[cfg_attr(
@@ -29,45 +29,51 @@ pub type Effects<C> = paxos_process::Effects<Message<C>, Record<C>, Timer, Outpu
 )]
 #[expect(missing_docs, reason = "the text of each variant explains its fields")]
 pub enum Message<C: Command> {
-    /// The owner proposes a command, with the conflicts that it knows. These are its *first* dependencies.
+    /// The owner proposes a command. `deps` holds its *initial dependencies*, the conflicts that the owner knows of.
     PreAccept { id: CommandId, command: C, deps: Deps },
-    /// The first dependencies, and the conflicts that the sender knows.
+    /// The reply to `PreAccept`. `deps` holds the initial dependencies plus any other conflicts that the sender knows
+    /// of.
     PreAcceptOk { id: CommandId, deps: Deps },
-    /// Phase 2a of Paxos: the slow path of the owner, or the end of a recovery.
+    /// Paxos phase 2a, which requests a vote. It is used on the owner's slow path and as the last step of recovery.
     Accept { id: CommandId, ballot: Ballot, content: Content<C> },
-    /// Phase 2b of Paxos.
+    /// Paxos phase 2b: the sender has voted in `ballot`.
     AcceptOk { id: CommandId, ballot: Ballot },
-    /// This content is chosen.
+    /// Announces that `content` has been chosen for the command.
     Commit { id: CommandId, content: Content<C> },
-    /// Phase 1a of Paxos: a node begins a recovery.
+    /// Paxos phase 1a: the sender starts to recover the command in `ballot`.
     Recover { id: CommandId, ballot: Ballot },
-    /// Phase 1b of Paxos.
+    /// Paxos phase 1b: the sender promises `ballot` and reports what it knows about the command.
     RecoverOk { id: CommandId, ballot: Ballot, report: Report<C> },
-    /// "The owner may have committed this command with these first dependencies. Do you know of a contradiction?"
+    /// Asks whether the receiver knows of a command that contradicts the initial dependencies `deps`. A recovering node
+    /// sends it when the owner may have committed them on the fast path.
     Validate { id: CommandId, ballot: Ballot, command: C, deps: Deps },
-    /// The conflicting commands that would have no order with it. With `is_refuted`, such a command is committed.
-    /// `doubts` are not committed at the sender, so they may still get an order.
+    /// The reply to `Validate`, which reports the conflicting commands that would be left unordered with respect to
+    /// `id`. `is_refuted` is true if one of them is committed. `doubts` lists those that aren't committed at the
+    /// sender, and so may still become ordered.
     ValidateOk { id: CommandId, ballot: Ballot, is_refuted: bool, doubts: Vec<CommandId> },
-    /// A recovery waits for other commands. It has found this many nodes that added nothing to the first dependencies.
+    /// Announces that the recovery of `id` is waiting for other commands. `matching` is its number of *witnesses*, the
+    /// nodes that added nothing to the initial dependencies.
     Waiting { id: CommandId, matching: u8 },
-    /// The sender has promised a higher ballot.
+    /// Rejects a request because the sender has promised the higher ballot `promised`.
     Refused { id: CommandId, promised: Ballot },
-    /// The sender runs. It has heard of the commands in `known`, and all those in `committed` are committed there.
+    /// Shows that the sender is alive. It has heard of the commands in `known` and has committed all those in
+    /// `committed`.
     Heartbeat { known: Deps, committed: Deps },
-    /// Asks for the contents of committed commands.
+    /// Requests the contents of committed commands that the sender has missed.
     Fetch { ids: Vec<CommandId> },
-    /// The answer to `Fetch`.
+    /// The reply to `Fetch`.
     Commits { contents: Vec<(CommandId, Content<C>)> },
-    /// The sender has executed the command, and no longer has its content. Ask it for a snapshot.
+    /// The sender has executed the command and discarded its content, so the receiver should request a snapshot.
     Gone { id: CommandId },
-    /// Asks for the page `index` of `snapshot`, or else for the first page of a snapshot that contains the command.
+    /// Requests page `index` of `snapshot`. If that page is unavailable, the reply is the first page of a snapshot that
+    /// includes command `id`.
     FetchPage { id: CommandId, snapshot: u64, index: u32 },
-    /// The answer to `FetchPage`.
+    /// The reply to `FetchPage`.
     Page(Box<Page<C::Key, C::State>>),
 }
 
 impl<C: Command> Message<C> {
-    /// The command that the message is about, if there is only one.
+    /// The command that the message concerns, if there is exactly one.
     #[must_use]
     pub const fn id(&self) -> Option<CommandId> {
         match self {
@@ -91,7 +97,7 @@ impl<C: Command> Message<C> {
         }
     }
 
-    /// The ballot of the message, if it has one.
+    /// The ballot that the message belongs to, if any.
     #[must_use]
     pub const fn ballot(&self) -> Option<Ballot> {
         match self {
@@ -106,7 +112,8 @@ impl<C: Command> Message<C> {
         }
     }
 
-    /// The phase of the message. The whole recovery until its `Accept` counts as an election.
+    /// The protocol phase that the message belongs to. Every step of recovery before its `Accept` counts as an
+    /// election.
     #[must_use]
     pub const fn phase(&self) -> Phase {
         match self {
@@ -128,19 +135,19 @@ impl<C: Command> Message<C> {
     }
 }
 
-/// What a node tells a recovery about a command.
+/// What a node reports about a command in its reply to `Recover`.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum Report<C> {
-    /// The node has not helped to commit the command.
+    /// The node has neither voted nor pre-accepted the command with its initial dependencies.
     Nothing,
-    /// It has pre-accepted the command, and added nothing to these first dependencies.
+    /// The node pre-accepted the command without adding to these initial dependencies, which makes it a *witness*.
     Matching(C, Deps),
-    /// Its vote in the highest ballot.
+    /// The node has voted, and this is its vote with the highest ballot.
     Voted(Vote<Content<C>>),
 }
 
-/// A record on the disk of a node.
+/// A change to a node's durable state, which the driver writes to disk and replays after a restart.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[cfg_attr(
@@ -151,22 +158,23 @@ pub enum Report<C> {
     ))
 )]
 pub enum Record<C: Command> {
-    /// The node has seen a command, in a `PreAccept` or in a `Validate`.
+    /// The node has received a command in a `PreAccept` or a `Validate`.
     Seen {
         /// The ID of the command.
         id: CommandId,
         /// The command.
         command: C,
-        /// Its first dependencies.
+        /// The command's initial dependencies.
         first: Deps,
-        /// The answer to the `PreAccept`. `None` after a `Validate`.
+        /// The dependencies that the node sent in reply to the `PreAccept`, or `None` if the command came in a
+        /// `Validate`.
         answered: Option<Deps>,
     },
-    /// A promise or a vote in the instance of this command.
+    /// A promise or a vote in this command's Paxos instance.
     Of(CommandId, single::Record<Content<C>>),
-    /// The chosen content. No message waits for this record.
+    /// The content chosen for a command. The node acts on a commit without waiting for this record to be synced.
     Committed(CommandId, Content<C>),
-    /// A page of a snapshot. The snapshot counts when its last page is there.
+    /// One page of a snapshot. The snapshot takes effect only once its last page has been recorded.
     Page(Box<Page<C::Key, C::State>>),
 }
 
@@ -174,11 +182,11 @@ pub enum Record<C: Command> {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum Timer {
-    /// Tell all nodes which commands are committed here.
+    /// Sends a heartbeat, which tells the other nodes which commands this node has committed.
     Heartbeat,
-    /// Repeat the requests that have had no answer since this timer last fired.
+    /// Retransmits the requests that have had no reply since this timer last fired.
     Retry,
-    /// Recover the commands that have not been committed since this timer last fired.
+    /// Starts recovery for commands that have remained uncommitted since this timer last fired.
     Suspicion,
 }
 
@@ -192,55 +200,57 @@ impl Timed for Timer {
     }
 }
 
-/// A request of the application.
+/// A request from the application to its replica.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Request<C> {
-    /// Execute this command on all nodes. It waits until the earlier commands of this node on its key are executed
-    /// here, unless the replica has a [pipeline](crate::Replica::pipelining). The replica does not limit the waiting
-    /// commands.
+    /// Proposes a command for execution on all nodes. The command is queued until this node has executed its own
+    /// earlier commands on the same key, unless [pipelining](crate::Replica::pipelining) is enabled. The replica
+    /// doesn't limit the length of the queue.
     Propose(C),
-    /// Recover this command now, and not only after a timeout. It is ignored if the node does not know of the command
-    /// before it, because all skipped numbers would need a recovery too.
+    /// Starts recovery of this command without waiting for a timeout. The request is ignored if the node doesn't know
+    /// of the owner's previous command, because every skipped number would then need to be recovered too.
     Recover(CommandId),
-    /// Forget the contents of all executed commands. A node that lacks one of them then needs a snapshot.
+    /// Discards the contents of all executed commands. A node that has missed one of them will then need a snapshot.
     Compact,
 }
 
-/// A report to the application.
+/// A notification from a replica to its application.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Output<C: Command> {
-    /// The content of a command is chosen. If it is a no-op, its owner proposes the command again, with a new ID.
+    /// The content of a command has been chosen. If it is a no-op, the owner proposes the command again under a new ID.
     Committed(CommandId, Content<C>),
-    /// A command was executed. After a restart, this can be reported again.
+    /// A command has been executed. The same command may be reported again after a restart.
     Executed {
         /// The ID of the command.
         id: CommandId,
         /// The command.
         command: C,
-        /// Its result.
+        /// The result of executing the command.
         answer: C::Answer,
-        /// Whether the application of this node has proposed the command since the node started.
+        /// Whether the local application proposed this command since the node last started.
         is_asked: bool,
     },
-    /// The node has merged a snapshot into its state. The commands in it are not reported.
+    /// The node has merged a snapshot into its state. The commands in the snapshot are not reported individually.
     Installed,
-    /// A command of this application was decided in a snapshot. It was executed, or it has become a no-op.
+    /// The outcome of a command that the local application proposed is unknown, because the command arrived as part of
+    /// a snapshot. It was either executed or replaced by a no-op.
     Unknown(C),
 }
 
-/// A part of a snapshot that fits into a message.
+/// One chunk of a snapshot, small enough to fit in a message.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Page<K, S> {
-    /// The number of executed commands in the snapshot. One node never sends two different snapshots with the same
-    /// number.
+    /// Identifies the snapshot by the number of executed commands in it. A node never sends two different snapshots
+    /// with the same number.
     pub snapshot: u64,
-    /// The position of this page, from 0.
+    /// The position of this page in the snapshot, counting from 0.
     pub index: u32,
-    /// Some of the keys.
+    /// This page's share of the keys.
     pub keys: Vec<(K, Cell<S>)>,
-    /// Some of the executed commands after a gap.
+    /// This page's share of the executed commands that come after a gap in their owner's numbers.
     pub later: Vec<CommandId>,
-    /// Only in the last page: the executed commands until the first gap, and the commands that concern all keys.
+    /// Set only on the last page. It holds each owner's executed commands up to the first gap, followed by the highest
+    /// commands that read all keys or write any key.
     pub end: Option<(Deps, Numbers)>,
 }

@@ -1,19 +1,20 @@
-//! The commands of scripts and examples. A text shows the order in which its parts were appended.
+//! A small command type for scripts and examples. Its writes append to a string, so the final string reveals the order
+//! in which they were executed.
 
 use alloc::{borrow::ToOwned as _, format, string::String, vec::Vec};
 use core::{fmt, str::FromStr};
 
 use crate::{Access, Command, Keys};
 
-/// A command for texts whose keys are letters. Its answer is the text after the command.
+/// A command on a map from single-character keys to strings. Its result is the text after the command has executed.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum Note {
-    /// Appends to a text: `x append a`.
+    /// Appends to a key's string, written as `x append a`.
     Append(char, String),
-    /// Reads a text: `x get`.
+    /// Reads a key's string, written as `x get`.
     Get(char),
-    /// Reads all texts at one moment: `all get`.
+    /// Reads all the strings atomically, written as `all get`.
     GetAll,
 }
 
@@ -68,7 +69,9 @@ impl FromStr for Note {
 
     fn from_str(text: &str) -> Result<Self, String> {
         let (key, rest) = text.trim().split_once(' ').unwrap_or_default();
-        match (key.parse(), rest.trim_start().split_once(' ').unwrap_or((rest.trim(), ""))) {
+        let operation = rest.trim_start().split_once(' ').unwrap_or((rest.trim(), ""));
+
+        match (key.parse(), operation) {
             (Ok(key), ("append", suffix)) if !suffix.is_empty() => Ok(Self::Append(key, suffix.trim().to_owned())),
             (Ok(key), ("get", "")) => Ok(Self::Get(key)),
             (Err(_), ("get", "")) if key == "all" => Ok(Self::GetAll),

@@ -1,7 +1,9 @@
-//! Translates the messages and outputs of a replica into facts for the checkers. Each command is a slot.
+//! Translates a replica's messages and outputs into facts for the invariant checkers, which treat each command ID as a
+//! slot.
 //!
-//! An answer to `PreAccept` that adds nothing is a vote in the fast ballot. The owner votes last there, and a value is
-//! chosen only with its vote: until then, it can still take the slow path, and a recovery can choose a no-op.
+//! A `PreAccept` reply that adds no dependencies counts as a vote in the fast ballot. The owner votes last in that
+//! ballot, and no value is chosen without its vote. Until then, the owner can still take the slow path and recovery can
+//! still choose a no-op.
 
 use alloc::{format, vec, vec::Vec};
 
@@ -11,64 +13,81 @@ use paxos_process::NodeSet;
 use crate::{Command, Content, Deps, Message, Output, Replica, Request, instance::Instance};
 
 impl<C: Command> Replica<C> {
-    /// Like [`Observed::said`], for a process that contains this replica and has other values.
-    pub fn said_as<V>(&self, message: &Message<C>, value: fn(Content<C>) -> V) -> Option<Fact<V>> {
-        let (id, ballot) = (message.id()?, message.ballot().unwrap_or(Ballot::FAST));
-        let (slot, instance) = (id.slot(), self.instances.open.get(&id));
+    /// Like [`Observed::said`], but for a process that wraps this replica and has its own value type. `to_value`
+    /// converts a content to that type.
+    pub fn said_as<V>(&self, message: &Message<C>, to_value: fn(Content<C>) -> V) -> Option<Fact<V>> {
+        let id = message.id()?;
+        let ballot = message.ballot().unwrap_or(Ballot::FAST);
+        let slot = id.slot();
+        let instance = self.instances.open.get(&id);
         let promised = || Fact::Promised { ballot, from: slot, votes: Vec::new() };
-        let proposed = |content| Fact::Proposed { slot, ballot, value: value(content), quorum: NodeSet::EMPTY };
+        let proposed = |content| Fact::Proposed { slot, ballot, value: to_value(content), quorum: NodeSet::EMPTY };
+
         match message {
-            _ if self.is_short(message) => None,
+            _ if self.is_short_form(message) => None,
             Message::PreAccept { command, deps, .. } => {
                 Some(Fact::All(vec![promised(), proposed(Content::Command(command.clone(), deps.clone()))]))
             }
             Message::Accept { content, .. } => Some(proposed(content.clone())),
             Message::PreAcceptOk { .. } | Message::AcceptOk { .. } => {
-                let vote = instance.and_then(|instance| self.vote_in(id, instance, value));
+                let vote = instance.and_then(|instance| self.observed_vote(id, instance, to_value));
                 Some(vote.map_or_else(promised, |vote| Fact::Voted { slot, vote }))
             }
-            Message::Commit { content, .. } => Some(learned(id, content, value)),
+            Message::Commit { content, .. } => Some(commit_facts(id, content, to_value)),
             Message::Recover { .. } => Some(Fact::Opened { ballot }),
             Message::RecoverOk { .. } => Some(promised()),
             _ => None,
         }
     }
 
-    /// Like [`Observed::memory`], or like [`Observed::memory_of`] for one slot. A committed command needs no promise
-    /// and no vote.
-    pub fn memory_as<V>(&self, only: Option<Slot>, value: fn(Content<C>) -> V) -> Memory<V> {
+    /// Like [`Observed::memory`], or like [`Observed::memory_of`] if `only_slot` is set, with each content converted by
+    /// `to_value`. Committed commands are left out, because their promises and votes are no longer needed.
+    pub fn memory_as<V>(&self, only_slot: Option<Slot>, to_value: fn(Content<C>) -> V) -> Memory<V> {
         let mut memory = Memory { promised: None, promises: Vec::new(), from: Slot(0), votes: Vec::new() };
-        let open = match only.map(|slot| (slot, CommandId::of(slot))) {
+        let instances = match only_slot.map(|slot| (slot, CommandId::of(slot))) {
             Some((slot, id)) if self.is_committed(id) => return Memory { from: slot.after(1), ..memory },
             Some((_, id)) => self.instances.open.range(id..=id),
             None => self.instances.open.range(..),
         };
-        for (id, instance) in open.filter(|(_, instance)| instance.committed.is_none()) {
-            let promised = instance.acceptor.promised().or(instance.answered.as_ref().map(|_| Ballot::FAST));
+
+        for (id, instance) in instances.filter(|(_, instance)| instance.committed.is_none()) {
+            let promised = instance.acceptor.promised().or(instance.replied_deps.as_ref().map(|_| Ballot::FAST));
             memory.promises.extend(promised.map(|ballot| (id.slot(), ballot)));
-            memory.votes.extend(self.vote_in(*id, instance, value).map(|vote| (id.slot(), vote)));
+            memory.votes.extend(self.observed_vote(*id, instance, to_value).map(|vote| (id.slot(), vote)));
         }
+
         memory.promises.sort_unstable();
         memory.votes.sort_unstable_by_key(|(slot, _)| *slot);
         memory
     }
 
-    fn vote_in<V>(&self, id: CommandId, instance: &Instance<C>, value: fn(Content<C>) -> V) -> Option<Vote<V>> {
-        let fast = || {
-            let (command, first) = instance.matching().filter(|_| id.owner != self.id)?.clone();
-            Some(Vote { ballot: Ballot::FAST, value: Content::Command(command, first) })
+    /// Returns this node's vote in an instance. If its acceptor hasn't voted, a matching `PreAccept` reply counts as a
+    /// vote in the fast ballot, except on the owner.
+    fn observed_vote<V>(
+        &self,
+        id: CommandId,
+        instance: &Instance<C>,
+        to_value: fn(Content<C>) -> V,
+    ) -> Option<Vote<V>> {
+        let fast_vote = || {
+            let (command, initial_deps) = instance.matching_proposal().filter(|_| id.owner != self.id)?.clone();
+            Some(Vote { ballot: Ballot::FAST, value: Content::Command(command, initial_deps) })
         };
-        let vote = instance.acceptor.accepted().cloned().or_else(fast)?;
-        Some(Vote { ballot: vote.ballot, value: value(vote.value) })
+        let vote = instance.acceptor.accepted().cloned().or_else(fast_vote)?;
+        Some(Vote { ballot: vote.ballot, value: to_value(vote.value) })
     }
 }
 
-fn learned<C: Command, V>(id: CommandId, content: &Content<C>, value: fn(Content<C>) -> V) -> Fact<V> {
-    let (slot, mut facts) = (id.slot(), Vec::new());
-    facts.push(Fact::Learned { slot, value: value(content.clone()) });
+/// Returns the facts that a commit establishes: the chosen value and, unless it is a no-op, its dependencies.
+fn commit_facts<C: Command, V>(id: CommandId, content: &Content<C>, to_value: fn(Content<C>) -> V) -> Fact<V> {
+    let slot = id.slot();
+    let mut facts = Vec::new();
+    facts.push(Fact::Learned { slot, value: to_value(content.clone()) });
+
     if let Content::Command(command, deps) = content {
         let access = command.access();
-        let (key, writes) = (access.key().map(|key| format!("{key:?}")), access.writes());
+        let key = access.key().map(|key| format!("{key:?}"));
+        let writes = access.writes();
         facts.push(Fact::Depends { slot, key, writes, deps: deps.iter().collect() });
     }
     Fact::All(facts)
@@ -86,7 +105,7 @@ impl<C: Command> Observed for Replica<C> {
 
     fn told(&self, output: &Output<C>) -> Option<Fact<Content<C>>> {
         match output {
-            Output::Committed(id, content) => Some(learned(*id, content, |content| content)),
+            Output::Committed(id, content) => Some(commit_facts(*id, content, |content| content)),
             Output::Executed { id, answer, .. } => {
                 Some(Fact::Executed { slot: id.slot(), answer: format!("{answer:?}") })
             }

@@ -1,4 +1,4 @@
-//! A node. This file passes each event to the rule that needs it, and applies the records.
+//! The [`Replica`] type, which dispatches each event to the rule that handles it and applies records to its state.
 
 mod acceptor;
 mod catch_up;
@@ -6,7 +6,7 @@ mod execution;
 mod past;
 mod proposer;
 mod recovery;
-mod short;
+mod short_forms;
 mod snapshot;
 mod suspicion;
 
@@ -17,42 +17,46 @@ use paxos_process::{BulkId, MissingPast, NodeId, NodeSet, Past, Process, Wait};
 use paxos_quorums::{Egalitarian, Quorums};
 
 use self::{
-    catch_up::{Fetching, Kept},
-    execution::Blocked,
-    proposer::{Attempt, Own},
-    short::Short,
-    snapshot::Transfers,
-    suspicion::Suspicion,
+    catch_up::{CatchUp, RetainedCommands},
+    execution::ExecutionQueue,
+    proposer::{Attempt, LocalCommands},
+    short_forms::ShortForms,
+    snapshot::SnapshotTransfers,
+    suspicion::FailureDetector,
 };
 use crate::{Command, Content, Effects, Event, Keys, Message, Output, Record, Request, Timer, instance::Instances};
 
-/// A node of EPaxos\*, for commands of the type `C`.
+/// One node of an EPaxos\* cluster that replicates commands of type `C`.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Replica<C: Command> {
     pub(crate) id: NodeId,
     pub(crate) quorums: Egalitarian,
-    // A restart restores these fields.
+
+    // These fields are rebuilt from the records after a restart.
     pub(crate) instances: Instances<C>,
     pub(crate) keys: Keys<C>,
-    pub(crate) blocked: Blocked,
-    pub(crate) kept: Kept<C>,
-    // A restart loses these fields. So an owner never continues in its first ballots, and recovers its commands
-    // instead.
-    pub(crate) own: Own<C>,
+    pub(crate) execution_queue: ExecutionQueue,
+    pub(crate) retained: RetainedCommands<C>,
+
+    // These fields are lost in a restart. A restarted owner therefore never resumes its round-0 ballots, and recovers
+    // its commands instead.
+    pub(crate) local_commands: LocalCommands<C>,
+    /// The commands that this node is trying to commit, either as their owner or by recovering them.
     pub(crate) attempts: BTreeMap<CommandId, Attempt<C>>,
-    /// The recoveries that may wait for other commands.
-    pub(crate) waiting: Vec<CommandId>,
-    pub(crate) suspicion: Suspicion,
-    pub(crate) fetching: Fetching,
-    pub(crate) transfers: Transfers<C>,
-    pub(crate) short: Short,
-    /// A command of this node that it has not recorded. The node then does nothing more.
-    missing: Option<MissingPast>,
+    /// The commands whose recovery may be waiting for other commands to commit.
+    pub(crate) waiting_recoveries: Vec<CommandId>,
+    pub(crate) detector: FailureDetector,
+    pub(crate) catch_up: CatchUp,
+    pub(crate) transfers: SnapshotTransfers<C>,
+    pub(crate) short_forms: ShortForms,
+    /// Set if a message has revealed a command of this node that is missing from its records. The node then ignores all
+    /// events.
+    missing_past: Option<MissingPast>,
 }
 
 impl<C: Command> Replica<C> {
-    /// Creates node `id` of a cluster. Only the members of `quorums` matter, because their number determines the
-    /// [quorums of this protocol](Egalitarian). After a restart, replay the records of the node before you use it.
+    /// Creates node `id` of a cluster. Only the members of `quorums` are used, because their number determines the
+    /// [EPaxos quorums](Egalitarian). After a restart, replay the node's records before passing it any event.
     #[must_use]
     pub fn new(id: NodeId, quorums: Quorums) -> Self {
         Self {
@@ -60,37 +64,37 @@ impl<C: Command> Replica<C> {
             quorums: Egalitarian::of(&quorums),
             instances: Instances::new(),
             keys: Keys::new(),
-            blocked: Blocked::default(),
-            kept: Kept::new(),
-            own: Own::new(),
+            execution_queue: ExecutionQueue::default(),
+            retained: RetainedCommands::new(),
+            local_commands: LocalCommands::new(),
             attempts: BTreeMap::new(),
-            waiting: Vec::new(),
-            suspicion: Suspicion::new(quorums.members()),
-            fetching: Fetching::default(),
-            transfers: Transfers::new(),
-            short: Short::default(),
-            missing: None,
+            waiting_recoveries: Vec::new(),
+            detector: FailureDetector::new(quorums.members()),
+            catch_up: CatchUp::default(),
+            transfers: SnapshotTransfers::new(),
+            short_forms: ShortForms::default(),
+            missing_past: None,
         }
     }
 
-    /// Sets how many executed commands the node keeps for slow nodes. The default is 65,536. It never keeps more than
-    /// 32 MiB of them. A node that lacks an older command gets a snapshot.
+    /// Sets how many executed commands the node retains for lagging peers. The default is 65,536, and the node never
+    /// retains more than 32 MiB of them. A peer that is missing an older command receives a snapshot instead.
     #[must_use]
-    pub const fn retaining(mut self, commands: u64) -> Self {
-        self.kept.most = commands;
+    pub const fn retaining(mut self, max_commands: u64) -> Self {
+        self.retained.max_commands = max_commands;
         self
     }
 
-    /// Sets how many commands of this node can be open on one key. The default is 1. With more, a command need not wait
-    /// for the last one, but it can be executed before it.
+    /// Sets the pipeline depth: how many unexecuted commands this node may have in flight on one key. The default is 1.
+    /// With a deeper pipeline, a command doesn't have to wait for the previous one, but it may be executed before it.
     ///
     /// # Panics
     ///
-    /// If `commands` is 0.
+    /// Panics if `depth` is 0.
     #[must_use]
-    pub const fn pipelining(mut self, commands: usize) -> Self {
-        assert!(0 < commands, "the pipeline needs room for at least one command");
-        self.own.pipeline = commands;
+    pub const fn pipelining(mut self, depth: usize) -> Self {
+        assert!(depth > 0, "the pipeline needs room for at least one command");
+        self.local_commands.pipeline_depth = depth;
         self
     }
 
@@ -100,24 +104,26 @@ impl<C: Command> Replica<C> {
         self.id
     }
 
-    /// The state after the commands that this node has executed. It can be old.
+    /// The application's state after the commands that this node has executed. It may be stale.
     #[must_use]
     pub const fn keys(&self) -> &Keys<C> {
         &self.keys
     }
 
-    /// The number of executed commands and no-ops. Two nodes with the same number can have executed different commands.
+    /// The number of commands that this node has executed, including no-ops. Two nodes with the same count may have
+    /// executed different commands.
     #[must_use]
     pub fn executed(&self) -> u64 {
         self.instances.executed.len()
     }
 
-    /// The commands that this node has seen but not executed, each with its content if it is committed.
+    /// Iterates over the commands that this node has seen but not executed, along with the contents of those that are
+    /// committed.
     pub fn open(&self) -> impl Iterator<Item = (CommandId, Option<&Content<C>>)> {
         self.instances.open.iter().map(|(id, instance)| (*id, instance.committed.as_ref()))
     }
 
-    /// Whether this command is committed here. It may also be executed.
+    /// Whether this node has committed the command. This remains true after the command is executed.
     #[must_use]
     pub fn is_committed(&self, id: CommandId) -> bool {
         self.instances.is_committed(id)
@@ -127,7 +133,7 @@ impl<C: Command> Replica<C> {
         self.quorums.members().without(self.id)
     }
 
-    fn receive(&mut self, from: NodeId, message: Message<C>, out: &mut Effects<C>) {
+    fn on_message(&mut self, from: NodeId, message: Message<C>, out: &mut Effects<C>) {
         match message {
             // A committed command is final, so its promises and votes no longer matter.
             Message::PreAccept { id, .. }
@@ -136,88 +142,94 @@ impl<C: Command> Replica<C> {
             | Message::Validate { id, .. }
                 if self.is_committed(id) =>
             {
-                self.remind(from, id, out);
+                self.send_outcome(from, id, out);
             }
             _ if message.id().is_some_and(|id| self.is_committed(id)) => {}
-            Message::PreAccept { id, command, deps } => self.pre_accept(from, id, command, deps, out),
-            Message::PreAcceptOk { id, deps } => self.pre_accepted(from, id, &deps, out),
-            Message::Accept { id, ballot, content } => self.vote(from, id, ballot, content, out),
-            Message::AcceptOk { id, ballot } => self.voted(from, id, ballot, out),
+
+            Message::PreAccept { id, command, deps } => self.on_pre_accept(from, id, command, deps, out),
+            Message::PreAcceptOk { id, deps } => self.on_pre_accept_ok(from, id, &deps, out),
+            Message::Accept { id, ballot, content } => self.on_accept(from, id, ballot, content, out),
+            Message::AcceptOk { id, ballot } => self.on_accept_ok(from, id, ballot, out),
             Message::Commit { id, content } => self.commit(id, content, out),
 
-            Message::Recover { id, ballot } => self.promise(from, id, ballot, out),
-            Message::RecoverOk { id, ballot, report } => self.reported(from, id, ballot, report, out),
-            Message::Validate { id, ballot, command, deps } => self.validate(from, id, ballot, (command, deps), out),
+            Message::Recover { id, ballot } => self.on_recover(from, id, ballot, out),
+            Message::RecoverOk { id, ballot, report } => self.on_recover_ok(from, id, ballot, report, out),
+            Message::Validate { id, ballot, command, deps } => self.on_validate(from, id, ballot, (command, deps), out),
             Message::ValidateOk { id, ballot, is_refuted, doubts } => {
-                self.validated(from, id, ballot, (is_refuted, doubts), out);
+                self.on_validate_ok(from, id, ballot, (is_refuted, doubts), out);
             }
-            Message::Waiting { id, matching } => self.is_waited_for(id, matching, out),
-            Message::Refused { id, promised } => self.refused(id, promised, out),
+            Message::Waiting { id, matching } => self.on_waiting(id, matching, out),
+            Message::Refused { id, promised } => self.on_refused(id, promised, out),
 
-            Message::Heartbeat { known, committed } => self.compare(from, &known, committed, out),
-            Message::Fetch { ids } => self.send_commits(from, &ids, out),
-            Message::Commits { contents } => self.fetched(contents, out),
-            Message::Gone { id } => self.begin_transfer(from, id, out),
-            Message::FetchPage { id, snapshot, index } => self.send_page(from, id, snapshot, index, out),
-            Message::Page(page) => self.receive_page(from, *page, out),
+            Message::Heartbeat { known, committed } => self.on_heartbeat(from, &known, committed, out),
+            Message::Fetch { ids } => self.on_fetch(from, &ids, out),
+            Message::Commits { contents } => self.on_commits(contents, out),
+            Message::Gone { id } => self.on_gone(from, id, out),
+            Message::FetchPage { id, snapshot, index } => self.on_fetch_page(from, id, snapshot, index, out),
+            Message::Page(page) => self.on_page(from, *page, out),
         }
     }
 
-    /// Learns the chosen content (lines 37–42). It counts in any ballot, because messages can be lost here.
+    /// Learns the chosen content (lines 37–42). Unlike the paper, this implementation allows for lost messages, so it
+    /// accepts a commit from any ballot.
     pub(crate) fn commit(&mut self, id: CommandId, content: Content<C>, out: &mut Effects<C>) {
         self.attempts.remove(&id);
-        self.suspicion.committed(id, content == Content::Noop);
+        self.detector.notify_committed(id, content == Content::Noop);
         out.emit(Output::Committed(id, content.clone()));
-        self.write(Record::Committed(id, content), out);
+        self.persist_and_apply(Record::Committed(id, content), out);
     }
 
-    /// Changes the durable state.
-    pub(crate) fn write(&mut self, record: Record<C>, out: &mut Effects<C>) {
+    /// Changes the durable state by passing `record` to the driver and applying it in memory.
+    pub(crate) fn persist_and_apply(&mut self, record: Record<C>, out: &mut Effects<C>) {
         out.persist(record.clone());
         self.apply(record, out);
     }
 
+    /// Applies a new or replayed record to the in-memory state.
     fn apply(&mut self, record: Record<C>, out: &mut Effects<C>) {
         let id = match record {
             Record::Page(page) => return self.apply_page(*page, out),
             Record::Seen { id, .. } | Record::Of(id, _) | Record::Committed(id, _) if self.is_committed(id) => return,
             Record::Seen { id, command, first, answered } => {
-                self.see(id, &command);
+                self.mark_seen(id, &command);
                 let instance = self.instances.entry(id);
-                (instance.first, instance.answered) = (Some((command, first)), answered);
+                instance.proposal = Some((command, first));
+                instance.replied_deps = answered;
                 id
             }
             Record::Of(id, record) => {
                 if let single::Record::Accepted(Vote { value: Content::Command(command, _), .. }) = &record {
-                    self.see(id, command);
+                    self.mark_seen(id, command);
                 }
                 self.instances.entry(id).acceptor.replay(record);
                 id
             }
             Record::Committed(id, content) => {
                 if let Content::Command(command, deps) = &content {
-                    self.see(id, command);
-                    self.instances.known.merge(deps);
+                    self.mark_seen(id, command);
+                    self.instances.highest_known.merge(deps);
                 }
                 self.instances.entry(id).committed = Some(content);
-                self.blocked.is_committed(id);
+                self.execution_queue.notify_committed(id);
                 id
             }
         };
-        self.instances.advance(id.owner);
-        self.blocked.is_known(id.owner, self.instances.gapless.of(id.owner));
+
+        self.instances.advance_prefixes(id.owner);
+        self.execution_queue.notify_keys_known(id.owner, self.instances.indexed_prefix.of(id.owner));
     }
 
-    /// From now on, this node adds the command to the dependencies of new commands that conflict with it.
-    fn see(&mut self, id: CommandId, command: &C) {
+    /// Records that this node has seen a command. From now on, it adds the command to the dependencies of any new
+    /// command that conflicts with it.
+    fn mark_seen(&mut self, id: CommandId, command: &C) {
         let access = command.access();
-        self.keys.add(id, &access, |numbers| &mut numbers.seen);
-        self.keys.seen.add(id);
+        self.keys.record_access(id, &access, |numbers| &mut numbers.seen);
+        self.keys.highest_seen.add(id);
         self.instances.index(id, access);
     }
 
-    const fn is_valid(&self, id: CommandId) -> bool {
-        self.quorums.members().contains(id.owner) && 0 < id.number
+    const fn is_valid_id(&self, id: CommandId) -> bool {
+        self.quorums.members().contains(id.owner) && id.number > 0
     }
 }
 
@@ -229,60 +241,69 @@ impl<C: Command> Process for Replica<C> {
     type Output = Output<C>;
 
     fn step(&mut self, event: Event<C>, out: &mut Effects<C>) {
-        if self.missing.is_some() {
+        if self.missing_past.is_some() {
             return;
         }
-        let was_idle = self.attempts.is_empty() || matches!(event, Event::Timeout(Timer::Retry));
+
+        let is_retry_timer_idle = self.attempts.is_empty() || matches!(event, Event::Timeout(Timer::Retry));
+
         match event {
             Event::Start => {
                 out.set_timer(Timer::Heartbeat);
                 out.set_timer(Timer::Suspicion);
-                let own: Vec<_> = self.instances.missing(&self.instances.known, self.id).collect();
-                own.into_iter().for_each(|id| self.recover(id, out));
+
+                let unfinished: Vec<_> = self.instances.uncommitted(&self.instances.highest_known, self.id).collect();
+                for id in unfinished {
+                    self.start_recovery(id, out);
+                }
             }
             Event::Receive { from, message } => {
                 if self.quorums.members().contains(from)
-                    && message.id().is_none_or(|id| self.is_valid(id))
-                    && let Some(message) = self.restore(from, message, out)
+                    && message.id().is_none_or(|id| self.is_valid_id(id))
+                    && let Some(message) = self.expand_short_form(from, message, out)
                 {
-                    self.missing = self.missing_in(&message);
-                    if self.missing.is_some() {
+                    self.missing_past = self.missing_past_in_message(&message);
+                    if self.missing_past.is_some() {
                         return;
                     }
-                    self.suspicion.hear(from);
-                    self.receive(from, message, out);
+
+                    self.detector.heard_from(from);
+                    self.on_message(from, message, out);
                 }
             }
-            Event::Request(Request::Propose(command)) => self.own.add(command),
+            Event::Request(Request::Propose(command)) => self.local_commands.enqueue(command),
             Event::Request(Request::Recover(id)) => {
-                if self.is_valid(id)
+                if self.is_valid_id(id)
                     && !self.is_committed(id)
-                    && id.number <= self.instances.known.next(id.owner).number
+                    && id.number <= self.instances.highest_known.next_id(id.owner).number
                 {
-                    self.recover(id, out);
+                    self.start_recovery(id, out);
                 }
             }
-            Event::Request(Request::Compact) => self.kept.clear(),
-            Event::Timeout(Timer::Heartbeat) => self.heartbeat(out),
-            Event::Timeout(Timer::Retry) => self.retry(out),
-            Event::Timeout(Timer::Suspicion) => self.suspect(out),
+            Event::Request(Request::Compact) => self.retained.clear(),
+            Event::Timeout(Timer::Heartbeat) => self.on_heartbeat_timeout(out),
+            Event::Timeout(Timer::Retry) => self.on_retry_timeout(out),
+            Event::Timeout(Timer::Suspicion) => self.on_suspicion_timeout(out),
         }
-        self.end_waiting(out);
-        self.execute(out);
-        self.propose(out);
-        if was_idle && !self.attempts.is_empty() {
+
+        // Any event may have unblocked a recovery, a committed command or a queued proposal.
+        self.resume_waiting_recoveries(out);
+        self.execute_ready(out);
+        self.propose_queued(out);
+
+        if is_retry_timer_idle && !self.attempts.is_empty() {
             out.set_timer(Timer::Retry);
         }
     }
 
     fn replay(&mut self, record: Record<C>) {
-        let unreported = &mut Effects::new();
-        self.apply(record, unreported);
-        self.execute(unreported);
+        let discarded_effects = &mut Effects::new();
+        self.apply(record, discarded_effects);
+        self.execute_ready(discarded_effects);
     }
 
     fn checkpoint(&self) -> Vec<Record<C>> {
-        let pages = self.pages(Clone::clone).into_iter().map(|page| Record::Page(page.into()));
+        let pages = self.snapshot_pages(Clone::clone).into_iter().map(|page| Record::Page(page.into()));
         pages.chain(self.instances.open.iter().flat_map(|(id, instance)| instance.checkpoint(*id))).collect()
     }
 
@@ -295,7 +316,8 @@ impl<C: Command> Process for Replica<C> {
     }
 
     fn wait(&self, timer: Timer) -> Option<Wait> {
-        (timer == Timer::Suspicion).then_some(Wait::Contact) // `Retry` only repeats, and interrupts nothing
+        // The retry timer only retransmits and never interrupts anything, so it doesn't need to be lengthened.
+        (timer == Timer::Suspicion).then_some(Wait::Contact)
     }
 
     fn is_quorum(&self, nodes: NodeSet) -> bool {
@@ -311,6 +333,6 @@ impl<C: Command> Process for Replica<C> {
     }
 
     fn missing_past(&self) -> Option<MissingPast> {
-        self.missing
+        self.missing_past
     }
 }

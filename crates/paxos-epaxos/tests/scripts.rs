@@ -1,6 +1,7 @@
-//! Golden scripts: runs of Egalitarian Paxos as text, with their expected results.
+//! Golden tests that replay the EPaxos scripts in `tests/scripts` and compare them with their stored results.
 //!
-//! `UPDATE_GOLDEN=1 cargo test -p paxos-epaxos` writes the results again. Check the difference before you commit it.
+//! Run `UPDATE_GOLDEN=1 cargo test -p paxos-epaxos` to regenerate the results, and review the diff before committing
+//! it.
 
 use std::path::Path;
 
@@ -8,8 +9,8 @@ use paxos_epaxos::{Note, Replica};
 use paxos_sim::{Header, World, golden};
 
 #[test]
-fn scripts_give_their_stored_results() {
-    let fresh = |header: &Header| World::new(header.setting(), |id| Replica::<Note>::new(id, header.quorums));
-    let count = golden(Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/scripts"), fresh);
-    assert!(9 <= count, "scripts are missing: {count}");
+fn scripts_match_their_stored_results() {
+    let new_world = |header: &Header| World::new(header.setting(), |id| Replica::<Note>::new(id, header.quorums));
+    let count = golden(Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/scripts"), new_world);
+    assert!(count >= 9, "scripts are missing: {count}");
 }

@@ -1,4 +1,4 @@
-//! A slot that is not learned: the protocol that decides it, and the timer for this decision.
+//! The state of a slot that hasn't been learned yet: the protocol instance that decides it, and its retry timer.
 
 use paxos_messages::{
     Ballot, Observed, Slot,
@@ -7,7 +7,7 @@ use paxos_messages::{
 use paxos_process::{NodeId, NodeSet, Process, TimerOp, Value};
 use paxos_quorums::Quorums;
 
-/// A protocol that decides one value, and can be used for one slot of a log.
+/// A single-decree consensus protocol that can decide one slot of the log.
 pub trait Decision<V: Value>:
     Observed<
         Decree = V,
@@ -18,86 +18,87 @@ pub trait Decision<V: Value>:
         Output = Output<V>,
     > + Clone
 {
-    /// Whether the first ballot needs certain nodes, so that [`without`](Self::without) can save time.
+    /// Whether the first ballot depends on particular nodes, in which case [`without`](Self::without) can save time.
     const IS_FAST: bool = false;
 
-    /// Creates the instance of `slot` on node `id`, before any message.
+    /// Creates the instance for `slot` on node `id`, in its initial state.
     ///
-    /// If several nodes always want the same slots, no node should win each time. `lost` is the number of slots that
-    /// the command of this node has already lost to other commands.
-    fn begin(id: NodeId, quorums: Quorums, slot: Slot, lost: u64) -> Self;
+    /// `slots_lost` is the number of slots that this node's command has already lost to other commands. An
+    /// implementation can use it so that the same node doesn't always win when several keep competing for the same
+    /// slots.
+    fn begin(id: NodeId, quorums: Quorums, slot: Slot, slots_lost: u64) -> Self;
 
-    /// This node will propose in a new instance, and the nodes `absent` will probably not answer.
-    fn without(&mut self, _absent: NodeSet, _quorums: &Quorums, _lost: u64) {}
+    /// Tells a new instance, before this node proposes in it, that the nodes in `absent` probably won't reply.
+    fn without(&mut self, _absent: NodeSet, _quorums: &Quorums, _slots_lost: u64) {}
 }
 
-/// If two nodes want the same slot, the one with the higher ballot gets it. So a node that has lost starts with a
+/// When two nodes compete for a slot, the higher ballot wins. A node that has already lost slots therefore starts in a
 /// higher round.
 impl<V: Value> Decision<V> for paxos_basic::Replica<V> {
-    fn begin(id: NodeId, quorums: Quorums, _: Slot, lost: u64) -> Self {
+    fn begin(id: NodeId, quorums: Quorums, _: Slot, slots_lost: u64) -> Self {
         let mut replica = Self::new(id, quorums);
-        if 0 < lost {
-            replica.replay(Record::Round(Ballot { round: lost, node: id }));
+        if slots_lost > 0 {
+            replica.replay(Record::Round(Ballot { round: slots_lost, node: id }));
         }
         replica
     }
 }
 
-/// Each node is the coordinator of some slots, in turn. So the nodes share the work of the coordinator, and while one
-/// of them is down, the others resolve the collisions in most slots.
+/// The coordinator rotates from slot to slot. This spreads the coordinator's work, and while one node is down, the
+/// others can still resolve collisions in most slots.
 impl<V: Value> Decision<V> for paxos_fast::Replica<V> {
     const IS_FAST: bool = true;
 
     fn begin(id: NodeId, quorums: Quorums, slot: Slot, _: u64) -> Self {
         let members = quorums.members();
-        let turn = usize::try_from(slot.0 % members.len() as u64).unwrap_or(0);
-        Self::new(id, quorums).coordinated_by(members.iter().nth(turn).unwrap_or(id))
+        let coordinator_index = usize::try_from(slot.0 % members.len() as u64).unwrap_or(0);
+        Self::new(id, quorums).coordinated_by(members.iter().nth(coordinator_index).unwrap_or(id))
     }
 
-    /// The fast ballot needs a fast quorum, and the coordinator after a collision. Without them, the slot would wait
-    /// for a timeout. So the node begins with a ballot of its own, as in Basic Paxos (*Fast Paxos*, §3.3).
-    fn without(&mut self, absent: NodeSet, quorums: &Quorums, lost: u64) {
+    /// The fast ballot needs a fast quorum, and it needs the coordinator if there is a collision. If either is
+    /// unavailable, the slot would stall until a timeout, so the node starts with a ballot of its own, as in Basic
+    /// Paxos (*Fast Paxos*, §3.3).
+    fn without(&mut self, absent: NodeSet, quorums: &Quorums, slots_lost: u64) {
         if absent.contains(self.proposer().coordinator()) || !quorums.is_fast(quorums.members().difference(absent)) {
-            self.replay(Record::Round(Ballot { round: lost, node: self.id() }));
+            self.replay(Record::Round(Ballot { round: slots_lost, node: self.id() }));
         }
     }
 }
 
-/// The protocol that decides one slot, and its timer.
+/// The protocol instance that decides one slot, together with its retry timer.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct Instance<D> {
-    pub(crate) decision: D,
-    retry: Retry,
+    pub(crate) protocol: D,
+    retry_timer: RetryTimer,
 }
 
-/// The timer of one decision. All instances share one real timer, so this value only counts how often that timer has
-/// fired.
+/// An instance's virtual retry timer. All instances share one real timer, so this only counts that timer's ticks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-enum Retry {
-    /// It is not set.
+enum RetryTimer {
+    /// The timer is not running.
     Off,
-    /// It was set after the real timer last fired.
+    /// The timer was set after the last tick.
     Set,
-    /// It was set before that. It fires together with the real timer the next time.
+    /// The timer was set before the last tick, and fires at the next one.
     Due,
 }
 
 impl<D> Instance<D> {
-    pub(crate) const fn new(decision: D) -> Self {
-        Self { decision, retry: Retry::Off }
+    pub(crate) const fn new(protocol: D) -> Self {
+        Self { protocol, retry_timer: RetryTimer::Off }
     }
 
-    pub(crate) fn set(&mut self, operation: TimerOp<Timer>) {
-        self.retry = match operation {
-            TimerOp::Set(Timer::Retry) => Retry::Set,
-            TimerOp::Cancel(Timer::Retry) => Retry::Off,
+    pub(crate) fn apply_timer_op(&mut self, operation: TimerOp<Timer>) {
+        self.retry_timer = match operation {
+            TimerOp::Set(Timer::Retry) => RetryTimer::Set,
+            TimerOp::Cancel(Timer::Retry) => RetryTimer::Off,
         };
     }
 
-    /// The real timer has fired. Returns whether the timer of this decision fires too.
-    pub(crate) fn is_due(&mut self) -> bool {
-        let before = self.retry;
-        self.retry = if before == Retry::Set { Retry::Due } else { Retry::Off };
-        before == Retry::Due
+    /// Advances the retry timer by one tick of the real timer, and returns whether it fires.
+    pub(crate) fn tick(&mut self) -> bool {
+        let previous = self.retry_timer;
+        self.retry_timer = if previous == RetryTimer::Set { RetryTimer::Due } else { RetryTimer::Off };
+        previous == RetryTimer::Due
     }
 }

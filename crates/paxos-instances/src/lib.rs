@@ -53,7 +53,7 @@
 //! - `replica.rs` dispatches each message to the component that handles it.
 //! - `instance.rs` holds the state of one slot that hasn't been learned yet.
 //! - `proposing.rs` picks a slot for each command and fills slots that no node completes.
-//! - `absent.rs` detects unresponsive nodes.
+//! - `failure_detector.rs` detects unresponsive nodes.
 //! - `learning.rs` manages the chosen values and their records.
 //! - `reads.rs` implements reads.
 //! - `past.rs` provides the numbers that nodes use to detect an outdated copy of their data.
@@ -121,7 +121,7 @@ mod message;
 
 mod replica;
 
-mod absent;
+mod failure_detector;
 mod instance;
 mod proposing;
 

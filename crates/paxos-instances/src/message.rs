@@ -1,4 +1,4 @@
-//! The messages and records of this log: those of one decision, each with its slot, and a few for the log as a whole.
+//! The log's messages and records. Most wrap those of a single slot's protocol, and a few concern the log as a whole.
 
 mod display;
 
@@ -13,45 +13,46 @@ use paxos_process::{BulkId, NodeId};
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum Message<V> {
-    /// A message of the protocol that decides this slot.
+    /// A message of the protocol instance that decides this slot.
     Instance(Slot, single::Message<Entry<V>>),
-    /// For a read: "For which slots have you received messages?"
+    /// The query for a quorum read. It asks the receiver which slots it has received messages for.
     Ask {
-        /// The number of the node's current start, so that an answer to an `Ask` from before a restart is not counted.
+        /// The sender's incarnation number, which keeps replies to queries from before a restart from being counted.
         life: u64,
-        /// The number of this `Ask`, counted since the start.
+        /// The sequence number of this query within the incarnation.
         question: u64,
     },
-    /// The answer to an `Ask`: "I have not voted in any slot from `upto` on."
+    /// The reply to an `Ask`, which guarantees that the sender hasn't voted in any slot from `upto` onwards.
     Heard {
-        /// The `life` of the `Ask`.
+        /// The incarnation number, copied from the `Ask`.
         life: u64,
-        /// The number of the `Ask`.
+        /// The query's sequence number, copied from the `Ask`.
         question: u64,
-        /// The first slot after all slots for which this node has received messages.
+        /// The slot after the highest one for which the sender has received a message.
         upto: Slot,
     },
-    /// To all others, at regular intervals: "I have learned all slots below `upto`." A node that has learned less can
-    /// fetch them.
+    /// A periodic broadcast announcing that the sender has learned all slots below `upto`. A node that is behind can
+    /// then fetch them.
     Learned {
         /// The first slot that the sender has not learned.
         upto: Slot,
     },
-    /// "I do not have the chosen values from `from` on." The answer contains the values of the next slots, or a
-    /// snapshot.
+    /// Requests the chosen values from slot `from` onwards. The reply contains either the next values or a snapshot.
     Fetch {
         /// The first slot that the sender has not learned.
         from: Slot,
-        /// The snapshot that the sender has already received in part: its slot, and the number of bytes. The transfer
-        /// continues there. With 0 bytes, it is instead the first slot whose value the sender already has.
+        /// The slot of a snapshot that the sender has partly received, and the number of bytes received so far, so that
+        /// the transfer can resume there. If the byte count is 0, the slot is instead the first one whose value the
+        /// sender already has.
         partial: Option<(Slot, u64)>,
     },
-    /// A part of a snapshot. The whole snapshot replaces all slots below its `upto`.
+    /// One chunk of a snapshot. The complete snapshot replaces all slots below its `upto`.
     Snapshot(SnapshotPart),
 }
 
 impl<V> Message<V> {
-    /// The phase of this message. Messages that do not belong to one decision are part of learning.
+    /// The protocol phase that this message belongs to. Messages that aren't part of one slot's protocol count as
+    /// learning.
     pub const fn phase(&self) -> Phase {
         match self {
             Self::Instance(_, message) => message.phase(),
@@ -61,7 +62,7 @@ impl<V> Message<V> {
         }
     }
 
-    /// The ID of the data in this message, if it is a chosen value or a part of a snapshot. See
+    /// Identifies the bulk data in this message, if it carries a chosen value or a snapshot chunk. See
     /// [`Process::bulk`](paxos_process::Process::bulk).
     pub const fn bulk(&self) -> Option<BulkId> {
         match self {
@@ -71,8 +72,9 @@ impl<V> Message<V> {
         }
     }
 
-    /// Converts a message of the learner into one of this log. Returns `None` for messages of other roles.
-    pub(crate) fn of_learner(message: multi::Message<V>) -> Option<Self> {
+    /// Converts one of the learner's messages into a message of this log. Returns `None` for the messages of other
+    /// roles.
+    pub(crate) fn from_learner(message: multi::Message<V>) -> Option<Self> {
         match message {
             multi::Message::Learn { slot, value } => Some(Self::Instance(slot, single::Message::Learn { value })),
             multi::Message::Fetch { from, partial } => Some(Self::Fetch { from, partial }),
@@ -82,33 +84,34 @@ impl<V> Message<V> {
     }
 }
 
-/// There is no leader, so the ballot is always [`Ballot::FAST`]. The slot shows how far the log is chosen.
+/// `Learned` serves as the heartbeat, and its slot shows how much of the log is chosen. There is no leader, so the
+/// ballot is always [`Ballot::FAST`].
 impl<V> Heartbeat for Message<V> {
     fn sign_of_life(&self, _: NodeId) -> Option<(Ballot, Slot)> {
         if let Self::Learned { upto } = self { Some((Ballot::FAST, *upto)) } else { None }
     }
 }
 
-/// Records that must survive a crash.
+/// A change to a node's durable state, which the driver writes to disk and replays after a restart.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum Record<V> {
-    /// A record of the protocol that decides this slot.
+    /// A record of the protocol instance that decides this slot.
     Instance(Slot, single::Record<Entry<V>>),
-    /// All slots below this one are chosen. Earlier records contain their values: the chosen value that this node has
-    /// learned, or the value of its last vote in the slot.
+    /// All slots below this one are chosen. Each slot's value is in an earlier record, either as a value that this node
+    /// learned or as its latest vote in that slot.
     Chosen(Slot),
-    /// This value is chosen in this slot, which is the next one in order. It is not the value of this node's last vote
-    /// there.
+    /// The value chosen in the next slot of the log. It is recorded only if it differs from this node's latest vote in
+    /// that slot.
     Learned(Slot, Entry<V>),
-    /// A part of a snapshot. After the last part, the snapshot replaces all slots below its `upto`.
+    /// One chunk of a snapshot. After the last chunk, the snapshot replaces all slots below its `upto`.
     Snapshot(SnapshotPart),
-    /// The number of the current start. It is recorded when this node sends its first `Ask` after the start.
+    /// The node's incarnation number, which is recorded when the node sends its first `Ask` after starting.
     Life(u64),
 }
 
-/// An event for a replica.
+/// An input to a [`Replica`](crate::Replica): its startup, a message, a timeout or a request.
 pub type Event<V> = paxos_process::Event<Message<V>, Timer, Request<V>>;
 
-/// The effects of a replica.
+/// The messages, records, timer operations and outputs that a [`Replica`](crate::Replica) produces in a step.
 pub type Effects<V> = paxos_process::Effects<Message<V>, Record<V>, Timer, Output<V>>;

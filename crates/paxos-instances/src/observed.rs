@@ -1,5 +1,5 @@
-//! Translates the messages and outputs of a replica into facts for the checkers. Each fact gets the slot of its
-//! instance.
+//! Translates a replica's messages and outputs into facts for the invariant checkers, labelling each fact with the slot
+//! of its instance.
 
 use alloc::{vec, vec::Vec};
 
@@ -11,11 +11,11 @@ use paxos_process::Value;
 
 use crate::{Decision, Message, Replica, instance::Instance};
 
-/// The same fact, but for `slot`. An instance does not know its slot.
-fn in_slot<V>(slot: Slot, fact: Fact<V>) -> Fact<V> {
-    let all = |votes: Vec<_>| votes.into_iter().map(|(_, vote)| (slot, vote)).collect();
+/// Sets the slot in a fact reported by an instance, which doesn't know its own slot.
+fn with_slot<V>(slot: Slot, fact: Fact<V>) -> Fact<V> {
+    let votes_with_slot = |votes: Vec<_>| votes.into_iter().map(|(_, vote)| (slot, vote)).collect();
     match fact {
-        Fact::Promised { ballot, votes, .. } => Fact::Promised { ballot, from: slot, votes: all(votes) },
+        Fact::Promised { ballot, votes, .. } => Fact::Promised { ballot, from: slot, votes: votes_with_slot(votes) },
         Fact::Proposed { ballot, value, quorum, .. } => Fact::Proposed { slot, ballot, value, quorum },
         Fact::Voted { vote, .. } => Fact::Voted { slot, vote },
         other => other,
@@ -29,7 +29,7 @@ impl<V: Value, D: Decision<Entry<V>>> Observed for Replica<D, V> {
 
     fn said(&self, message: &Message<V>) -> Option<Fact<Entry<V>>> {
         let Message::Instance(slot, message) = message else { return None };
-        self.instances.get(*slot)?.decision.said(message).map(|fact| in_slot(*slot, fact))
+        self.instances.get(*slot)?.protocol.said(message).map(|fact| with_slot(*slot, fact))
     }
 
     fn told(&self, output: &Output<V>) -> Option<Fact<Entry<V>>> {
@@ -49,11 +49,11 @@ impl<V: Value, D: Decision<Entry<V>>> Observed for Replica<D, V> {
     }
 
     fn memory(&self) -> Memory<Entry<V>> {
-        self.remembers(self.instances.iter())
+        self.collect_memory(self.instances.iter())
     }
 
     fn memory_of(&self, first: Slot, last: Slot) -> Memory<Entry<V>> {
-        self.remembers(self.instances.from(first).take_while(|(slot, _)| *slot <= last))
+        self.collect_memory(self.instances.from(first).take_while(|(slot, _)| *slot <= last))
     }
 
     fn phase(message: &Message<V>) -> Phase {
@@ -62,17 +62,19 @@ impl<V: Value, D: Decision<Entry<V>>> Observed for Replica<D, V> {
 }
 
 impl<V: Value, D: Decision<Entry<V>>> Replica<D, V> {
-    /// The durable state of these instances.
-    fn remembers<'a>(&self, instances: impl Iterator<Item = (Slot, &'a Instance<D>)>) -> Memory<Entry<V>>
+    /// Collects the promises and votes that these instances must keep across a restart.
+    fn collect_memory<'a>(&self, instances: impl Iterator<Item = (Slot, &'a Instance<D>)>) -> Memory<Entry<V>>
     where
         D: 'a,
     {
-        let (mut promises, mut votes) = (Vec::new(), Vec::new());
+        let mut promises = Vec::new();
+        let mut votes = Vec::new();
         for (slot, instance) in instances {
-            let memory = instance.decision.memory();
+            let memory = instance.protocol.memory();
             promises.extend(memory.promised.map(|ballot| (slot, ballot)));
             votes.extend(memory.votes.into_iter().map(|(_, vote)| (slot, vote)));
         }
+
         Memory { promised: None, promises, from: self.learned(), votes }
     }
 }

@@ -1,7 +1,7 @@
-//! What a replica and its messages prove about the disk of a node: see [`Past`].
+//! Detects that a node was started from an outdated copy of its data. See [`Past`] for the general mechanism.
 //!
-//! Each slot has its own ballots, and they are forgotten when the slot is learned. So only the last slot counts for
-//! which a node has stored anything.
+//! Each slot has its own ballots, which are forgotten once the slot is learned. A node's past therefore consists only
+//! of the highest slot for which it has stored anything.
 
 use paxos_messages::{Slot, multi::Entry};
 use paxos_process::{NodeId, Past, Value};
@@ -9,19 +9,22 @@ use paxos_process::{NodeId, Past, Value};
 use crate::{Decision, Message, Replica};
 
 impl<V: Value, D: Decision<Entry<V>>> Replica<D, V> {
+    /// Returns what this node knows `node` to have stored.
     pub(crate) fn past_of(&self, node: NodeId) -> Past {
         if node == self.id {
-            return until(self.free);
+            return past_ending_at(self.next_free_slot);
         }
-        let last = self.instances.iter().rfind(|(_, instance)| instance.decision.past(node) != Past::NONE);
-        last.map_or(Past::NONE, |(slot, _)| until(slot.after(1)))
+
+        let last_instance = self.instances.iter().rfind(|(_, instance)| instance.protocol.past(node) != Past::NONE);
+        last_instance.map_or(Past::NONE, |(slot, _)| past_ending_at(slot.after(1)))
     }
 }
 
 impl<V> Message<V> {
+    /// Returns what this message proves that its sender has stored.
     pub(crate) fn past(&self) -> Past {
         match self {
-            Self::Instance(slot, message) if message.past() != Past::NONE => until(slot.after(1)),
+            Self::Instance(slot, message) if message.past() != Past::NONE => past_ending_at(slot.after(1)),
             Self::Instance(..)
             | Self::Ask { .. }
             | Self::Heard { .. }
@@ -32,6 +35,7 @@ impl<V> Message<V> {
     }
 }
 
-const fn until(end: Slot) -> Past {
+/// Returns the past of a node whose stored state ends just before slot `end`.
+const fn past_ending_at(end: Slot) -> Past {
     Past::voted(0, None, end.0)
 }

@@ -1,4 +1,4 @@
-//! Selects the slot for a command, and fills slots that no node finishes.
+//! Picks a slot for each command, retries stalled instances, and fills the holes that other nodes leave in the log.
 
 use alloc::vec::Vec;
 
@@ -9,51 +9,61 @@ use paxos_process::Value;
 use crate::{Decision, Effects, Message, Record, Replica, instance::Instance};
 
 impl<V: Value, D: Decision<Entry<V>>> Replica<D, V> {
-    /// Proposes a command in the first slot that is free, as far as this node knows. Other nodes can propose in the
-    /// same slot at the same time. `lost` is the number of slots that this command has already lost to other commands.
-    pub(crate) fn propose(&mut self, command: V, lost: u64, out: &mut Effects<V>) {
-        let (slot, absent, quorums) = (self.free, self.absent.nodes, self.quorums);
-        let instance = self.instance(slot, lost);
-        if !absent.is_empty() {
-            instance.decision.without(absent, &quorums, lost);
+    /// Proposes a command in the first slot that this node believes to be free. Other nodes may propose in the same
+    /// slot concurrently. `slots_lost` is the number of slots that the command has already lost to other commands.
+    pub(crate) fn propose(&mut self, command: V, slots_lost: u64, out: &mut Effects<V>) {
+        let slot = self.next_free_slot;
+        let suspected = self.detector.suspected;
+        let quorums = self.quorums;
+        let instance = self.instance_or_create(slot, slots_lost);
+        if !suspected.is_empty() {
+            instance.protocol.without(suspected, &quorums, slots_lost);
         }
+
         if D::IS_FAST {
-            self.absent.asked(self.others(), out);
+            self.detector.expect_replies(self.others(), out);
         }
-        self.proposed.insert(slot, (command.clone(), lost));
-        self.decide(slot, single::Event::Request(single::Request::Propose(Entry::Command(command))), out);
+
+        self.pending_commands.insert(slot, (command.clone(), slots_lost));
+        self.step_instance(slot, single::Event::Request(single::Request::Propose(Entry::Command(command))), out);
     }
 
-    /// A value is chosen in this slot. If this node has proposed another command there, that command can no longer be
-    /// chosen in this slot. Only now may it be proposed in another slot. Earlier, it could have been chosen twice.
+    /// Handles the decision in `slot`. If this node proposed a different command there, that command can no longer be
+    /// chosen in the slot, so the node proposes it in a new one. Doing so any earlier could get it chosen twice.
     ///
-    /// A checker that looks only at votes does not find this mistake: each slot would still have one value, which a
-    /// client has requested. `tests/wrong.rs` shows what goes wrong.
-    fn chosen(&mut self, slot: Slot, value: Entry<V>, out: &mut Effects<V>) {
-        let proposed = self.proposed.remove(&slot);
-        let loser = proposed.filter(|(command, _)| !matches!(&value, Entry::Command(winner) if winner == command));
-        self.learn(out, |learner, out| learner.learn_chosen(slot, value, out));
-        if let Some((command, lost)) = loser {
-            self.propose(command, lost + 1, out);
+    /// A checker that only looks at votes can't catch that bug, because each slot would still have a single value that
+    /// a client requested. `tests/wrong.rs` demonstrates it.
+    fn on_chosen(&mut self, slot: Slot, value: Entry<V>, out: &mut Effects<V>) {
+        let pending = self.pending_commands.remove(&slot);
+        let losing_command =
+            pending.filter(|(command, _)| !matches!(&value, Entry::Command(winner) if winner == command));
+
+        self.with_learner(out, |learner, out| learner.learn_chosen(slot, value, out));
+        if let Some((command, slots_lost)) = losing_command {
+            self.propose(command, slots_lost + 1, out);
         }
     }
 
-    /// Returns the instance of a slot, and creates it if there is none.
-    pub(crate) fn instance(&mut self, slot: Slot, lost: u64) -> &mut Instance<D> {
-        self.free = self.free.max(slot.next());
-        self.instances.get_or_insert_with(slot, || Instance::new(D::begin(self.id, self.quorums, slot, lost)))
+    /// Returns the instance for `slot`, creating it if necessary.
+    pub(crate) fn instance_or_create(&mut self, slot: Slot, slots_lost: u64) -> &mut Instance<D> {
+        self.next_free_slot = self.next_free_slot.max(slot.next());
+        self.instances.get_or_insert_with(slot, || Instance::new(D::begin(self.id, self.quorums, slot, slots_lost)))
     }
 
-    /// The instance of this slot handles an event. Its messages are sent together with the slot.
-    pub(crate) fn decide(&mut self, slot: Slot, event: single::Event<Entry<V>>, out: &mut Effects<V>) {
-        if Slot::END <= slot {
+    /// Passes an event to the instance for `slot`, and tags the resulting messages and records with that slot.
+    pub(crate) fn step_instance(&mut self, slot: Slot, event: single::Event<Entry<V>>, out: &mut Effects<V>) {
+        if slot >= Slot::END {
             return; // no value can be chosen in this slot
         }
-        let instance = self.instance(slot, 0);
+
+        let instance = self.instance_or_create(slot, 0);
         let mut effects = single::Effects::new();
-        instance.decision.step(event, &mut effects);
+        instance.protocol.step(event, &mut effects);
+
         let single::Effects { sends, records, sends_after_sync, timers, outputs } = effects;
-        timers.into_iter().for_each(|operation| instance.set(operation));
+        for operation in timers {
+            instance.apply_timer_op(operation);
+        }
         for sent in sends {
             out.send(sent.to, Message::Instance(slot, sent.message));
         }
@@ -63,46 +73,58 @@ impl<V: Value, D: Decision<Entry<V>>> Replica<D, V> {
         for sent in sends_after_sync {
             out.send_after_sync(sent.to, Message::Instance(slot, sent.message));
         }
+
         for output in outputs {
             if let single::Output::Learned(value) = output {
-                self.chosen(slot, value, out);
+                self.on_chosen(slot, value, out);
             }
         }
     }
 
-    /// The timer has fired. Returns the first slot that this node should help to decide.
+    /// Called at each timeout to check for progress. Returns the first slot that this node should help to decide.
     ///
-    /// If another node has learned more, this node only has to fetch these values. If it asked for a decision in each
-    /// of their slots, it would get every value again from every node. But all nodes that have learned them may have
-    /// stopped. So the node helps again after some time without progress.
-    pub(crate) fn undecided(&mut self) -> Slot {
-        let (learned, progress) = (self.learned(), self.learner.progress());
-        let is_silent = core::mem::replace(&mut self.progress, progress) == progress;
-        self.silent = if is_silent && learned < self.known { self.silent.saturating_add(1) } else { 0 };
-        if self.silent < MAX_SILENT_TIMEOUTS { learned.max(self.known) } else { learned }
-    }
+    /// If a peer has learned more slots, this node only needs to fetch their values. Running the protocol in each of
+    /// those slots would make every node send it every value. However, all the nodes that have learned them may have
+    /// stopped, so this node falls back to the protocol after several timeouts without progress.
+    pub(crate) fn check_progress(&mut self) -> Slot {
+        let learned = self.learned();
+        let progress = self.learner.progress();
+        let is_stalled = core::mem::replace(&mut self.last_progress, progress) == progress;
+        self.timeouts_without_progress = if is_stalled && learned < self.peer_learned_upto {
+            self.timeouts_without_progress.saturating_add(1)
+        } else {
+            0
+        };
 
-    /// Each decision from slot `undecided` on that has waited for a whole timeout is tried again.
-    pub(crate) fn retry(&mut self, undecided: Slot, out: &mut Effects<V>) {
-        let all = self.instances.range_mut(undecided..Slot::END);
-        let due: Vec<Slot> = all.filter_map(|(slot, instance)| instance.is_due().then_some(slot)).collect();
-        for slot in due {
-            self.decide(slot, single::Event::Timeout(single::Timer::Retry), out);
+        if self.timeouts_without_progress < MAX_TIMEOUTS_WITHOUT_PROGRESS {
+            learned.max(self.peer_learned_upto)
+        } else {
+            learned
         }
     }
 
-    /// Proposes a no-op in the unfinished slots if this node has learned nothing since the last timeout. The nodes that
-    /// started these slots may have stopped. The result in each slot is the value that may already be chosen there, or
-    /// the no-op.
-    pub(crate) fn fill_holes(&mut self, undecided: Slot, out: &mut Effects<V>) {
+    /// Retries each instance from `first_undecided` onwards that has been waiting for a full timeout.
+    pub(crate) fn retry_instances(&mut self, first_undecided: Slot, out: &mut Effects<V>) {
+        let instances = self.instances.range_mut(first_undecided..Slot::END);
+        let due_slots: Vec<Slot> = instances.filter_map(|(slot, instance)| instance.tick().then_some(slot)).collect();
+        for slot in due_slots {
+            self.step_instance(slot, single::Event::Timeout(single::Timer::Retry), out);
+        }
+    }
+
+    /// Proposes a no-op in the unfinished slots if this node has learned nothing since the last timeout, because the
+    /// nodes that started them may have stopped. Each slot ends up with either the no-op or a value that may already
+    /// have been chosen there.
+    pub(crate) fn fill_holes(&mut self, first_undecided: Slot, out: &mut Effects<V>) {
         let learned = self.learned();
-        if self.stalled.replace(learned) == Some(learned) {
-            for slot in (undecided.0..self.free.0.min(undecided.0.saturating_add(PAGE))).map(Slot) {
-                self.decide(slot, single::Event::Request(single::Request::Propose(Entry::Noop)), out);
+        if self.learned_at_last_timeout.replace(learned) == Some(learned) {
+            let end = self.next_free_slot.0.min(first_undecided.0.saturating_add(PAGE));
+            for slot in (first_undecided.0..end).map(Slot) {
+                self.step_instance(slot, single::Event::Request(single::Request::Propose(Entry::Noop)), out);
             }
         }
     }
 }
 
-/// After this many timeouts without progress, the nodes that have learned more have probably stopped.
-const MAX_SILENT_TIMEOUTS: u8 = 4;
+/// After this many timeouts without progress, the node assumes that the peers that are ahead of it have stopped.
+const MAX_TIMEOUTS_WITHOUT_PROGRESS: u8 = 4;

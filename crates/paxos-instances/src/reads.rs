@@ -1,13 +1,13 @@
-//! Reads without a leader. The node asks a quorum: "For which slots have you received messages?" It waits until it has
-//! learned all these slots.
+//! Linearizable reads without a leader. A node asks a quorum which slots they have received messages for, and serves
+//! the read once it has learned all of those slots.
 //!
-//! If a value was delivered to any application before the read started, a quorum had already voted for it. At least one
-//! of these nodes is also in the quorum that answers. So the read includes this value. The answers can also include
-//! slots without a chosen value. The read waits for these slots too. If no other node finishes them, this node fills
-//! them.
+//! Any value that was delivered to an application before the read started already had votes from a quorum. At least one
+//! of those voters is among the nodes that reply, so the read reflects that value. The replies may also cover slots in
+//! which no value has been chosen yet. The read waits for those too, and this node fills them if no other node does.
 //!
-//! An answer to an `Ask` from before a restart may include too few slots. So each start of a node gets a number, its
-//! *life*, when the node sends its first `Ask`. This number is on disk before any other node receives it.
+//! A reply to a query from before a restart may cover too few slots. To rule out such replies, a node picks a new
+//! *incarnation* number (`life` in the messages) when it sends its first `Ask` after starting. The number is durable
+//! before any other node receives it.
 
 use alloc::vec::Vec;
 
@@ -17,84 +17,95 @@ use paxos_quorums::Quorums;
 
 use crate::{Effects, Message, Record};
 
+/// The quorum reads that this node has in progress.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct Reads {
-    /// The number of the last life in which this node has asked a question.
-    life: u64,
-    /// The number of questions since the current start.
-    asked: u64,
-    waiting: Vec<Read>,
+    /// The latest incarnation in which this node has sent a query.
+    incarnation: u64,
+    /// The number of queries since this node started.
+    query_count: u64,
+    pending: Vec<PendingRead>,
 }
 
+/// A read that is waiting for a quorum to reply or for slots to be learned.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-struct Read {
-    /// The application's number for this read.
-    number: u64,
-    question: u64,
-    answered: NodeSet,
-    /// The first slot after all slots for which the nodes in `answered` have received messages.
+struct PendingRead {
+    /// The ID that the application gave this read.
+    id: u64,
+    /// The sequence number of the `Ask` that was sent for this read.
+    query: u64,
+    replied: NodeSet,
+    /// The slot after the highest one for which any node in `replied` has received a message.
     upto: Slot,
 }
 
 impl Reads {
     pub(crate) const fn new() -> Self {
-        Self { life: 0, asked: 0, waiting: Vec::new() }
+        Self { incarnation: 0, query_count: 0, pending: Vec::new() }
     }
 
-    /// Starts a read at this node, which is `node`. `upto` is the first slot after all slots for which it has received
-    /// messages.
-    pub(crate) fn ask<V>(&mut self, number: u64, node: NodeId, upto: Slot, members: NodeSet, out: &mut Effects<V>) {
-        if self.asked == 0 {
-            self.life += 1;
-            out.persist(Record::Life(self.life));
+    /// Starts a read and sends its query to the other members. `upto` is the slot after the highest one for which this
+    /// node has received a message.
+    pub(crate) fn start<V>(
+        &mut self,
+        read_id: u64,
+        own_id: NodeId,
+        upto: Slot,
+        members: NodeSet,
+        out: &mut Effects<V>,
+    ) {
+        if self.query_count == 0 {
+            self.incarnation += 1;
+            out.persist(Record::Life(self.incarnation));
         }
-        self.asked += 1;
-        self.waiting.push(Read { number, question: self.asked, answered: NodeSet::only(node), upto });
-        self.question(self.asked, members.without(node), out);
+
+        self.query_count += 1;
+        self.pending.push(PendingRead { id: read_id, query: self.query_count, replied: NodeSet::only(own_id), upto });
+        self.send_query(self.query_count, members.without(own_id), out);
     }
 
-    /// Adds the answer of another node.
-    pub(crate) fn heard(&mut self, from: NodeId, (life, question): (u64, u64), upto: Slot) {
-        let asked = self.waiting.iter_mut().find(|read| (life, question) == (self.life, read.question));
-        if let Some(read) = asked {
-            read.answered.insert(from);
+    /// Records a peer's reply, unless it belongs to an earlier incarnation or to a finished read.
+    pub(crate) fn on_reply(&mut self, from: NodeId, (incarnation, query): (u64, u64), upto: Slot) {
+        let matching_read = self.pending.iter_mut().find(|read| (incarnation, query) == (self.incarnation, read.query));
+        if let Some(read) = matching_read {
+            read.replied.insert(from);
             read.upto = read.upto.max(upto);
         }
     }
 
-    /// Answers each read whose question a quorum has answered, if this node has learned all slots that the read waits
-    /// for. `learned` is the first slot that this node has not learned.
-    pub(crate) fn answer<V>(&mut self, learned: Slot, quorums: &Quorums, out: &mut Effects<V>) {
-        self.waiting.retain(|read| {
-            let readable = read.upto <= learned && quorums.is_phase1(read.answered);
-            if readable {
-                out.emit(Output::Readable(read.number));
+    /// Reports `Readable` for each read that a quorum has replied to, once this node has learned all of its slots.
+    /// `learned` is the first slot that this node hasn't learned.
+    pub(crate) fn complete_ready<V>(&mut self, learned: Slot, quorums: &Quorums, out: &mut Effects<V>) {
+        self.pending.retain(|read| {
+            let is_readable = read.upto <= learned && quorums.is_phase1(read.replied);
+            if is_readable {
+                out.emit(Output::Readable(read.id));
             }
-            !readable
+            !is_readable
         });
     }
 
-    /// Sends the questions again to the nodes that have not answered.
-    pub(crate) fn ask_again<V>(&self, members: NodeSet, out: &mut Effects<V>) {
-        for read in &self.waiting {
-            self.question(read.question, members.difference(read.answered), out);
+    /// Retransmits each pending read's query to the nodes that haven't replied.
+    pub(crate) fn retransmit_queries<V>(&self, members: NodeSet, out: &mut Effects<V>) {
+        for read in &self.pending {
+            self.send_query(read.query, members.difference(read.replied), out);
         }
     }
 
-    fn question<V>(&self, question: u64, whom: NodeSet, out: &mut Effects<V>) {
-        if !whom.is_empty() {
-            out.send_after_sync(whom, Message::Ask { life: self.life, question });
+    fn send_query<V>(&self, query: u64, recipients: NodeSet, out: &mut Effects<V>) {
+        if !recipients.is_empty() {
+            out.send_after_sync(recipients, Message::Ask { life: self.incarnation, question: query });
         }
     }
 
-    /// Restores the number of a life in which this node has asked a question.
-    pub(crate) fn replay_life(&mut self, life: u64) {
-        assert!(self.life < life, "life {life} is recorded after life {}", self.life);
-        self.life = life;
+    /// Restores the incarnation number from a `Life` record.
+    pub(crate) fn replay_incarnation(&mut self, life: u64) {
+        assert!(self.incarnation < life, "life {life} is recorded after life {}", self.incarnation);
+        self.incarnation = life;
     }
 
-    /// The number of the last life in which this node has asked a question, if there is one.
-    pub(crate) fn life(&self) -> Option<u64> {
-        (0 < self.life).then_some(self.life)
+    /// Returns the latest incarnation in which this node has sent a query, if there is one.
+    pub(crate) fn recorded_incarnation(&self) -> Option<u64> {
+        (self.incarnation > 0).then_some(self.incarnation)
     }
 }

@@ -1,4 +1,4 @@
-//! A node of the log. This file passes each message to the part that needs it.
+//! The [`Replica`] type, which dispatches each event to the component that handles it.
 
 use alloc::{collections::BTreeMap, vec::Vec};
 
@@ -11,49 +11,51 @@ use paxos_messages::{
 use paxos_process::{BulkId, NodeId, NodeSet, Past, Process, Value};
 use paxos_quorums::Quorums;
 
-use crate::{Decision, Effects, Event, Message, Options, Record, absent::Absent, instance::Instance, reads::Reads};
+use crate::{
+    Decision, Effects, Event, Message, Options, Record, failure_detector::FailureDetector, instance::Instance,
+    reads::Reads,
+};
 
 /// A node of a log that decides each slot with Basic Paxos.
 pub type OfBasic<V> = Replica<paxos_basic::Replica<Entry<V>>, V>;
 
-/// A node of a log that decides each slot with Fast Paxos. Its quorums should include fast quorums.
+/// A node of a log that decides each slot with Fast Paxos. The quorums that you give it should include fast quorums.
 pub type OfFast<V> = Replica<paxos_fast::Replica<Entry<V>>, V>;
 
-/// A node of a log that decides each slot separately, with the protocol `D`.
+/// A node of a leaderless log that decides each slot with a separate instance of the protocol `D`.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Replica<D, V> {
     pub(crate) id: NodeId,
     pub(crate) quorums: Quorums,
     pub(crate) options: Options,
-    /// The instances of all slots that are not learned and for which this node has sent or received messages.
+    /// The instances for the unlearned slots in which this node has sent or received a message.
     pub(crate) instances: Slots<Instance<D>>,
-    /// The first slot after all slots that any node has started, as far as this node knows. The next command is
-    /// proposed there.
-    pub(crate) free: Slot,
-    /// The open commands of this node by their slots, each with the number of slots that it has already lost to other
+    /// The slot after the highest one that this node knows to be in use. Its next command is proposed there.
+    pub(crate) next_free_slot: Slot,
+    /// This node's undecided commands by slot, each with the number of slots that it has already lost to other
     /// commands.
-    pub(crate) proposed: BTreeMap<Slot, (V, u64)>,
-    /// The first slot that was not learned at the last timeout, or at the start of this node. `None` after a start
-    /// without unfinished slots.
-    pub(crate) stalled: Option<Slot>,
-    /// The number of timeouts without progress, while another node has learned more than this one.
-    pub(crate) silent: u8,
-    /// The progress at the last timeout: the first slot that was not learned, and the received bytes of a snapshot.
-    pub(crate) progress: (Slot, u64),
+    pub(crate) pending_commands: BTreeMap<Slot, (V, u64)>,
+    /// The first unlearned slot as of the last timeout, or as of startup before the first timeout. It starts as `None`
+    /// if the node has no unfinished slots.
+    pub(crate) learned_at_last_timeout: Option<Slot>,
+    /// The number of consecutive timeouts without progress while a peer is ahead of this node.
+    pub(crate) timeouts_without_progress: u8,
+    /// The learner's progress at the last timeout: the first unlearned slot and the number of snapshot bytes received.
+    pub(crate) last_progress: (Slot, u64),
     pub(crate) learner: Learner<V>,
-    /// Another node has learned all slots below this one.
-    pub(crate) known: Slot,
-    /// The node that this node has asked for missing values.
-    pub(crate) source: Option<NodeId>,
+    /// A peer has reported learning all slots below this one.
+    pub(crate) peer_learned_upto: Slot,
+    /// The peer from which this node last fetched missing values.
+    pub(crate) fetch_source: Option<NodeId>,
     /// All slots below this one are recorded as chosen.
-    pub(crate) recorded: Slot,
+    pub(crate) recorded_upto: Slot,
     pub(crate) reads: Reads,
-    pub(crate) absent: Absent,
+    pub(crate) detector: FailureDetector,
 }
 
 impl<V: Value, D: Decision<Entry<V>>> Replica<D, V> {
-    /// Creates node `id` of the cluster that `quorums` describes. After a restart, replay its records before you use
-    /// it.
+    /// Creates node `id` of the cluster that `quorums` describes. After a restart, replay the node's records before
+    /// passing it any event.
     #[must_use]
     pub const fn new(id: NodeId, quorums: Quorums, options: Options) -> Self {
         Self {
@@ -61,23 +63,23 @@ impl<V: Value, D: Decision<Entry<V>>> Replica<D, V> {
             quorums,
             options,
             instances: Slots::new(),
-            free: Slot(0),
-            proposed: BTreeMap::new(),
-            stalled: None,
-            silent: 0,
-            progress: (Slot(0), 0),
+            next_free_slot: Slot(0),
+            pending_commands: BTreeMap::new(),
+            learned_at_last_timeout: None,
+            timeouts_without_progress: 0,
+            last_progress: (Slot(0), 0),
             learner: Learner::new(quorums, options.retain),
-            known: Slot(0),
-            source: None,
-            recorded: Slot(0),
+            peer_learned_upto: Slot(0),
+            fetch_source: None,
+            recorded_upto: Slot(0),
             reads: Reads::new(),
-            absent: Absent::NONE,
+            detector: FailureDetector::INITIAL,
         }
     }
 
-    /// Declares whether all nodes make the same bytes for the snapshot of a slot, also after a restart. Only then can a
-    /// transfer go on with another sender, or after a restart. With `true` and other bytes, a node can install a
-    /// mixture of two snapshots.
+    /// Declares whether every node produces a byte-identical snapshot for a given slot, even after a restart. Only then
+    /// can a transfer resume from a different sender or after a restart. If you pass `true` but the bytes differ, a
+    /// node can install a mixture of two snapshots.
     #[must_use]
     pub fn with_equal_snapshots(self, are_equal: bool) -> Self {
         Self { learner: self.learner.with_equal_snapshots(are_equal), ..self }
@@ -99,76 +101,81 @@ impl<V: Value, D: Decision<Entry<V>>> Replica<D, V> {
         self.quorums.members().without(self.id)
     }
 
-    /// Reports `Leads`. It means that a node accepts commands, and here every node does.
-    pub(crate) fn lead(&self, out: &mut Effects<V>) {
+    /// Reports `Leads`, which in this log only means that the node accepts commands, as every node does.
+    pub(crate) fn report_leads(&self, out: &mut Effects<V>) {
         out.emit(Output::Leads { ballot: Ballot { round: 1, node: self.id } });
     }
 
-    fn receive(&mut self, from: NodeId, message: Message<V>, out: &mut Effects<V>) {
+    fn on_message(&mut self, from: NodeId, message: Message<V>, out: &mut Effects<V>) {
         match message {
-            Message::Instance(slot, message) if slot < self.learned() => self.remind(from, slot, &message, out),
+            Message::Instance(slot, message) if slot < self.learned() => {
+                self.reply_with_chosen_value(from, slot, &message, out)
+            }
             Message::Instance(slot, message) => {
-                // Other nodes also send each new decision, but only one of them is asked for the missing values.
-                let is_answer = matches!(message, single::Message::Learn { .. }) && self.source == Some(from);
-                self.decide(slot, single::Event::Receive { from, message }, out);
-                if is_answer {
-                    self.learn(out, |learner, out| learner.turn_page(from, out));
+                // Any peer may announce a decision, but only a `Learn` from `fetch_source` is a reply to a fetch.
+                let is_fetch_reply =
+                    matches!(message, single::Message::Learn { .. }) && self.fetch_source == Some(from);
+                self.step_instance(slot, single::Event::Receive { from, message }, out);
+                if is_fetch_reply {
+                    self.with_learner(out, |learner, out| learner.turn_page(from, out));
                 }
             }
             Message::Ask { life, question } => {
-                out.send(NodeSet::only(from), Message::Heard { life, question, upto: self.free });
+                out.send(NodeSet::only(from), Message::Heard { life, question, upto: self.next_free_slot });
             }
             Message::Heard { life, question, upto } => {
-                // The nodes that have started these slots may have stopped. Then this node must fill them.
-                self.free = self.free.max(upto);
-                self.reads.heard(from, (life, question), upto);
-                self.reads.answer(self.learned(), &self.quorums, out);
+                // The nodes that started these slots may have stopped, in which case this node has to fill them.
+                self.next_free_slot = self.next_free_slot.max(upto);
+                self.reads.on_reply(from, (life, question), upto);
+                self.reads.complete_ready(self.learned(), &self.quorums, out);
             }
-            Message::Learned { upto } => self.catch_up(from, upto, out),
+            Message::Learned { upto } => self.on_learned(from, upto, out),
             Message::Fetch { from: slot, partial } => {
                 let message = multi::Message::Fetch { from: slot, partial };
-                self.learn(out, |learner, out| learner.step(multi::Event::Receive { from, message }, out));
+                self.with_learner(out, |learner, out| learner.step(multi::Event::Receive { from, message }, out));
             }
             Message::Snapshot(part) => {
                 let message = multi::Message::Snapshot(part);
-                self.learn(out, |learner, out| learner.step(multi::Event::Receive { from, message }, out));
+                self.with_learner(out, |learner, out| learner.step(multi::Event::Receive { from, message }, out));
             }
         }
     }
 
-    fn request(&mut self, request: Request<V>, out: &mut Effects<V>) {
+    fn on_request(&mut self, request: Request<V>, out: &mut Effects<V>) {
         match request {
-            Request::Propose(value) if self.options.window <= self.proposed.len() as u64 => {
+            Request::Propose(value) if self.pending_commands.len() as u64 >= self.options.window => {
                 out.emit(Output::Refused { value, why: Refusal::Busy });
             }
             Request::Propose(value) => self.propose(value, 0, out),
-            Request::Read(read) => {
-                self.reads.ask(read, self.id, self.free, self.quorums.members(), out);
-                self.reads.answer(self.learned(), &self.quorums, out);
+            Request::Read(read_id) => {
+                self.reads.start(read_id, self.id, self.next_free_slot, self.quorums.members(), out);
+                self.reads.complete_ready(self.learned(), &self.quorums, out);
             }
             Request::Compact { .. } => {
-                self.learn(out, |learner, out| learner.step(multi::Event::Request(request), out));
+                self.with_learner(out, |learner, out| learner.step(multi::Event::Request(request), out));
             }
             Request::Campaign | Request::Transfer(_) => {} // there is no leader
         }
     }
 
-    /// The timer for retries has fired. The node repeats questions and proposals without an answer, and reports to all
-    /// others how much it has learned.
-    fn timeout(&mut self, out: &mut Effects<V>) {
+    /// Handles the periodic timer, which is `Timer::Election` even though this log has no elections. The node announces
+    /// how much it has learned, retries its outstanding queries and proposals, and fills holes.
+    fn on_timeout(&mut self, out: &mut Effects<V>) {
         out.set_timer(Timer::Election);
-        self.record(self.learned(), out);
+
+        self.record_chosen_below(self.learned(), out);
         if !self.others().is_empty() {
             out.send(self.others(), Message::Learned { upto: self.learned() });
         }
-        self.reads.ask_again(self.quorums.members(), out);
-        let undecided = self.undecided();
-        self.retry(undecided, out);
-        self.fill_holes(undecided, out);
+
+        self.reads.retransmit_queries(self.quorums.members(), out);
+        let first_undecided = self.check_progress();
+        self.retry_instances(first_undecided, out);
+        self.fill_holes(first_undecided, out);
     }
 }
 
-/// This log has no switches, but a service on it has.
+/// This log has no tuning options, but a service built on it does.
 impl<D, V> Tunable for Replica<D, V> {
     fn tuned(self, _: Tuning) -> Self {
         self
@@ -184,52 +191,53 @@ impl<V: Value, D: Decision<Entry<V>>> Process for Replica<D, V> {
 
     /// # Panics
     ///
-    /// If a member reports another value than the one that was learned. Then `Agreement` is broken.
+    /// Panics if a member reports a value that differs from the one learned for that slot, which violates `Agreement`.
     fn step(&mut self, event: Event<V>, out: &mut Effects<V>) {
-        let written = out.records.len();
+        let records_before = out.records.len();
+
         match event {
             Event::Start => {
                 out.set_timer(Timer::Election);
-                self.learn(out, |learner, out| learner.tell(out));
-                self.lead(out);
-                // If slots from before the restart are not learned, they have waited long enough. So the first timeout
-                // fills them.
-                self.stalled = (self.learned() < self.free).then_some(self.learned());
+                self.with_learner(out, |learner, out| learner.tell(out));
+                self.report_leads(out);
+                // Slots left unfinished before a restart have waited long enough, so the first timeout fills them.
+                self.learned_at_last_timeout = (self.learned() < self.next_free_slot).then_some(self.learned());
             }
             Event::Receive { from, message } if self.quorums.members().contains(from) => {
-                self.absent.heard(from);
-                self.receive(from, message, out);
+                self.detector.heard_from(from);
+                self.on_message(from, message, out);
             }
             Event::Receive { .. } => {} // the sender is not a member
-            Event::Timeout(Timer::Election) => self.timeout(out),
-            Event::Timeout(Timer::Suspicion) => self.absent.suspect(),
+            Event::Timeout(Timer::Election) => self.on_timeout(out),
+            Event::Timeout(Timer::Suspicion) => self.detector.on_timeout(),
             Event::Timeout(Timer::Heartbeat | Timer::Lease(_)) => {} // never set
-            Event::Request(request) => self.request(request, out),
+            Event::Request(request) => self.on_request(request, out),
         }
-        // A chosen slot is recorded only together with other records, because it does not need a sync of its own.
-        if written < out.records.len() {
-            self.record(self.learned(), out);
+
+        // Chosen slots don't justify a sync of their own, so record them only if this step writes other records anyway.
+        if out.records.len() > records_before {
+            self.record_chosen_below(self.learned(), out);
         }
     }
 
     /// # Panics
     ///
-    /// If this process cannot have written the records.
+    /// Panics if this process could not have written the records.
     fn replay(&mut self, record: Record<V>) {
         match record {
             Record::Instance(slot, record) => self.replay_instance(slot, record),
             Record::Chosen(upto) => self.replay_chosen(upto),
-            Record::Learned(slot, value) => self.replay_log(multi::Record::Learned(slot, value)),
-            Record::Snapshot(part) => self.replay_log(multi::Record::Snapshot(part)),
-            Record::Life(life) => self.reads.replay_life(life),
+            Record::Learned(slot, value) => self.replay_learner_record(multi::Record::Learned(slot, value)),
+            Record::Snapshot(part) => self.replay_learner_record(multi::Record::Snapshot(part)),
+            Record::Life(life) => self.reads.replay_incarnation(life),
         }
     }
 
     fn checkpoint(&self) -> Vec<Record<V>> {
-        let mut records: Vec<_> = self.reads.life().map(Record::Life).into_iter().collect();
-        records.extend(self.learner.checkpoint().into_iter().filter_map(Record::of_learner));
+        let mut records: Vec<_> = self.reads.recorded_incarnation().map(Record::Life).into_iter().collect();
+        records.extend(self.learner.checkpoint().into_iter().filter_map(Record::from_learner));
         for (slot, instance) in self.instances.iter() {
-            records.extend(instance.decision.checkpoint().into_iter().map(|record| Record::Instance(slot, record)));
+            records.extend(instance.protocol.checkpoint().into_iter().map(|record| Record::Instance(slot, record)));
         }
         records
     }

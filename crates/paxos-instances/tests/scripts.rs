@@ -1,6 +1,7 @@
-//! Golden scripts: runs of a log of single decisions as text, with their expected results.
+//! Golden tests that replay the scripts in `tests/scripts` and compare them with their stored results.
 //!
-//! `UPDATE_GOLDEN=1 cargo test -p paxos-instances` writes the results again. Check the difference before you commit it.
+//! Run `UPDATE_GOLDEN=1 cargo test -p paxos-instances` to regenerate the results, and review the diff before committing
+//! it.
 
 use std::{hash::Hash, path::Path};
 
@@ -8,25 +9,26 @@ use paxos_instances::{Decision, Message, Options, Replica};
 use paxos_messages::{Slot, multi::Entry};
 use paxos_sim::{World, golden};
 
-fn replay<D: Decision<Entry<String>> + Eq + Hash>(folder: &str) -> usize {
-    golden(Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/scripts").join(folder), |header| {
-        let option = |name: &str, otherwise| header.options.get(name).copied().unwrap_or(otherwise);
+/// Checks the scripts in one directory against a log that uses the protocol `D`, and returns how many there were.
+fn check_scripts<D: Decision<Entry<String>> + Eq + Hash>(directory: &str) -> usize {
+    golden(Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/scripts").join(directory), |header| {
+        let option_or = |name: &str, default| header.options.get(name).copied().unwrap_or(default);
         let Options { window, retain } = Options::default();
-        let options = Options { window, retain: option("retain", retain) };
+        let options = Options { window, retain: option_or("retain", retain) };
         World::new(header.setting(), |id| Replica::<D, String>::new(id, header.quorums, options))
     })
 }
 
 #[test]
-fn scripts_give_their_stored_results() {
-    let count = [replay::<paxos_basic::Replica<_>>("basic"), replay::<paxos_fast::Replica<_>>("fast")];
-    assert!(7 <= count[0] && 2 <= count[1], "scripts are missing: {count:?}");
+fn scripts_match_their_stored_results() {
+    let count = [check_scripts::<paxos_basic::Replica<_>>("basic"), check_scripts::<paxos_fast::Replica<_>>("fast")];
+    assert!(count[0] >= 7 && count[1] >= 2, "scripts are missing: {count:?}");
 }
 
-/// Scripts select a message by this text.
+/// Scripts select messages by their text, so this format matters.
 #[test]
-fn a_fetch_names_a_snapshot_only_if_the_node_has_part_of_one() {
-    let text = |bytes| Message::<char>::Fetch { from: Slot(2), partial: Some((Slot(9), bytes)) }.to_string();
-    assert_eq!(text(0), "Fetch from s2, has the value of s9");
-    assert_eq!(text(5), "Fetch from s2, has 5 bytes of the snapshot to s9");
+fn a_fetch_mentions_a_snapshot_only_if_part_of_one_was_received() {
+    let fetch_text = |bytes| Message::<char>::Fetch { from: Slot(2), partial: Some((Slot(9), bytes)) }.to_string();
+    assert_eq!(fetch_text(0), "Fetch from s2, has the value of s9");
+    assert_eq!(fetch_text(5), "Fetch from s2, has 5 bytes of the snapshot to s9");
 }

@@ -1,4 +1,5 @@
-//! Tests of nodes with a mistake. Each mistake leaves out a rule that is easy to forget.
+//! Tests with deliberately broken nodes. Each bug omits a rule that is easy to forget, and a script shows the
+//! consequences.
 
 use std::{fs, path::Path};
 
@@ -11,29 +12,29 @@ use paxos_messages::{
 use paxos_process::Process;
 use paxos_sim::{Invariant, Script, World};
 
-/// The mistake of a node.
+/// The bug to inject into a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-enum Mistake {
-    /// No mistake.
-    Nothing,
-    /// A command that has waited for a timeout is proposed in another slot, although it may still be chosen in the
-    /// first one.
-    TwoSlots,
-    /// A hole is filled with a no-op without phase 1, although it may contain votes.
-    FillsWithoutAsking,
-    /// A read is answered from the values that this node has learned, without asking a quorum.
-    ReadsAlone,
+enum Bug {
+    /// The node behaves correctly.
+    None,
+    /// After a timeout, the node proposes a command in a second slot, although it may still be chosen in the first.
+    ProposesInTwoSlots,
+    /// The node fills a hole with a no-op without running phase 1, although the slot may contain votes.
+    FillsWithoutPhase1,
+    /// The node serves a read from the values that it has learned, without querying a quorum.
+    ReadsWithoutQuorum,
 }
 
+/// Wraps a correct replica and injects a bug.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-struct Wrong {
+struct BuggyReplica {
     replica: OfBasic<String>,
-    mistake: Mistake,
-    /// The last command that the application has proposed.
-    asked: Option<String>,
+    bug: Bug,
+    /// The last command that the application proposed, until the next timeout.
+    last_command: Option<String>,
 }
 
-impl Process for Wrong {
+impl Process for BuggyReplica {
     type Message = Message<String>;
     type Record = Record<String>;
     type Timer = Timer;
@@ -41,18 +42,21 @@ impl Process for Wrong {
     type Output = Output<String>;
 
     fn step(&mut self, event: Event<String>, out: &mut Effects<String>) {
-        let alarm = matches!(event, Event::Timeout(_));
-        match (&event, self.mistake) {
-            (Event::Request(Request::Propose(command)), _) => self.asked = Some(command.clone()),
-            (Event::Request(Request::Read(read)), Mistake::ReadsAlone) => return out.emit(Output::Readable(*read)),
+        let is_timeout = matches!(event, Event::Timeout(_));
+        match (&event, self.bug) {
+            (Event::Request(Request::Propose(command)), _) => self.last_command = Some(command.clone()),
+            (Event::Request(Request::Read(read)), Bug::ReadsWithoutQuorum) => return out.emit(Output::Readable(*read)),
             _ => {}
         }
+
         self.replica.step(event, out);
-        match (self.mistake, self.asked.take_if(|_| alarm)) {
-            (Mistake::TwoSlots, Some(command)) => {
+
+        match (self.bug, self.last_command.take_if(|_| is_timeout)) {
+            (Bug::ProposesInTwoSlots, Some(command)) => {
                 self.replica.step(Event::Request(Request::Propose(command)), out);
             }
-            (Mistake::FillsWithoutAsking, _) if alarm => {
+            (Bug::FillsWithoutPhase1, _) if is_timeout => {
+                // Replace each `Prepare` with an `Accept` for a no-op.
                 for sent in &mut out.sends_after_sync {
                     if let Message::Instance(_, inner) = &mut sent.message
                         && let single::Message::Prepare { ballot } = *inner
@@ -74,7 +78,7 @@ impl Process for Wrong {
     }
 }
 
-impl Wrapper for Wrong {
+impl Wrapper for BuggyReplica {
     type Inner = OfBasic<String>;
 
     fn inner(&self) -> &OfBasic<String> {
@@ -82,14 +86,17 @@ impl Wrapper for Wrong {
     }
 }
 
-/// Runs a script with this mistake. Returns the violated invariants, and the outputs of n2.
-fn replay(name: &str, mistake: Mistake) -> (Vec<Invariant>, Vec<String>) {
+/// Replays a script on nodes that have `bug`. Returns the violated invariants and the outputs of n2.
+fn run_script(name: &str, bug: Bug) -> (Vec<Invariant>, Vec<String>) {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/scripts/basic").join(name);
     let script =
         Script::parse(&fs::read_to_string(path).expect("the script can be read")).expect("the script can be parsed");
-    let replica = |id| OfBasic::new(id, script.header.quorums, Options::default());
-    let world = World::new(script.header.setting(), |id| Wrong { replica: replica(id), mistake, asked: None });
+
+    let new_replica = |id| OfBasic::new(id, script.header.quorums, Options::default());
+    let world =
+        World::new(script.header.setting(), |id| BuggyReplica { replica: new_replica(id), bug, last_command: None });
     let replayed = script.replay(world, &mut ()).expect("the script can be replayed");
+
     let outputs = replayed.text.lines().filter_map(|line| line.trim().strip_prefix("output   n2 "));
     let outputs = outputs.map(str::to_owned).collect();
     (replayed.violated.into_iter().map(|(invariant, _)| invariant).collect(), outputs)
@@ -97,22 +104,23 @@ fn replay(name: &str, mistake: Mistake) -> (Vec<Invariant>, Vec<String>) {
 
 #[test]
 fn a_command_in_two_slots_can_be_chosen_twice() {
-    assert_eq!(replay("hole_filled.script", Mistake::Nothing), (vec![], vec!["s0 is no-op".into(), "s1 is c".into()]));
-    let (violated, replayed) = replay("hole_filled.script", Mistake::TwoSlots);
-    // The invariants cannot detect this, because a client has requested the value of each slot.
+    assert_eq!(run_script("hole_filled.script", Bug::None), (vec![], vec!["s0 is no-op".into(), "s1 is c".into()]));
+
+    let (violated, outputs) = run_script("hole_filled.script", Bug::ProposesInTwoSlots);
+    // The invariants can't detect this bug, because every slot holds a value that a client requested.
     assert_eq!(violated, []);
-    assert_eq!(replayed, ["s0 is no-op", "s1 is c", "s2 is c"]);
+    assert_eq!(outputs, ["s0 is no-op", "s1 is c", "s2 is c"]);
 }
 
 #[test]
 fn filling_a_slot_without_phase_1_breaks_agreement() {
-    assert_eq!(replay("vote_in_a_hole.script", Mistake::Nothing).0, []);
-    let (violated, _) = replay("vote_in_a_hole.script", Mistake::FillsWithoutAsking);
+    assert_eq!(run_script("vote_in_a_hole.script", Bug::None).0, []);
+    let (violated, _) = run_script("vote_in_a_hole.script", Bug::FillsWithoutPhase1);
     assert!(violated.contains(&Invariant::Agreement), "{violated:?}");
 }
 
 #[test]
 fn a_read_without_a_quorum_can_be_stale() {
-    assert_eq!(replay("read.script", Mistake::Nothing).0, []);
-    assert_eq!(replay("read.script", Mistake::ReadsAlone).0, [Invariant::FreshReads]);
+    assert_eq!(run_script("read.script", Bug::None).0, []);
+    assert_eq!(run_script("read.script", Bug::ReadsWithoutQuorum).0, [Invariant::FreshReads]);
 }

@@ -1,4 +1,4 @@
-//! The state of each key, and the commands that have named it.
+//! The application's state, stored by key, along with the per-key command IDs that are needed to detect conflicts.
 
 use alloc::collections::BTreeMap;
 use core::{
@@ -10,49 +10,53 @@ use paxos_messages::CommandId;
 
 use crate::{Access, Command, Deps};
 
-/// The state of the application on one node.
+/// One node's copy of the application's state, indexed by key.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Keys<C: Command> {
     pub(crate) cells: BTreeMap<C::Key, Cell<C::State>>,
-    /// The commands that read all keys, and those that write any key.
-    pub(crate) all: Numbers,
-    /// The highest commands that this node has seen, on any key.
-    pub(crate) seen: Deps,
+    /// The commands that read all keys and the commands that write any key. These two groups always conflict.
+    pub(crate) all_keys: Numbers,
+    /// The highest command of each owner that this node has seen, on any key.
+    pub(crate) highest_seen: Deps,
     totals: Totals,
 }
 
+/// The sums of [`Command::counts_of`] over all keys.
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Totals([u64; 2]);
 
-/// Adds nothing, because the totals follow from the cells, and saved searches contain hashes without them.
+/// Hashes nothing. The totals are derived from the cells, and the hashes in saved searches don't include them.
 impl Hash for Totals {
     fn hash<H: Hasher>(&self, _: &mut H) {}
 }
 
-/// One key.
+/// Everything that a node stores for one key.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Cell<S> {
-    /// The state of the application.
+    /// The application's state for this key.
     pub state: S,
-    /// The number of executed writes. All nodes execute them in the same order, so a higher version is a later state.
+    /// The number of writes executed on this key. All nodes execute them in the same order, so a higher version means a
+    /// newer state.
     pub version: u64,
-    /// The commands on this key.
+    /// The highest commands that have accessed this key.
     pub numbers: Numbers,
 }
 
-/// The commands on a key. These numbers stay when the commands themselves are forgotten.
+/// The highest IDs among the commands that have accessed a key. They are kept after the commands themselves have been
+/// discarded.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Numbers {
-    /// All that this node has seen, which new commands depend on. A command that has become a no-op stays here, because
-    /// a recovery concludes from it what this node has answered since (mutant E12).
+    /// The commands that this node has seen, from which it computes the dependencies of new commands. A command stays
+    /// here even if it becomes a no-op, because recovery assumes that the node's later replies included it (mutant
+    /// E12).
     pub seen: Highest,
-    /// Those that were executed.
+    /// The commands that this node has executed.
     pub executed: Highest,
 }
 
-/// The highest commands of each owner.
+/// The highest read and the highest write of each owner.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Highest {
@@ -61,97 +65,114 @@ pub struct Highest {
 }
 
 impl Highest {
-    pub(crate) const fn both(&self) -> [&Deps; 2] {
+    pub(crate) const fn reads_and_writes(&self) -> [&Deps; 2] {
         [&self.reads, &self.writes]
     }
 }
 
 impl Numbers {
-    /// The part that is the same on all nodes that have executed the same commands.
+    /// Returns a copy that includes only executed commands. It is identical on all nodes that have executed the same
+    /// commands.
     #[must_use]
     pub fn of_executed(&self) -> Self {
         Self { seen: self.executed.clone(), executed: self.executed.clone() }
     }
 
     pub(crate) fn merge(&mut self, other: &Self) {
-        for (own, other) in [(&mut self.seen, &other.seen), (&mut self.executed, &other.executed)] {
-            own.reads.merge(&other.reads);
-            own.writes.merge(&other.writes);
+        for (ours, theirs) in [(&mut self.seen, &other.seen), (&mut self.executed, &other.executed)] {
+            ours.reads.merge(&theirs.reads);
+            ours.writes.merge(&theirs.writes);
         }
     }
 }
 
 impl<C: Command> Keys<C> {
     pub(crate) fn new() -> Self {
-        Self { cells: BTreeMap::new(), all: Numbers::default(), seen: Deps::default(), totals: Totals([0; 2]) }
+        Self {
+            cells: BTreeMap::new(),
+            all_keys: Numbers::default(),
+            highest_seen: Deps::default(),
+            totals: Totals([0; 2]),
+        }
     }
 
-    /// The sums of [`Command::counts_of`] over all keys. This takes the same time with any number of keys.
+    /// Returns the sums of [`Command::counts_of`] over all keys, in constant time.
     #[must_use]
     pub const fn totals(&self) -> [u64; 2] {
         self.totals.0
     }
 
-    /// The state of a key. `None` if no write to it was executed.
+    /// Returns the state of `key`, or `None` if no write to it has been executed.
     #[must_use]
     pub fn get(&self, key: &C::Key) -> Option<&C::State> {
-        self.cells.get(key).filter(|cell| 0 < cell.version).map(|cell| &cell.state)
+        self.cells.get(key).filter(|cell| cell.version > 0).map(|cell| &cell.state)
     }
 
-    /// The keys in a range to which a write was executed, in order.
+    /// Iterates in key order over the keys in `range` and their states, skipping keys that have never been written.
     ///
     /// # Panics
     ///
-    /// If the range ends before its start.
+    /// Panics if the range ends before it starts.
     pub fn range(&self, range: impl RangeBounds<C::Key>) -> impl Iterator<Item = (&C::Key, &C::State)> {
-        self.cells.range(range).filter(|(_, cell)| 0 < cell.version).map(|(key, cell)| (key, &cell.state))
+        self.cells.range(range).filter(|(_, cell)| cell.version > 0).map(|(key, cell)| (key, &cell.state))
     }
 
-    /// The commands that conflict with `access`, among those that `which` selects.
-    pub(crate) fn conflicts(&self, access: &Access<C::Key>, which: fn(&Numbers) -> &Highest) -> Deps {
-        let Some(key) = access.key() else { return which(&self.all).writes.clone() };
-        let mut deps = if access.writes() { which(&self.all).reads.clone() } else { Deps::default() };
-        if let Some(Highest { reads, writes }) = self.cells.get(key).map(|cell| which(&cell.numbers)) {
+    /// Returns the commands that conflict with `access`. `select` picks either the seen or the executed commands.
+    pub(crate) fn conflicts(&self, access: &Access<C::Key>, select: fn(&Numbers) -> &Highest) -> Deps {
+        let Some(key) = access.key() else { return select(&self.all_keys).writes.clone() };
+
+        let mut deps = if access.writes() { select(&self.all_keys).reads.clone() } else { Deps::default() };
+        if let Some(Highest { reads, writes }) = self.cells.get(key).map(|cell| select(&cell.numbers)) {
             deps.merge(writes);
             if access.writes() {
                 deps.merge(reads);
             }
         }
+
         deps
     }
 
-    /// Adds a command to those that `which` selects.
-    pub(crate) fn add(&mut self, id: CommandId, access: &Access<C::Key>, which: fn(&mut Numbers) -> &mut Highest) {
+    /// Adds a command to either the seen or the executed commands, whichever `select` picks.
+    pub(crate) fn record_access(
+        &mut self,
+        id: CommandId,
+        access: &Access<C::Key>,
+        select: fn(&mut Numbers) -> &mut Highest,
+    ) {
         match access {
             Access::Writes(key) => {
-                which(&mut self.cell(key).numbers).writes.add(id);
-                which(&mut self.all).writes.add(id);
+                select(&mut self.cell_or_default(key).numbers).writes.add(id);
+                select(&mut self.all_keys).writes.add(id);
             }
-            Access::Reads(key) => which(&mut self.cell(key).numbers).reads.add(id),
-            Access::ReadsAll => which(&mut self.all).reads.add(id),
+            Access::Reads(key) => select(&mut self.cell_or_default(key).numbers).reads.add(id),
+            Access::ReadsAll => select(&mut self.all_keys).reads.add(id),
         }
     }
 
+    /// Runs a command against the state and records it as executed.
     pub(crate) fn execute(&mut self, id: CommandId, command: &C) -> C::Answer {
         let access = command.access();
-        self.add(id, &access, |numbers| &mut numbers.executed);
+        self.record_access(id, &access, |numbers| &mut numbers.executed);
+
         let Access::Writes(key) = access else { return command.read(self) };
-        self.change(&key, |cell| {
+        self.update_cell(&key, |cell| {
             cell.version += 1;
             command.write(&mut cell.state)
         })
     }
 
-    /// Changes the state of a key, and the totals with it.
-    pub(crate) fn change<T>(&mut self, key: &C::Key, change: impl FnOnce(&mut Cell<C::State>) -> T) -> T {
-        let cell = self.cell(key);
-        let (before, result) = (C::counts_of(key, &cell.state), change(cell));
-        let after = C::counts_of(key, &cell.state);
-        self.totals.0 = [0, 1].map(|index| self.totals.0[index] + after[index] - before[index]);
+    /// Applies `update` to the cell for `key`, and adjusts the totals to match.
+    pub(crate) fn update_cell<T>(&mut self, key: &C::Key, update: impl FnOnce(&mut Cell<C::State>) -> T) -> T {
+        let cell = self.cell_or_default(key);
+        let counts_before = C::counts_of(key, &cell.state);
+        let result = update(cell);
+        let counts_after = C::counts_of(key, &cell.state);
+
+        self.totals.0 = [0, 1].map(|index| self.totals.0[index] + counts_after[index] - counts_before[index]);
         result
     }
 
-    fn cell(&mut self, key: &C::Key) -> &mut Cell<C::State> {
+    fn cell_or_default(&mut self, key: &C::Key) -> &mut Cell<C::State> {
         self.cells.entry(key.clone()).or_default()
     }
 }

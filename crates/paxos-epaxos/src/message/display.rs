@@ -1,4 +1,4 @@
-//! Text forms for scripts, traces and diagrams. Requests can also be parsed.
+//! Formats the protocol's types as text for scripts, traces and diagrams, and parses requests from text.
 
 use alloc::{format, string::String, vec::Vec};
 use core::{fmt, str::FromStr};
@@ -8,18 +8,18 @@ use paxos_messages::{CommandId, Vote};
 use super::{Message, Output, Record, Report, Request, Timer};
 use crate::{Command, Content, Deps, Page};
 
-/// Shown as `{c2.1 c1.3}`.
+/// Formats the set as in `{c2.1 c1.3}`.
 impl fmt::Display for Deps {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&list(self.iter()))
+        f.write_str(&format_ids(self.iter()))
     }
 }
 
-fn list(ids: impl Iterator<Item = CommandId>) -> String {
+fn format_ids(ids: impl Iterator<Item = CommandId>) -> String {
     format!("{{{}}}", ids.map(|id| format!("{id}")).collect::<Vec<_>>().join(" "))
 }
 
-/// Shown as `x append a after {c1.2}`.
+/// Formats the content as in `x append a after {c1.2}`.
 impl<C: fmt::Display> fmt::Display for Content<C> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
@@ -55,13 +55,13 @@ impl<C: Command + fmt::Display> fmt::Display for Message<C> {
             Self::Validate { id, ballot, command, deps } => write!(f, "Validate {id} {ballot} {command} after {deps}"),
             Self::ValidateOk { id, ballot, is_refuted: true, .. } => write!(f, "ValidateOk {id} {ballot} refuted"),
             Self::ValidateOk { id, ballot, doubts, .. } => {
-                write!(f, "ValidateOk {id} {ballot} doubts {}", list(doubts.iter().copied()))
+                write!(f, "ValidateOk {id} {ballot} doubts {}", format_ids(doubts.iter().copied()))
             }
             Self::Waiting { id, matching } => write!(f, "Waiting {id} with {matching} matching"),
             Self::Refused { id, promised } => write!(f, "Refused {id} for {promised}"),
             Self::Heartbeat { known, committed } => write!(f, "Heartbeat known {known}, committed {committed}"),
-            Self::Fetch { ids } => write!(f, "Fetch {}", list(ids.iter().copied())),
-            Self::Commits { contents } => write!(f, "Commits {}", list(contents.iter().map(|(id, _)| *id))),
+            Self::Fetch { ids } => write!(f, "Fetch {}", format_ids(ids.iter().copied())),
+            Self::Commits { contents } => write!(f, "Commits {}", format_ids(contents.iter().map(|(id, _)| *id))),
             Self::Gone { id } => write!(f, "Gone {id}"),
             Self::FetchPage { id, index, .. } => write!(f, "FetchPage {index} for {id}"),
             Self::Page(page) => page.fmt(f),
@@ -110,7 +110,7 @@ impl<C: fmt::Display> fmt::Display for Request<C> {
     }
 }
 
-/// Parses a command, `recover c1.2` or `compact`.
+/// Parses a command to propose, a recovery request such as `recover c1.2`, or `compact`.
 impl<C: FromStr<Err: fmt::Display>> FromStr for Request<C> {
     type Err = String;
 

@@ -1,5 +1,6 @@
-//! A node that has missed a `Commit` fetches it from another node. The paper needs no such rule: its links lose
-//! nothing.
+//! Catch-up: a node that has missed a `Commit` notices the gap from its peers' heartbeats and fetches the command.
+//!
+//! The paper has no such rule, because it assumes that messages are never lost.
 
 use alloc::{
     collections::{BTreeMap, VecDeque},
@@ -13,71 +14,77 @@ use paxos_process::{NodeId, NodeSet};
 
 use crate::{Command, Content, Deps, Effects, Message, Replica, Timer};
 
-/// The contents of the latest executed commands.
+/// The contents of the most recently executed commands, retained so that lagging peers can fetch them.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub(crate) struct Kept<C> {
+pub(crate) struct RetainedCommands<C> {
     contents: BTreeMap<CommandId, Content<C>>,
-    /// Their IDs, the oldest first.
-    order: VecDeque<CommandId>,
-    bytes: usize,
-    pub(crate) most: u64,
+    /// The IDs in `contents`, oldest first.
+    eviction_order: VecDeque<CommandId>,
+    total_bytes: usize,
+    pub(crate) max_commands: u64,
 }
 
-impl<C: Command> Kept<C> {
+impl<C: Command> RetainedCommands<C> {
     pub(crate) const fn new() -> Self {
-        Self { contents: BTreeMap::new(), order: VecDeque::new(), bytes: 0, most: 1 << 16 }
+        Self { contents: BTreeMap::new(), eviction_order: VecDeque::new(), total_bytes: 0, max_commands: 1 << 16 }
     }
 
+    /// Retains a command, and evicts the oldest ones while either limit is exceeded.
     pub(crate) fn add(&mut self, id: CommandId, content: Content<C>) {
-        self.bytes += bytes(&content);
+        self.total_bytes += content_bytes(&content);
         self.contents.insert(id, content);
-        self.order.push_back(id);
-        while (self.most < self.order.len() as u64 || KEPT_BYTES < self.bytes)
-            && let Some(oldest) = self.order.pop_front().and_then(|id| self.contents.remove(&id))
+        self.eviction_order.push_back(id);
+
+        while (self.eviction_order.len() as u64 > self.max_commands || self.total_bytes > MAX_RETAINED_BYTES)
+            && let Some(oldest) = self.eviction_order.pop_front().and_then(|id| self.contents.remove(&id))
         {
-            self.bytes -= bytes(&oldest);
+            self.total_bytes -= content_bytes(&oldest);
         }
     }
 
     pub(crate) fn clear(&mut self) {
-        *self = Self { most: self.most, ..Self::new() };
+        *self = Self { max_commands: self.max_commands, ..Self::new() };
     }
 }
 
-/// What the other nodes have, and the request for it.
+/// Tracks which commands the peers have committed, and this node's `Fetch` request for those that it has missed.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Fetching {
-    /// The commands that are committed at each node, by its last heartbeat.
-    offers: BTreeMap<NodeId, Deps>,
-    /// The node that was asked last, and whether its answer is still expected.
-    asked: Option<(NodeId, bool)>,
-    patience: Patience,
-    /// See [`Replica::with_quick_fetches`].
-    is_quick: bool,
-    /// The commands of the last request, and the bytes of all answers since then.
-    wanted: Vec<CommandId>,
-    received: usize,
+pub(crate) struct CatchUp {
+    /// The commands that each peer has committed, according to its latest heartbeat.
+    committed_by_peer: BTreeMap<NodeId, Deps>,
+    /// The peer that received the latest `Fetch`, and whether this node is still waiting for its reply.
+    last_fetch: Option<(NodeId, bool)>,
+    /// Counts heartbeats to decide when a `Fetch` has timed out.
+    backoff: Patience,
+    /// Whether [`Replica::with_quick_fetches`] is enabled.
+    resets_backoff: bool,
+    /// The commands in the latest `Fetch`.
+    requested_ids: Vec<CommandId>,
+    /// The total size of the replies received since that `Fetch`.
+    received_bytes: usize,
 }
 
-/// Without quick fetches, their fields add nothing, because saved searches contain such hashes.
-impl Hash for Fetching {
+/// Leaves out the fields for quick fetches while that option is off, so that the hashes in saved searches stay valid.
+impl Hash for CatchUp {
     fn hash<H: Hasher>(&self, state: &mut H) {
-        (&self.offers, self.asked, self.patience).hash(state);
-        if self.is_quick {
-            (&self.wanted, self.received).hash(state);
+        (&self.committed_by_peer, self.last_fetch, self.backoff).hash(state);
+        if self.resets_backoff {
+            (&self.requested_ids, self.received_bytes).hash(state);
         }
     }
 }
 
-impl Fetching {
-    /// Whether one of these nodes knows the content of a command.
-    pub(crate) fn is_offered(&self, id: CommandId, nodes: NodeSet) -> bool {
-        self.offers.iter().any(|(node, committed)| nodes.contains(*node) && committed.covers(id))
+impl CatchUp {
+    /// Whether any of `nodes` has reported that it has committed `id`.
+    pub(crate) fn is_committed_at_any(&self, id: CommandId, nodes: NodeSet) -> bool {
+        self.committed_by_peer.iter().any(|(node, committed)| nodes.contains(*node) && committed.covers(id))
     }
 
-    /// Forgets the request, and how long answers have taken. Patience only saves copies of large answers.
-    fn begin_again(&mut self) {
-        (self.asked, self.patience) = (None, Patience::default());
+    /// Forgets the outstanding request and resets the backoff, whose only purpose is to avoid duplicates of large
+    /// replies.
+    fn reset(&mut self) {
+        self.last_fetch = None;
+        self.backoff = Patience::default();
     }
 }
 
@@ -88,132 +95,163 @@ impl<C: Command> Tunable for Replica<C> {
 }
 
 impl<C: Command> Replica<C> {
-    /// With `true`, a node waits long for the answer to a `Fetch` only while this answer may be large. Use this on a
-    /// real network. Otherwise, the node doubles its wait after each lost request or answer, up to 64 heartbeats, and
-    /// never shortens it. All commands that depend on the missed one wait as long. The default is `false`, so that
-    /// earlier runs still replay.
+    /// Sets whether the node resets its `Fetch` backoff, so that it waits a long time for a reply only while that reply
+    /// may be large. Enable this on a real network.
+    ///
+    /// Without it, the node doubles its timeout after each lost request or reply, up to 64 heartbeats, and never
+    /// shortens it again. Every command that depends on the missed one is delayed for just as long. The default is
+    /// `false`, so that runs recorded by earlier versions still replay.
     #[must_use]
-    pub const fn with_quick_fetches(mut self, is_on: bool) -> Self {
-        self.fetching.is_quick = is_on;
+    pub const fn with_quick_fetches(mut self, is_enabled: bool) -> Self {
+        self.catch_up.resets_backoff = is_enabled;
         self
     }
 
-    /// Whether this node has executed all commands that it knows, and all other nodes have reported exactly these
-    /// commands. Two nodes at rest with the same number of [executed](Self::executed) commands have the same state.
+    /// Whether the node is quiescent: it has executed every command that it knows of, and every other node has reported
+    /// committing exactly those commands. Two quiescent nodes with the same [`executed`](Self::executed) count have the
+    /// same state.
     #[must_use]
     pub fn is_at_rest(&self) -> bool {
-        let (known, offers) = (&self.instances.known, &self.fetching.offers);
-        self.instances.executed.gapless == *known && self.others().iter().all(|node| offers.get(&node) == Some(known))
+        let known = &self.instances.highest_known;
+        let peer_agrees = |node| self.catch_up.committed_by_peer.get(&node) == Some(known);
+        self.instances.executed.prefix == *known && self.others().iter().all(peer_agrees)
     }
 
-    pub(crate) fn heartbeat(&mut self, out: &mut Effects<C>) {
+    /// Sends a heartbeat, and advances the timeouts that are measured in heartbeats.
+    pub(crate) fn on_heartbeat_timeout(&mut self, out: &mut Effects<C>) {
         out.set_timer(Timer::Heartbeat);
-        let (known, committed) = (self.instances.known.clone(), self.instances.committed.clone());
-        // After a restart, the node must still have what it has offered.
+
+        let known = self.instances.highest_known.clone();
+        let committed = self.instances.committed_prefix.clone();
+        // Wait for the sync, so that the commands advertised here survive a restart.
         out.send_after_sync(self.others(), Message::Heartbeat { known, committed });
-        if let Fetching { asked: Some((_, is_expected @ true)), patience, .. } = &mut self.fetching {
-            *is_expected = !patience.is_over(false);
+
+        if let CatchUp { last_fetch: Some((_, is_awaiting_reply @ true)), backoff, .. } = &mut self.catch_up {
+            *is_awaiting_reply = !backoff.is_over(false);
         }
-        self.repeat_transfer(out);
-        self.short.on_heartbeat(out);
+        self.retry_snapshot_download(out);
+        self.short_forms.renew_permits(out);
     }
 
-    /// Asks for the commands that the sender of a heartbeat had already at its last one. Newer ones may be on their
-    /// way.
-    pub(crate) fn compare(&mut self, from: NodeId, known: &Deps, committed: Deps, out: &mut Effects<C>) {
-        self.instances.known.merge(known);
-        let offered = self.fetching.offers.insert(from, committed).unwrap_or_default();
-        if self.fetching.is_quick && !self.lacks_an_offer() {
-            self.fetching.begin_again();
+    /// Fetches the missing commands that the sender had already committed at its previous heartbeat. The `Commit`
+    /// messages for newer ones may still be in flight.
+    pub(crate) fn on_heartbeat(&mut self, from: NodeId, known: &Deps, committed: Deps, out: &mut Effects<C>) {
+        self.instances.highest_known.merge(known);
+        let previously_committed = self.catch_up.committed_by_peer.insert(from, committed).unwrap_or_default();
+        if self.catch_up.resets_backoff && !self.is_behind_a_peer() {
+            self.catch_up.reset();
         }
-        match self.fetching.asked {
+
+        match self.catch_up.last_fetch {
             Some((_, true)) => {}
-            // This node has not answered, so another one gets its turn.
-            Some((node, false)) if node == from => self.fetching.asked = None,
+            // This peer didn't reply in time, so let another one have a turn.
+            Some((node, false)) if node == from => self.catch_up.last_fetch = None,
             _ if self.transfers.is_receiving() => {}
-            _ => self.fetch(from, &offered, out),
+            _ => self.send_fetch(from, &previously_committed, out),
         }
     }
 
-    fn lacks_an_offer(&self) -> bool {
-        self.fetching.offers.values().flat_map(Deps::iter).any(|last| !self.instances.committed.covers(last))
+    /// Whether a peer has reported committing a command that this node hasn't committed.
+    fn is_behind_a_peer(&self) -> bool {
+        self.catch_up
+            .committed_by_peer
+            .values()
+            .flat_map(Deps::iter)
+            .any(|highest| !self.instances.committed_prefix.covers(highest))
     }
 
-    fn fetch(&mut self, from: NodeId, offered: &Deps, out: &mut Effects<C>) {
-        let missing = |owner| self.instances.missing(offered, owner).take(FETCHED);
-        let ids: Vec<_> = self.quorums.members().iter().flat_map(missing).collect();
+    /// Asks `peer` for the commands in `available` that this node hasn't committed.
+    fn send_fetch(&mut self, peer: NodeId, available: &Deps, out: &mut Effects<C>) {
+        let missing_ids = |owner| self.instances.uncommitted(available, owner).take(MAX_FETCHED_PER_OWNER);
+        let ids: Vec<_> = self.quorums.members().iter().flat_map(missing_ids).collect();
+
         if !ids.is_empty() {
-            self.fetching.asked = Some((from, true));
-            if self.fetching.is_quick {
-                (self.fetching.wanted, self.fetching.received) = (ids.clone(), 0);
+            self.catch_up.last_fetch = Some((peer, true));
+            if self.catch_up.resets_backoff {
+                self.catch_up.requested_ids = ids.clone();
+                self.catch_up.received_bytes = 0;
             }
-            out.send(NodeSet::only(from), Message::Fetch { ids });
+            out.send(NodeSet::only(peer), Message::Fetch { ids });
         }
     }
 
-    /// Answers a request about a command that is committed here.
-    pub(crate) fn remind(&self, to: NodeId, id: CommandId, out: &mut Effects<C>) {
-        let commit = |content: &Content<C>| Message::Commit { id, content: content.clone() };
-        out.send(NodeSet::only(to), self.content(id).map_or(Message::Gone { id }, commit));
+    /// Replies to a request about a command that this node has committed: with `Commit`, or with `Gone` if the content
+    /// has been discarded.
+    pub(crate) fn send_outcome(&self, to: NodeId, id: CommandId, out: &mut Effects<C>) {
+        let to_commit = |content: &Content<C>| Message::Commit { id, content: content.clone() };
+        out.send(NodeSet::only(to), self.stored_content(id).map_or(Message::Gone { id }, to_commit));
     }
 
-    fn content(&self, id: CommandId) -> Option<&Content<C>> {
-        self.instances.content(id).or_else(|| self.kept.contents.get(&id))
+    fn stored_content(&self, id: CommandId) -> Option<&Content<C>> {
+        self.instances.committed_content(id).or_else(|| self.retained.contents.get(&id))
     }
 
-    pub(crate) fn send_commits(&self, to: NodeId, ids: &[CommandId], out: &mut Effects<C>) {
-        if let Some(id) = ids.iter().find(|id| self.is_committed(**id) && self.content(**id).is_none()) {
-            return self.remind(to, *id, out);
+    /// Sends the requested commands that this node has committed, or only `Gone` if it has discarded any of them.
+    pub(crate) fn on_fetch(&self, from: NodeId, ids: &[CommandId], out: &mut Effects<C>) {
+        if let Some(id) = ids.iter().find(|id| self.is_committed(**id) && self.stored_content(**id).is_none()) {
+            return self.send_outcome(from, *id, out);
         }
-        let contents = ids.iter().filter_map(|id| Some((*id, self.content(*id)?.clone())));
-        for contents in chunks(contents, |(_, content)| bytes(content)).take(CHUNKS) {
-            out.send(NodeSet::only(to), Message::Commits { contents });
+
+        let contents = ids.iter().filter_map(|id| Some((*id, self.stored_content(*id)?.clone())));
+        for contents in chunks(contents, |(_, content)| content_bytes(content)).take(MAX_CHUNKS_PER_FETCH) {
+            out.send(NodeSet::only(from), Message::Commits { contents });
         }
     }
 
-    pub(crate) fn fetched(&mut self, contents: Vec<(CommandId, Content<C>)>, out: &mut Effects<C>) {
-        let size: usize = contents.iter().map(|(_, content)| bytes(content)).sum();
+    /// Commits the fetched commands.
+    pub(crate) fn on_commits(&mut self, contents: Vec<(CommandId, Content<C>)>, out: &mut Effects<C>) {
+        let reply_bytes: usize = contents.iter().map(|(_, content)| content_bytes(content)).sum();
         for (id, content) in contents {
             if !self.is_committed(id) {
                 self.commit(id, content, out);
-                self.fetching.asked = None;
-                self.fetching.patience.is_over(true);
+                self.catch_up.last_fetch = None;
+                self.catch_up.backoff.is_over(true); // records the progress
             }
         }
-        if self.fetching.is_quick {
-            self.fetching.received = self.fetching.received.saturating_add(size);
-            if self.fetching.received < SMALL && self.fetching.wanted.iter().all(|id| self.is_committed(*id)) {
-                self.fetching.begin_again();
+
+        if self.catch_up.resets_backoff {
+            self.catch_up.received_bytes = self.catch_up.received_bytes.saturating_add(reply_bytes);
+            if self.catch_up.received_bytes < SMALL_REPLY_BYTES
+                && self.catch_up.requested_ids.iter().all(|id| self.is_committed(*id))
+            {
+                self.catch_up.reset();
             }
         }
     }
 }
 
-fn bytes<C: Command>(content: &Content<C>) -> usize {
-    AROUND + content.command().map_or(0, C::bytes)
+/// Returns the approximate size of a command's content in bytes, including its metadata.
+fn content_bytes<C: Command>(content: &Content<C>) -> usize {
+    METADATA_BYTES + content.command().map_or(0, C::bytes)
 }
 
-/// Groups items, so that each group fits into a message. A long item is a group of its own.
-pub(crate) fn chunks<T>(items: impl Iterator<Item = T>, bytes: impl Fn(&T) -> usize) -> impl Iterator<Item = Vec<T>> {
+/// Groups items into chunks that each fit in a message. An oversized item gets a chunk to itself.
+pub(crate) fn chunks<T>(
+    items: impl Iterator<Item = T>,
+    item_bytes: impl Fn(&T) -> usize,
+) -> impl Iterator<Item = Vec<T>> {
     let mut items = items.peekable();
     core::iter::from_fn(move || {
         let first = items.next()?;
-        let (mut size, mut chunk) = (bytes(&first), Vec::from([first]));
-        while let Some(item) = items.next_if(|item| size + bytes(item) <= CHUNK) {
-            size += bytes(&item);
+        let mut chunk_bytes = item_bytes(&first);
+        let mut chunk = Vec::from([first]);
+        while let Some(item) = items.next_if(|item| chunk_bytes + item_bytes(item) <= MAX_CHUNK_BYTES) {
+            chunk_bytes += item_bytes(&item);
             chunk.push(item);
         }
         Some(chunk)
     })
 }
 
-/// About the size of the numbers that belong to a command or a key, in bytes.
-pub(crate) const AROUND: usize = 256;
-/// The size of a message with old commands or with keys, in bytes, and the number of such answers to one `Fetch`.
-const CHUNK: usize = 256 << 10;
-const CHUNKS: usize = 16;
-/// A copy of an answer with fewer bytes costs little.
-const SMALL: usize = CHUNK / 8;
-/// The maximum number of commands of one owner in a `Fetch`.
-const FETCHED: usize = 1_024;
-const KEPT_BYTES: usize = 32 << 20;
+/// The approximate size of the IDs and numbers that accompany a command or a key.
+pub(crate) const METADATA_BYTES: usize = 256;
+/// The size limit for a message that carries fetched commands or the keys of a snapshot.
+const MAX_CHUNK_BYTES: usize = 256 << 10;
+/// The maximum number of `Commits` messages sent in reply to one `Fetch`.
+const MAX_CHUNKS_PER_FETCH: usize = 16;
+/// A reply below this size is cheap to send twice, so it doesn't justify a long backoff.
+const SMALL_REPLY_BYTES: usize = MAX_CHUNK_BYTES / 8;
+/// The maximum number of commands that one `Fetch` requests for each owner.
+const MAX_FETCHED_PER_OWNER: usize = 1_024;
+/// The limit on the total size of the [`RetainedCommands`].
+const MAX_RETAINED_BYTES: usize = 32 << 20;

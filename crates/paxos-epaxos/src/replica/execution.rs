@@ -1,19 +1,22 @@
-//! The order of execution (Figure 1).
+//! Executes committed commands in dependency order (Figure 1 of the paper).
 //!
-//! Each committed command points to the conflicting commands that its dependencies cover. Of two conflicting commands,
-//! at least one points to the other, but both can. So the graph has cycles. A node executes its strongly connected
-//! components, each after those to which it points, and the commands of one component in the order of their IDs. All
-//! nodes have the same graph, so they execute conflicting commands in the same order.
+//! In the dependency graph, each committed command has an edge to every conflicting command that its dependencies
+//! cover. Any two conflicting commands have an edge in at least one direction and may have both, so the graph can
+//! contain cycles. A node executes each strongly connected component after the components that it depends on, and
+//! executes the commands within a component in ID order. Since all nodes have the same graph, they execute conflicting
+//! commands in the same order.
 //!
-//! # Why execution continues
+//! # Why execution makes progress
 //!
-//! A command waits until all commands that it can reach are committed. If owners proposed conflicting commands without
-//! a pause, each could depend on a newer one, and the first would wait for ever. So an owner begins its next command on
-//! a key only when it has executed the last one. Then the graph from the last one is complete, and does not contain the
-//! next one. So no path leads from a command to a later one of the same owner and key, and every path ends.
+//! A command can't execute until every command reachable from it is committed. If owners kept proposing conflicting
+//! commands, each command could depend on a newer one, and the first would wait forever. To prevent this, an owner
+//! starts its next command on a key only after executing its previous one. By then, the graph reachable from the
+//! previous command is complete and doesn't include the next. No path can therefore lead from a command to a later one
+//! with the same owner and key, which makes every path finite.
 //!
-//! With a pipeline, an owner has a few open commands on a key. Those that reach a waiting command wait too, and keep
-//! their places. So the pipelines fill, no new command extends the paths, and they end as well.
+//! With pipelining, an owner has a few open commands on a key. Any of them that can reach a blocked command is blocked
+//! too, and keeps its place in the pipeline. Once the pipelines are full, no new command can extend the paths, so they
+//! are finite in this case as well.
 
 use alloc::{
     collections::{BTreeMap, BTreeSet},
@@ -26,136 +29,172 @@ use paxos_process::NodeId;
 
 use crate::{Command, Content, Effects, Output, Replica};
 
-/// What a committed command waits for.
+/// The condition that a blocked command is waiting for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-enum Need {
-    /// The keys of this command and of all earlier ones of its owner. A command whose key is unknown may conflict.
-    Known(CommandId),
-    /// The dependencies of this command.
+enum WaitCondition {
+    /// The keys of this command and of its owner's earlier commands must be known, because a command with an unknown
+    /// key might conflict.
+    KeysKnown(CommandId),
+    /// This command must be committed, so that its dependencies are known.
     Committed(CommandId),
 }
 
-/// The committed commands that are not executed. Each is searched again only when its need is met.
+/// The commands that are committed but not yet executed. A blocked command is searched again only once the condition
+/// that it is waiting for is met.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
-pub(crate) struct Blocked {
-    needs: BTreeMap<CommandId, Need>,
-    by_need: BTreeMap<Need, BTreeSet<CommandId>>,
-    /// Those that the end of this step searches.
+pub(crate) struct ExecutionQueue {
+    /// The condition that each blocked command is waiting for.
+    conditions: BTreeMap<CommandId, WaitCondition>,
+    ids_by_condition: BTreeMap<WaitCondition, BTreeSet<CommandId>>,
+    /// The commands to search at the end of the current step.
     ready: BTreeSet<CommandId>,
 }
 
-impl Blocked {
-    pub(crate) fn is_committed(&mut self, id: CommandId) {
+impl ExecutionQueue {
+    /// Marks a newly committed command as ready, along with the commands that were waiting for it.
+    pub(crate) fn notify_committed(&mut self, id: CommandId) {
         self.ready.insert(id);
-        self.wake(Need::Committed(id)..=Need::Committed(id));
+        self.wake(WaitCondition::Committed(id)..=WaitCondition::Committed(id));
     }
 
-    /// The keys of all commands of `owner` up to this number are known.
-    pub(crate) fn is_known(&mut self, owner: NodeId, number: u64) {
+    /// Wakes the commands that were waiting for the keys of `owner`'s commands up to `number`.
+    pub(crate) fn notify_keys_known(&mut self, owner: NodeId, number: u64) {
         let (first, last) = CommandId::upto(owner, number).into_inner();
-        self.wake(Need::Known(first)..=Need::Known(last));
+        self.wake(WaitCondition::KeysKnown(first)..=WaitCondition::KeysKnown(last));
     }
 
-    /// Any need may be met.
+    /// Wakes every blocked command. Used after a snapshot, which may have met any of the conditions.
     pub(crate) fn wake_all(&mut self) {
-        self.by_need.clear();
-        self.ready.extend(core::mem::take(&mut self.needs).into_keys());
+        self.ids_by_condition.clear();
+        self.ready.extend(core::mem::take(&mut self.conditions).into_keys());
     }
 
-    fn wake(&mut self, needs: RangeInclusive<Need>) {
-        for id in self.by_need.extract_if(needs, |_, _| true).flat_map(|(_, ids)| ids) {
-            self.needs.remove(&id);
+    fn wake(&mut self, met_conditions: RangeInclusive<WaitCondition>) {
+        for id in self.ids_by_condition.extract_if(met_conditions, |_, _| true).flat_map(|(_, ids)| ids) {
+            self.conditions.remove(&id);
             self.ready.insert(id);
         }
     }
 
-    fn block(&mut self, id: CommandId, need: Need) {
-        self.needs.insert(id, need);
-        self.by_need.entry(need).or_default().insert(id);
+    fn block(&mut self, id: CommandId, condition: WaitCondition) {
+        self.conditions.insert(id, condition);
+        self.ids_by_condition.entry(condition).or_default().insert(id);
     }
 }
 
 impl<C: Command> Replica<C> {
-    /// Executes all commands that no longer wait.
-    pub(crate) fn execute(&mut self, out: &mut Effects<C>) {
-        while let Some(id) = self.blocked.ready.pop_first() {
+    /// Executes every committed command that is no longer blocked.
+    pub(crate) fn execute_ready(&mut self, out: &mut Effects<C>) {
+        while let Some(id) = self.execution_queue.ready.pop_first() {
             if !self.instances.executed.contains(id) {
-                self.search(id, out);
+                self.execute_reachable(id, out);
             }
         }
     }
 
-    /// The commands that `id` points to, without those that are executed. The search takes the last one first. This is
-    /// the oldest, so its path stays short.
-    fn edges(&self, id: CommandId) -> Result<Vec<CommandId>, Need> {
-        self.blocked.needs.get(&id).map_or(Ok(()), |need| Err(*need))?;
-        let Content::Command(command, deps) = self.instances.content(id).ok_or(Need::Committed(id))? else {
-            return Ok(Vec::new());
-        };
-        match deps.iter().find(|last| !self.instances.gapless.covers(*last)) {
-            Some(last) => Err(Need::Known(last)),
+    /// Returns the unexecuted commands that `id` has an edge to, or the condition that must be met before they are
+    /// known.
+    ///
+    /// The list is reversed so that the search, which pops from the end, visits the oldest command first. This keeps
+    /// its path short.
+    fn outgoing_edges(&self, id: CommandId) -> Result<Vec<CommandId>, WaitCondition> {
+        if let Some(condition) = self.execution_queue.conditions.get(&id) {
+            return Err(*condition);
+        }
+
+        let content = self.instances.committed_content(id).ok_or(WaitCondition::Committed(id))?;
+        let Content::Command(command, deps) = content else { return Ok(Vec::new()) };
+
+        match deps.iter().find(|dep| !self.instances.indexed_prefix.covers(*dep)) {
+            Some(dep) => Err(WaitCondition::KeysKnown(dep)),
             None => Ok(self.instances.conflicts(id, &command.access(), deps).into_iter().rev().collect()),
         }
     }
 
-    /// Executes the components that `start` can reach, until one of them must wait. This is the path-based depth-first
-    /// search (Gabow, 2000), without recursion: a node that catches up can have a very long path.
-    fn search(&mut self, start: CommandId, out: &mut Effects<C>) {
-        // The commands whose component is not complete, their positions in this list, and where each component begins.
-        let (mut visited, mut positions, mut beginnings) = (Vec::new(), BTreeMap::new(), Vec::new());
-        // The path from `start`: the position of each command, and the edges that the search has not followed yet.
-        let (mut path, mut next) = (Vec::<(usize, Vec<CommandId>)>::new(), Some(start));
+    /// Executes the strongly connected components reachable from `start`, stopping at the first that is blocked.
+    ///
+    /// This is the path-based depth-first search of Gabow (2000). It avoids recursion, because the path can be very
+    /// long on a node that is catching up.
+    fn execute_reachable(&mut self, start: CommandId, out: &mut Effects<C>) {
+        // The visited commands whose component is still incomplete.
+        let mut stack = Vec::new();
+        // The position of each visited command in `stack`.
+        let mut positions = BTreeMap::new();
+        // The positions in `stack` at which a component starts.
+        let mut component_starts = Vec::new();
+        // The current path from `start`, with each command's position and the edges that remain to be followed.
+        let mut path = Vec::<(usize, Vec<CommandId>)>::new();
+        let mut next = Some(start);
+
         loop {
             match next.map(|id| (id, positions.get(&id).copied())) {
                 Some((id, _)) if self.instances.executed.contains(id) => {}
-                // A cycle: all commands since this one are in its component.
-                Some((_, Some(position))) => while beginnings.pop_if(|beginning| position < *beginning).is_some() {},
-                Some((id, None)) => match self.edges(id) {
+                // The edge closes a cycle, so every command visited since its target belongs to the target's component.
+                Some((_, Some(position))) => while component_starts.pop_if(|first| *first > position).is_some() {},
+                Some((id, None)) => match self.outgoing_edges(id) {
                     Ok(edges) => {
-                        positions.insert(id, visited.len());
-                        beginnings.push(visited.len());
-                        path.push((visited.len(), edges));
-                        visited.push(id);
+                        positions.insert(id, stack.len());
+                        component_starts.push(stack.len());
+                        path.push((stack.len(), edges));
+                        stack.push(id);
                     }
-                    // All visited commands reach this one, so they wait too.
-                    Err(need) => {
-                        visited.extend(self.instances.is_committed(id).then_some(id));
-                        return visited.into_iter().for_each(|id| self.blocked.block(id, need));
+                    // Every command on the stack can reach this one, so they are all blocked by the same condition.
+                    Err(condition) => {
+                        if self.instances.is_committed(id) {
+                            stack.push(id);
+                        }
+                        for id in stack {
+                            self.execution_queue.block(id, condition);
+                        }
+                        return;
                     }
                 },
+                // The last command on the path has no edges left. If it starts a component, that component is complete.
                 None => {
-                    if let Some(beginning) =
-                        path.pop().and_then(|(position, _)| beginnings.pop_if(|last| *last == position))
+                    if let Some((position, _)) = path.pop()
+                        && let Some(component_start) = component_starts.pop_if(|first| *first == position)
                     {
-                        let mut component = visited.split_off(beginning);
+                        let mut component = stack.split_off(component_start);
                         component.sort_unstable();
-                        component.into_iter().for_each(|id| self.execute_one(id, out));
+                        for id in component {
+                            self.execute_command(id, out);
+                        }
                     }
                 }
             }
+
             let Some((_, edges)) = path.last_mut() else { return };
             next = edges.pop();
         }
     }
 
-    fn execute_one(&mut self, id: CommandId, out: &mut Effects<C>) {
-        let (content, asked) = (self.close(id), self.own.asked.remove(&id));
+    /// Executes one command. If a local command was replaced by a no-op, it is queued to be proposed again.
+    fn execute_command(&mut self, id: CommandId, out: &mut Effects<C>) {
+        let content = self.close_instance(id);
+        let local_command = self.local_commands.in_flight.remove(&id);
         let content = content.expect("only committed commands are searched");
-        match (&content, asked) {
-            (Content::Command(command, _), asked) => {
+
+        match (&content, local_command) {
+            (Content::Command(command, _), local_command) => {
                 let answer = self.keys.execute(id, command);
-                out.emit(Output::Executed { id, command: command.clone(), answer, is_asked: asked.is_some() });
+                out.emit(Output::Executed { id, command: command.clone(), answer, is_asked: local_command.is_some() });
             }
-            (Content::Noop, Some(command)) => self.own.repeat(command),
+            (Content::Noop, Some(command)) => self.local_commands.requeue(command),
             (Content::Noop, None) => {}
         }
-        self.kept.add(id, content);
+
+        self.retained.add(id, content);
     }
 
-    /// Removes an executed command, and returns its content if it was committed here.
-    pub(crate) fn close(&mut self, id: CommandId) -> Option<Content<C>> {
+    /// Marks a command as executed, which frees its place in the pipeline if this node owns it. Returns the content if
+    /// this node had committed it.
+    pub(crate) fn close_instance(&mut self, id: CommandId) -> Option<Content<C>> {
         let (instance, key) = self.instances.close(id);
-        key.filter(|_| id.owner == self.id).into_iter().for_each(|key| self.own.release(key));
+        if let Some(key) = key
+            && id.owner == self.id
+        {
+            self.local_commands.release(key);
+        }
         instance?.committed
     }
 }

@@ -1,11 +1,12 @@
-//! What a replica and its messages prove about the disk of a node: see [`Past`].
+//! Detects that a node was started from an outdated copy of its data. See [`Past`] for the general mechanism.
 //!
-//! An owner records each command before another node receives it. If an owner with an old copy of its data used a
-//! number again, it could take the result of the earlier command for that of its new one. So a node stops when it meets
-//! a command of its own that it has not recorded.
+//! An owner records each command before sending it to another node. If an owner with outdated data reused a command
+//! number, it could mistake the earlier command's result for that of its new command. A node therefore stops as soon as
+//! it encounters a command of its own that isn't in its records.
 //!
-//! A number alone, as in a heartbeat, proves nothing: a recovery can name the next number of an owner before the owner
-//! has used it. The owner skips such a number, and later learns whether it belongs to a command or to a no-op.
+//! A bare command number, such as one in a heartbeat, proves nothing, because recovery can refer to an owner's next
+//! number before the owner has used it. The owner skips that number, and learns later whether it holds a command or a
+//! no-op.
 
 use paxos_messages::CommandId;
 use paxos_process::{MissingPast, NodeId, Past};
@@ -13,32 +14,41 @@ use paxos_process::{MissingPast, NodeId, Past};
 use crate::{Command, Content, Deps, Message, Replica, Report};
 
 impl<C: Command> Replica<C> {
+    /// Returns what this node knows `node` to have stored. For a peer, that is only the highest command it proposed.
     pub(crate) fn past_of(&self, node: NodeId) -> Past {
-        let proposed = Past::proposed(self.keys.seen.of(node));
+        let proposed = Past::proposed(self.keys.highest_seen.of(node));
         if node != self.id {
             return proposed;
         }
-        let answered = self.instances.known.iter().map(|id| id.number).max().unwrap_or(0);
-        proposed.merge(Past::answered(answered)).merge(committed(&self.instances.committed))
+
+        let highest_number = self.instances.highest_known.iter().map(|id| id.number).max().unwrap_or(0);
+        proposed.merge(Past::answered(highest_number)).merge(committed_past(&self.instances.committed_prefix))
     }
 
-    /// A command of this node that `message` shows, but that this node has not recorded.
-    pub(crate) fn missing_in(&self, message: &Message<C>) -> Option<MissingPast> {
+    /// Checks whether `message` reveals a command of this node that is missing from its records.
+    pub(crate) fn missing_past_in_message(&self, message: &Message<C>) -> Option<MissingPast> {
         match message {
             Message::PreAccept { id, command, deps }
             | Message::Validate { id, command, deps, .. }
             | Message::RecoverOk { id, report: Report::Matching(command, deps), .. } => {
-                self.missing_command(*id, command, deps)
+                self.missing_past_in_command(*id, command, deps)
             }
-            Message::Accept { id, content, .. } | Message::Commit { id, content } => self.missing_content(*id, content),
-            Message::RecoverOk { id, report: Report::Voted(vote), .. } => self.missing_content(*id, &vote.value),
+            Message::Accept { id, content, .. } | Message::Commit { id, content } => {
+                self.missing_past_in_content(*id, content)
+            }
+            Message::RecoverOk { id, report: Report::Voted(vote), .. } => {
+                self.missing_past_in_content(*id, &vote.value)
+            }
             Message::Commits { contents } => {
-                contents.iter().find_map(|(id, content)| self.missing_content(*id, content))
+                contents.iter().find_map(|(id, content)| self.missing_past_in_content(*id, content))
             }
-            Message::PreAcceptOk { deps, .. } => self.missing_among(deps),
+            Message::PreAcceptOk { deps, .. } => self.missing_past_in_deps(deps),
             Message::Page(page) => {
-                let numbers = page.keys.iter().map(|(_, cell)| &cell.numbers).chain(page.end.iter().map(|end| &end.1));
-                numbers.flat_map(|numbers| numbers.seen.both()).find_map(|deps| self.missing_among(deps))
+                let all_numbers =
+                    page.keys.iter().map(|(_, cell)| &cell.numbers).chain(page.end.iter().map(|end| &end.1));
+                all_numbers
+                    .flat_map(|numbers| numbers.seen.reads_and_writes())
+                    .find_map(|deps| self.missing_past_in_deps(deps))
             }
             Message::RecoverOk { report: Report::Nothing, .. }
             | Message::AcceptOk { .. }
@@ -53,27 +63,29 @@ impl<C: Command> Replica<C> {
         }
     }
 
-    fn missing_content(&self, id: CommandId, content: &Content<C>) -> Option<MissingPast> {
+    fn missing_past_in_content(&self, id: CommandId, content: &Content<C>) -> Option<MissingPast> {
         let Content::Command(command, deps) = content else { return None };
-        self.missing_command(id, command, deps)
+        self.missing_past_in_command(id, command, deps)
     }
 
-    fn missing_command(&self, id: CommandId, command: &C, deps: &Deps) -> Option<MissingPast> {
-        let recorded = || self.instances.open.get(&id)?.first.as_ref().map(|(command, _)| command);
-        if id.owner == self.id && !self.is_committed(id) && recorded() != Some(command) {
+    fn missing_past_in_command(&self, id: CommandId, command: &C, deps: &Deps) -> Option<MissingPast> {
+        let recorded_command = || self.instances.open.get(&id)?.proposal.as_ref().map(|(command, _)| command);
+        if id.owner == self.id && !self.is_committed(id) && recorded_command() != Some(command) {
             return Some(MissingPast::command(id.number));
         }
-        self.missing_among(deps)
+        self.missing_past_in_deps(deps)
     }
 
-    /// The highest dependency of each owner is a command that some node has seen.
-    fn missing_among(&self, deps: &Deps) -> Option<MissingPast> {
+    /// Checks this node's entry in `deps`. Unlike a bare number, an owner's highest dependency is always a command that
+    /// some node has seen.
+    fn missing_past_in_deps(&self, deps: &Deps) -> Option<MissingPast> {
         let number = deps.of(self.id);
-        (self.keys.seen.of(self.id) < number).then(|| MissingPast::command(number))
+        (number > self.keys.highest_seen.of(self.id)).then(|| MissingPast::command(number))
     }
 }
 
 impl<C: Command> Message<C> {
+    /// Returns what this message proves that its sender has stored.
     pub(crate) fn past(&self) -> Past {
         match self {
             Self::PreAccept { id, .. } => Past::proposed(id.number),
@@ -81,8 +93,8 @@ impl<C: Command> Message<C> {
             | Self::AcceptOk { id, .. }
             | Self::RecoverOk { id, .. }
             | Self::ValidateOk { id, .. } => Past::answered(id.number),
-            Self::Heartbeat { committed: commands, .. } => committed(commands),
-            // These messages do not always wait for the disk, or add nothing to a heartbeat.
+            Self::Heartbeat { committed: commands, .. } => committed_past(commands),
+            // These messages either don't always wait for a sync or prove nothing that a heartbeat doesn't.
             Self::Accept { .. }
             | Self::Commit { .. }
             | Self::Recover { .. }
@@ -98,6 +110,7 @@ impl<C: Command> Message<C> {
     }
 }
 
-fn committed(commands: &Deps) -> Past {
-    Past::committed(commands.iter().fold(0, |count, last| last.number.saturating_add(count)))
+/// Returns the past of a node that has committed all of `commands`.
+fn committed_past(commands: &Deps) -> Past {
+    Past::committed(commands.iter().fold(0, |count, highest| highest.number.saturating_add(count)))
 }

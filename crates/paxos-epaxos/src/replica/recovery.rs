@@ -1,12 +1,14 @@
-//! Recovery: a node finishes a command whose owner may have stopped (Figure 5).
+//! Recovery: finishing a command whose owner may have crashed (Figure 5 of the paper).
 //!
-//! If a report contains a vote, the rule of Basic Paxos applies. Without one, the owner may still have committed on the
-//! fast path, with the first dependencies. The fast quorum is small, so a single node among those that report may be
-//! the only witness. The recovering node cannot count whether the owner has committed. So it asks another question:
-//! *would it be safe* to commit the command with its first dependencies?
+//! The recovering node collects reports from a majority. If any report contains a vote, the Basic Paxos rule applies.
+//! If none does, the owner may still have committed the initial dependencies on the fast path. Fast quorums are small,
+//! so the majority may include only a single *witness*, a node that pre-accepted those dependencies unchanged. Counting
+//! witnesses therefore can't tell whether the owner committed. Instead, the node checks whether it *would be safe* to
+//! commit the command with its initial dependencies:
 //!
-//! - If so, it commits them, which is right in both cases.
-//! - If not, the owner cannot have committed them, because a commit on the fast path is safe. So a no-op is right.
+//! - If it would, the node commits them. This is correct whether or not the owner did the same.
+//! - If it wouldn't, the owner can't have committed them, because fast-path commits are always safe. The node then
+//!   commits a no-op.
 
 use alloc::{collections::BTreeSet, vec::Vec};
 
@@ -17,20 +19,22 @@ use super::proposer::{Attempt, Stage, Validation};
 use crate::{Command, Content, Deps, Effects, Message, Replica, Report};
 
 impl<C: Command> Replica<C> {
-    /// Opens a ballot above those of the owner (lines 43–45).
-    pub(crate) fn recover(&mut self, id: CommandId, out: &mut Effects<C>) {
+    /// Starts recovering `id` in a new ballot, higher than any that this node has promised and than the owner's round-0
+    /// ballots (lines 43–45).
+    pub(crate) fn start_recovery(&mut self, id: CommandId, out: &mut Effects<C>) {
         let Some(round) = self.instances.promised(id).map_or(0, |promised| promised.round).checked_add(1) else {
             return;
         };
         let ballot = Ballot { round, node: self.id };
-        self.promise(self.id, id, ballot, out);
-        // The ballot is on the disk before it leaves, so it is never used twice.
+
+        self.on_recover(self.id, id, ballot, out);
+        // The promise is synced before the ballot is sent, so the same ballot is never used twice.
         out.send_after_sync(self.others(), Message::Recover { id, ballot });
-        self.enter(id, ballot, Stage::Recovering([].into()));
+        self.enter_stage(id, ballot, Stage::Recovering([].into()));
     }
 
-    /// Chooses what to propose, when a majority has reported (lines 50–60).
-    pub(crate) fn reported(
+    /// Collects a report (lines 50–60). Once a majority that includes this node has reported, decides what to propose.
+    pub(crate) fn on_recover_ok(
         &mut self,
         from: NodeId,
         id: CommandId,
@@ -42,46 +46,55 @@ impl<C: Command> Replica<C> {
         let reports = match (&mut attempt.stage, report) {
             (Stage::Recovering(reports), report) => {
                 reports.insert(from, report);
-                attempt.answered.insert(from);
+                attempt.replied.insert(from);
                 reports
             }
             // A late report can make the validation unnecessary (lines 76–80).
-            (Stage::Validating(_), Report::Voted(vote)) => return self.accept(id, ballot, vote.value, out),
-            (Stage::Validating(_), _) if from == id.owner => return self.accept(id, ballot, Content::Noop, out),
+            (Stage::Validating(_), Report::Voted(vote)) => return self.request_votes(id, ballot, vote.value, out),
+            (Stage::Validating(_), _) if from == id.owner => return self.request_votes(id, ballot, Content::Noop, out),
             _ => return,
         };
-        let reporters = attempt.answered;
+
+        let reporters = attempt.replied;
         if !self.quorums.is_majority(reporters) || !reporters.contains(self.id) {
             return;
         }
-        let (mut highest, mut first, mut matching) = (None, None, 0);
+
+        let mut highest_vote = None;
+        let mut proposal = None;
+        let mut witnesses = 0;
         for report in core::mem::take(reports).into_values() {
             match report {
-                Report::Voted(vote) => highest = highest.max(Some(vote)),
-                Report::Matching(command, deps) => (first, matching) = (Some((command, deps)), matching + 1),
+                Report::Voted(vote) => highest_vote = highest_vote.max(Some(vote)),
+                Report::Matching(command, deps) => {
+                    proposal = Some((command, deps));
+                    witnesses += 1;
+                }
                 Report::Nothing => {}
             }
         }
-        let may_be_fast = !reporters.contains(id.owner) && self.fewest_witnesses(reporters) <= matching;
-        match (highest, first) {
-            (Some(vote), _) => self.accept(id, ballot, vote.value, out),
+
+        // An owner that reports no vote can't have committed, and neither can one with too few witnesses.
+        let may_be_fast = !reporters.contains(id.owner) && witnesses >= self.min_witnesses(reporters);
+        match (highest_vote, proposal) {
+            (Some(vote), _) => self.request_votes(id, ballot, vote.value, out),
             (None, Some((command, deps))) if may_be_fast => {
-                let validation = Validation { reporters, matching, is_refuted: false, doubts: BTreeSet::new() };
-                self.enter(id, ballot, Stage::Validating(validation));
-                self.validate(self.id, id, ballot, (command.clone(), deps.clone()), out);
+                let validation = Validation { reporters, witnesses, is_refuted: false, doubts: BTreeSet::new() };
+                self.enter_stage(id, ballot, Stage::Validating(validation));
+                self.on_validate(self.id, id, ballot, (command.clone(), deps.clone()), out);
                 out.send(reporters.without(self.id), Message::Validate { id, ballot, command, deps });
             }
-            (None, _) => self.accept(id, ballot, Content::Noop, out),
+            (None, _) => self.request_votes(id, ballot, Content::Noop, out),
         }
     }
 
-    /// How many of these nodes must be in every fast quorum.
-    const fn fewest_witnesses(&self, reporters: NodeSet) -> u8 {
+    /// Returns the smallest number of `reporters` that any fast quorum includes.
+    const fn min_witnesses(&self, reporters: NodeSet) -> u8 {
         (reporters.len() as u8).saturating_sub(self.quorums.outside_fast())
     }
 
-    /// Chooses what to propose, when all reporters have validated the command (lines 61–68).
-    pub(crate) fn validated(
+    /// Collects a validation result, and decides what to propose once all the reporters have replied (lines 61–68).
+    pub(crate) fn on_validate_ok(
         &mut self,
         from: NodeId,
         id: CommandId,
@@ -90,86 +103,103 @@ impl<C: Command> Replica<C> {
         out: &mut Effects<C>,
     ) {
         let attempt = self.attempts.get_mut(&id).filter(|attempt| attempt.ballot == ballot);
-        let Some(Attempt { stage: Stage::Validating(validation), answered, .. }) = attempt else { return };
-        if !validation.reporters.contains(from) || !answered.insert(from) {
+        let Some(Attempt { stage: Stage::Validating(validation), replied, .. }) = attempt else { return };
+        if !validation.reporters.contains(from) || !replied.insert(from) {
             return;
         }
+
         validation.is_refuted |= is_refuted;
         validation.doubts.extend(doubts);
-        if *answered != validation.reporters {
+        if *replied != validation.reporters {
             return;
         }
-        let Validation { reporters, matching, is_refuted, doubts } = validation.clone();
-        // With so few witnesses, all other nodes were in the fast quorum. If one of them owns a doubtful command, it
-        // would have made one of the two commands depend on the other.
-        let is_impossible =
-            matching == self.fewest_witnesses(reporters) && doubts.iter().any(|other| !reporters.contains(other.owner));
-        if is_refuted || is_impossible {
-            self.accept(id, ballot, Content::Noop, out);
+
+        let Validation { reporters, witnesses, is_refuted, doubts } = validation.clone();
+        // With the minimum number of witnesses, the fast quorum must have included every node that hasn't reported. If
+        // one of those nodes owns a doubt, it would have made one of the two commands depend on the other.
+        let is_fast_path_impossible =
+            witnesses == self.min_witnesses(reporters) && doubts.iter().any(|other| !reporters.contains(other.owner));
+
+        if is_refuted || is_fast_path_impossible {
+            self.request_votes(id, ballot, Content::Noop, out);
         } else if doubts.is_empty() {
-            self.accept_first(id, ballot, out);
+            self.propose_initial_deps(id, ballot, out);
         } else {
-            doubts.into_iter().for_each(|other| self.instances.known.add(other));
-            self.waiting.push(id);
-            out.send(self.quorums.members(), Message::Waiting { id, matching });
+            for other in doubts {
+                self.instances.highest_known.add(other);
+            }
+            self.waiting_recoveries.push(id);
+            out.send(self.quorums.members(), Message::Waiting { id, matching: witnesses });
         }
     }
 
-    fn accept_first(&mut self, id: CommandId, ballot: Ballot, out: &mut Effects<C>) {
-        if let Some((command, first)) = self.instances.open[&id].first.clone() {
-            self.accept(id, ballot, Content::Command(command, first), out);
+    /// Requests votes for the command with its initial dependencies.
+    fn propose_initial_deps(&mut self, id: CommandId, ballot: Ballot, out: &mut Effects<C>) {
+        if let Some((command, initial_deps)) = self.instances.open[&id].proposal.clone() {
+            self.request_votes(id, ballot, Content::Command(command, initial_deps), out);
         }
     }
 
-    /// The ballot of the recovery of `id` and the commands that it waits for, if it does.
-    fn waits(&self, id: CommandId) -> Option<(Ballot, &BTreeSet<CommandId>)> {
-        let Attempt { ballot, stage: Stage::Validating(validation), answered, .. } = self.attempts.get(&id)? else {
-            return None;
-        };
-        (*answered == validation.reporters).then_some((*ballot, &validation.doubts))
+    /// If the recovery of `id` is waiting, returns its ballot and the commands that it is waiting for.
+    fn pending_doubts(&self, id: CommandId) -> Option<(Ballot, &BTreeSet<CommandId>)> {
+        let attempt = self.attempts.get(&id)?;
+        let Attempt { ballot, stage: Stage::Validating(validation), replied, .. } = attempt else { return None };
+        (*replied == validation.reporters).then_some((*ballot, &validation.doubts))
     }
 
-    /// Ends each recovery whose doubts were confirmed or removed by commits (lines 69–73).
-    pub(crate) fn end_waiting(&mut self, out: &mut Effects<C>) {
-        for id in core::mem::take(&mut self.waiting) {
-            let Some(((ballot, doubts), instance)) = self.waits(id).zip(self.instances.open.get(&id)) else { continue };
-            if instance.first.as_ref().is_some_and(|first| self.contradictions(id, first).0) {
-                self.accept(id, ballot, Content::Noop, out);
+    /// Resumes each waiting recovery whose doubts have since been confirmed or dispelled by commits (lines 69–73).
+    pub(crate) fn resume_waiting_recoveries(&mut self, out: &mut Effects<C>) {
+        for id in core::mem::take(&mut self.waiting_recoveries) {
+            let Some((ballot, doubts)) = self.pending_doubts(id) else { continue };
+            let Some(instance) = self.instances.open.get(&id) else { continue };
+
+            let is_refuted =
+                instance.proposal.as_ref().is_some_and(|proposal| self.find_contradictions(id, proposal).0);
+            if is_refuted {
+                self.request_votes(id, ballot, Content::Noop, out);
             } else if doubts.iter().all(|other| self.is_committed(*other)) {
-                self.accept_first(id, ballot, out);
+                self.propose_initial_deps(id, ballot, out);
             } else {
-                self.waiting.push(id);
+                self.waiting_recoveries.push(id);
             }
         }
     }
 
-    /// Two recoveries must not wait for each other for ever (lines 74–75). If the owner of `other` and its `matching`
-    /// nodes are more than a fast quorum can leave out, every command that doubts `other` has missed the fast path.
-    pub(crate) fn is_waited_for(&mut self, other: CommandId, matching: u8, out: &mut Effects<C>) {
-        if matching <= self.quorums.majority().saturating_sub(self.quorums.outside_fast()) {
+    /// Prevents two recoveries from waiting for each other forever (lines 74–75).
+    ///
+    /// If the owner of `other` and its `witnesses` are more nodes than a fast quorum can leave out, then no command
+    /// that has `other` as a doubt can have taken the fast path. Those commands become no-ops.
+    pub(crate) fn on_waiting(&mut self, other: CommandId, witnesses: u8, out: &mut Effects<C>) {
+        if witnesses <= self.quorums.majority().saturating_sub(self.quorums.outside_fast()) {
             return;
         }
-        for id in self.waiting.clone() {
-            if let Some((ballot, _)) = self.waits(id).filter(|(_, doubts)| doubts.contains(&other)) {
-                self.accept(id, ballot, Content::Noop, out);
+
+        for id in self.waiting_recoveries.clone() {
+            if let Some((ballot, _)) = self.pending_doubts(id).filter(|(_, doubts)| doubts.contains(&other)) {
+                self.request_votes(id, ballot, Content::Noop, out);
             }
         }
     }
 
-    pub(crate) fn repeat_validation(
+    /// Retransmits the messages of a recovery that is validating or waiting. It also keeps sending `Recover` to the
+    /// nodes that haven't reported, since a late report can make the validation unnecessary.
+    pub(crate) fn retransmit_validation(
         &self,
         id: CommandId,
         validation: &Validation,
         (command, deps): (C, Deps),
         out: &mut Effects<C>,
     ) {
-        let (Attempt { ballot, answered, .. }, members) = (&self.attempts[&id], self.quorums.members());
-        let (ballot, Validation { reporters, matching, .. }) = (*ballot, validation);
+        let Attempt { ballot, replied, .. } = &self.attempts[&id];
+        let ballot = *ballot;
+        let Validation { reporters, witnesses, .. } = validation;
+        let members = self.quorums.members();
+
         out.send(members.difference(*reporters), Message::Recover { id, ballot });
-        if answered == reporters {
-            out.send(members, Message::Waiting { id, matching: *matching });
+        if replied == reporters {
+            out.send(members, Message::Waiting { id, matching: *witnesses });
         } else {
-            out.send(reporters.difference(*answered), Message::Validate { id, ballot, command, deps });
+            out.send(reporters.difference(*replied), Message::Validate { id, ballot, command, deps });
         }
     }
 }

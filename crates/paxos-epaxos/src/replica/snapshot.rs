@@ -1,180 +1,233 @@
-//! Snapshots: the state of all keys, for a checkpoint, and for a node that lacks forgotten commands.
+//! Snapshots of the state of all keys. They are used for checkpoints, and to catch up a node that has missed commands
+//! that its peers have discarded.
 //!
-//! In a log, a newer snapshot contains everything that an older state contains. Here, two nodes can each have executed
-//! commands that the other one lacks. If a node replaced its state, it would lose commands (mutant E9). If it refused
-//! the snapshot, both could wait for each other for ever. So a node takes the later state of each key. The result is
-//! the state after the commands of both nodes, because each has executed a command only together with those before it.
+//! With a log, a newer snapshot includes everything in an older state. In EPaxos, two nodes can each have executed
+//! commands that the other hasn't. A node that replaced its state with a snapshot would lose commands (mutant E9), and
+//! if it rejected the snapshot, the two nodes could wait for each other forever. It therefore merges the snapshot,
+//! keeping the newer state of each key. The result reflects the commands of both nodes, because a node executes a
+//! command only together with all those that precede it.
 
 use alloc::{boxed::Box, vec::Vec};
 
 use paxos_messages::{CommandId, multi::Patience};
 use paxos_process::{NodeId, NodeSet};
 
-use super::catch_up::{AROUND, chunks};
-use crate::{Cell, Command, Effects, Message, Numbers, Output, Page, Record, Replica, instance::Executed};
+use super::catch_up::{METADATA_BYTES, chunks};
+use crate::{Cell, Command, Effects, Message, Numbers, Output, Page, Record, Replica, instance::ExecutedSet};
 
 type PageOf<C> = Page<<C as Command>::Key, <C as Command>::State>;
 
-/// The snapshots that a node sends and receives.
+/// The snapshot transfers that a node has in progress, in both directions.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub(crate) struct Transfers<C: Command> {
-    /// The commands in the snapshot that other nodes read, its pages, and the periods since the last request.
-    outgoing: Option<(Executed, Vec<PageOf<C>>, u8)>,
-    incoming: Option<Incoming<C>>,
-    /// The pages of a snapshot in the log, until its last one.
-    written: Vec<PageOf<C>>,
+pub(crate) struct SnapshotTransfers<C: Command> {
+    /// The snapshot that this node is serving to peers: the commands that it includes, its pages, and the number of
+    /// suspicion periods since a page was last requested.
+    outgoing: Option<(ExecutedSet, Vec<PageOf<C>>, u8)>,
+    incoming: Option<IncomingSnapshot<C>>,
+    /// The pages that have been applied from records, held back until the last page of their snapshot follows.
+    pending_pages: Vec<PageOf<C>>,
 }
 
+/// A snapshot that this node is downloading from a peer.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-struct Incoming<C: Command> {
+struct IncomingSnapshot<C: Command> {
     from: NodeId,
-    /// The command for which this node needs the snapshot.
-    id: CommandId,
+    /// The missing command that made this node request the snapshot.
+    needed_command: CommandId,
     pages: Vec<PageOf<C>>,
+    /// Whether the transfer has started or received a page since the last heartbeat.
     has_progressed: bool,
-    patience: Patience,
-    /// The periods since the last page.
-    silent: u8,
+    backoff: Patience,
+    /// The number of suspicion periods since the last page arrived.
+    idle_periods: u8,
 }
 
-impl<C: Command> Incoming<C> {
-    fn ask(&self, out: &mut Effects<C>) {
+impl<C: Command> IncomingSnapshot<C> {
+    fn request_next_page(&self, out: &mut Effects<C>) {
         let (snapshot, index) = self.pages.last().map_or((0, 0), |last| (last.snapshot, last.index + 1));
-        out.send(NodeSet::only(self.from), Message::FetchPage { id: self.id, snapshot, index });
+        out.send(NodeSet::only(self.from), Message::FetchPage { id: self.needed_command, snapshot, index });
     }
 }
 
-impl<C: Command> Transfers<C> {
+impl<C: Command> SnapshotTransfers<C> {
     pub(crate) const fn new() -> Self {
-        Self { outgoing: None, incoming: None, written: Vec::new() }
+        Self { outgoing: None, incoming: None, pending_pages: Vec::new() }
     }
 
     pub(crate) const fn is_receiving(&self) -> bool {
         self.incoming.is_some()
     }
 
-    /// Ends the transfers whose other side has stopped, or does not hear this node.
-    pub(crate) fn end_unused(&mut self, running: NodeSet) {
+    /// Called once per suspicion period. Drops the transfers whose peer has stopped or is no longer receiving this
+    /// node's messages.
+    pub(crate) fn drop_idle(&mut self, live_nodes: NodeSet) {
         self.incoming.take_if(|incoming| {
-            incoming.silent += 1;
-            UNUSED < incoming.silent || !running.contains(incoming.from)
+            incoming.idle_periods += 1;
+            incoming.idle_periods > MAX_IDLE_PERIODS || !live_nodes.contains(incoming.from)
         });
-        self.outgoing.take_if(|(.., unused)| {
-            *unused += 1;
-            UNUSED < *unused
+
+        self.outgoing.take_if(|(.., idle_periods)| {
+            *idle_periods += 1;
+            *idle_periods > MAX_IDLE_PERIODS
         });
     }
 }
 
 impl<C: Command> Replica<C> {
-    /// The state of this node. `numbers` selects what the pages say about the commands of each key.
-    pub(crate) fn pages(&self, numbers: fn(&Numbers) -> Numbers) -> Vec<PageOf<C>> {
-        let Executed { gapless, later } = &self.instances.executed;
+    /// Splits this node's state into snapshot pages. `copy_numbers` decides which of each key's command IDs they
+    /// include.
+    pub(crate) fn snapshot_pages(&self, copy_numbers: fn(&Numbers) -> Numbers) -> Vec<PageOf<C>> {
+        let ExecutedSet { prefix, after_gap } = &self.instances.executed;
         let cells = self.keys.cells.iter().map(|(key, cell)| {
-            (key.clone(), Cell { state: cell.state.clone(), version: cell.version, numbers: numbers(&cell.numbers) })
+            (
+                key.clone(),
+                Cell { state: cell.state.clone(), version: cell.version, numbers: copy_numbers(&cell.numbers) },
+            )
         });
-        let cells = cells.filter(|(_, cell)| cell.numbers != Numbers::default() || 0 < cell.version);
-        let mut keys = chunks(cells, |(key, cell)| AROUND + C::bytes_of(key, &cell.state)).peekable();
-        let mut later = chunks(later.iter().copied(), size_of_val).peekable();
-        let (snapshot, mut pages) = (self.executed(), Vec::<PageOf<C>>::new());
+        let cells = cells.filter(|(_, cell)| cell.numbers != Numbers::default() || cell.version > 0);
+
+        let mut key_chunks = chunks(cells, |(key, cell)| METADATA_BYTES + C::bytes_of(key, &cell.state)).peekable();
+        let mut id_chunks = chunks(after_gap.iter().copied(), size_of_val).peekable();
+
+        let snapshot = self.executed();
+        let mut pages = Vec::<PageOf<C>>::new();
         while pages.last().is_none_or(|last| last.end.is_none()) {
-            let (index, parts) =
-                (pages.len() as u32, (keys.next().unwrap_or_default(), later.next().unwrap_or_default()));
-            let end =
-                (keys.peek().is_none() && later.peek().is_none()).then(|| (gapless.clone(), numbers(&self.keys.all)));
-            pages.push(Page { snapshot, index, keys: parts.0, later: parts.1, end });
+            let index = pages.len() as u32;
+            let page_keys = key_chunks.next().unwrap_or_default();
+            let page_ids = id_chunks.next().unwrap_or_default();
+            let is_last = key_chunks.peek().is_none() && id_chunks.peek().is_none();
+            let end = is_last.then(|| (prefix.clone(), copy_numbers(&self.keys.all_keys)));
+            pages.push(Page { snapshot, index, keys: page_keys, later: page_ids, end });
         }
         pages
     }
 
-    pub(crate) fn begin_transfer(&mut self, from: NodeId, id: CommandId, out: &mut Effects<C>) {
+    /// Starts downloading a snapshot from a peer that has discarded command `id`, unless a download is already running.
+    pub(crate) fn on_gone(&mut self, from: NodeId, id: CommandId, out: &mut Effects<C>) {
         if !self.transfers.is_receiving() {
-            let incoming = Incoming {
+            let incoming = IncomingSnapshot {
                 from,
-                id,
+                needed_command: id,
                 pages: Vec::new(),
                 has_progressed: true,
-                patience: Patience::default(),
-                silent: 0,
+                backoff: Patience::default(),
+                idle_periods: 0,
             };
-            self.transfers.incoming.insert(incoming).ask(out);
+            self.transfers.incoming.insert(incoming).request_next_page(out);
         }
     }
 
-    pub(crate) fn repeat_transfer(&mut self, out: &mut Effects<C>) {
-        self.transfers.incoming.take_if(|incoming| self.instances.is_committed(incoming.id));
+    /// Called at each heartbeat. Cancels the download if the missing command has been committed in the meantime, and
+    /// otherwise retransmits the page request if it has timed out.
+    pub(crate) fn retry_snapshot_download(&mut self, out: &mut Effects<C>) {
+        self.transfers.incoming.take_if(|incoming| self.instances.is_committed(incoming.needed_command));
         if let Some(incoming) = &mut self.transfers.incoming
-            && incoming.patience.is_over(core::mem::take(&mut incoming.has_progressed))
+            && incoming.backoff.is_over(core::mem::take(&mut incoming.has_progressed))
         {
-            incoming.ask(out);
+            incoming.request_next_page(out);
         }
     }
 
-    pub(crate) fn send_page(&mut self, to: NodeId, id: CommandId, snapshot: u64, index: u32, out: &mut Effects<C>) {
+    /// Sends the requested page, or the first page if the request is for a different snapshot. Takes a new snapshot if
+    /// the current one doesn't include command `id`.
+    pub(crate) fn on_fetch_page(
+        &mut self,
+        from: NodeId,
+        id: CommandId,
+        snapshot: u64,
+        index: u32,
+        out: &mut Effects<C>,
+    ) {
         let outgoing = self.transfers.outgoing.take().filter(|(executed, ..)| executed.contains(id));
         let (executed, pages, _) =
-            outgoing.unwrap_or_else(|| (self.instances.executed.clone(), self.pages(Numbers::of_executed), 0));
+            outgoing.unwrap_or_else(|| (self.instances.executed.clone(), self.snapshot_pages(Numbers::of_executed), 0));
+
         let page = pages.get(index as usize).filter(|page| page.snapshot == snapshot).unwrap_or(&pages[0]);
-        // With the commands on the disk, the number of this snapshot means the same after a restart.
-        out.send_after_sync(NodeSet::only(to), Message::Page(Box::new(page.clone())));
+        // Wait for the sync. Once the commands are durable, this snapshot's number means the same after a restart.
+        out.send_after_sync(NodeSet::only(from), Message::Page(Box::new(page.clone())));
         self.transfers.outgoing = Some((executed, pages, 0));
     }
 
-    pub(crate) fn receive_page(&mut self, from: NodeId, page: PageOf<C>, out: &mut Effects<C>) {
+    /// Stores a downloaded page and requests the next one. After the last page, records and applies the whole snapshot.
+    pub(crate) fn on_page(&mut self, from: NodeId, page: PageOf<C>, out: &mut Effects<C>) {
         let Some(incoming) = self.transfers.incoming.as_mut().filter(|incoming| incoming.from == from) else { return };
-        let is_same = incoming.pages.last().is_some_and(|last| last.snapshot == page.snapshot);
-        let expected = if is_same { incoming.pages.len() } else { 0 };
-        if page.index as usize != expected {
+        let is_same_snapshot = incoming.pages.last().is_some_and(|last| last.snapshot == page.snapshot);
+        let expected_index = if is_same_snapshot { incoming.pages.len() } else { 0 };
+        if page.index as usize != expected_index {
             return;
         }
+
         let is_last = page.end.is_some();
-        incoming.pages.truncate(expected);
+        incoming.pages.truncate(expected_index);
         incoming.pages.push(page);
-        (incoming.has_progressed, incoming.silent) = (true, 0);
+        incoming.has_progressed = true;
+        incoming.idle_periods = 0;
         if !is_last {
-            return incoming.ask(out);
+            return incoming.request_next_page(out);
         }
+
         let pages = self.transfers.incoming.take().into_iter().flat_map(|incoming| incoming.pages);
-        pages.for_each(|page| self.write(Record::Page(Box::new(page)), out));
+        for page in pages {
+            self.persist_and_apply(Record::Page(Box::new(page)), out);
+        }
     }
 
-    /// Merges a snapshot into the state when its last page is there. A crash can leave the first pages alone in the
-    /// log.
+    /// Applies a page record. The snapshot is merged into the state only at its last page, because a crash can leave an
+    /// incomplete snapshot in the log.
     pub(crate) fn apply_page(&mut self, mut page: PageOf<C>, out: &mut Effects<C>) {
         let end = page.end.take();
-        self.transfers.written.truncate(page.index as usize);
-        self.transfers.written.push(page);
-        let Some((gapless, all)) = end else { return };
-        let cells = self.transfers.written.iter().flat_map(|page| &page.keys).map(|(_, cell)| &cell.numbers);
-        cells.chain([&all]).flat_map(|numbers| numbers.seen.both()).for_each(|seen| self.keys.seen.merge(seen));
-        self.keys.all.merge(&all);
-        let mut executed = Vec::new();
-        for Page { keys, later, .. } in core::mem::take(&mut self.transfers.written) {
-            executed.extend(later);
+        self.transfers.pending_pages.truncate(page.index as usize);
+        self.transfers.pending_pages.push(page);
+        let Some((executed_prefix, global_numbers)) = end else { return };
+
+        // Everything that the sender had seen now counts as seen here too.
+        let pages = self.transfers.pending_pages.iter();
+        let key_numbers = pages.flat_map(|page| &page.keys).map(|(_, cell)| &cell.numbers);
+        for deps in key_numbers.chain([&global_numbers]).flat_map(|numbers| numbers.seen.reads_and_writes()) {
+            self.keys.highest_seen.merge(deps);
+        }
+        self.keys.all_keys.merge(&global_numbers);
+
+        // Keep the newer state of each key.
+        let mut executed_after_gap = Vec::new();
+        for Page { keys, later, .. } in core::mem::take(&mut self.transfers.pending_pages) {
+            executed_after_gap.extend(later);
             for (key, Cell { state, version, numbers }) in keys {
-                self.keys.change(&key, |own| {
-                    own.numbers.merge(&numbers);
-                    if own.version < version {
-                        (own.state, own.version) = (state, version);
+                self.keys.update_cell(&key, |local_cell| {
+                    local_cell.numbers.merge(&numbers);
+                    if version > local_cell.version {
+                        local_cell.state = state;
+                        local_cell.version = version;
                     }
                 });
             }
         }
+
+        // Mark the snapshot's commands as executed.
         let instances = &mut self.instances;
-        gapless.iter().chain(executed.iter().copied()).for_each(|id| instances.known.add(id));
-        instances.gapless.merge(&gapless);
-        instances.committed.merge(&gapless);
-        instances.executed.merge(&gapless, executed.into_iter());
-        self.quorums.members().iter().for_each(|owner| instances.advance(owner));
-        for id in instances.open.keys().copied().filter(|id| instances.executed.contains(*id)).collect::<Vec<_>>() {
-            self.close(id);
-            self.attempts.remove(&id);
-            out.outputs.extend(self.own.asked.remove(&id).map(Output::Unknown));
+        for id in executed_prefix.iter().chain(executed_after_gap.iter().copied()) {
+            instances.highest_known.add(id);
         }
-        self.blocked.wake_all();
+        instances.indexed_prefix.merge(&executed_prefix);
+        instances.committed_prefix.merge(&executed_prefix);
+        instances.executed.merge(&executed_prefix, executed_after_gap.into_iter());
+        for owner in self.quorums.members() {
+            instances.advance_prefixes(owner);
+        }
+
+        // Close the open instances that the snapshot includes.
+        let included_ids: Vec<_> =
+            instances.open.keys().copied().filter(|id| instances.executed.contains(*id)).collect();
+        for id in included_ids {
+            self.close_instance(id);
+            self.attempts.remove(&id);
+            out.outputs.extend(self.local_commands.in_flight.remove(&id).map(Output::Unknown));
+        }
+
+        self.execution_queue.wake_all();
         out.emit(Output::Installed);
     }
 }
 
-/// A transfer ends after this many periods of suspicion without a request or a page.
-const UNUSED: u8 = 16;
+/// A transfer is dropped after this many suspicion periods without a request or a page.
+const MAX_IDLE_PERIODS: u8 = 16;

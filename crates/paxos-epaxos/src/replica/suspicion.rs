@@ -1,8 +1,8 @@
-//! When a node recovers a command. The paper assumes a failure detector.
+//! The failure detector, which decides when a node starts to recover a command. The paper assumes that one exists.
 //!
-//! A wrong suspicion is safe, but it can turn a command into a no-op, which its owner must propose again. And two nodes
-//! that recover the same command interrupt each other. So the nodes take turns, and are patient with an owner that
-//! runs.
+//! A false suspicion is safe, but it can replace a command with a no-op and force its owner to propose it again. Two
+//! nodes that recover the same command also interrupt each other. The nodes therefore take turns, and they wait longer
+//! if the owner appears to be alive.
 
 use alloc::{collections::BTreeMap, vec::Vec};
 use core::mem;
@@ -12,94 +12,117 @@ use paxos_process::{NodeId, NodeSet};
 
 use crate::{Command, Deps, Effects, Replica, Timer};
 
-/// What a node has noticed in the current *period*, which is the time between two timeouts.
+/// Tracks live nodes and stalled commands. It measures time in *periods*, each of which ends when the suspicion timer
+/// fires.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub(crate) struct Suspicion {
-    /// The senders of messages in this period, and in the last one.
-    heard: NodeSet,
-    heard_before: NodeSet,
-    /// The owners of the commands that were committed in this period.
-    advanced: NodeSet,
-    /// The commands that were known when this period began.
-    due: Deps,
-    /// For how many periods each command has been in its highest ballot.
+pub(crate) struct FailureDetector {
+    /// The nodes that have sent a message in the current period.
+    recent_senders: NodeSet,
+    /// The nodes that sent a message in the previous period.
+    previous_senders: NodeSet,
+    /// The owners that have had a command committed in the current period.
+    progressing_owners: NodeSet,
+    /// The commands that this node already knew of when the current period started.
+    known_at_period_start: Deps,
+    /// For each stalled command, the ballot that this node has promised and the number of periods that it has lasted.
     ages: BTreeMap<CommandId, (Option<Ballot>, u64)>,
-    /// How many commands of each owner have become no-ops since its last real one.
-    no_ops: BTreeMap<NodeId, u8>,
+    /// How many of each owner's commands in a row have become no-ops, up to [`MAX_DELAY_DOUBLINGS`].
+    consecutive_no_ops: BTreeMap<NodeId, u8>,
 }
 
-impl Suspicion {
+impl FailureDetector {
     pub(crate) fn new(members: NodeSet) -> Self {
-        let (advanced, due, ages, no_ops) = Default::default();
-        Self { heard: members, heard_before: members, advanced, due, ages, no_ops }
-    }
-
-    pub(crate) const fn hear(&mut self, from: NodeId) {
-        self.heard.insert(from);
-    }
-
-    pub(crate) fn committed(&mut self, id: CommandId, is_no_op: bool) {
-        self.advanced.insert(id.owner);
-        if let Some(count) = self.no_ops.remove(&id.owner).or(Some(0)).filter(|_| is_no_op) {
-            self.no_ops.insert(id.owner, MOST_DOUBLINGS.min(count + 1));
+        Self {
+            recent_senders: members,
+            previous_senders: members,
+            progressing_owners: NodeSet::default(),
+            known_at_period_start: Deps::default(),
+            ages: BTreeMap::new(),
+            consecutive_no_ops: BTreeMap::new(),
         }
     }
 
-    /// The nodes that seem to run.
-    pub(crate) const fn running(&self, me: NodeId) -> NodeSet {
-        self.heard.union(self.heard_before).with(me)
+    pub(crate) const fn heard_from(&mut self, from: NodeId) {
+        self.recent_senders.insert(from);
+    }
+
+    pub(crate) fn notify_committed(&mut self, id: CommandId, is_no_op: bool) {
+        self.progressing_owners.insert(id.owner);
+        let count = self.consecutive_no_ops.remove(&id.owner).unwrap_or(0);
+        if is_no_op {
+            self.consecutive_no_ops.insert(id.owner, MAX_DELAY_DOUBLINGS.min(count + 1));
+        }
+    }
+
+    /// Returns the nodes that appear to be alive: this node, and those heard from in the current or previous period.
+    pub(crate) const fn live_nodes(&self, own_id: NodeId) -> NodeSet {
+        self.recent_senders.union(self.previous_senders).with(own_id)
     }
 }
 
 impl<C: Command> Replica<C> {
-    /// A period ends.
-    pub(crate) fn suspect(&mut self, out: &mut Effects<C>) {
+    /// Ends the current period, and starts recovering the commands that have been stalled for long enough.
+    pub(crate) fn on_suspicion_timeout(&mut self, out: &mut Effects<C>) {
         out.set_timer(Timer::Suspicion);
-        let Suspicion { heard, heard_before, advanced, due, ages, .. } = &mut self.suspicion;
-        *heard_before = mem::take(heard);
-        let (due, ages, advanced) =
-            (mem::replace(due, self.instances.known.clone()), mem::take(ages), mem::take(advanced));
-        let (running, grace) = (self.suspicion.running(self.id), self.grace());
+
+        let detector = &mut self.detector;
+        detector.previous_senders = mem::take(&mut detector.recent_senders);
+        let overdue = mem::replace(&mut detector.known_at_period_start, self.instances.highest_known.clone());
+        let previous_ages = mem::take(&mut detector.ages);
+        let progressing_owners = mem::take(&mut detector.progressing_owners);
+        let live_nodes = detector.live_nodes(self.id);
+        let grace_timeouts = self.recovery_grace_timeouts();
+
         for owner in self.quorums.members() {
-            // An owner that commits has a quorum, so it finishes its other commands itself.
-            if owner != self.id && running.contains(owner) && advanced.contains(owner) {
+            // An owner that is still committing commands has a quorum, so it can finish its other commands itself.
+            if owner != self.id && live_nodes.contains(owner) && progressing_owners.contains(owner) {
                 continue;
             }
-            for id in self.instances.missing(&due, owner).take(AT_ONCE).collect::<Vec<_>>() {
+
+            for id in self.instances.uncommitted(&overdue, owner).take(MAX_RECOVERIES_PER_OWNER).collect::<Vec<_>>() {
                 let promised = self.instances.promised(id);
-                let age = ages.get(&id).filter(|(ballot, _)| *ballot == promised).map_or(1, |(_, age)| age + 1);
-                self.suspicion.ages.insert(id, (promised, age));
-                // The owner repeats the requests of round 0 without end. A node without a majority would only
-                // interrupt.
-                if self.turn(id, promised, running, grace) <= age
-                    && self.attempts.get(&id).is_none_or(|attempt| 0 < attempt.ballot.round)
-                    && self.quorums.is_majority(running)
+                let age =
+                    previous_ages.get(&id).filter(|(ballot, _)| *ballot == promised).map_or(1, |(_, age)| age + 1);
+                self.detector.ages.insert(id, (promised, age));
+
+                // Don't replace this node's own round-0 attempt, since an owner retransmits those requests
+                // indefinitely. A node that can't reach a majority would only interrupt other recoveries.
+                if age >= self.recovery_delay(id, promised, live_nodes, grace_timeouts)
+                    && self.attempts.get(&id).is_none_or(|attempt| attempt.ballot.round > 0)
+                    && self.quorums.is_majority(live_nodes)
                 {
-                    self.recover(id, out);
+                    self.start_recovery(id, out);
                 }
             }
         }
-        self.transfers.end_unused(running);
+
+        self.transfers.drop_idle(live_nodes);
     }
 
-    /// After how many periods in the ballot `promised` this node recovers the command. The turns go round, from the
-    /// node that has tried last, so that a node with bad links cannot take all of them. Each ballot gets more time.
-    fn turn(&self, id: CommandId, promised: Option<Ballot>, running: NodeSet, grace: u8) -> u64 {
-        let recovery = promised.filter(|ballot| 0 < ballot.round);
-        let (round, last) = recovery.map_or((0, id.owner), |ballot| (ballot.round, ballot.node));
-        let in_turn = running.iter().filter(|node| last <= *node).chain(running);
-        let before = in_turn.take_while(|node| *node != self.id).count();
-        let before = if last == self.id && 0 < round { running.len() } else { before } as u64;
-        let no_ops = self.suspicion.no_ops.get(&id.owner).copied().unwrap_or(0);
-        let turn = 1 + if running.contains(id.owner) { (4 * before) << no_ops } else { 2 * before };
-        let turn = turn + if running.contains(last) { u64::from(grace) } else { 0 };
-        round.saturating_add(turn + if self.fetching.is_offered(id, running) { FOR_FETCHING } else { 0 })
+    /// Returns how many periods a command may stay in the ballot `promised` before this node recovers it.
+    ///
+    /// The nodes take turns in round-robin order, starting from the one that tried last, so that a node with bad links
+    /// can't take every turn. Each successive ballot is allowed more time.
+    fn recovery_delay(&self, id: CommandId, promised: Option<Ballot>, live_nodes: NodeSet, grace_timeouts: u8) -> u64 {
+        let recovery_ballot = promised.filter(|ballot| ballot.round > 0);
+        let (round, last_proposer) = recovery_ballot.map_or((0, id.owner), |ballot| (ballot.round, ballot.node));
+
+        let turn_order = live_nodes.iter().filter(|node| *node >= last_proposer).chain(live_nodes);
+        let position = turn_order.take_while(|node| *node != self.id).count();
+        let nodes_ahead = if last_proposer == self.id && round > 0 { live_nodes.len() } else { position } as u64;
+
+        let doublings = self.detector.consecutive_no_ops.get(&id.owner).copied().unwrap_or(0);
+        let turn_delay = if live_nodes.contains(id.owner) { (4 * nodes_ahead) << doublings } else { 2 * nodes_ahead };
+        let grace_delay = if live_nodes.contains(last_proposer) { u64::from(grace_timeouts) } else { 0 };
+        let fetch_delay = if self.catch_up.is_committed_at_any(id, live_nodes) { FETCH_DELAY_PERIODS } else { 0 };
+        round.saturating_add(1 + turn_delay + grace_delay + fetch_delay)
     }
 }
 
-/// The additional periods for a command that this node can fetch. The node that offers it may never answer.
-const FOR_FETCHING: u64 = 8;
-/// The maximum number of commands of one owner that a node begins to recover in one period.
-const AT_ONCE: usize = 1_024;
-/// Each no-op doubles the patience with a running owner, but only this often.
-const MOST_DOUBLINGS: u8 = 3;
+/// How many extra periods to wait before recovering a command that a peer has committed and could supply instead. The
+/// wait is bounded because that peer may never reply.
+const FETCH_DELAY_PERIODS: u64 = 8;
+/// The maximum number of one owner's commands that a node starts to recover in a single period.
+const MAX_RECOVERIES_PER_OWNER: usize = 1_024;
+/// Each no-op doubles the delay before a live owner's commands are recovered, at most this many times.
+const MAX_DELAY_DOUBLINGS: u8 = 3;

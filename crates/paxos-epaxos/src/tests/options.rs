@@ -1,164 +1,219 @@
-//! Tests of short messages, of the pipeline and of quick fetches.
+//! Tests for the replica's options: short forms (`sending_once`), pipelining and quick fetches.
 
 use alloc::{collections::BTreeMap, format};
 use core::cell::Cell;
 
 use paxos_process::{NodeId, Process};
 
-use super::{Cluster, replica};
+use super::{Cluster, new_replica};
 use crate::{CommandId, Event, Message, Record, Request, Timer};
 
-const ALL: [u8; 3] = [1, 2, 3];
+const ALL_NODES: [u8; 3] = [1, 2, 3];
 
 impl Cluster {
-    /// Starts a node from its log, with all options or with none.
-    fn restart(&mut self, id: u8, has_options: bool) {
-        let plain = replica(id, self.nodes.len() as u8);
-        let mut node = if has_options { plain.sending_once(0).pipelining(3).with_quick_fetches(true) } else { plain };
-        self.logs[usize::from(id) - 1].iter().for_each(|record| node.replay(record.clone()));
+    /// Restarts a node from its log, with either all the options enabled or none.
+    fn restart(&mut self, id: u8, enable_options: bool) {
+        let default_node = new_replica(id, self.nodes.len() as u8);
+        let mut node = if enable_options {
+            default_node.sending_once(0).pipelining(3).with_quick_fetches(true)
+        } else {
+            default_node
+        };
+
+        for record in &self.logs[usize::from(id) - 1] {
+            node.replay(record.clone());
+        }
         self.nodes[usize::from(id) - 1] = node;
         self.step(id, Event::Start);
     }
 
-    /// Delivers all messages, and counts those with a command.
-    fn copies(&mut self) -> usize {
+    /// Delivers all messages and returns how many of them carried a full command.
+    fn deliver_and_count_full_messages(&mut self) -> usize {
         use Message::{Accept, Commit, Commits, PreAccept};
+
         let count = Cell::new(0);
-        self.deliver(|_, _, message| {
-            let is_whole = matches!(message, PreAccept { .. } | Accept { .. } | Commit { .. } | Commits { .. });
-            count.set(count.get() + usize::from(is_whole));
+        self.deliver_if(|_, _, message| {
+            let carries_command = matches!(message, PreAccept { .. } | Accept { .. } | Commit { .. } | Commits { .. });
+            count.set(count.get() + usize::from(carries_command));
             true
         });
         count.get()
     }
 }
 
-/// Three nodes that have each other's permits.
-fn permitted() -> Cluster {
+/// Creates three nodes that have exchanged permits, so that they all use short forms.
+fn cluster_with_permits() -> Cluster {
     let mut cluster = Cluster::new(3);
-    for id in ALL {
+    for id in ALL_NODES {
         cluster.restart(id, true);
-        cluster.ask(id, "y get");
+        cluster.request(id, "y get");
     }
-    cluster.among(&ALL);
+    cluster.deliver_among(&ALL_NODES);
     cluster
 }
 
 #[test]
-fn a_command_crosses_each_link_once_on_both_paths_and_when_it_is_repeated() {
-    let mut cluster = permitted();
-    (0..40).for_each(|_| cluster.tick(Timer::Heartbeat, &ALL));
-    ALL.into_iter().for_each(|id| cluster.ask(id, &format!("x append {id}")));
-    (0..40).for_each(|_| cluster.step(1, Event::Timeout(Timer::Retry)));
-    cluster.ask(1, "z append a");
-    assert_eq!((cluster.copies(), cluster.nodes[2].executed()), (4 * 2, 7));
+fn a_command_crosses_each_link_once_despite_conflicts_and_retransmissions() {
+    let mut cluster = cluster_with_permits();
+    for _ in 0..40 {
+        cluster.tick(Timer::Heartbeat, &ALL_NODES);
+    }
+
+    // Three conflicting commands and one that doesn't conflict exercise both the slow and the fast path.
+    for id in ALL_NODES {
+        cluster.request(id, &format!("x append {id}"));
+    }
+    for _ in 0..40 {
+        cluster.step(1, Event::Timeout(Timer::Retry));
+    }
+    cluster.request(1, "z append a");
+
+    // Each of the four commands goes to two peers. The executed count includes the three reads from the setup.
+    assert_eq!((cluster.deliver_and_count_full_messages(), cluster.nodes[2].executed()), (4 * 2, 7));
 }
 
 #[test]
-fn a_node_fetches_what_it_cannot_restore() {
-    let mut cluster = permitted();
-    cluster.ask(1, "x append a");
-    cluster.flying.clear();
-    (0..2).for_each(|_| cluster.step(1, Event::Timeout(Timer::Retry)));
-    cluster.flying.retain(|(_, to, _)| *to != 3);
-    assert_eq!(cluster.copies(), 2);
-    assert_eq!(ALL.map(|id| cluster.text(id, 'x')), ["a"; 3]);
+fn a_node_fetches_the_full_message_if_it_cannot_expand_a_short_form() {
+    let mut cluster = cluster_with_permits();
+    cluster.request(1, "x append a");
+    cluster.in_flight.clear();
+
+    for _ in 0..2 {
+        cluster.step(1, Event::Timeout(Timer::Retry));
+    }
+    cluster.in_flight.retain(|(_, to, _)| *to != 3);
+
+    assert_eq!(cluster.deliver_and_count_full_messages(), 2);
+    assert_eq!(ALL_NODES.map(|id| cluster.value(id, 'x')), ["a"; 3]);
 }
 
 #[test]
-fn a_node_that_returns_with_an_earlier_version_gets_whole_messages_again() {
-    let mut cluster = permitted();
+fn a_downgraded_node_gets_full_messages_once_its_permit_expires() {
+    let mut cluster = cluster_with_permits();
     cluster.restart(3, false);
-    cluster.ask(1, "x append a");
-    cluster.among(&ALL);
-    assert_eq!(cluster.text(3, 'x'), "");
-    (0..16).for_each(|_| cluster.tick(Timer::Heartbeat, &ALL));
-    cluster.ask(1, "x append b");
-    cluster.flying.clear();
-    (0..20).for_each(|_| cluster.tick(Timer::Retry, &[1, 3]));
-    assert_eq!(cluster.text(3, 'x'), "ab");
+    cluster.request(1, "x append a");
+    cluster.deliver_among(&ALL_NODES);
+    assert_eq!(cluster.value(3, 'x'), "");
+
+    for _ in 0..16 {
+        cluster.tick(Timer::Heartbeat, &ALL_NODES);
+    }
+
+    cluster.request(1, "x append b");
+    cluster.in_flight.clear();
+    for _ in 0..20 {
+        cluster.tick(Timer::Retry, &[1, 3]);
+    }
+    assert_eq!(cluster.value(3, 'x'), "ab");
 }
 
-/// Node 3 misses one command after the other, and each time its first `Fetch` is lost. With a pause, it then sees
-/// that nothing is missing.
+/// Node 3 misses several commands in a row, and its first `Fetch` for each of them is lost. With `has_pause`, an extra
+/// heartbeat after each command lets it see that it has caught up.
 #[test]
-fn lost_fetches_do_not_add_up() {
-    let longest = |has_options, bytes, has_pause| {
+fn lost_fetches_do_not_accumulate_backoff() {
+    // Returns the largest number of heartbeats that node 3 needed to catch up on a command.
+    let max_wait = |enable_options, value_bytes, has_pause| {
         let mut cluster = Cluster::new(3);
-        cluster.restart(3, has_options);
-        let waits = (1..=8).map(|commands| {
-            cluster.ask(1, &format!("x append {}", "a".repeat(bytes)));
-            cluster.among(&[1, 2]);
+        cluster.restart(3, enable_options);
+
+        let waits = (1..=8).map(|command_count| {
+            cluster.request(1, &format!("x append {}", "a".repeat(value_bytes)));
+            cluster.deliver_among(&[1, 2]);
+
             let mut heartbeats = 0;
-            while cluster.nodes[2].executed() < commands && heartbeats < 100 {
+            while cluster.nodes[2].executed() < command_count && heartbeats < 100 {
                 heartbeats += 1;
-                ALL.into_iter().for_each(|id| cluster.step(id, Event::Timeout(Timer::Heartbeat)));
-                cluster.deliver(|_, _, message| 2 < heartbeats || !matches!(message, Message::Fetch { .. }));
-                cluster.flying.clear();
+                for id in ALL_NODES {
+                    cluster.step(id, Event::Timeout(Timer::Heartbeat));
+                }
+                cluster.deliver_if(|_, _, message| heartbeats > 2 || !matches!(message, Message::Fetch { .. }));
+                cluster.in_flight.clear();
             }
+
             if has_pause {
-                cluster.tick(Timer::Heartbeat, &ALL);
+                cluster.tick(Timer::Heartbeat, &ALL_NODES);
             }
             heartbeats
         });
         waits.max()
     };
-    assert_eq!([longest(true, 1, false), longest(true, 100_000, true)], [Some(3); 2]);
-    assert!(Some(3) < longest(true, 100_000, false), "a node that catches up on large values stays patient");
-    assert!(Some(64) <= longest(false, 1, true));
+
+    assert_eq!([max_wait(true, 1, false), max_wait(true, 100_000, true)], [Some(3); 2]);
+    assert!(max_wait(true, 100_000, false) > Some(3), "a node that catches up on large values stays patient");
+    assert!(max_wait(false, 1, true) >= Some(64));
 }
 
-/// The messages of `chain`, with which nothing is executed without a limit.
+/// Uses the message schedule of `run_dependency_chain`, under which nothing would execute if the pipeline were
+/// unlimited.
 #[test]
-fn with_a_pipeline_execution_continues() {
-    let (committed, executed) = super::chain(|node, note, out| {
-        node.own.pipeline = 4;
+fn execution_progresses_with_a_deeper_pipeline() {
+    let (committed, executed) = super::run_dependency_chain(|node, note, out| {
+        node.local_commands.pipeline_depth = 4;
         node.step(Event::Request(Request::Propose(note)), out);
     });
-    assert!(60 <= executed && committed <= executed as usize + 8, "{committed} committed, {executed} executed");
+    assert!(executed >= 60 && committed <= executed as usize + 8, "{committed} committed, {executed} executed");
 }
 
-/// Messages are lost, repeated and reordered. Nodes recover and forget commands, and restart with and without the
-/// options.
+/// A randomised test in which messages are lost, duplicated and reordered, while nodes recover commands, discard them,
+/// and restart with or without the options.
 #[test]
-fn nodes_agree_while_their_versions_change() {
+fn nodes_agree_across_upgrades_and_downgrades() {
     for seed in 0..60_u64 {
-        let mut state = seed;
-        let mut below = |end: usize| {
-            state = state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
-            (state >> 33) as usize % end
+        // A linear congruential generator.
+        let mut rng_state = seed;
+        let mut random_below = |bound: usize| {
+            rng_state = rng_state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
+            (rng_state >> 33) as usize % bound
         };
-        let all = &[1, 2, 3, 4, 5][..if seed % 3 == 0 { 3 } else { 5 }];
-        let (mut cluster, timers) = (Cluster::new(all.len() as u8), [Timer::Heartbeat, Timer::Retry, Timer::Suspicion]);
-        all.iter().for_each(|id| cluster.restart(*id, true));
+
+        let node_ids = &[1, 2, 3, 4, 5][..if seed % 3 == 0 { 3 } else { 5 }];
+        let mut cluster = Cluster::new(node_ids.len() as u8);
+        let timers = [Timer::Heartbeat, Timer::Retry, Timer::Suspicion];
+        for id in node_ids {
+            cluster.restart(*id, true);
+        }
+
         for step in 0..1_500 {
-            let (id, owner) = (all[below(all.len())], NodeId(all[below(all.len())]));
-            match below(200) {
-                0 => cluster.restart(id, 0 < below(3)),
-                1 => cluster.ask(id, ["compact", "x get", "all get"][below(3)]),
+            let id = node_ids[random_below(node_ids.len())];
+            let owner = NodeId(node_ids[random_below(node_ids.len())]);
+            match random_below(200) {
+                0 => cluster.restart(id, random_below(3) > 0),
+                1 => cluster.request(id, ["compact", "x get", "all get"][random_below(3)]),
                 2..5 => {
-                    let number = cluster.nodes[usize::from(id) - 1].instances.known.of(owner);
+                    let number = cluster.nodes[usize::from(id) - 1].instances.highest_known.of(owner);
                     cluster.step(id, Event::Request(Request::Recover(CommandId { owner, number })));
                 }
-                5..11 => cluster.ask(id, &format!("x append {step}.")),
-                11..25 => cluster.step(id, Event::Timeout(timers[below(3)])),
-                fate => {
-                    let Some(sent) = cluster.flying.remove(below(cluster.flying.len().max(1))) else { continue };
-                    cluster.flying.extend((190 < fate).then(|| sent.clone()));
-                    if 40 < fate {
-                        cluster.step(sent.1, Event::Receive { from: NodeId(sent.0), message: sent.2 });
+                5..11 => cluster.request(id, &format!("x append {step}.")),
+                11..25 => cluster.step(id, Event::Timeout(timers[random_below(3)])),
+                // Pick a message in flight and drop it, deliver it, or deliver it and keep a duplicate.
+                roll => {
+                    let position = random_below(cluster.in_flight.len().max(1));
+                    let Some((from, to, message)) = cluster.in_flight.remove(position) else { continue };
+                    if roll > 190 {
+                        cluster.in_flight.push_back((from, to, message.clone()));
+                    }
+                    if roll > 40 {
+                        cluster.step(to, Event::Receive { from: NodeId(from), message });
                     }
                 }
             }
         }
-        timers.repeat(80).into_iter().for_each(|timer| cluster.tick(timer, all));
+
+        // Let the cluster settle on a reliable network.
+        for timer in timers.repeat(80) {
+            cluster.tick(timer, node_ids);
+        }
+
         let mut chosen = BTreeMap::new();
         for record in cluster.logs.iter().flatten() {
             if let Record::Committed(id, content) = record {
                 assert_eq!(*chosen.entry(id).or_insert(content), content, "seed {seed}");
             }
         }
-        assert!(cluster.nodes.iter().all(|node| node.is_at_rest() && node.own.asked.is_empty()), "seed {seed}");
-        assert!(all.iter().all(|id| cluster.text(*id, 'x') == cluster.text(1, 'x')), "seed {seed}");
+        assert!(
+            cluster.nodes.iter().all(|node| node.is_at_rest() && node.local_commands.in_flight.is_empty()),
+            "seed {seed}"
+        );
+        assert!(node_ids.iter().all(|id| cluster.value(*id, 'x') == cluster.value(1, 'x')), "seed {seed}");
     }
 }

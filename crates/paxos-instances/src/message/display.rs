@@ -1,10 +1,10 @@
-//! Text forms of the messages and records, for scripts, traces and diagrams.
+//! Formats messages and records as text for scripts, traces and diagrams.
 
 use core::fmt;
 
 use super::{Message, Record};
 
-/// Shown as `s3 Prepare b1.1`, `s3 Accept b1.1 a`, `Learned to s4`.
+/// Formats a message as in `s3 Prepare b1.1`, `s3 Accept b1.1 a` or `Learned to s4`.
 impl<V: fmt::Display> fmt::Display for Message<V> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
