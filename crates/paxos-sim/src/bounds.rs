@@ -1,23 +1,24 @@
-//! Limits for the events in a run, which make a search finite.
+//! Limits on the requests, timeouts and faults in a run. They keep the model checker's state space finite.
 
 use std::ops::Range;
 
 use paxos_process::{NodeId, NodeSet, Process};
 
-/// How often each kind of event can happen in a run. These limits make a search finite.
+/// Limits on how often each kind of event can happen in a run. They make a search finite.
 #[derive(Clone, Debug)]
 pub struct Bounds<Q> {
-    /// The requests, each made at most once. `ahead` limits how much their order can change.
+    /// The requests to make, each with the node that receives it. Each is made at most once, and `ahead` limits how far
+    /// they can be reordered.
     pub requests: Vec<(NodeId, Q)>,
-    /// How far the order of the requests can change. With 3, the next request is the first one that was not made yet,
-    /// or one of the two after it. The maximum is 64, which is also the default. Use a small number for a long list
-    /// that should stay in order.
+    /// The size of the window within which requests can be reordered. With 3, the next request is either the first one
+    /// that hasn't been made yet or one of the two after it. The maximum is 64, which is also the default. Use a small
+    /// window to keep a long list roughly in order.
     pub ahead: u8,
-    /// The maximum number of timers that fire.
+    /// The maximum number of timer firings.
     pub fires: u32,
     /// The nodes on which timers can fire.
     pub may_fire: NodeSet,
-    /// The maximum number of messages that arrive twice.
+    /// The maximum number of duplicate deliveries.
     pub duplicates: u16,
     /// The maximum number of messages that are dropped explicitly. A search uses 0, because a message that is never
     /// delivered has the same effect.
@@ -26,10 +27,10 @@ pub struct Bounds<Q> {
     pub crashes: u16,
     /// The nodes that can crash.
     pub may_crash: NodeSet,
-    /// The maximum number of lost disks. A protocol with a recovery rule survives one at a time.
+    /// The maximum number of lost disks. A protocol with a recovery procedure survives losing one disk at a time.
     pub losses: u16,
-    /// The maximum number of links that are cut, each in one direction. A search uses 0, because a message that waits
-    /// for a link is the same as any other waiting message.
+    /// The maximum number of link cuts, counting each direction separately. A search uses 0, because a message that is
+    /// stuck on a cut link is no different from any other delayed message.
     pub cuts: u16,
 }
 
@@ -37,30 +38,40 @@ pub struct Bounds<Q> {
 pub(crate) type BoundsOf<P> = Bounds<<P as Process>::Request>;
 
 impl<Q> Bounds<Q> {
-    /// Allows each of these requests once, and no timers or faults. To let timers fire, change `fires`: then they can
-    /// fire on all nodes. To let nodes crash, change `crashes` and `may_crash`.
+    /// Creates bounds that allow each of `requests` once, with no timeouts or faults. Raise `fires` to let timers fire
+    /// on any node. To allow crashes, set both `crashes` and `may_crash`.
     #[must_use]
     pub const fn requests(requests: Vec<(NodeId, Q)>) -> Self {
-        let (may_fire, may_crash) = (NodeSet::first(NodeId::LIMIT - 1), NodeSet::EMPTY);
-        let (fires, duplicates, drops, crashes, losses, cuts) = (0, 0, 0, 0, 0, 0);
-        Self { requests, ahead: 64, fires, may_fire, duplicates, drops, crashes, may_crash, losses, cuts }
+        Self {
+            requests,
+            ahead: 64,
+            fires: 0,
+            may_fire: NodeSet::first(NodeId::LIMIT - 1),
+            duplicates: 0,
+            drops: 0,
+            crashes: 0,
+            may_crash: NodeSet::EMPTY,
+            losses: 0,
+            cuts: 0,
+        }
     }
 
-    /// The positions of the requests that can be the next one. Some of them may already have been made.
-    pub(crate) fn window(&self, spent: &Spent) -> Range<usize> {
-        let first = spent.first as usize;
+    /// Returns the range of `requests` from which the next request can be taken. It may include requests that have
+    /// already been made.
+    pub(crate) fn request_window(&self, spent: &Spent) -> Range<usize> {
+        let first = spent.window_start as usize;
         first..self.requests.len().min(first + usize::from(self.ahead.min(64)))
     }
 }
 
-/// How much of the [`Bounds`] is already used. This is part of the state of the world.
+/// How much of its [`Bounds`] a run has used so far. This is part of the world's state.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Spent {
-    /// The number of requests at the beginning of [`Bounds::requests`] that have all been made.
-    pub(crate) first: u32,
-    /// The later requests that have been made, as bits. The position of a bit is the distance from `first`. The lowest
-    /// bit is always 0, because the request at `first` was not made yet.
-    pub(crate) requests: u64,
+    /// The position in [`Bounds::requests`] of the first request that hasn't been made.
+    pub(crate) window_start: u32,
+    /// A bitmap of the later requests that have been made, in which bit `i` stands for position `window_start + i`. Bit
+    /// 0 is always clear.
+    pub(crate) requested_bits: u64,
     pub(crate) fires: u32,
     pub(crate) duplicates: u16,
     pub(crate) drops: u16,
@@ -70,20 +81,22 @@ pub struct Spent {
 }
 
 impl Spent {
-    /// Whether the request at this position has been made.
-    pub(crate) const fn asked(&self, position: usize) -> bool {
-        match position.checked_sub(self.first as usize) {
+    /// Whether the request at `position` has been made.
+    pub(crate) const fn is_requested(&self, position: usize) -> bool {
+        match position.checked_sub(self.window_start as usize) {
             None => true,
-            Some(distance) => distance < 64 && self.requests >> distance & 1 == 1,
+            Some(offset) => offset < 64 && (self.requested_bits >> offset) & 1 == 1,
         }
     }
 
-    /// Records that a request in the window was made.
-    pub(crate) fn ask(&mut self, position: usize) {
-        self.requests |= 1 << (position - self.first as usize);
-        let made = self.requests.trailing_ones();
-        self.requests = self.requests.checked_shr(made).unwrap_or(0);
-        self.first += made;
+    /// Marks the request at `position` as made. The position must be inside the window.
+    pub(crate) fn mark_requested(&mut self, position: usize) {
+        self.requested_bits |= 1 << (position - self.window_start as usize);
+
+        // Slide the window past the leading requests that have all been made.
+        let shift = self.requested_bits.trailing_ones();
+        self.requested_bits = self.requested_bits.checked_shr(shift).unwrap_or(0);
+        self.window_start += shift;
     }
 }
 
@@ -92,24 +105,34 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_long_list_of_requests_has_a_window() {
+    fn the_request_window_slides_over_a_long_list() {
         let bounds = Bounds { ahead: 3, ..Bounds::requests(vec![(NodeId(1), 'q'); 200]) };
         let mut spent = Spent::default();
+
         for position in [1, 2, 0, 3, 5, 4] {
-            assert!(bounds.window(&spent).contains(&position) && !spent.asked(position));
-            spent.ask(position);
-            assert!(spent.asked(position));
+            assert!(bounds.request_window(&spent).contains(&position) && !spent.is_requested(position));
+            spent.mark_requested(position);
+            assert!(spent.is_requested(position));
         }
-        assert_eq!(spent, Spent { first: 6, ..Spent::default() }, "the order makes no difference");
-        assert_eq!(bounds.window(&spent), 6..9);
-        (6..200).for_each(|position| spent.ask(position));
-        assert!(bounds.window(&spent).is_empty());
+        assert_eq!(spent, Spent { window_start: 6, ..Spent::default() }, "the order makes no difference");
+        assert_eq!(bounds.request_window(&spent), 6..9);
+
+        for position in 6..200 {
+            spent.mark_requested(position);
+        }
+        assert!(bounds.request_window(&spent).is_empty());
 
         // The widest window has 64 requests.
-        let (bounds, mut spent) = (Bounds { ahead: 64, ..bounds }, Spent::default());
-        (1..64).rev().for_each(|position| spent.ask(position));
-        assert_eq!((bounds.window(&spent), spent.asked(0), spent.asked(64)), (0..64, false, false));
-        spent.ask(0);
-        assert_eq!(bounds.window(&spent), 64..128);
+        let bounds = Bounds { ahead: 64, ..bounds };
+        let mut spent = Spent::default();
+        for position in (1..64).rev() {
+            spent.mark_requested(position);
+        }
+        assert_eq!(
+            (bounds.request_window(&spent), spent.is_requested(0), spent.is_requested(64)),
+            (0..64, false, false)
+        );
+        spent.mark_requested(0);
+        assert_eq!(bounds.request_window(&spent), 64..128);
     }
 }

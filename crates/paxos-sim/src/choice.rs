@@ -1,8 +1,8 @@
-//! The type [`Choice`]: everything that can happen next in a [`World`](crate::World).
+//! Defines [`Choice`], which covers everything that can happen next in a [`World`](crate::World).
 
 use paxos_process::{NodeId, Process};
 
-/// One thing that can happen next in a world. A message is given by its position in the sorted
+/// One thing that can happen next in a world. Messages are identified by their index in the sorted
 /// [network](crate::World::network).
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Choice<T, Q> {
@@ -12,30 +12,31 @@ pub enum Choice<T, Q> {
     Duplicate(usize),
     /// The message is lost.
     Drop(usize),
-    /// A timer that is set fires.
+    /// A pending timer fires.
     Fire(NodeId, T),
-    /// The application of a node sends a request.
+    /// A node receives a request from its application.
     Request(NodeId, Q),
-    /// The disk of a node syncs all records. The messages that waited for them leave.
+    /// A node syncs all its records to disk, and sends the messages that were waiting for them.
     Sync(NodeId),
-    /// A node stops. Its unsynced records, waiting messages, timers and state in memory are lost.
+    /// A node crashes, losing its in-memory state, unsynced records, waiting messages and timers.
     Crash(NodeId),
-    /// A crashed node replays the records on its disk, and starts.
+    /// A crashed node restarts by replaying the records on its disk.
     Restart(NodeId),
-    /// The disk of a crashed node is lost. At its next start, the node follows the recovery rule of its protocol.
+    /// A crashed node loses its disk. When it restarts, it follows its protocol's recovery procedure.
     Lose(NodeId),
-    /// The link from one node to another is cut. New messages on it are lost, and messages in flight wait.
+    /// The link from the first node to the second is cut. New messages on the link are lost, and those already in
+    /// flight are held up.
     Cut(NodeId, NodeId),
-    /// The link from one node to another works again.
+    /// The link from the first node to the second is restored.
     Heal(NodeId, NodeId),
-    /// A node stops, as in `Crash`, but this many of its unsynced records are on disk, starting with the first one. A
-    /// write can reach the disk before its sync returns.
+    /// Like `Crash`, but the given number of the node's oldest unsynced records survive. This models writes that reach
+    /// the disk before the sync returns.
     CrashKeeping(NodeId, usize),
 }
 
 impl<T, Q> Choice<T, Q> {
-    /// The position of the message that the choice concerns, if it concerns one.
-    pub(crate) const fn message(&self) -> Option<usize> {
+    /// Returns the index of the message that this choice delivers, duplicates or drops, if any.
+    pub(crate) const fn message_index(&self) -> Option<usize> {
         match self {
             Self::Deliver(index) | Self::Duplicate(index) | Self::Drop(index) => Some(*index),
             _ => None,

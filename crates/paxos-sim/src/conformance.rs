@@ -1,25 +1,25 @@
-//! Tests that every protocol must pass: they check the rules of [`Process`](paxos_process::Process).
+//! Conformance tests, which check that a protocol follows the rules of [`Process`](paxos_process::Process).
 //!
-//! [`conformance!`](crate::conformance!) creates these tests for a [`System`]. Each test simulates many seeds, with
-//! many kinds of faults. So messages arrive twice, late, and at nodes that have restarted. Every protocol of this
-//! workspace must pass these tests.
+//! [`conformance!`](crate::conformance!) generates these tests for a [`System`]. Each test simulates many seeds with
+//! many kinds of faults, so messages are duplicated, delayed and delivered to nodes that have since restarted. Every
+//! protocol in this workspace must pass them.
 //!
-//! [`a_checkpoint_answers_like`] tests the checkpoint of any process, also of a role that is used alone.
+//! [`a_checkpoint_answers_like`] tests the checkpoint of any process, including a role that is used on its own.
 //!
-//! Other tests check single rules. The rules have the same numbers as in the documentation of `paxos-process`, and the
-//! mutants are in `paxos-mutants`:
+//! Individual rules are also tested elsewhere. The list below uses the rule numbers from the `paxos-process`
+//! documentation, and the mutants are in `paxos-mutants`:
 //!
-//! - Rule 1, a vote waits for all earlier records: [`a_driver_keeps_the_order`], which also tests a driver of your own,
-//!   the tests of `drive.rs` in `paxos-node`, `repeated_prepare.script` in `paxos-basic`, and the mutants B1 and B2.
-//! - Rule 2, unique numbers are records: `no_ballot_is_used_twice_across_restarts` in `paxos-proposer`, and the mutant
-//!   M6b.
-//! - Rules 3, 5 and 6, messages of a process to itself, batches and storage errors: the tests of `drive.rs`, and those
-//!   of `paxos-node` with a disk that fails.
-//! - Rule 4, timers are names: the tests of `clock.rs` in `paxos-node`.
-//! - Rule 7, a process returns no errors: the tests of the roles, with every message in every state.
+//! - Rule 1 (a vote waits for all earlier records): [`a_driver_keeps_the_order`], which can also test your own driver;
+//!   the tests of `drive.rs` in `paxos-node`; `repeated_prepare.script` in `paxos-basic`; and mutants B1 and B2.
+//! - Rule 2 (unique numbers are recorded first): `no_ballot_is_used_twice_across_restarts` in `paxos-proposer`, and
+//!   mutant M6b.
+//! - Rules 3, 5 and 6 (messages to self, batching and storage errors): the tests of `drive.rs`, and the `paxos-node`
+//!   tests that use a failing disk.
+//! - Rule 4 (timers are only names): the tests of `clock.rs` in `paxos-node`.
+//! - Rule 7 (a process never returns an error): the roles' tests, which try every message in every state.
 
-mod order;
-mod restored;
+mod checkpoint;
+mod sync_barrier;
 
 use std::{fmt::Display, ops::Range};
 
@@ -27,16 +27,16 @@ use paxos_messages::{Memory, Observed};
 use paxos_process::{EffectsOf, NodeId, NodeSet};
 
 pub use self::{
-    order::{Fragile, Promiser, a_driver_keeps_the_order},
-    restored::{a_checkpoint_answers_like, a_checkpoint_answers_like_the_log},
+    checkpoint::{a_checkpoint_answers_like, a_checkpoint_answers_like_the_log},
+    sync_barrier::{Fragile, Promiser, a_driver_keeps_the_order},
 };
 use crate::{
     Choice, Happening, Trace, Watch, World,
     timed::{Counts, Kind, Run, System, simulate, stands_by},
 };
 
-/// Creates a module with a test for each function of [`conformance`](mod@crate::conformance). The tests run a
-/// [`System`](crate::timed::System) with the given seeds, or with the first twenty.
+/// Generates a module that runs the [`conformance`](mod@crate::conformance) tests on a
+/// [`System`](crate::timed::System). The tests use the given seeds, or the first twenty by default.
 ///
 /// ```text
 /// paxos_sim::conformance!(basic, simulated::basic(3, paxos_basic::Replica::<String>::new));
@@ -70,31 +70,37 @@ macro_rules! conformance {
     };
 }
 
-/// The same seed always gives the same choices, and exactly the same trace.
+/// Checks that the same seed always produces the same choices and exactly the same trace.
 ///
 /// # Panics
 ///
-/// If it does not. Then a run that fails could not be repeated.
+/// If two runs with the same seed differ, in which case a failing run couldn't be reproduced.
 pub fn the_same_seed_is_the_same_run<S: System<Process: Observed<Decree: Display>>>(system: &S, seeds: Range<u64>) {
-    let traced = |seed| {
+    let run_with_trace = |seed| {
         let mut trace = Trace::new(Vec::new(), system.setting().quorums.members());
         let Run { path, .. } = simulate(system, seed, &mut trace);
         (path, trace.finish().expect("writing to memory never fails"))
     };
+
     for seed in seeds {
-        let (one, two) = (traced(seed), traced(seed));
-        let same = one.0.iter().zip(&two.0).take_while(|(one, two)| one == two).count();
-        assert!(one.0 == two.0, "seed {seed}: two runs with this seed diverge at step {}", same + 1);
-        assert!(one.1 == two.1, "seed {seed}: two runs with this seed take the same steps but write different traces");
+        let (first_path, first_trace) = run_with_trace(seed);
+        let (second_path, second_trace) = run_with_trace(seed);
+
+        let equal_steps = first_path.iter().zip(&second_path).take_while(|(first, second)| first == second).count();
+        assert!(first_path == second_path, "seed {seed}: two runs with this seed diverge at step {}", equal_steps + 1);
+        assert!(
+            first_trace == second_trace,
+            "seed {seed}: two runs with this seed take the same steps but write different traces"
+        );
     }
 }
 
-/// No seed violates an invariant, and the cluster makes progress again after the faults of each run.
+/// Checks safety and liveness: no run violates an invariant, and the cluster makes progress again once the faults stop.
 ///
 /// # Panics
 ///
-/// If a run violates an invariant, or does not recover. Also if no message was lost, no message arrived twice, no node
-/// crashed, no log was opened again, or no value was learned. Then nothing was tested.
+/// If a run violates an invariant or doesn't recover. Also panics if the seeds are too few to be a meaningful test:
+/// between them, the runs must lose a message, duplicate a message, crash a node, reopen a log and learn a value.
 pub fn every_run_holds_and_recovers<S: System>(system: &S, seeds: Range<u64>) {
     let mut counts = Counts::new();
     for seed in seeds {
@@ -102,25 +108,29 @@ pub fn every_run_holds_and_recovers<S: System>(system: &S, seeds: Range<u64>) {
         assert_eq!(run.violation, None, "the run with seed {seed} failed");
         counts.merge(&run.counts);
     }
+
     for kind in [Kind::Lost, Kind::Copied, Kind::Crashed, Kind::Recovered, Kind::Learned] {
-        assert!(0 < counts.of(kind), "no run tested \"{kind}\". Use more seeds");
+        assert!(counts.of(kind) > 0, "no run tested \"{kind}\". Use more seeds");
     }
 }
 
-/// The same state and the same event give the same next state and the same effects. Two clusters that start in the same
-/// way and take the same choices stay equal.
+/// Checks that a step's next state and effects depend only on the current state and the event. Two identical clusters
+/// make the same choices and must stay equal throughout.
 ///
 /// # Panics
 ///
-/// If they do not, for example because a step uses a clock, random numbers, or a map without an order.
+/// If the clusters diverge, for example because a step reads a clock, uses random numbers or iterates over an unordered
+/// map.
 pub fn every_step_is_deterministic<S: System>(system: &S, seeds: Range<u64>) {
     for seed in seeds {
         let run = simulate(system, seed, &mut ());
         let mut twins = [(); 2].map(|()| World::new(system.setting(), |id| system.make(id)));
+
         for choice in &run.path {
-            let [one, other] = twins.each_mut().map(|world| {
+            let [first_effects, second_effects] = twins.each_mut().map(|world| {
                 let obstacle = world.obstacle(choice);
                 assert!(obstacle.is_none(), "seed {seed} is not deterministic: cannot replay {choice:?}: {obstacle:?}");
+
                 let mut effects = EffectsOf::<S::Process>::new();
                 let mut watch = |happening: Happening<'_, S::Process>| match happening {
                     Happening::Sent(packet) => effects.send(NodeSet::only(packet.to), packet.message.clone()),
@@ -132,65 +142,76 @@ pub fn every_step_is_deterministic<S: System>(system: &S, seeds: Range<u64>) {
                 world.apply(choice, &mut watch as &mut dyn Watch<S::Process>);
                 effects
             });
+
             assert!(
-                one == other,
-                "seed {seed}: {choice:?} is not deterministic: its effects were {one:?} in one run and {other:?} in \
-                 another"
+                first_effects == second_effects,
+                "seed {seed}: {choice:?} is not deterministic: its effects were {first_effects:?} in one run and \
+                 {second_effects:?} in another"
             );
+
             for id in system.setting().quorums.members() {
-                let [one, other] = &twins;
-                let same = one.process(id) == other.process(id) && one.timers(id) == other.timers(id);
+                let [first, second] = &twins;
+                let is_same_state = first.process(id) == second.process(id) && first.timers(id) == second.timers(id);
                 assert!(
-                    same,
+                    is_same_state,
                     "seed {seed}: {id} is not deterministic: its state after {choice:?} differs between runs"
                 );
             }
         }
+
         assert!(twins[0] == twins[1], "seed {seed} is not deterministic: the final state differs between runs");
     }
 }
 
-/// A process that is restored from a checkpoint keeps everything that it has promised: it has the same promise, and
-/// every vote that can still matter.
+/// Checks that a process restored from a checkpoint has the same promise as the original, and every vote that can still
+/// matter.
 ///
 /// # Panics
 ///
-/// If it does not. After the next checkpoint and the next crash, the node could break its promises.
+/// If the checkpoint omits any of these. A node that crashed after writing such a checkpoint could break its promises.
 pub fn a_checkpoint_keeps_promises_and_votes<S: System>(system: &S, seeds: Range<u64>) {
     for seed in seeds {
         let run = simulate(system, seed, &mut ());
         let mut world = World::new(system.setting(), |id| system.make(id));
-        let mut blanks: Vec<(NodeId, S::Process)> =
+        // The state in which each node starts before replaying any records. It changes if the node loses its disk.
+        let mut blank_processes: Vec<(NodeId, S::Process)> =
             system.setting().quorums.members().iter().map(|id| (id, system.make(id))).collect();
-        let last = run.path.len().saturating_sub(1);
-        for (number, choice) in run.path.iter().enumerate() {
+        let last_index = run.path.len().saturating_sub(1);
+
+        for (index, choice) in run.path.iter().enumerate() {
             world.apply(choice, &mut ());
-            for (id, blank) in &mut blanks {
+            for (id, blank) in &mut blank_processes {
                 if *choice == Choice::Lose(*id) {
                     *blank = world.process(*id).clone();
                 }
-                if number == last || number.is_multiple_of(STRIDE) {
-                    let (found, said) = (replayed(blank, world.process(*id)), world.process(*id).memory());
-                    let stands = stands_by(&found, &said);
-                    assert!(stands, "seed {seed}: {id}'s checkpoint restores {found:?} instead of {said:?}");
+                if index == last_index || index.is_multiple_of(CHOICES_PER_CHECKPOINT) {
+                    let restored = restore_from_checkpoint(blank, world.process(*id));
+                    let original = world.process(*id).memory();
+                    let is_preserved = stands_by(&restored, &original);
+                    assert!(
+                        is_preserved,
+                        "seed {seed}: {id}'s checkpoint restores {restored:?} instead of {original:?}"
+                    );
                 }
             }
         }
     }
 }
 
-/// The earlier name of [`a_checkpoint_keeps_promises_and_votes`].
+/// The former name of [`a_checkpoint_keeps_promises_and_votes`].
 #[deprecated(note = "use `a_checkpoint_keeps_promises_and_votes`")]
 pub fn a_checkpoint_stands_by_what_was_said<S: System>(system: &S, seeds: Range<u64>) {
     a_checkpoint_keeps_promises_and_votes(system, seeds);
 }
 
-/// The durable state of a process that was equal to `blank` and has replayed a checkpoint of `process`.
-fn replayed<P: Observed + Clone>(blank: &P, process: &P) -> Memory<P::Decree> {
-    let mut again = blank.clone();
-    process.checkpoint().into_iter().for_each(|record| again.replay(record));
-    again.memory()
+/// Replays a checkpoint of `process` into a copy of `blank`, and returns the resulting acceptor state.
+fn restore_from_checkpoint<P: Observed + Clone>(blank: &P, process: &P) -> Memory<P::Decree> {
+    let mut restored = blank.clone();
+    for record in process.checkpoint() {
+        restored.replay(record);
+    }
+    restored.memory()
 }
 
-/// The number of choices from one checkpoint to the next.
-const STRIDE: usize = 8;
+/// How many choices [`a_checkpoint_keeps_promises_and_votes`] makes between two checkpoints.
+const CHOICES_PER_CHECKPOINT: usize = 8;

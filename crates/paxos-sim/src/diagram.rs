@@ -1,6 +1,7 @@
-//! Space-time diagrams for the terminal: nodes are columns, time goes down, an arrow is a message that arrives.
+//! Space-time diagrams for the terminal. Each node is a column, time runs downwards, and each arrow is a delivered
+//! message.
 //!
-//! Lamport drew such diagrams in *Time, Clocks, and the Ordering of Events* (1978). A message that never arrives has no
+//! Lamport used such diagrams in *Time, Clocks, and the Ordering of Events* (1978). A message that never arrives has no
 //! arrow.
 
 use std::{fmt::Display, fmt::Write as _};
@@ -10,82 +11,92 @@ use paxos_process::{NodeId, NodeSet};
 
 use crate::{Happening, Watch};
 
-/// Draws a run while it happens.
+/// A [`Watch`] that draws a run as a space-time diagram, one row per event.
 #[derive(Clone, Debug)]
 pub struct Diagram {
     nodes: Vec<NodeId>,
-    down: NodeSet,
+    crashed_nodes: NodeSet,
     coloured: bool,
     text: String,
 }
 
-/// The distance from one lifeline to the next, in characters.
-const GAP: usize = 8;
+/// The distance between neighbouring lifelines, in characters.
+const COLUMN_WIDTH: usize = 8;
 
 impl Diagram {
-    /// Creates an empty diagram of `nodes`. If `coloured` is true, each phase has its colour, with ANSI codes for a
-    /// terminal.
+    /// Creates an empty diagram with a column for each of `nodes`. If `coloured` is true, ANSI escape codes give each
+    /// phase its own colour.
     #[must_use]
     pub fn new(nodes: NodeSet, coloured: bool) -> Self {
         let mut text = String::from(" ");
         for node in nodes {
-            _ = write!(text, "{:<GAP$}", node.to_string());
+            _ = write!(text, "{:<COLUMN_WIDTH$}", node.to_string());
         }
-        Self { nodes: nodes.iter().collect(), down: NodeSet::EMPTY, coloured, text: text.trim_end().to_owned() + "\n" }
+        Self {
+            nodes: nodes.iter().collect(),
+            crashed_nodes: NodeSet::EMPTY,
+            coloured,
+            text: text.trim_end().to_owned() + "\n",
+        }
     }
 
-    /// Returns the diagram of all events until now.
+    /// Returns the diagram of all events so far.
     #[must_use]
     pub fn text(&self) -> &str {
         &self.text
     }
 
+    /// Returns a row that contains only the nodes' vertical lines. A crashed node's line is dotted.
     fn lifelines(&self) -> Vec<char> {
-        let mut cells = vec![' '; (self.nodes.len() - 1) * GAP + 3];
+        let mut cells = vec![' '; (self.nodes.len() - 1) * COLUMN_WIDTH + 3];
         for (position, node) in self.nodes.iter().enumerate() {
-            cells[1 + position * GAP] = if self.down.contains(*node) { '┊' } else { '│' };
+            cells[1 + position * COLUMN_WIDTH] = if self.crashed_nodes.contains(*node) { '┊' } else { '│' };
         }
         cells
     }
 
     fn column(&self, node: NodeId) -> usize {
-        1 + GAP * self.nodes.iter().position(|other| *other == node).expect("a node of this diagram")
+        1 + COLUMN_WIDTH * self.nodes.iter().position(|other| *other == node).expect("a node of this diagram")
     }
 
-    fn mark(&mut self, node: NodeId, symbol: char, label: &str) {
+    fn draw_mark(&mut self, node: NodeId, symbol: char, label: &str) {
         let mut cells = self.lifelines();
         cells[self.column(node)] = symbol;
-        self.row(&cells, None, label);
+        self.draw_row(&cells, None, label);
     }
 
-    fn arrow(&mut self, from: NodeId, to: NodeId, phase: Phase, label: &str) {
+    fn draw_arrow(&mut self, from: NodeId, to: NodeId, phase: Phase, label: &str) {
         let (start, end) = (self.column(from), self.column(to));
         let mut cells = self.lifelines();
+
         if start == end {
             cells[start] = '↺';
         } else {
             let (left, right) = (start.min(end), start.max(end));
             for (offset, cell) in cells[left + 1..right].iter_mut().enumerate() {
-                *cell = if (offset + 1) % GAP == 0 { '┼' } else { '─' };
+                *cell = if (offset + 1) % COLUMN_WIDTH == 0 { '┼' } else { '─' };
             }
-            let head = if start < end { (end - 1, '▶') } else { (end + 1, '◀') };
-            cells[start] = if start < end { '├' } else { '┤' };
-            cells[head.0] = head.1;
+
+            let (tail, head, head_column) = if start < end { ('├', '▶', end - 1) } else { ('┤', '◀', end + 1) };
+            cells[start] = tail;
+            cells[head_column] = head;
         }
-        self.row(&cells, Some(phase), label);
+
+        self.draw_row(&cells, Some(phase), label);
     }
 
-    fn row(&mut self, cells: &[char], phase: Option<Phase>, label: &str) {
+    fn draw_row(&mut self, cells: &[char], phase: Option<Phase>, label: &str) {
         let cells: String = cells.iter().collect();
-        let name = phase.map_or("", Phase::name);
-        let (colour, plain) = match phase.filter(|_| self.coloured) {
+        let phase_name = phase.map_or("", Phase::name);
+        let (colour, reset) = match phase.filter(|_| self.coloured) {
             Some(Phase::Elect) => ("\x1b[36m", "\x1b[0m"),
             Some(Phase::Propose) => ("\x1b[33m", "\x1b[0m"),
             Some(Phase::Decide) => ("\x1b[35m", "\x1b[0m"),
             Some(Phase::Learn) => ("\x1b[32m", "\x1b[0m"),
             None => ("", ""),
         };
-        _ = writeln!(self.text, "{cells}  {colour}{name:<8} {label}{plain}");
+
+        _ = writeln!(self.text, "{cells}  {colour}{phase_name:<8} {label}{reset}");
     }
 }
 
@@ -96,31 +107,31 @@ where
     fn see(&mut self, happening: Happening<'_, P>) {
         match happening {
             Happening::Delivered(packet) => {
-                self.arrow(packet.from, packet.to, P::phase(&packet.message), &packet.message.to_string());
+                self.draw_arrow(packet.from, packet.to, P::phase(&packet.message), &packet.message.to_string());
             }
-            Happening::Asked(node, request) => self.mark(node, '?', &format!("request to {node}: {request}")),
-            Happening::Fired(node, timer) => self.mark(node, '◷', &format!("{node}'s {timer} timer fires")),
-            Happening::Synced(node) => self.mark(node, '▣', &format!("{node} syncs its disk")),
-            Happening::Told(node, output) => self.mark(node, '★', &format!("{node} {output}")),
+            Happening::Asked(node, request) => self.draw_mark(node, '?', &format!("request to {node}: {request}")),
+            Happening::Fired(node, timer) => self.draw_mark(node, '◷', &format!("{node}'s {timer} timer fires")),
+            Happening::Synced(node) => self.draw_mark(node, '▣', &format!("{node} syncs its disk")),
+            Happening::Told(node, output) => self.draw_mark(node, '★', &format!("{node} {output}")),
             Happening::Dropped(packet) => {
-                self.mark(packet.from, '╳', &format!("lost: {} → {}  {}", packet.from, packet.to, packet.message));
+                self.draw_mark(packet.from, '╳', &format!("lost: {} → {}  {}", packet.from, packet.to, packet.message));
             }
-            Happening::Crashed(node, lost) => {
-                let loss = match lost {
+            Happening::Crashed(node, lost_records) => {
+                let suffix = match lost_records {
                     0 => String::new(),
                     1 => " and loses 1 unsynced record".to_owned(),
-                    _ => format!(" and loses {lost} unsynced records"),
+                    _ => format!(" and loses {lost_records} unsynced records"),
                 };
-                self.mark(node, '✗', &format!("{node} crashes{loss}"));
-                self.down.insert(node);
+                self.draw_mark(node, '✗', &format!("{node} crashes{suffix}"));
+                self.crashed_nodes.insert(node);
             }
-            Happening::Lost(node) => self.mark(node, '✗', &format!("{node} loses its disk")),
+            Happening::Lost(node) => self.draw_mark(node, '✗', &format!("{node} loses its disk")),
             Happening::Restarted(node, _) => {
-                self.down = self.down.without(node);
-                self.mark(node, '○', &format!("{node} restarts"));
+                self.crashed_nodes = self.crashed_nodes.without(node);
+                self.draw_mark(node, '○', &format!("{node} restarts"));
             }
-            Happening::Cut(from, to) => self.mark(from, '╱', &format!("the link {from} → {to} is cut")),
-            Happening::Healed(from, to) => self.mark(from, '─', &format!("the link {from} → {to} works again")),
+            Happening::Cut(from, to) => self.draw_mark(from, '╱', &format!("the link {from} → {to} is cut")),
+            Happening::Healed(from, to) => self.draw_mark(from, '─', &format!("the link {from} → {to} works again")),
             Happening::Sent(_)
             | Happening::TimerSet(..)
             | Happening::Duplicated(_)

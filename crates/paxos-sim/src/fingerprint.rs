@@ -1,4 +1,5 @@
-//! Fingerprints: hashes of 64 bits, which are the same on every machine.
+//! Fingerprints, which are 64-bit hashes that are the same on every machine. The model checker uses them to recognise
+//! states that it has already visited.
 
 use std::{
     hash::{BuildHasher, Hash},
@@ -7,30 +8,31 @@ use std::{
 
 use foldhash::quality::FixedState;
 
-pub(crate) fn fingerprint(part: &impl Hash) -> u64 {
-    FixedState::default().hash_one(part)
+pub(crate) fn fingerprint(value: &impl Hash) -> u64 {
+    FixedState::default().hash_one(value)
 }
 
-/// The fingerprint of a node, calculated when it is first used. Only a search uses it. A simulation that calculated it
-/// after each choice would spend most of its time on this.
+/// A node's fingerprint, computed lazily. Only searches need it, and a simulation that recomputed it after every choice
+/// would spend most of its time hashing.
 #[derive(Debug, Default)]
 pub(crate) struct CachedFingerprint(OnceLock<u64>);
 
 impl CachedFingerprint {
-    /// The fingerprint of `node`, which must be the node that contains this value.
-    pub(crate) fn of(&self, node: &impl Hash) -> u64 {
+    /// Returns the fingerprint of `node`, which must be the node that owns this cache.
+    pub(crate) fn get_or_compute(&self, node: &impl Hash) -> u64 {
         *self.0.get_or_init(|| fingerprint(node))
     }
 }
 
-/// A node is copied to be changed, so the copy needs a new fingerprint.
+/// A clone starts out empty, because a node is cloned in order to be modified.
 impl Clone for CachedFingerprint {
     fn clone(&self) -> Self {
         Self::default()
     }
 }
 
-/// Always equal, because two nodes can be equal although the fingerprint of only one of them was calculated.
+/// All caches compare equal, so that whether two nodes are equal doesn't depend on which fingerprints have been
+/// computed.
 impl PartialEq for CachedFingerprint {
     fn eq(&self, _: &Self) -> bool {
         true

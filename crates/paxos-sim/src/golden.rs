@@ -1,49 +1,65 @@
-//! Golden scripts: runs of a protocol, each stored with the lines that it must produce.
+//! Golden tests for protocols. Each test is a script that is stored together with the output that its replay must
+//! produce.
 
 use std::{env, fs, path::Path};
 
 use crate::{
     Header, Script, Scriptable, World,
-    script::{short_spelling, snapshot_spelling},
+    script::{to_short_spelling, to_snapshot_spelling},
 };
 
-/// Replays every script in a folder, and returns their number. `fresh` creates the world for the header of each script.
-/// A script must give the same lines as when it was written, and must violate no invariant except the one that it
-/// expects. Use this in the tests of a protocol. If `UPDATE_GOLDEN` is set in the environment, the scripts are written
-/// again instead: then check the difference. A script that has `chosen s3` for `chosen below s3` in all its messages
-/// also passes, as does one that has `has 0 bytes of the snapshot to s2` for `has the value of s2` in every `Fetch`.
+/// Replays every script in `directory` as a golden test, and returns the number of scripts.
+///
+/// Call this from a protocol's tests. `make_world` creates the world that a script's header describes. Each replay must
+/// reproduce the stored text, and must violate no invariant other than the one that the script expects. If the
+/// environment variable `UPDATE_GOLDEN` is set, the scripts are overwritten instead of compared, and you should review
+/// the diff.
+///
+/// A script also passes if it consistently uses an alternative spelling: `chosen s3` for `chosen below s3` in all its
+/// messages, or `has 0 bytes of the snapshot to s2` for `has the value of s2` in every `Fetch`.
 ///
 /// # Panics
 ///
-/// If a script cannot be read or replayed, violates an invariant that it does not expect, or gives other lines.
-pub fn golden<P: Scriptable>(folder: impl AsRef<Path>, fresh: impl Fn(&Header) -> World<P>) -> usize {
-    let entries = fs::read_dir(folder).expect("cannot read the folder of scripts");
-    let mut scripts: Vec<_> = entries.map(|entry| entry.expect("cannot list the scripts").path()).collect();
-    scripts.sort();
-    for path in &scripts {
+/// If a script can't be read or replayed, violates an invariant unexpectedly, or produces different text.
+pub fn golden<P: Scriptable>(directory: impl AsRef<Path>, make_world: impl Fn(&Header) -> World<P>) -> usize {
+    let entries = fs::read_dir(directory).expect("cannot read the folder of scripts");
+    let mut paths: Vec<_> = entries.map(|entry| entry.expect("cannot list the scripts").path()).collect();
+    paths.sort();
+
+    for path in &paths {
         let name = path.display();
-        let text = fs::read_to_string(path).unwrap_or_else(|error| panic!("cannot read {name}: {error}"));
-        let script = Script::parse(&text).unwrap_or_else(|error| panic!("{name}: {error}"));
-        let told = script.replay(fresh(&script.header), &mut ()).unwrap_or_else(|error| panic!("{name}: {error}"));
-        let violated: Vec<_> = told.violated.into_iter().map(|(invariant, _)| invariant).collect();
+        let stored_text = fs::read_to_string(path).unwrap_or_else(|error| panic!("cannot read {name}: {error}"));
+        let script = Script::parse(&stored_text).unwrap_or_else(|error| panic!("{name}: {error}"));
+
+        let replayed =
+            script.replay(make_world(&script.header), &mut ()).unwrap_or_else(|error| panic!("{name}: {error}"));
+        let violated: Vec<_> = replayed.violated.into_iter().map(|(invariant, _)| invariant).collect();
         assert_eq!(
             violated,
             Vec::from_iter(script.header.expect),
             "{name}: the violations differ from its `expect` line"
         );
+
         if env::var_os("UPDATE_GOLDEN").is_some() {
-            fs::write(path, told.text).unwrap_or_else(|error| panic!("cannot write {name}: {error}"));
-        } else if !is_respelling(&text, &told.text) {
-            assert_eq!(told.text, text, "{name}: the replay differs. To update the script, set UPDATE_GOLDEN=1");
+            fs::write(path, replayed.text).unwrap_or_else(|error| panic!("cannot write {name}: {error}"));
+        } else if !matches_alternative_spelling(&stored_text, &replayed.text) {
+            assert_eq!(
+                replayed.text, stored_text,
+                "{name}: the replay differs. To update the script, set UPDATE_GOLDEN=1"
+            );
         }
     }
-    scripts.len()
+
+    paths.len()
 }
 
-/// Whether `stored` is the text `replayed` with one or both of the other spellings that saved scripts contain.
-fn is_respelling(stored: &str, replayed: &str) -> bool {
+/// Whether `stored` equals `replayed` rewritten in one or both of the alternative spellings that saved scripts can
+/// contain.
+fn matches_alternative_spelling(stored: &str, replayed: &str) -> bool {
     let respell =
         |text: &str, spelling: fn(&str) -> String| text.split_inclusive('\n').map(spelling).collect::<String>();
-    let short = respell(replayed, short_spelling);
-    stored == short || stored == respell(replayed, snapshot_spelling) || stored == respell(&short, snapshot_spelling)
+    let shortened = respell(replayed, to_short_spelling);
+    stored == shortened
+        || stored == respell(replayed, to_snapshot_spelling)
+        || stored == respell(&shortened, to_snapshot_spelling)
 }

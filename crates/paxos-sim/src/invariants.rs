@@ -1,10 +1,11 @@
-//! The properties that must always hold. Simulator, checker, scripts, examples and documentation use these names.
+//! The safety properties that must hold in every state. The simulator, model checker, scripts, examples and
+//! documentation all use these names.
 //!
 //! - The first three are the requirements of consensus (*Paxos Made Simple*, §2.1).
-//! - `LogsArePrefixes` and `FreshReads` are requirements of a log.
+//! - `LogsArePrefixes` and `FreshReads` are requirements of a replicated log.
 //! - `Visibility` and `SameOrder` are requirements of Egalitarian Paxos, which has no log.
-//! - The others are steps of the proof that Paxos is safe (§2.2). Each can fail before the requirement that it
-//!   protects. Its name says which rule was broken.
+//! - The others are lemmas from the safety proof of Paxos (§2.2). A lemma can fail before the requirement that it
+//!   protects does, and its name tells you which rule was broken.
 
 mod history;
 mod voters;
@@ -15,9 +16,9 @@ use paxos_messages::{Ballot, Slot, Vote};
 use paxos_process::{NodeSet, Value};
 use paxos_quorums::Quorums;
 
-use history::{HistoryPart, slots};
+use history::{HistoryView, filter_by_slot};
 
-pub(crate) use history::Delivered;
+pub(crate) use history::DeliveredPrefix;
 pub use history::History;
 pub(crate) use voters::Voters;
 
@@ -57,7 +58,8 @@ pub enum Invariant {
 // ANCHOR_END: invariant
 
 impl Invariant {
-    /// All invariants: first those of consensus, then the steps of its proof, then those of a log and of dependencies.
+    /// All invariants: the requirements of consensus, then the lemmas of its proof, then the requirements of a log and
+    /// of Egalitarian Paxos.
     pub const ALL: [Self; 11] = [
         Self::Agreement,
         Self::Validity,
@@ -72,10 +74,10 @@ impl Invariant {
         Self::SameOrder,
     ];
 
-    /// The requirements of consensus, on which applications rely.
+    /// The three requirements of consensus, which applications rely on.
     pub const CONSENSUS: [Self; 3] = [Self::Agreement, Self::Validity, Self::OnlyChosenIsLearned];
 
-    /// The name in scripts, reports and documentation.
+    /// Returns the name that scripts, reports and documentation use for this invariant.
     #[must_use]
     pub const fn name(self) -> &'static str {
         match self {
@@ -93,84 +95,98 @@ impl Invariant {
         }
     }
 
-    /// The nodes that have violated the invariant. Empty if it holds, or if it is not about a single node.
+    /// Returns the nodes that have violated this invariant. The set is empty if the invariant holds, or if its
+    /// violations can't be attributed to a single node.
     #[must_use]
     pub const fn violators<V>(self, history: &History<V>) -> NodeSet {
         history.violators[self as usize]
     }
 
-    /// Whether the invariant holds for `history`. `quorums` decides which values are chosen, even if the processes use
-    /// other quorums. If the members of a log can change, the chosen changes decide.
+    /// Whether this invariant holds for `history`.
+    ///
+    /// `quorums` determines which values count as chosen, even if the processes use different quorums. In a log with
+    /// membership changes, the chosen changes determine the quorums.
     #[must_use]
     pub fn holds<V: Value>(self, history: &History<V>, quorums: &Quorums) -> bool {
-        self.holds_for(&history.part_of(Some((Slot(0), Slot(u64::MAX)))), quorums)
+        self.holds_in_view(&history.view(Some((Slot(0), Slot(u64::MAX)))), quorums)
     }
 
-    /// Whether the invariant holds in some slots, and for facts that do not concern a slot. After new messages,
-    /// it is enough to check the slots that they concern. `Visibility` compares these with all others.
+    /// Whether this invariant holds for the slots in `view`, and for the facts that aren't tied to a slot.
+    ///
+    /// After new messages are sent, only the slots that they affect need to be checked. `Visibility` compares those
+    /// slots with all the others.
     #[inline]
-    pub(crate) fn holds_for<V: Value>(self, part: &HistoryPart<'_, V>, quorums: &Quorums) -> bool {
-        self.violators(part.history).is_empty() && part.range.is_none_or(|range| self.holds_in(range, part, quorums))
+    pub(crate) fn holds_in_view<V: Value>(self, view: &HistoryView<'_, V>, quorums: &Quorums) -> bool {
+        self.violators(view.history).is_empty()
+            && view.range.is_none_or(|range| self.holds_in_slots(range, view, quorums))
     }
 
-    fn holds_in<V: Value>(self, range: (Slot, Slot), part: &HistoryPart<'_, V>, quorums: &Quorums) -> bool {
-        let HistoryPart { history, proposals, votes, learned, .. } = *part;
+    fn holds_in_slots<V: Value>(self, range: (Slot, Slot), view: &HistoryView<'_, V>, quorums: &Quorums) -> bool {
+        let HistoryView { history, proposals, votes, learned, .. } = *view;
         match self {
             Self::Agreement => {
-                // The chosen values are in slot order. If each value equals the next value of the same slot, all values
-                // of a slot are equal.
-                let all = || chosen(history, votes, quorums);
-                all().zip(all().skip(1)).all(|(one, next)| one.0 != next.0 || one.2 == next.2)
-                    // The commit of an owner is itself a decision, even if it has counted wrongly.
-                    && (!history.voters.have_owners || learned.windows(2).all(|two| two[0].0 != two[1].0))
-                    && history.graph.agrees(range)
+                // Chosen values are sorted by slot, so it is enough to compare neighbours.
+                let all_chosen = || chosen_values(history, votes, quorums);
+                let mut neighbours = all_chosen().zip(all_chosen().skip(1));
+                neighbours.all(|((slot, _, value), (next_slot, _, next_value))| slot != next_slot || value == next_value)
+                    // An owner's commit is a decision in itself, even if the owner miscounted the votes.
+                    && (!history.voters.slots_have_owners || learned.windows(2).all(|pair| pair[0].0 != pair[1].0))
+                    && history.graph.has_unique_commits(range)
             }
-            Self::Validity => {
-                chosen(history, votes, quorums).all(|(_, _, value)| history.wanted.binary_search(value).is_ok())
-            }
+            Self::Validity => chosen_values(history, votes, quorums)
+                .all(|(_, _, value)| history.valid_values.binary_search(value).is_ok()),
             Self::OnlyChosenIsLearned => learned.iter().all(|(slot, value)| {
-                let there = slots(votes, (*slot, *slot), |(slot, ..)| *slot);
-                chosen(history, there, quorums).any(|(_, _, chosen)| chosen == value)
+                let slot_votes = filter_by_slot(votes, (*slot, *slot), |(slot, ..)| *slot);
+                chosen_values(history, slot_votes, quorums).any(|(_, _, chosen_value)| chosen_value == value)
             }),
             Self::OneValuePerBallot => {
-                // Both lists are sorted by slot and ballot, so the values of one ballot are next to each other.
-                proposals.windows(2).all(|two| (two[0].0, two[0].1) != (two[1].0, two[1].1) || two[0].1 == Ballot::FAST)
-                    && votes
-                        .chunk_by(|one, next| (one.0, one.1.ballot) == (next.0, next.1.ballot))
-                        .all(|votes| votes.len() == 1 || votes[0].1.ballot == Ballot::FAST && is_one_each(votes))
+                // Both lists are sorted by slot and ballot, so the values of one ballot are adjacent.
+                let has_unique_proposals =
+                    proposals.array_windows().all(|[(slot, ballot, _), (next_slot, next_ballot, _)]| {
+                        (slot, ballot) != (next_slot, next_ballot) || *ballot == Ballot::FAST
+                    });
+                let mut votes_by_ballot = votes.chunk_by(|(slot, vote, _), (next_slot, next_vote, _)| {
+                    (slot, vote.ballot) == (next_slot, next_vote.ballot)
+                });
+                has_unique_proposals
+                    && votes_by_ballot.all(|votes| {
+                        votes.len() == 1 || (votes[0].1.ballot == Ballot::FAST && have_disjoint_voters(votes))
+                    })
             }
             Self::ChosenStaysChosen => {
-                // A value that is chosen again in a higher ballot was already checked with the lower one.
-                let mut last = None;
-                chosen(history, votes, quorums).all(|(slot, ballot, value)| {
-                    let there = slots(proposals, (slot, slot), |(slot, ..)| *slot);
-                    let mut higher = there.iter().filter(|(_, other, _)| ballot < *other);
-                    last.replace((slot, value)) == Some((slot, value))
-                        || higher.all(|(_, _, proposed)| proposed == value)
+                // If a value is chosen again in a higher ballot, the check for the lower ballot already covers it.
+                let mut previous = None;
+                chosen_values(history, votes, quorums).all(|(slot, ballot, value)| {
+                    let is_already_checked = previous.replace((slot, value)) == Some((slot, value));
+                    let slot_proposals = filter_by_slot(proposals, (slot, slot), |(slot, ..)| *slot);
+                    let mut later_proposals =
+                        slot_proposals.iter().filter(|(_, proposal_ballot, _)| *proposal_ballot > ballot);
+                    is_already_checked || later_proposals.all(|(_, _, proposed)| proposed == value)
                 })
             }
-            Self::Visibility => history.graph.unordered(range).is_none(),
-            Self::SameOrder => history.graph.two_answers(range).is_none(),
-            Self::PromisesOnlyGrow | Self::DurableBeforeVote | Self::LogsArePrefixes | Self::FreshReads => true, // only nodes violate them
+            Self::Visibility => history.graph.find_unordered_pair(range).is_none(),
+            Self::SameOrder => history.graph.find_divergent_results(range).is_none(),
+            // These are checked as events happen, and any violation is recorded in `History::violators`.
+            Self::PromisesOnlyGrow | Self::DurableBeforeVote | Self::LogsArePrefixes | Self::FreshReads => true,
         }
     }
 }
 
 /// Whether no acceptor has voted for more than one of these values.
-fn is_one_each<V>(votes: &[(Slot, Vote<V>, NodeSet)]) -> bool {
-    let all = votes.iter().fold(NodeSet::EMPTY, |all, (_, _, voters)| all.union(*voters));
-    all.len() == votes.iter().map(|(_, _, voters)| voters.len()).sum::<usize>()
+fn have_disjoint_voters<V>(votes: &[(Slot, Vote<V>, NodeSet)]) -> bool {
+    let all_voters = votes.iter().fold(NodeSet::EMPTY, |union, (_, _, voters)| union.union(*voters));
+    all_voters.len() == votes.iter().map(|(_, _, voters)| voters.len()).sum::<usize>()
 }
 
-/// The values that these votes have chosen, each with its slot and its ballot. A value can be chosen in several
-/// ballots.
-fn chosen<'a, V: Value>(
+/// Returns the values that `votes` have chosen, with their slots and ballots. A value appears once for each ballot that
+/// chose it.
+fn chosen_values<'a, V: Value>(
     history: &'a History<V>,
     votes: &'a [(Slot, Vote<V>, NodeSet)],
     quorums: &'a Quorums,
 ) -> impl Iterator<Item = (Slot, Ballot, &'a V)> {
-    let is_chosen = |(slot, vote, nodes): &&(Slot, Vote<V>, NodeSet)| {
-        history.voters.choose(*slot, vote.ballot, *nodes, quorums, history.gives_up_votes)
+    let is_chosen = |(slot, vote, voters): &&(Slot, Vote<V>, NodeSet)| {
+        history.voters.is_quorum(*slot, vote.ballot, *voters, quorums, history.gives_up_votes)
     };
     votes.iter().filter(is_chosen).map(|(slot, vote, _)| (*slot, vote.ballot, &vote.value))
 }
@@ -223,31 +239,34 @@ mod tests {
         Fact::Promised { ballot: ballot(round), from: Slot(slot), votes: Vec::new() }
     }
 
-    /// The state of an acceptor that has promised the ballot of `round`, or none if this is 0, and knows that the slots
-    /// below `from` are chosen. Each vote is a slot and a round.
+    /// Returns the state of an acceptor that has promised the ballot of `round` (or nothing, if `round` is 0) and knows
+    /// that the slots below `from` are chosen. `votes` holds `(slot, round)` pairs.
     fn disk(round: u64, from: u64, votes: &[(u64, u64)]) -> Memory<char> {
         let vote = |(slot, round): &(u64, u64)| (Slot(*slot), Vote { ballot: ballot(*round), value: 'a' });
-        let promised = Some(ballot(round)).filter(|_| 0 < round);
+        let promised = (round > 0).then_some(ballot(round));
         Memory { promised, promises: Vec::new(), from: Slot(from), votes: votes.iter().map(vote).collect() }
     }
 
-    /// Checks which invariants fail when these nodes make these facts true, in this order. Every disk contains a
-    /// promise and votes in a higher ballot than all facts, so `DurableBeforeVote` always holds.
+    /// Records the `(node, fact)` pairs in order, and asserts that exactly the `expected` invariants are violated.
+    /// Every disk holds a promise and votes in a higher ballot than any of the facts, so `DurableBeforeVote` always
+    /// holds.
     #[track_caller]
-    fn check(facts: &[(u8, Fact<char>)], expected: &[Invariant]) {
+    fn assert_violations(facts: &[(u8, Fact<char>)], expected: &[Invariant]) {
         let mut history = History::new(vec!['a', 'b', 'c']);
-        let mut delivered = [Delivered::NOTHING; 4];
+        let mut delivered = [DeliveredPrefix::EMPTY; 4];
+
         for (node, fact) in facts {
-            if !delivered[usize::from(*node)].add(fact) {
-                history.accuse(NodeId(*node), Invariant::LogsArePrefixes);
+            if !delivered[usize::from(*node)].try_advance(fact) {
+                history.record_violation(NodeId(*node), Invariant::LogsArePrefixes);
             }
-            history.note(NodeId(*node), fact.clone(), &|| disk(99, 0, &[(0, 99), (1, 99), (2, 99)]));
+            history.record_fact(NodeId(*node), fact.clone(), &|| disk(99, 0, &[(0, 99), (1, 99), (2, 99)]));
         }
-        assert_eq!(failed(&history), expected, "{facts:?}");
+
+        assert_eq!(violations(&history), expected, "{facts:?}");
     }
 
-    fn failed(history: &History<char>) -> Vec<Invariant> {
-        // In ballots that are not fast, these quorums are majorities.
+    fn violations(history: &History<char>) -> Vec<Invariant> {
+        // Outside the fast ballot, these quorums are majorities.
         let quorums = Quorums::fast(NodeSet::first(3)).unwrap();
         Invariant::ALL.into_iter().filter(|invariant| !invariant.holds(history, &quorums)).collect()
     }
@@ -255,133 +274,164 @@ mod tests {
     #[test]
     fn each_invariant_fails_only_when_its_rule_is_broken() {
         use Invariant::*;
-        let chosen = [(1, voted(0, 1, 'a')), (2, voted(0, 1, 'a'))];
-        let after = |more: &[(u8, Fact<char>)]| [chosen.as_slice(), more].concat();
+        let choosing_votes = [(1, voted(0, 1, 'a')), (2, voted(0, 1, 'a'))];
+        let after_choosing_a = |later_facts: &[(u8, Fact<char>)]| [choosing_votes.as_slice(), later_facts].concat();
 
-        check(&[], &[]);
-        check(&chosen, &[]);
-        check(&after(&[(3, learned(0, 'a'))]), &[]);
-        check(&after(&[(3, proposed(0, 2, 'a')), (1, voted(0, 2, 'a')), (3, voted(0, 2, 'a'))]), &[]);
-        check(&after(&[(1, voted(1, 2, 'b')), (2, voted(1, 2, 'b'))]), &[]); // another slot is a separate decision
-        check(&after(&[(1, voted(0, 2, 'b'))]), &[]); // one vote chooses nothing, and no proposal is recorded
+        // Legal histories.
+        assert_violations(&[], &[]);
+        assert_violations(&choosing_votes, &[]);
+        assert_violations(&after_choosing_a(&[(3, learned(0, 'a'))]), &[]);
+        assert_violations(
+            &after_choosing_a(&[(3, proposed(0, 2, 'a')), (1, voted(0, 2, 'a')), (3, voted(0, 2, 'a'))]),
+            &[],
+        );
+        assert_violations(&after_choosing_a(&[(1, voted(1, 2, 'b')), (2, voted(1, 2, 'b'))]), &[]); // another slot is a separate decision
+        assert_violations(&after_choosing_a(&[(1, voted(0, 2, 'b'))]), &[]); // one vote chooses nothing, and no proposal is recorded
 
-        check(&after(&[(1, voted(0, 2, 'b')), (3, voted(0, 2, 'b'))]), &[Agreement]);
-        check(&[(1, voted(0, 1, 'z')), (2, voted(0, 1, 'z'))], &[Validity]);
-        check(&[(1, voted(0, 1, 'a')), (1, learned(0, 'a'))], &[OnlyChosenIsLearned]);
-        check(&[(1, promised(0, 2)), (1, promised(0, 1))], &[PromisesOnlyGrow]);
-        check(&[(1, voted(0, 2, 'a')), (1, promised(0, 1))], &[PromisesOnlyGrow]);
-        check(&[(1, promised(0, 2)), (1, voted(0, 1, 'a'))], &[PromisesOnlyGrow]);
-        check(&[(1, promised(0, 2)), (2, promised(0, 1)), (1, promised(0, 2))], &[]);
-        check(&[(1, proposed(0, 1, 'a')), (1, proposed(0, 1, 'b'))], &[OneValuePerBallot]);
-        check(&[(1, voted(0, 1, 'a')), (2, voted(0, 1, 'b'))], &[OneValuePerBallot]);
-        check(&[(1, proposed(0, 1, 'a')), (1, proposed(1, 1, 'b'))], &[]); // one ballot, two slots
-        check(&after(&[(3, proposed(0, 2, 'b'))]), &[ChosenStaysChosen]);
+        // Each invariant in turn, along with similar histories that are legal.
+        assert_violations(&after_choosing_a(&[(1, voted(0, 2, 'b')), (3, voted(0, 2, 'b'))]), &[Agreement]);
+        assert_violations(&[(1, voted(0, 1, 'z')), (2, voted(0, 1, 'z'))], &[Validity]);
+        assert_violations(&[(1, voted(0, 1, 'a')), (1, learned(0, 'a'))], &[OnlyChosenIsLearned]);
+        assert_violations(&[(1, promised(0, 2)), (1, promised(0, 1))], &[PromisesOnlyGrow]);
+        assert_violations(&[(1, voted(0, 2, 'a')), (1, promised(0, 1))], &[PromisesOnlyGrow]);
+        assert_violations(&[(1, promised(0, 2)), (1, voted(0, 1, 'a'))], &[PromisesOnlyGrow]);
+        assert_violations(&[(1, promised(0, 2)), (2, promised(0, 1)), (1, promised(0, 2))], &[]);
+        assert_violations(&[(1, proposed(0, 1, 'a')), (1, proposed(0, 1, 'b'))], &[OneValuePerBallot]);
+        assert_violations(&[(1, voted(0, 1, 'a')), (2, voted(0, 1, 'b'))], &[OneValuePerBallot]);
+        assert_violations(&[(1, proposed(0, 1, 'a')), (1, proposed(1, 1, 'b'))], &[]); // one ballot, two slots
+        assert_violations(&after_choosing_a(&[(3, proposed(0, 2, 'b'))]), &[ChosenStaysChosen]);
     }
 
     #[test]
-    fn a_fast_ballot_may_have_several_values_and_takes_more_votes() {
+    fn a_fast_ballot_allows_several_values_but_needs_a_larger_quorum() {
         use Invariant::*;
-        let fast = |node, value| (node, Fact::Voted { slot: Slot(0), vote: Vote { ballot: Ballot::FAST, value } });
-        check(&[fast(1, 'a'), fast(2, 'b'), fast(3, 'c')], &[]);
-        check(&[fast(1, 'a'), fast(2, 'b'), fast(1, 'c')], &[OneValuePerBallot]);
-        let two = [fast(1, 'a'), fast(2, 'a')];
-        check(&[two.as_slice(), &[(1, learned(0, 'a'))]].concat(), &[OnlyChosenIsLearned]);
-        check(&[two.as_slice(), &[(1, proposed(0, 1, 'b'))]].concat(), &[]);
-        check(&[two.as_slice(), &[fast(3, 'a'), (1, learned(0, 'a'))]].concat(), &[]);
-        check(&[two.as_slice(), &[fast(3, 'a'), (1, proposed(0, 1, 'b'))]].concat(), &[ChosenStaysChosen]);
+        let fast_vote = |node, value| (node, Fact::Voted { slot: Slot(0), vote: Vote { ballot: Ballot::FAST, value } });
+
+        assert_violations(&[fast_vote(1, 'a'), fast_vote(2, 'b'), fast_vote(3, 'c')], &[]);
+        assert_violations(&[fast_vote(1, 'a'), fast_vote(2, 'b'), fast_vote(1, 'c')], &[OneValuePerBallot]);
+
+        // Two votes out of three are a majority, but not a fast quorum.
+        let two_votes = [fast_vote(1, 'a'), fast_vote(2, 'a')];
+        assert_violations(&[two_votes.as_slice(), &[(1, learned(0, 'a'))]].concat(), &[OnlyChosenIsLearned]);
+        assert_violations(&[two_votes.as_slice(), &[(1, proposed(0, 1, 'b'))]].concat(), &[]);
+        assert_violations(&[two_votes.as_slice(), &[fast_vote(3, 'a'), (1, learned(0, 'a'))]].concat(), &[]);
+        assert_violations(
+            &[two_votes.as_slice(), &[fast_vote(3, 'a'), (1, proposed(0, 1, 'b'))]].concat(),
+            &[ChosenStaysChosen],
+        );
     }
 
     #[test]
-    fn logs_are_delivered_in_order() {
+    fn logs_must_be_delivered_in_order() {
         use Invariant::*;
-        let delivering = |facts: &[(u8, Fact<char>)], expected: &[Invariant]| {
-            let chosen = (0..3).flat_map(|slot| [(1, voted(slot, 1, 'a')), (2, voted(slot, 1, 'a'))]);
-            check(&chosen.chain(facts.iter().cloned()).collect::<Vec<_>>(), expected);
+        let assert_deliveries = |facts: &[(u8, Fact<char>)], expected: &[Invariant]| {
+            let choosing_votes = (0..3).flat_map(|slot| [(1, voted(slot, 1, 'a')), (2, voted(slot, 1, 'a'))]);
+            assert_violations(&choosing_votes.chain(facts.iter().cloned()).collect::<Vec<_>>(), expected);
         };
-        let a = |slot| (1, learned(slot, 'a'));
-        delivering(&[a(0), a(1), a(2)], &[]);
-        delivering(&[a(0), a(1), a(0), a(2)], &[]); // delivered again
-        delivering(&[a(0), (2, learned(1, 'a'))], &[LogsArePrefixes]); // deliveries of another node do not count
-        delivering(&[a(1), a(0)], &[LogsArePrefixes]);
-        delivering(&[a(0), a(2)], &[LogsArePrefixes]);
-        delivering(&[(1, installed(2)), a(2)], &[]);
-        delivering(&[(1, installed(1)), a(2)], &[LogsArePrefixes]);
-        delivering(&[a(0), a(1), (1, installed(1)), a(2)], &[LogsArePrefixes]);
-        delivering(&[a(0), (2, learned(0, 'b'))], &[OnlyChosenIsLearned]);
-        delivering(&[a(0), (1, learned(1, 'b'))], &[OnlyChosenIsLearned]);
+        let deliver = |slot| (1, learned(slot, 'a'));
+
+        assert_deliveries(&[deliver(0), deliver(1), deliver(2)], &[]);
+        assert_deliveries(&[deliver(0), deliver(1), deliver(0), deliver(2)], &[]); // redelivery is allowed
+        assert_deliveries(&[deliver(0), (2, learned(1, 'a'))], &[LogsArePrefixes]); // each node has its own prefix
+        assert_deliveries(&[deliver(1), deliver(0)], &[LogsArePrefixes]);
+        assert_deliveries(&[deliver(0), deliver(2)], &[LogsArePrefixes]);
+        assert_deliveries(&[(1, installed(2)), deliver(2)], &[]);
+        assert_deliveries(&[(1, installed(1)), deliver(2)], &[LogsArePrefixes]);
+        assert_deliveries(&[deliver(0), deliver(1), (1, installed(1)), deliver(2)], &[LogsArePrefixes]);
+        assert_deliveries(&[deliver(0), (2, learned(0, 'b'))], &[OnlyChosenIsLearned]);
+        assert_deliveries(&[deliver(0), (1, learned(1, 'b'))], &[OnlyChosenIsLearned]);
     }
 
     #[test]
-    fn a_read_includes_all_earlier_deliveries() {
+    fn a_read_must_reflect_all_earlier_deliveries() {
         let node = NodeId(2);
         let is_fresh = |history: &History<char>| Invariant::FreshReads.violators(history).is_empty();
         let mut history = History::new(vec!['a']);
-        let mut delivered = Delivered::NOTHING;
-        history.read(node, 1);
-        history.note(NodeId(1), learned(0, 'a'), &|| unreachable!("nothing was promised"));
-        history.answered(node, 1, delivered);
+        let mut delivered = DeliveredPrefix::EMPTY;
+
+        // Read 1 is requested before slot 0 is delivered, and read 2 afterwards.
+        history.record_read_request(node, 1);
+        history.record_fact(NodeId(1), learned(0, 'a'), &|| unreachable!("nothing was promised"));
+        history.check_read_response(node, 1, delivered);
         assert!(is_fresh(&history), "no node had delivered anything when the read was requested");
-        history.read(node, 2);
-        let mut late = history.clone();
-        late.answered(NodeId(3), 2, delivered);
-        assert!(is_fresh(&late), "node 3 has no such read");
-        late.answered(node, 2, delivered);
-        assert!(!Invariant::FreshReads.holds(&late, &Quorums::majority(NodeSet::first(3)).unwrap()));
-        assert!(delivered.add(&learned(0, 'a')));
-        history.answered(node, 2, delivered);
+
+        history.record_read_request(node, 2);
+        let mut stale_history = history.clone();
+        stale_history.check_read_response(NodeId(3), 2, delivered);
+        assert!(is_fresh(&stale_history), "node 3 has no such read");
+        stale_history.check_read_response(node, 2, delivered);
+        assert!(!Invariant::FreshReads.holds(&stale_history, &Quorums::majority(NodeSet::first(3)).unwrap()));
+
+        assert!(delivered.try_advance(&learned(0, 'a')));
+        history.check_read_response(node, 2, delivered);
         assert!(is_fresh(&history), "the node has delivered slot 0 too");
-        history.answered(node, 2, Delivered::NOTHING);
+        history.check_read_response(node, 2, DeliveredPrefix::EMPTY);
         assert!(is_fresh(&history), "a read is answered once");
     }
 
     #[test]
-    fn a_check_of_some_slots_gives_the_same_result() {
+    fn checking_a_slot_range_finds_only_the_violations_in_it() {
         let mut history = History::new(vec!['a', 'b']);
+        // Two different values are chosen in slot 3, but only one in slot 4.
         for (node, round, value) in [(1, 1, 'a'), (2, 1, 'a'), (2, 2, 'b'), (3, 2, 'b')] {
-            history.note(NodeId(node), voted(3, round, value), &|| disk(9, 9, &[]));
-            history.note(NodeId(node), voted(4, round, 'a'), &|| disk(9, 9, &[]));
+            history.record_fact(NodeId(node), voted(3, round, value), &|| disk(9, 9, &[]));
+            history.record_fact(NodeId(node), voted(4, round, 'a'), &|| disk(9, 9, &[]));
         }
         let quorums = Quorums::majority(NodeSet::first(3)).unwrap();
-        let fails =
-            |first, last| !Invariant::Agreement.holds_for(&history.part_of(Some((Slot(first), Slot(last)))), &quorums);
-        assert_eq!([fails(0, 2), fails(3, 3), fails(4, 9), fails(0, 9)], [false, true, false, true]);
-        assert!(Invariant::Agreement.holds_for(&history.part_of(None), &quorums), "no message was sent");
-        assert_eq!(failed(&history), [Invariant::Agreement]);
+
+        let is_violated_in =
+            |first, last| !Invariant::Agreement.holds_in_view(&history.view(Some((Slot(first), Slot(last)))), &quorums);
+        assert_eq!(
+            [is_violated_in(0, 2), is_violated_in(3, 3), is_violated_in(4, 9), is_violated_in(0, 9)],
+            [false, true, false, true]
+        );
+        assert!(Invariant::Agreement.holds_in_view(&history.view(None), &quorums), "no message was sent");
+        assert_eq!(violations(&history), [Invariant::Agreement]);
     }
 
     #[test]
-    fn promises_and_votes_must_be_on_the_disk() {
-        let [empty, promise, settled] = [disk(0, 0, &[]), disk(1, 0, &[]), disk(1, 1, &[])];
-        let vote = disk(1, 0, &[(0, 1)]);
-        // Each row: a message, the disk when it is sent, the disk after a restart, and whether both disks are
-        // sufficient.
-        for (fact, sent, restarted, is_durable) in [
+    fn promises_and_votes_must_be_durable() {
+        let empty = disk(0, 0, &[]);
+        let with_promise = disk(1, 0, &[]);
+        let with_vote = disk(1, 0, &[(0, 1)]);
+        let slot_0_chosen = disk(1, 1, &[]);
+
+        // Each row holds a fact, the disk when its message is sent, the disk after a restart (if any), and whether
+        // `DurableBeforeVote` holds.
+        for (fact, disk_at_send, disk_at_restart, is_durable) in [
             (promised(0, 1), &empty, None, false),
             (voted(0, 1, 'a'), &empty, None, false),
-            (promised(0, 1), &promise, None, true),
-            (promised(0, 1), &promise, Some(&empty), false),
-            // After a vote, the disk must contain the vote itself, and not only the promise.
-            (voted(0, 1, 'a'), &promise, None, false),
-            (voted(0, 1, 'a'), &vote, Some(&vote), true),
-            (voted(0, 1, 'a'), &vote, Some(&promise), false),
-            // A vote may be missing if the slot is known to be chosen, but the promise may not.
-            (voted(0, 1, 'a'), &vote, Some(&settled), true),
-            (voted(0, 1, 'a'), &settled, None, true),
-            (voted(1, 1, 'a'), &settled, None, false),
+            (promised(0, 1), &with_promise, None, true),
+            (promised(0, 1), &with_promise, Some(&empty), false),
+            // A vote needs its own record. The promise alone isn't enough.
+            (voted(0, 1, 'a'), &with_promise, None, false),
+            (voted(0, 1, 'a'), &with_vote, Some(&with_vote), true),
+            (voted(0, 1, 'a'), &with_vote, Some(&with_promise), false),
+            // Once a slot is known to be chosen, the disk may omit its vote as long as it keeps the promise.
+            (voted(0, 1, 'a'), &with_vote, Some(&slot_0_chosen), true),
+            (voted(0, 1, 'a'), &slot_0_chosen, None, true),
+            (voted(1, 1, 'a'), &slot_0_chosen, None, false),
         ] {
             let mut history = History::new(Vec::new());
-            history.note(NodeId(1), fact.clone(), &|| sent.clone());
-            restarted.into_iter().for_each(|disk| history.restarted(NodeId(1), disk, &|_| false));
+            history.record_fact(NodeId(1), fact.clone(), &|| disk_at_send.clone());
+            if let Some(disk) = disk_at_restart {
+                history.check_restart(NodeId(1), disk, &|_| false);
+            }
+
             let expected = if is_durable { vec![] } else { vec![Invariant::DurableBeforeVote] };
-            assert_eq!(failed(&history), expected, "{fact:?}, sent with {sent:?}, restarted with {restarted:?}");
+            assert_eq!(
+                violations(&history),
+                expected,
+                "{fact:?}, sent with {disk_at_send:?}, restarted with {disk_at_restart:?}"
+            );
         }
     }
 
-    /// If a leader can truncate logs, a vote may be missing only after a leader with a higher ballot has proposed
-    /// something. A higher promise alone is not enough.
+    /// In a protocol whose leaders can truncate logs, a vote may disappear only after a leader with a higher ballot has
+    /// proposed something. A higher promise alone isn't enough.
     #[test]
-    fn a_vote_is_given_up_only_for_a_proposal_of_a_leader() {
-        for (gives_up_votes, leads, expected) in [
+    fn a_vote_may_be_given_up_only_after_a_newer_leader_proposes() {
+        for (gives_up_votes, proposal, expected) in [
             (true, None, vec![Invariant::DurableBeforeVote]),
             (true, Some(proposed(1, 2, 'a')), vec![]),
             (true, Some(proposed(0, 2, 'a')), vec![]),
@@ -391,30 +441,35 @@ mod tests {
         ] {
             let mut history = History::new(vec!['a']);
             history.gives_up_votes = gives_up_votes;
-            history.note(NodeId(1), voted(1, 1, 'a'), &|| disk(1, 0, &[(1, 1)]));
-            leads
-                .into_iter()
-                .for_each(|fact| history.note(NodeId(2), fact, &|| unreachable!("a proposal promises nothing")));
-            history.restarted(NodeId(1), &disk(2, 0, &[]), &|_| false);
-            assert_eq!(failed(&history), expected);
+            history.record_fact(NodeId(1), voted(1, 1, 'a'), &|| disk(1, 0, &[(1, 1)]));
+            if let Some(fact) = proposal {
+                history.record_fact(NodeId(2), fact, &|| unreachable!("a proposal promises nothing"));
+            }
+
+            // The node restarts with a promise for round 2, but without its vote.
+            history.check_restart(NodeId(1), &disk(2, 0, &[]), &|_| false);
+            assert_eq!(violations(&history), expected);
         }
     }
 
-    /// If promises are valid for one slot only, a lower promise in another slot is allowed. In a slot that is known to
-    /// be chosen, the promise may be missing.
+    /// With per-slot promises, an acceptor may promise a lower ballot in a different slot. It may also forget its
+    /// promise for a slot that it knows to be chosen.
     #[test]
-    fn a_promise_may_be_for_one_slot() {
+    fn per_slot_promises_are_checked_separately() {
         let promises = vec![(Slot(0), ballot(2)), (Slot(1), ballot(1))];
-        let each = Memory { promises, ..disk(0, 0, &[]) };
-        let mut before = History::new(Vec::new());
-        before.promises_each_slot = true;
-        before.note(NodeId(1), promised(0, 2), &|| each.clone());
-        for (slot, is_broken) in [(0, true), (1, false)] {
-            let (mut lower, mut restarted) = (before.clone(), before.clone());
-            lower.note(NodeId(1), promised(slot, 1), &|| each.clone());
-            assert_eq!(failed(&lower), is_broken.then_some(Invariant::PromisesOnlyGrow).as_slice());
-            restarted.restarted(NodeId(1), &disk(0, slot, &[]), &|_| false);
-            assert_eq!(failed(&restarted), is_broken.then_some(Invariant::DurableBeforeVote).as_slice());
+        let per_slot_disk = Memory { promises, ..disk(0, 0, &[]) };
+        let mut history = History::new(Vec::new());
+        history.promises_each_slot = true;
+        history.record_fact(NodeId(1), promised(0, 2), &|| per_slot_disk.clone());
+
+        for (slot, is_violated) in [(0, true), (1, false)] {
+            let mut with_lower_promise = history.clone();
+            with_lower_promise.record_fact(NodeId(1), promised(slot, 1), &|| per_slot_disk.clone());
+            assert_eq!(violations(&with_lower_promise), is_violated.then_some(Invariant::PromisesOnlyGrow).as_slice());
+
+            let mut after_restart = history.clone();
+            after_restart.check_restart(NodeId(1), &disk(0, slot, &[]), &|_| false);
+            assert_eq!(violations(&after_restart), is_violated.then_some(Invariant::DurableBeforeVote).as_slice());
         }
     }
 }

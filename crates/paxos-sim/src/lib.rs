@@ -57,9 +57,9 @@
 //! # Ok::<(), paxos_basic::quorums::QuorumError>(())
 //! ```
 
-// Large generic functions have `#[inline(never)]`. An optimised crate then reuses the copy that one of its dependencies
-// has compiled for the same protocol. Without the attribute, each crate compiles the function again, and all that it
-// calls.
+// Large generic functions are marked `#[inline(never)]`, which lets an optimised crate reuse the copy that one of its
+// dependencies has already compiled for the same protocol. Without the attribute, every crate would recompile the
+// function and everything it calls.
 
 mod world;
 

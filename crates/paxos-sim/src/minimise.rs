@@ -1,17 +1,17 @@
-//! Makes a counterexample smaller: it removes every choice that is not needed.
+//! Shrinks a counterexample by removing every choice that the violation doesn't depend on.
 //!
-//! The search replays a run without some of its choices. It also leaves out what is then impossible: a message that was
-//! never sent cannot arrive, and a timer that was never set cannot fire. If the same invariant still fails, the search
-//! continues with the smaller run.
+//! The minimiser replays the run with some of its choices removed. It also skips any choices that have become
+//! impossible, such as delivering a message that was never sent or firing a timer that was never set. If the same
+//! invariant is still violated, it continues from the shorter run.
 //!
-//! Large parts are tried before small ones (delta debugging; Zeller and Hildebrandt, *Simplifying and Isolating
-//! Failure-Inducing Input*, TSE 2002), because a simulation can make thousands of choices. Faults are removed first,
-//! and then whole nodes, because a run with fewer faults and nodes is easier to understand than a shorter one.
+//! A simulation can make thousands of choices, so the minimiser tries removing large chunks before small ones (delta
+//! debugging; Zeller and Hildebrandt, *Simplifying and Isolating Failure-Inducing Input*, TSE 2002). It removes faults
+//! first and then whole nodes, because having fewer of those does more to make a run understandable than being shorter.
 //!
-//! [`minimise`] does not change the remaining choices. [`minimise_within`] also accepts the same kinds of messages in
-//! other slots and ballots. For example, without the first of a hundred commands, all others move to another slot. The
-//! search then accepts the messages for the new slots instead of those for the old ones. Without this, the runs of a
-//! log would stay long.
+//! [`minimise`] leaves the remaining choices unchanged, whereas [`minimise_within`] can also substitute a message of
+//! the same kind with a different slot or ballot. For example, removing the first of a hundred commands moves all the
+//! others to different slots, so the minimiser uses the messages for the new slots in place of the old ones. Without
+//! this, counterexamples for a log would stay long.
 
 use std::{
     hash::Hash,
@@ -24,19 +24,21 @@ use paxos_process::NodeId;
 
 use crate::{
     Choice, ChoiceOf, Invariant, Packet, Step, StepOf, World,
-    step::{choices_of, steps_of},
+    step::{choices_to_steps, steps_to_choices},
 };
 
-/// The result of [`minimise_within`].
+/// A minimised counterexample, as returned by [`minimise_within`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Smaller<C> {
-    /// The choices. The last one violates the invariant.
+    /// The choices of the run. The last one violates the invariant.
     pub path: Vec<C>,
-    /// Whether no choice can be left out. If this is false, the search stopped early, because of `effort` or `go_on`.
+    /// Whether the run is minimal, meaning that no choice can be removed. If false, the minimiser ran out of budget or
+    /// was cancelled.
     pub is_least: bool,
 }
 
-/// Returns `path` without the choices that are not needed to violate `invariant`. It ends at the first violation.
+/// Returns `path` without the choices that aren't needed to violate `invariant`. The result ends at the first
+/// violation.
 ///
 /// # Panics
 ///
@@ -46,15 +48,17 @@ pub fn minimise<P: Observed + Clone + Hash>(
     invariant: Invariant,
     path: &[ChoiceOf<P>],
 ) -> Vec<ChoiceOf<P>> {
-    let mut go_on = |_| true;
-    let mut search = Search::new(initial, invariant, &steps_of(path), u64::MAX, &mut go_on);
-    search.leave_out_all(Match::Same);
-    choices_of(search.path())
+    let mut should_continue = |_| true;
+    let mut minimiser = Minimiser::new(initial, invariant, &choices_to_steps(path), u64::MAX, &mut should_continue);
+    minimiser.shrink(Matching::Exact);
+    steps_to_choices(minimiser.into_path())
 }
 
-/// Returns a shorter run that violates the same `invariant` as `path`. It first removes faults, then nodes, then
-/// requests, and then any other choices. The search stops when all replays together have made `effort` choices. `go_on`
-/// is called with the number of remaining choices, and can stop the search.
+/// Returns a shorter run that violates the same `invariant` as `path`, within a limited amount of work.
+///
+/// It removes faults first, then nodes, then requests, and finally any other choices. It stops once its replays have
+/// made `budget` choices in total. Before each replay, it calls `should_continue` with the length of the shortest run
+/// so far, and stops if that returns false.
 ///
 /// # Panics
 ///
@@ -63,14 +67,15 @@ pub fn minimise_within<P: Observed + Clone + Hash>(
     initial: &World<P>,
     invariant: Invariant,
     path: &[ChoiceOf<P>],
-    effort: u64,
-    go_on: &mut dyn FnMut(usize) -> bool,
+    budget: u64,
+    should_continue: &mut dyn FnMut(usize) -> bool,
 ) -> Smaller<ChoiceOf<P>> {
-    let Smaller { path, is_least } = minimise_steps(initial, invariant, &steps_of(path), effort, go_on);
-    Smaller { path: choices_of(path), is_least }
+    let Smaller { path, is_least } =
+        minimise_steps(initial, invariant, &choices_to_steps(path), budget, should_continue);
+    Smaller { path: steps_to_choices(path), is_least }
 }
 
-/// The same as [`minimise_within`], for steps.
+/// Like [`minimise_within`], but for a run that consists of [`Step`]s.
 ///
 /// # Panics
 ///
@@ -80,159 +85,174 @@ pub fn minimise_steps<P: Observed + Clone + Hash>(
     initial: &World<P>,
     invariant: Invariant,
     path: &[StepOf<P>],
-    effort: u64,
-    go_on: &mut dyn FnMut(usize) -> bool,
+    budget: u64,
+    should_continue: &mut dyn FnMut(usize) -> bool,
 ) -> Smaller<StepOf<P>> {
-    let mut search = Search::new(initial, invariant, path, effort, go_on);
+    let mut minimiser = Minimiser::new(initial, invariant, path, budget, should_continue);
     loop {
-        let before = search.named.len();
-        search.leave_out_all(Match::Alike);
-        search.leave_out_all(Match::Same);
-        if search.is_over || search.named.len() == before {
+        let previous_len = minimiser.shortest_run.len();
+        minimiser.shrink(Matching::Similar);
+        minimiser.shrink(Matching::Exact);
+        if minimiser.is_stopped || minimiser.shortest_run.len() == previous_len {
             break;
         }
     }
-    Smaller { is_least: !search.is_over, path: search.path() }
+
+    Smaller { is_least: !minimiser.is_stopped, path: minimiser.into_path() }
 }
 
-struct Search<'a, P: Observed> {
+/// The state of one minimisation.
+struct Minimiser<'a, P: Observed> {
     initial: &'a World<P>,
     invariant: Invariant,
     /// The shortest run so far.
-    named: Vec<Named<P>>,
-    /// The number of choices that the replays may still make.
-    effort: u64,
-    go_on: &'a mut dyn FnMut(usize) -> bool,
-    is_over: bool,
+    shortest_run: Vec<RecordedStep<P>>,
+    /// How many more choices the replays may make.
+    budget: u64,
+    should_continue: &'a mut dyn FnMut(usize) -> bool,
+    /// Whether the budget has run out or the caller has cancelled.
+    is_stopped: bool,
 }
 
-impl<'a, P: Observed + Clone + Hash> Search<'a, P> {
+impl<'a, P: Observed + Clone + Hash> Minimiser<'a, P> {
     fn new(
         initial: &'a World<P>,
         invariant: Invariant,
         path: &[StepOf<P>],
-        effort: u64,
-        go_on: &'a mut dyn FnMut(usize) -> bool,
+        budget: u64,
+        should_continue: &'a mut dyn FnMut(usize) -> bool,
     ) -> Self {
         let mut world = initial.clone();
-        let name = |step: &StepOf<P>| {
-            let named = Named::of(step.clone(), &world);
+        let record_step = |step: &StepOf<P>| {
+            let recorded = RecordedStep::new(step.clone(), &world);
             world.take_step(step, &mut ());
-            named
+            recorded
         };
-        let named: Vec<_> = path.iter().map(name).collect();
-        let (named, fails) = replay(initial, invariant, named.iter(), Match::Same);
-        assert!(fails, "cannot minimise a run that doesn't violate {invariant}");
-        Self { initial, invariant, named, effort, go_on, is_over: false }
+        let full_run: Vec<_> = path.iter().map(record_step).collect();
+
+        let (shortest_run, is_violated) = replay(initial, invariant, full_run.iter(), Matching::Exact);
+        assert!(is_violated, "cannot minimise a run that doesn't violate {invariant}");
+        Self { initial, invariant, shortest_run, budget, should_continue, is_stopped: false }
     }
 
-    /// The choices of the shortest run so far.
-    fn path(self) -> Vec<StepOf<P>> {
-        self.named.into_iter().map(|named| named.step).collect()
+    /// Returns the steps of the shortest run so far.
+    fn into_path(self) -> Vec<StepOf<P>> {
+        self.shortest_run.into_iter().map(|recorded| recorded.step).collect()
     }
 
     /// Removes choices until no more can be removed.
-    fn leave_out_all(&mut self, by: Match) {
+    fn shrink(&mut self, matching: Matching) {
         loop {
-            let before = self.named.len();
-            self.without_faults(by);
-            self.without_nodes(by);
-            if by == Match::Alike {
-                self.in_pieces(|step| matches!(step, Step::Choose(Choice::Request(..)) | Step::Hold(..)), by);
+            let previous_len = self.shortest_run.len();
+            self.remove_faults(matching);
+            self.remove_nodes(matching);
+            if matching == Matching::Similar {
+                self.remove_in_chunks(
+                    |step| matches!(step, Step::Choose(Choice::Request(..)) | Step::Hold(..)),
+                    matching,
+                );
             }
-            self.in_pieces(|_| true, by);
-            if self.is_over || self.named.len() == before {
+            self.remove_in_chunks(|_| true, matching);
+
+            if self.is_stopped || self.shortest_run.len() == previous_len {
                 break;
             }
         }
     }
 
-    /// Removes the choices for which `stays` returns false, if the invariant still fails without them. Returns whether
-    /// they were removed.
-    fn leaves_out(&mut self, stays: &dyn Fn(usize, &Named<P>) -> bool, by: Match) -> bool {
-        if self.is_over || self.effort == 0 || !(self.go_on)(self.named.len()) {
-            self.is_over = true;
+    /// Replays the run with only the steps that `keep` accepts. If the invariant is still violated, adopts the result
+    /// as the shortest run and returns true.
+    fn try_keep_only(&mut self, keep: &dyn Fn(usize, &RecordedStep<P>) -> bool, matching: Matching) -> bool {
+        if self.is_stopped || self.budget == 0 || !(self.should_continue)(self.shortest_run.len()) {
+            self.is_stopped = true;
             return false;
         }
-        let rest = self.named.iter().enumerate().filter(|(position, named)| stays(*position, named));
-        let (named, fails) = replay(self.initial, self.invariant, rest.map(|(_, named)| named), by);
-        self.effort = self.effort.saturating_sub(named.len() as u64);
-        if fails {
-            self.named = named;
+
+        let kept_steps = self.shortest_run.iter().enumerate().filter(|(position, recorded)| keep(*position, recorded));
+        let (candidate, is_violated) =
+            replay(self.initial, self.invariant, kept_steps.map(|(_, recorded)| recorded), matching);
+        self.budget = self.budget.saturating_sub(candidate.len() as u64);
+
+        if is_violated {
+            self.shortest_run = candidate;
         }
-        fails
+        is_violated
     }
 
-    /// Removes each kind of fault completely. If this is not possible, removes as many faults of this kind as possible.
-    fn without_faults(&mut self, by: Match) {
+    /// For each kind of fault, tries to remove all its occurrences at once, and failing that removes as many as
+    /// possible.
+    fn remove_faults(&mut self, matching: Matching) {
         use Choice::{Crash, CrashKeeping, Cut, Drop, Duplicate, Heal, Lose, Restart};
-        let kinds: [fn(&StepOf<P>) -> bool; 5] = [
+        let fault_kinds: [fn(&StepOf<P>) -> bool; 5] = [
             |step| matches!(step, Step::Choose(Lose(_))),
             |step| matches!(step, Step::Choose(Cut(..) | Heal(..))),
             |step| matches!(step, Step::Choose(Crash(_) | CrashKeeping(..) | Restart(_) | Lose(_))),
             |step| matches!(step, Step::Choose(Drop(_))),
             |step| matches!(step, Step::Choose(Duplicate(_))),
         ];
-        for kind in kinds {
-            let there_are = self.named.iter().any(|named| kind(&named.step));
-            if there_are && !self.leaves_out(&|_, named| !kind(&named.step), by) {
-                self.in_pieces(kind, by);
+
+        for is_fault in fault_kinds {
+            let has_faults = self.shortest_run.iter().any(|recorded| is_fault(&recorded.step));
+            if has_faults && !self.try_keep_only(&|_, recorded| !is_fault(&recorded.step), matching) {
+                self.remove_in_chunks(is_fault, matching);
             }
         }
     }
 
-    /// Removes all choices that concern a node, for each node for which this is possible.
-    fn without_nodes(&mut self, by: Match) {
+    /// For each node in turn, tries to remove all the steps that involve it.
+    fn remove_nodes(&mut self, matching: Matching) {
         for id in self.initial.setting().quorums.members() {
-            if self.named.iter().any(|named| named.concerns(id)) {
-                self.leaves_out(&|_, named| !named.concerns(id), by);
+            if self.shortest_run.iter().any(|recorded| recorded.involves(id)) {
+                self.try_keep_only(&|_, recorded| !recorded.involves(id), matching);
             }
         }
     }
 
-    /// Removes parts of the choices for which `may_go` returns true: first halves, then quarters, and so on, down to
-    /// single choices. The last part is tried first, because the fewest other choices depend on it.
-    fn in_pieces(&mut self, may_go: fn(&StepOf<P>) -> bool, by: Match) {
-        let those = |named: &[Named<P>]| -> Vec<usize> {
-            (0..named.len()).filter(|position| may_go(&named[*position].step)).collect()
+    /// Tries to remove the steps that satisfy `is_removable` in chunks: first halves, then quarters, and so on down to
+    /// single steps. It works backwards from the last chunk, which has the fewest steps depending on it.
+    fn remove_in_chunks(&mut self, is_removable: fn(&StepOf<P>) -> bool, matching: Matching) {
+        let removable_positions = |steps: &[RecordedStep<P>]| -> Vec<usize> {
+            (0..steps.len()).filter(|position| is_removable(&steps[*position].step)).collect()
         };
-        let mut size = those(&self.named).len().div_ceil(2);
-        while 0 < size && !self.is_over {
-            let mut end = those(&self.named).len();
-            while 0 < end && !self.is_over {
-                let positions = those(&self.named);
+
+        let mut chunk_len = removable_positions(&self.shortest_run).len().div_ceil(2);
+        while chunk_len > 0 && !self.is_stopped {
+            let mut end = removable_positions(&self.shortest_run).len();
+            while end > 0 && !self.is_stopped {
+                let positions = removable_positions(&self.shortest_run);
                 end = end.min(positions.len());
-                let begin = end.saturating_sub(size);
-                let piece = &positions[begin..end];
-                self.leaves_out(&|position, _| piece.binary_search(&position).is_err(), by);
-                end = begin;
+                let start = end.saturating_sub(chunk_len);
+                let chunk = &positions[start..end];
+                self.try_keep_only(&|position, _| chunk.binary_search(&position).is_err(), matching);
+                end = start;
             }
-            size = if size == 1 { 0 } else { size.div_ceil(2) };
+
+            chunk_len = if chunk_len == 1 { 0 } else { chunk_len.div_ceil(2) };
         }
     }
 }
 
-/// A choice that can be found again after other choices were removed. In a path, a message is a position in the
-/// network, and another message can be there when an earlier choice is removed. So this contains the message.
-struct Named<P: Observed> {
+/// A step together with the message that it refers to, if any. A plain step identifies its message by an index into the
+/// network, and that index can point to a different message once earlier steps are removed.
+struct RecordedStep<P: Observed> {
     step: StepOf<P>,
     packet: Option<Packet<P::Message>>,
 }
 
-/// Which message of another run counts as the same one.
+/// How a recorded message is matched to a message in a modified run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Match {
-    /// Only a message with the same content.
-    Same,
-    /// A message with the same content. If there is none, the nearest message of the same kind between the same nodes.
-    /// For example, if a command is removed, all later commands move to another slot. If an election is removed, the
-    /// later ones have other ballots.
-    Alike,
+enum Matching {
+    /// Only an identical message matches.
+    Exact,
+    /// An identical message is preferred, but failing that, the nearest message of the same kind on the same link
+    /// matches. This is needed because removing a command moves all later commands to different slots, and removing an
+    /// election changes the ballots of later ones.
+    Similar,
 }
 
-impl<P: Observed> Named<P> {
-    /// Whether this choice concerns a node.
-    fn concerns(&self, id: NodeId) -> bool {
+impl<P: Observed> RecordedStep<P> {
+    /// Whether this step involves the node `id`.
+    fn involves(&self, id: NodeId) -> bool {
         let choice = match &self.step {
             Step::Choose(choice) => choice,
             Step::Hold(node, _)
@@ -243,6 +263,7 @@ impl<P: Observed> Named<P> {
                 return *node == id;
             }
         };
+
         match choice {
             Choice::Deliver(_) | Choice::Duplicate(_) | Choice::Drop(_) => {
                 self.packet.as_ref().is_some_and(|packet| packet.from == id || packet.to == id)
@@ -259,64 +280,72 @@ impl<P: Observed> Named<P> {
     }
 }
 
-impl<P: Observed + Clone + Hash> Named<P> {
-    /// Stores `step` with its message. `world` is the world before the step.
-    fn of(step: StepOf<P>, world: &World<P>) -> Self {
-        let index = if let Step::Choose(choice) = &step { choice.message() } else { None };
+impl<P: Observed + Clone + Hash> RecordedStep<P> {
+    /// Pairs `step` with its message. `world` is the state before the step.
+    fn new(step: StepOf<P>, world: &World<P>) -> Self {
+        let index = if let Step::Choose(choice) = &step { choice.message_index() } else { None };
         Self { step, packet: index.map(|index| world.network()[index].clone()) }
     }
 
-    /// The same step in `world`, if it is possible there.
-    fn found(&self, world: &World<P>, by: Match) -> Option<StepOf<P>> {
-        let position = || position(world.network(), self.packet.as_ref()?, by);
+    /// Returns the equivalent step in `world`, or `None` if it isn't possible there.
+    fn resolve_in(&self, world: &World<P>, matching: Matching) -> Option<StepOf<P>> {
+        let index = || find_packet(world.network(), self.packet.as_ref()?, matching);
         let step = match &self.step {
-            Step::Choose(Choice::Deliver(_)) => Step::Choose(Choice::Deliver(position()?)),
-            Step::Choose(Choice::Duplicate(_)) => Step::Choose(Choice::Duplicate(position()?)),
-            Step::Choose(Choice::Drop(_)) => Step::Choose(Choice::Drop(position()?)),
+            Step::Choose(Choice::Deliver(_)) => Step::Choose(Choice::Deliver(index()?)),
+            Step::Choose(Choice::Duplicate(_)) => Step::Choose(Choice::Duplicate(index()?)),
+            Step::Choose(Choice::Drop(_)) => Step::Choose(Choice::Drop(index()?)),
             Step::Choose(Choice::CrashKeeping(id, kept)) => match world.unsynced(*id).min(*kept) {
                 0 => Step::Choose(Choice::Crash(*id)),
                 kept => Step::Choose(Choice::CrashKeeping(*id, kept)),
             },
             other => other.clone(),
         };
+
         world.obstacle_of_step(&step).is_none().then_some(step)
     }
 }
 
-fn position<M: Ord>(network: &[Packet<M>], packet: &Packet<M>, by: Match) -> Option<usize> {
-    let place = match (network.binary_search(packet), by) {
-        (Ok(position), _) => return Some(position),
-        (Err(_), Match::Same) => return None,
-        (Err(place), Match::Alike) => place,
+/// Returns the index of the message in `network` that matches `packet`.
+fn find_packet<M: Ord>(network: &[Packet<M>], packet: &Packet<M>, matching: Matching) -> Option<usize> {
+    let insertion_point = match (network.binary_search(packet), matching) {
+        (Ok(index), _) => return Some(index),
+        (Err(_), Matching::Exact) => return None,
+        (Err(insertion_point), Matching::Similar) => insertion_point,
     };
-    let alike = |other: &Packet<M>| {
+
+    let is_similar = |other: &Packet<M>| {
         (other.from, other.to) == (packet.from, packet.to)
             && discriminant(&other.message) == discriminant(&packet.message)
     };
-    // After earlier choices were removed, the slots and ballots in the messages are lower. So the message before this
-    // place is tried first.
-    [place.checked_sub(1), Some(place)].into_iter().flatten().find(|near| network.get(*near).is_some_and(alike))
+    // Removing earlier steps lowers the slots and ballots in later messages, so try the preceding message first.
+    let neighbours = [insertion_point.checked_sub(1), Some(insertion_point)];
+    neighbours.into_iter().flatten().find(|index| network.get(*index).is_some_and(is_similar))
 }
 
-/// Makes the choices of `named` that are possible, until the invariant fails. Returns the choices that were made, and
-/// whether the last one violates the invariant. A panic ends the replay, because it is another failure.
+/// Replays `steps`, skipping any that are impossible, until `invariant` is violated. Returns the steps that were taken
+/// and whether the last one violated the invariant. A panic is a different failure, so it ends the replay without
+/// counting as a violation.
 fn replay<'a, P: Observed + Clone + Hash + 'a>(
     initial: &World<P>,
     invariant: Invariant,
-    named: impl Iterator<Item = &'a Named<P>>,
-    by: Match,
-) -> (Vec<Named<P>>, bool) {
-    let (mut world, mut made) = (initial.clone(), Vec::new());
-    for named in named {
-        let Some(step) = named.found(&world, by) else { continue };
-        made.push(Named::of(step.clone(), &world));
-        let applied = catch_unwind(AssertUnwindSafe(|| world.take_step(&step, &mut ())));
-        if applied.is_err() {
+    steps: impl Iterator<Item = &'a RecordedStep<P>>,
+    matching: Matching,
+) -> (Vec<RecordedStep<P>>, bool) {
+    let mut world = initial.clone();
+    let mut taken_steps = Vec::new();
+
+    for recorded in steps {
+        let Some(step) = recorded.resolve_in(&world, matching) else { continue };
+        taken_steps.push(RecordedStep::new(step.clone(), &world));
+
+        let outcome = catch_unwind(AssertUnwindSafe(|| world.take_step(&step, &mut ())));
+        if outcome.is_err() {
             break;
         }
         if world.newly_violated(&[invariant]).is_some() {
-            return (made, true);
+            return (taken_steps, true);
         }
     }
-    (made, false)
+
+    (taken_steps, false)
 }

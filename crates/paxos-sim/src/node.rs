@@ -1,4 +1,4 @@
-//! One node of the world: a process, its disk, and the records and messages that wait for a sync.
+//! A simulated node: a process, its disk, and the records and messages that are waiting for a sync.
 
 use std::{
     hash::{Hash, Hasher},
@@ -8,138 +8,157 @@ use std::{
 use paxos_messages::{Fact, Observed};
 use paxos_process::{NodeId, NodeSet, Outgoing, Process};
 
-use crate::{fingerprint::CachedFingerprint, invariants::Delivered};
+use crate::{fingerprint::CachedFingerprint, invariants::DeliveredPrefix};
 
-/// A node between two events.
+/// The state of one node between two events.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Node<P: Observed> {
     pub(crate) id: NodeId,
-    pub(crate) up: bool,
-    /// The process. While the node is down, this is the state that a restart would restore.
+    pub(crate) is_up: bool,
+    /// The running process. While the node is down, this holds the state that a restart would restore.
     pub(crate) process: P,
-    /// The process that the records on the disk restore. So two disks are equal if they restore the same state, even if
-    /// their records differ.
+    /// The disk, represented as the process that replaying its records would produce. Two disks are therefore equal if
+    /// they restore the same state, even if their records differ.
     pub(crate) disk: P,
-    /// Records that are written, but not synced. A crash destroys all or some of them.
+    /// Records that have been written but not yet synced. A crash loses some or all of them.
     pub(crate) unsynced: Vec<P::Record>,
-    /// Messages that wait for these records.
-    pub(crate) held: Vec<HeldOf<P>>,
-    /// During a sync: how many of these records and messages it covers. See
+    /// Messages that are held back until those records are durable.
+    pub(crate) held_messages: Vec<HeldMessageOf<P>>,
+    /// If a sync is in progress, the numbers of unsynced records and held messages that it covers. See
     /// [`Step::BeginSync`](crate::Step::BeginSync).
-    pub(crate) syncing: Option<(usize, usize)>,
-    /// The timers that are set, sorted.
+    pub(crate) sync_in_progress: Option<(usize, usize)>,
+    /// The pending timers, sorted.
     pub(crate) timers: Vec<P::Timer>,
-    /// The nodes from which the link to this one is cut.
+    /// The nodes whose links to this node are cut.
     pub(crate) cut_from: NodeSet,
-    /// The requests that wait for the next event: see [`Step::Hold`](crate::Step::Hold).
-    pub(crate) requests: Vec<P::Request>,
-    /// The last copy of `disk`.
-    pub(crate) copy: Option<Arc<P>>,
-    /// The process without any record.
-    pub(crate) blank: Arc<P>,
-    /// How far the log was delivered to the application.
-    pub(crate) delivered: Delivered,
-    /// The fingerprint of all fields above except `blank` and `delivered`.
+    /// Requests that will be handled together with the next event. See [`Step::Hold`](crate::Step::Hold).
+    pub(crate) held_requests: Vec<P::Request>,
+    /// The latest copy of `disk` that an operator has made.
+    pub(crate) disk_copy: Option<Arc<P>>,
+    /// The process as it was created, before replaying any records.
+    pub(crate) blank_process: Arc<P>,
+    /// How much of the log has been delivered to the application.
+    pub(crate) delivered: DeliveredPrefix,
+    /// The fingerprint of all the fields above except `blank_process` and `delivered`.
     pub(crate) fingerprint: CachedFingerprint,
 }
 
-/// A message that waits for the disk, with the fact that becomes true when it is sent. The fact is stored when the
-/// process creates the message, because the process can change before the message leaves.
+/// A message that is waiting for a sync, and the fact that sending it will establish. The fact is computed as soon as
+/// the process creates the message, because the process's state may change before the message is sent.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub(crate) struct Held<M, V> {
+pub(crate) struct HeldMessage<M, V> {
     pub(crate) outgoing: Outgoing<M>,
     pub(crate) fact: Option<Fact<V>>,
 }
 
-/// A waiting message of a process.
-pub(crate) type HeldOf<P> = Held<<P as Process>::Message, <P as Observed>::Decree>;
+/// The [`HeldMessage`] type for the process `P`.
+pub(crate) type HeldMessageOf<P> = HeldMessage<<P as Process>::Message, <P as Observed>::Decree>;
 
 impl<P: Observed + Hash> Hash for Node<P> {
     fn hash<H: Hasher>(&self, state: &mut H) {
-        (self.id, self.up, self.cut_from, &self.process, &self.disk, &self.unsynced, &self.held, &self.timers)
+        (
+            self.id,
+            self.is_up,
+            self.cut_from,
+            &self.process,
+            &self.disk,
+            &self.unsynced,
+            &self.held_messages,
+            &self.timers,
+        )
             .hash(state);
-        // A search has none of these, so its fingerprints do not depend on them.
-        if !self.requests.is_empty() || self.copy.is_some() {
-            (&self.requests, &self.copy).hash(state);
+
+        // Searches never set the remaining fields. Hashing them only when they are set keeps a search's fingerprints
+        // independent of them.
+        if !self.held_requests.is_empty() || self.disk_copy.is_some() {
+            (&self.held_requests, &self.disk_copy).hash(state);
         }
-        self.syncing.iter().for_each(|covered| covered.hash(state));
+        if let Some(covered) = &self.sync_in_progress {
+            covered.hash(state);
+        }
     }
 }
 
 impl<P: Observed + Clone> Node<P> {
     pub(crate) fn new(id: NodeId, process: P) -> Self {
-        let (disk, blank) = (process.clone(), Arc::new(process.clone()));
-        let (unsynced, held, timers) = (Vec::new(), Vec::new(), Vec::new());
-        let (delivered, fingerprint) = (Delivered::NOTHING, CachedFingerprint::default());
-        let (cut_from, requests, copy) = (NodeSet::EMPTY, Vec::new(), None);
+        let disk = process.clone();
+        let blank_process = Arc::new(process.clone());
         Self {
             id,
-            up: true,
-            cut_from,
+            is_up: true,
+            cut_from: NodeSet::EMPTY,
             process,
             disk,
-            unsynced,
-            held,
-            syncing: None,
-            timers,
-            requests,
-            copy,
-            blank,
-            delivered,
-            fingerprint,
+            unsynced: Vec::new(),
+            held_messages: Vec::new(),
+            sync_in_progress: None,
+            timers: Vec::new(),
+            held_requests: Vec::new(),
+            disk_copy: None,
+            blank_process,
+            delivered: DeliveredPrefix::EMPTY,
+            fingerprint: CachedFingerprint::default(),
         }
     }
 
-    /// Syncs the disk. Returns the messages that may leave now.
-    pub(crate) fn sync(&mut self) -> Vec<HeldOf<P>> {
-        let (records, messages) = self.syncing.take().unwrap_or((self.unsynced.len(), self.held.len()));
-        for record in self.unsynced.drain(..records) {
+    /// Completes the sync in progress, or syncs everything if there is none. Returns the messages that may now be sent.
+    pub(crate) fn sync(&mut self) -> Vec<HeldMessageOf<P>> {
+        let (record_count, message_count) =
+            self.sync_in_progress.take().unwrap_or((self.unsynced.len(), self.held_messages.len()));
+        for record in self.unsynced.drain(..record_count) {
             self.disk.replay(record);
         }
-        let later = self.held.split_off(messages);
-        std::mem::replace(&mut self.held, later)
+
+        let still_held = self.held_messages.split_off(message_count);
+        std::mem::replace(&mut self.held_messages, still_held)
     }
 
-    /// Lets messages wait for all records so far.
-    pub(crate) fn hold(&mut self, messages: Vec<HeldOf<P>>) {
-        self.held.extend(messages);
-        if let Some((_, covered)) = self.syncing.as_mut().filter(|(records, _)| *records == self.unsynced.len()) {
-            *covered = self.held.len();
+    /// Holds `messages` back until all the records written so far are durable.
+    pub(crate) fn hold(&mut self, messages: Vec<HeldMessageOf<P>>) {
+        self.held_messages.extend(messages);
+
+        // If nothing has been written since the current sync started, that sync covers the new messages too.
+        if let Some((covered_records, covered_messages)) = &mut self.sync_in_progress
+            && *covered_records == self.unsynced.len()
+        {
+            *covered_messages = self.held_messages.len();
         }
     }
 
-    /// A crash destroys everything that is not on the disk.
+    /// Stops the node and discards its in-memory state, unsynced records, held messages and timers.
     pub(crate) fn crash(&mut self) {
-        self.up = false;
+        self.is_up = false;
         self.process = self.disk.clone();
         self.unsynced.clear();
-        self.held.clear();
+        self.held_messages.clear();
         self.timers.clear();
-        self.delivered = Delivered::NOTHING;
+        self.delivered = DeliveredPrefix::EMPTY;
     }
 
-    /// The same as [`crash`](Self::crash), but the first `kept` of the unsynced records are on disk.
+    /// Like [`crash`](Self::crash), but the first `kept` unsynced records reach the disk. Also discards held requests
+    /// and any sync in progress.
     pub(crate) fn crash_keeping(&mut self, kept: usize) {
         for record in self.unsynced.drain(..kept) {
             self.disk.replay(record);
         }
-        self.requests.clear();
-        self.syncing = None;
+
+        self.held_requests.clear();
+        self.sync_in_progress = None;
         self.crash();
     }
 
-    pub(crate) fn set(&mut self, timer: P::Timer) {
+    pub(crate) fn set_timer(&mut self, timer: P::Timer) {
         if let Err(position) = self.timers.binary_search(&timer) {
             self.timers.insert(position, timer);
         }
     }
 
-    pub(crate) fn unset(&mut self, timer: P::Timer) {
-        self.timers.retain(|set| *set != timer);
+    pub(crate) fn cancel_timer(&mut self, timer: P::Timer) {
+        self.timers.retain(|pending| *pending != timer);
     }
 
-    /// The timers that are set and that a search lets fire.
-    pub(crate) fn searched(&self) -> impl Iterator<Item = P::Timer> {
+    /// Returns the pending timers that a search may fire.
+    pub(crate) fn searched_timers(&self) -> impl Iterator<Item = P::Timer> {
         self.timers.iter().copied().filter(|timer| P::is_searched(*timer))
     }
 }

@@ -1,4 +1,4 @@
-//! Simulates a run with random choices. The same seed gives the same run, byte for byte.
+//! Runs a world by making random choices. The same seed produces the same run, byte for byte.
 
 use std::{collections::BTreeSet, hash::Hash};
 
@@ -9,18 +9,21 @@ use rand::{Rng, RngExt, SeedableRng};
 
 use crate::{Bounds, Choice, ChoiceOf, Invariant, Watch, World};
 
-/// Chooses with random numbers from a seed. Each seed also selects the probability of each kind of fault, and switches
-/// about half of them off. Runs with a few frequent faults find more mistakes than runs with all faults at a low rate
-/// (swarm testing; Groce and others, ISSTA 2012).
+/// Makes a world's choices at random, starting from a seed.
+///
+/// The seed also determines how likely each kind of fault is, and disables about half of the kinds. Runs with a few
+/// frequent kinds of fault find more bugs than runs with every kind at a low rate (swarm testing; Groce et al., ISSTA
+/// 2012).
 #[derive(Debug)]
 pub struct Random {
     rng: ChaCha8Rng,
-    /// Separate random numbers for links and for the pace of timers. So they do not change the other random choices of
-    /// a seed.
+    /// A separate random stream for link faults and timer rates, so that they don't disturb the seed's other random
+    /// choices.
     link_rng: ChaCha8Rng,
     weights: Weights,
 }
 
+/// The relative likelihood of each kind of choice in one run.
 #[derive(Debug)]
 struct Weights {
     duplicate: u32,
@@ -29,62 +32,66 @@ struct Weights {
     sync: u32,
     crash: u32,
     restart: u32,
-    /// The probability, after each choice, that links are cut, in thousandths.
-    cut: u32,
-    /// The probability, after each choice, that all cut links are restored, in thousandths.
-    heal: u32,
-    /// The factor for the lowest timer in the order of the timer type. It fires this many times as often as the others.
-    pace: u32,
+    /// The probability of starting a partition before each choice, in thousandths.
+    cut_per_mille: u32,
+    /// The probability of healing all cut links before each choice, in thousandths.
+    heal_per_mille: u32,
+    /// How many times more often the lowest timer, by the timer type's ordering, fires than the others.
+    frequent_timer_factor: u32,
 }
 
-/// The number of events in a run.
+/// The event counts and outcome of a random run.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Tally {
-    /// The number of choices.
+    /// The number of choices made.
     pub steps: usize,
-    /// Messages that arrived, including copies.
+    /// The number of messages that arrived, including duplicates.
     pub delivered: usize,
-    /// Lost messages.
+    /// The number of messages that were dropped.
     pub dropped: usize,
-    /// Messages that arrived while a copy stayed in flight.
+    /// The number of messages that arrived while a copy stayed in flight.
     pub duplicated: usize,
-    /// Timers that fired.
+    /// The number of timers that fired.
     pub fired: usize,
-    /// Crashes.
+    /// The number of crashes.
     pub crashes: usize,
-    /// Links that were cut, each in one direction.
+    /// The number of link cuts, counting each direction separately.
     pub cuts: usize,
-    /// The first violated invariant. The run stops there.
+    /// The first invariant that was violated, which ended the run.
     pub violated: Option<Invariant>,
 }
 
 impl Random {
-    /// Creates the chooser for `seed`.
+    /// Creates a source of random choices from `seed`.
     #[must_use]
     pub fn new(seed: u64) -> Self {
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
         let mut link_rng = ChaCha8Rng::seed_from_u64(seed);
         link_rng.set_stream(1_u64);
-        let (cut, heal) = (swarm(&mut link_rng, 20), 1 + swarm(&mut link_rng, 30));
-        let pace = 1 << link_rng.random_range(0..=4);
-        let mut swarm = |most| swarm(&mut rng, most);
+
+        let cut_per_mille = sample_swarm_weight(&mut link_rng, 20);
+        let heal_per_mille = 1 + sample_swarm_weight(&mut link_rng, 30);
+        let frequent_timer_factor = 1 << link_rng.random_range(0..=4);
+
+        let mut sample_weight = |max| sample_swarm_weight(&mut rng, max);
         let weights = Weights {
-            duplicate: swarm(20),
-            drop: swarm(20),
-            fire: swarm(10),
-            crash: swarm(6),
-            sync: 1 + swarm(60),
-            restart: 1 + swarm(30),
-            cut,
-            heal,
-            pace,
+            duplicate: sample_weight(20),
+            drop: sample_weight(20),
+            fire: sample_weight(10),
+            crash: sample_weight(6),
+            sync: 1 + sample_weight(60),
+            restart: 1 + sample_weight(30),
+            cut_per_mille,
+            heal_per_mille,
+            frequent_timer_factor,
         };
+
         Self { rng, link_rng, weights }
     }
 
-    /// Lets timers fire in every run, but rarely in some of them. Use this for protocols that depend on timers, for
-    /// example to elect a leader. The lowest timer in the order of the timer type fires most often, as in
-    /// [`heal`](Self::heal).
+    /// Ensures that timers can fire in every run, if only rarely in some. Use this for protocols that rely on timers,
+    /// for example to elect a leader. As in [`heal`](Self::heal), the lowest timer by the timer type's ordering fires
+    /// most often.
     #[must_use]
     pub fn ticking(mut self) -> Self {
         if self.weights.fire == 0 {
@@ -93,73 +100,78 @@ impl Random {
         self
     }
 
-    /// Runs `world` within `bounds`. Stops after `steps` choices, when nothing more can happen, or when one of
-    /// `invariants` is violated. Appends the choices to `path`.
+    /// Runs `world` within `bounds`, appending each choice to `path`. Stops after `max_steps` choices, when nothing
+    /// more can happen, or when one of `invariants` is violated.
     #[inline(never)]
     pub fn run<P: Observed + Clone + Hash>(
         &mut self,
         world: &mut World<P>,
         bounds: &Bounds<P::Request>,
         invariants: &[Invariant],
-        steps: usize,
+        max_steps: usize,
         path: &mut Vec<ChoiceOf<P>>,
         watch: &mut dyn Watch<P>,
     ) -> Tally {
-        let mut run = Run { world, bounds, invariants, path, watch, tally: Tally::default(), steps };
-        self.go_on(&mut run);
+        let mut run = Run { world, bounds, invariants, path, watch, tally: Tally::default(), max_steps };
+        self.run_until_idle(&mut run);
         run.tally
     }
 
-    /// Lets `world` recover until `healed` returns true, in at most `steps` choices. All links work again, all nodes
-    /// restart, and there are no more faults. All messages in flight arrive, in any order, before a timer fires.
+    /// Runs `world` without faults until `is_healed` returns true, for at most `max_steps` choices. It first heals all
+    /// links and restarts all crashed nodes. Before each timer fires, all messages in flight are delivered in random
+    /// order.
     ///
-    /// If the run is long enough, every timer that is set and [searched](Observed::is_searched) fires. The lowest timer
-    /// in the order of the timer type fires most often, on all nodes one after the other. The other timers fire on one
-    /// node at a time. So if a protocol has a frequent and a rare timer, the frequent one must be the first variant of
-    /// its timer type.
+    /// Given enough steps, every pending timer that is [searched](Observed::is_searched) fires. The lowest timer by the
+    /// timer type's ordering fires most often, on every node in turn, while the others fire on just one node at a time.
+    /// If a protocol has a frequent timer and a rare one, the frequent one must therefore be the first variant of its
+    /// timer type.
     ///
     /// The run also stops when nothing more can happen, or when one of `invariants` is violated.
     pub fn heal<P: Observed + Clone + Hash>(
         &mut self,
         world: &mut World<P>,
-        mut healed: impl FnMut(&World<P>) -> bool,
+        mut is_healed: impl FnMut(&World<P>) -> bool,
         invariants: &[Invariant],
-        steps: usize,
+        max_steps: usize,
         path: &mut Vec<ChoiceOf<P>>,
         watch: &mut dyn Watch<P>,
     ) -> Tally {
-        // Within these bounds, the only choices are to sync disks and to deliver messages.
+        // These bounds leave only two kinds of choice: syncing a disk and delivering a message.
         let bounds = &Bounds::requests(Vec::new());
-        let mut run = Run { world, bounds, invariants, path, watch, tally: Tally::default(), steps };
+        let mut run = Run { world, bounds, invariants, path, watch, tally: Tally::default(), max_steps };
+
         for (from, to) in run.world.cut_links() {
             run.choose_if_possible(Choice::Heal(from, to));
         }
         for id in run.world.setting().quorums.members() {
             run.choose_if_possible(Choice::Restart(id));
         }
+
         let mut round = 0;
-        self.go_on(&mut run);
-        while !run.is_over() && !healed(run.world) {
+        self.run_until_idle(&mut run);
+        while !run.is_over() && !is_healed(run.world) {
             round += 1;
-            let due = due(run.world, round);
-            if due.is_empty() {
+            let timers = timers_for_round(run.world, round);
+            if timers.is_empty() {
                 break;
             }
-            for (id, timer) in due {
+            for (id, timer) in timers {
                 run.choose_if_possible(Choice::Fire(id, timer));
-                self.go_on(&mut run);
+                self.run_until_idle(&mut run);
             }
         }
+
         run.tally
     }
 
-    /// Makes choices until the run is over, or nothing more can happen.
-    fn go_on<P: Observed + Clone + Hash>(&mut self, run: &mut Run<'_, P>) {
+    /// Makes random choices until the run is over or nothing more can happen.
+    fn run_until_idle<P: Observed + Clone + Hash>(&mut self, run: &mut Run<'_, P>) {
         let mut choices = Vec::new();
         while !run.is_over() {
-            if 0 < run.bounds.cuts {
-                self.change_links(run);
+            if run.bounds.cuts > 0 {
+                self.maybe_change_links(run);
             }
+
             choices.clear();
             run.world.choices(run.bounds, &mut choices);
             let Some(choice) = self.pick(&choices) else { break };
@@ -167,19 +179,20 @@ impl Random {
         }
     }
 
-    /// Sometimes cuts links, and sometimes restores all links.
-    fn change_links<P: Observed + Clone + Hash>(&mut self, run: &mut Run<'_, P>) {
-        let rng = self.link_rng.random_range(0..1_000);
-        if self.weights.heal.max(self.weights.cut) <= rng {
-            return; // the usual case, which needs no list of the links
+    /// With a small probability, starts a partition or heals the current one.
+    fn maybe_change_links<P: Observed + Clone + Hash>(&mut self, run: &mut Run<'_, P>) {
+        let roll = self.link_rng.random_range(0..1_000);
+        if roll >= self.weights.heal_per_mille.max(self.weights.cut_per_mille) {
+            return; // the common case, in which there is no need to list the cut links
         }
-        let whole = run.world.cut_links().is_empty();
-        if !whole && rng < self.weights.heal {
+
+        let is_partitioned = !run.world.cut_links().is_empty();
+        if is_partitioned && roll < self.weights.heal_per_mille {
             for (from, to) in run.world.cut_links() {
                 run.choose_if_possible(Choice::Heal(from, to));
             }
-        } else if whole && rng < self.weights.cut {
-            for (from, to) in self.partition(run.world.setting().quorums.members()) {
+        } else if !is_partitioned && roll < self.weights.cut_per_mille {
+            for (from, to) in self.pick_partition(run.world.setting().quorums.members()) {
                 if run.tally.cuts < usize::from(run.bounds.cuts) {
                     run.choose_if_possible(Choice::Cut(from, to));
                 }
@@ -187,55 +200,64 @@ impl Random {
         }
     }
 
-    /// The links that one partition of `members` cuts. If links were cut one by one, a node would hardly ever be
-    /// isolated. Some shapes are asymmetric, because many replicated logs stop in such partitions (*OmniPaxos*, EuroSys
-    /// 2023, §2).
-    fn partition(&mut self, members: NodeSet) -> Vec<(NodeId, NodeId)> {
+    /// Picks a random partition of `members` and returns the links to cut. Cutting links one at a time would hardly
+    /// ever isolate a node. Some of the shapes are asymmetric, because many replicated logs stall in such partitions
+    /// (*OmniPaxos*, EuroSys 2023, §2).
+    fn pick_partition(&mut self, members: NodeSet) -> Vec<(NodeId, NodeId)> {
         let node = members.iter().nth(self.link_rng.random_range(0..members.len())).expect("one of the members");
-        let side = self.link_rng.next_u64();
-        let one_side = |id: NodeId| side >> id.0 & 1 == 1;
-        let next =
-            members.iter().find(|id| node < *id).or_else(|| members.iter().next()).expect("the cluster has members");
+        let side_bits = self.link_rng.next_u64();
+        let side_of = |id: NodeId| (side_bits >> id.0) & 1 == 1;
+        let next_node =
+            members.iter().find(|id| *id > node).or_else(|| members.iter().next()).expect("the cluster has members");
         let links = members.iter().flat_map(|from| members.iter().map(move |to| (from, to)));
+
         let shape = self.link_rng.random_range(0..7);
-        let cut = |(from, to): &(NodeId, NodeId)| match shape {
-            // One node is isolated, or receives nothing, or reaches no other node.
+        let is_cut = |(from, to): &(NodeId, NodeId)| match shape {
+            // One node is isolated, can't receive, or can't send.
             0 => *from == node || *to == node,
             1 => *to == node,
             2 => *from == node,
-            // Two sides, or two sides and a node that both can still reach.
-            3 => one_side(*from) != one_side(*to),
-            4 => one_side(*from) != one_side(*to) && *from != node && *to != node,
-            // One link, in one direction or in both.
-            5 => (*from, *to) == (node, next),
-            _ => (*from, *to) == (node, next) || (*to, *from) == (node, next),
+            // The cluster splits into two sides, either completely or with one node that both sides can still reach.
+            3 => side_of(*from) != side_of(*to),
+            4 => side_of(*from) != side_of(*to) && *from != node && *to != node,
+            // A single link fails, in one or both directions.
+            5 => (*from, *to) == (node, next_node),
+            _ => (*from, *to) == (node, next_node) || (*to, *from) == (node, next_node),
         };
-        links.filter(|(from, to)| from != to).filter(cut).collect()
+
+        links.filter(|(from, to)| from != to).filter(is_cut).collect()
     }
 
+    /// Picks one of `choices` with a probability proportional to its weight. Returns `None` if all the weights are
+    /// zero.
     fn pick<T: Copy + Ord, Q: Clone>(&mut self, choices: &[Choice<T, Q>]) -> Option<Choice<T, Q>> {
         let Self { rng, weights, .. } = self;
-        let timers = || choices.iter().filter_map(timer);
-        let frequent = timers().min().filter(|first| timers().any(|other| *first < other));
-        let weight = |choice: &Choice<T, Q>| match timer(choice) {
-            Some(name) if Some(name) == frequent => weights.fire * weights.pace,
-            _ => weights.of(choice),
+        let timers = || choices.iter().filter_map(fired_timer);
+        let frequent_timer = timers().min().filter(|lowest| timers().any(|other| other > *lowest));
+        let weight_of = |choice: &Choice<T, Q>| match fired_timer(choice) {
+            Some(timer) if Some(timer) == frequent_timer => weights.fire * weights.frequent_timer_factor,
+            _ => weights.for_choice(choice),
         };
-        let total: u32 = choices.iter().map(weight).sum();
-        let mut left = if total == 0 { return None } else { rng.next_u32() % total };
-        choices.iter().find_map(|choice| {
-            let weight = weight(choice);
-            if left < weight {
+
+        let total_weight: u32 = choices.iter().map(weight_of).sum();
+        if total_weight == 0 {
+            return None;
+        }
+
+        let mut remaining = rng.next_u32() % total_weight;
+        for choice in choices {
+            let weight = weight_of(choice);
+            if remaining < weight {
                 return Some(choice.clone());
             }
-            left -= weight;
-            None
-        })
+            remaining -= weight;
+        }
+        None
     }
 }
 
-/// The timer that fires, if this choice is a timer.
-const fn timer<T: Copy, Q>(choice: &Choice<T, Q>) -> Option<T> {
+/// Returns the timer that `choice` fires, if any.
+const fn fired_timer<T: Copy, Q>(choice: &Choice<T, Q>) -> Option<T> {
     match choice {
         Choice::Fire(_, timer) => Some(*timer),
         _ => None,
@@ -243,7 +265,7 @@ const fn timer<T: Copy, Q>(choice: &Choice<T, Q>) -> Option<T> {
 }
 
 impl Weights {
-    const fn of<T, Q>(&self, choice: &Choice<T, Q>) -> u32 {
+    const fn for_choice<T, Q>(&self, choice: &Choice<T, Q>) -> u32 {
         match choice {
             Choice::Deliver(_) => 40,
             Choice::Duplicate(_) => self.duplicate,
@@ -254,17 +276,18 @@ impl Weights {
             Choice::Crash(_) | Choice::CrashKeeping(..) => self.crash,
             Choice::Restart(_) => self.restart,
             Choice::Lose(_) => 2,
-            // Links are cut and healed in groups: see `change_links`.
+            // Links are cut and healed in groups by `maybe_change_links`.
             Choice::Cut(..) | Choice::Heal(..) => 0,
         }
     }
 }
 
-/// Selects the weight of a kind of fault for a run: 0 in half of all runs, otherwise 1 to `most`.
-fn swarm(rng: &mut ChaCha8Rng, most: u32) -> u32 {
-    if rng.random_bool(0.5) { rng.random_range(1..=most) } else { 0 }
+/// Picks the weight of one kind of fault for a run. It is 0 in half of all runs, and between 1 and `max` in the rest.
+fn sample_swarm_weight(rng: &mut ChaCha8Rng, max: u32) -> u32 {
+    if rng.random_bool(0.5) { rng.random_range(1..=max) } else { 0 }
 }
 
+/// A random run in progress.
 struct Run<'a, P: Observed> {
     world: &'a mut World<P>,
     bounds: &'a Bounds<P::Request>,
@@ -272,12 +295,12 @@ struct Run<'a, P: Observed> {
     path: &'a mut Vec<ChoiceOf<P>>,
     watch: &'a mut dyn Watch<P>,
     tally: Tally,
-    steps: usize,
+    max_steps: usize,
 }
 
 impl<P: Observed + Clone + Hash> Run<'_, P> {
     fn is_over(&self) -> bool {
-        self.steps <= self.tally.steps || self.tally.violated.is_some()
+        self.tally.steps >= self.max_steps || self.tally.violated.is_some()
     }
 
     fn choose(&mut self, choice: ChoiceOf<P>) {
@@ -287,7 +310,7 @@ impl<P: Observed + Clone + Hash> Run<'_, P> {
         self.tally.violated = self.world.newly_violated(self.invariants);
     }
 
-    /// Makes a choice, unless the run is over or the choice is not possible.
+    /// Makes `choice` unless the run is over or the choice is impossible.
     fn choose_if_possible(&mut self, choice: ChoiceOf<P>) {
         if !self.is_over() && self.world.obstacle(&choice).is_none() {
             self.choose(choice);
@@ -300,7 +323,10 @@ impl Tally {
         self.steps += 1;
         match choice {
             Choice::Deliver(_) => self.delivered += 1,
-            Choice::Duplicate(_) => (self.delivered, self.duplicated) = (self.delivered + 1, self.duplicated + 1),
+            Choice::Duplicate(_) => {
+                self.delivered += 1;
+                self.duplicated += 1;
+            }
             Choice::Drop(_) => self.dropped += 1,
             Choice::Fire(..) => self.fired += 1,
             Choice::Crash(_) | Choice::CrashKeeping(..) => self.crashes += 1,
@@ -310,21 +336,25 @@ impl Tally {
     }
 }
 
-/// The timers that fire in this round. In three of four rounds, this is the lowest timer that is set, on every node. In
-/// the other rounds it is the second lowest, or more rarely the third and so on, on one node.
-fn due<P: Observed + Clone + Hash>(world: &World<P>, round: u32) -> Vec<(NodeId, P::Timer)> {
+/// Returns the timers to fire in one round of [`Random::heal`]. In three rounds out of four, the lowest pending timer
+/// fires on every node. In the other rounds, the second lowest (or, more rarely, the third and so on) fires on a single
+/// node.
+fn timers_for_round<P: Observed + Clone + Hash>(world: &World<P>, round: u32) -> Vec<(NodeId, P::Timer)> {
     let members = world.setting().quorums.members();
-    let set = || {
+    let pending_timers = || {
         let timers = |id| world.timers(id).iter().filter(|timer| P::is_searched(**timer));
         members.iter().flat_map(move |id| timers(id).map(move |timer| (id, *timer)))
     };
-    let names: BTreeSet<P::Timer> = set().map(|(_, timer)| timer).collect();
-    let rarity = (round.trailing_zeros() as usize / 2).min(names.len().saturating_sub(1));
-    let Some(name) = names.into_iter().nth(rarity) else { return Vec::new() };
-    let mut due: Vec<_> = set().filter(|(_, timer)| *timer == name).collect();
-    if 0 < rarity {
-        let turn = round as usize / 4 % due.len();
-        due = vec![due[turn]];
+
+    let timer_kinds: BTreeSet<P::Timer> = pending_timers().map(|(_, timer)| timer).collect();
+    // The rank is at least 1 in every 4th round, at least 2 in every 16th, and so on, if there are that many kinds.
+    let rank = (round.trailing_zeros() as usize / 2).min(timer_kinds.len().saturating_sub(1));
+    let Some(kind) = timer_kinds.into_iter().nth(rank) else { return Vec::new() };
+
+    let mut due_timers: Vec<_> = pending_timers().filter(|(_, timer)| *timer == kind).collect();
+    if rank > 0 {
+        let turn = round as usize / 4 % due_timers.len();
+        due_timers = vec![due_timers[turn]];
     }
-    due
+    due_timers
 }

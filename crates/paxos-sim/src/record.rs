@@ -1,4 +1,4 @@
-//! Records the run of a world while it happens.
+//! Implements [`Watch`] for [`Recorder`], so that a simulated run can be recorded as it happens.
 
 use std::{fmt::Display, io::Write, time::Duration};
 
@@ -24,7 +24,9 @@ where
             Happening::Wrote(node, record) => self.wrote(node, record),
             Happening::Synced(node) => self.synced(node),
             Happening::Told(node, output) => self.told(node, output),
-            Happening::Crashed(node, forgets) => self.event(node, json!({"ev": "crashed", "forgets": forgets})),
+            Happening::Crashed(node, lost_records) => {
+                self.event(node, json!({"ev": "crashed", "forgets": lost_records}))
+            }
             Happening::Lost(node) => self.event(node, json!({"ev": "lost"})),
             Happening::Restarted(node, _) => self.event(node, json!({"ev": "restart"})),
             Happening::Cut(from, to) => self.event(to, json!({"ev": "cut", "from": from.to_string()})),

@@ -1,11 +1,12 @@
-//! Scripts: runs as plain text, which a person can write and a checker can print.
+//! Scripts, which describe runs in plain text. You can write one by hand, and the model checker prints its
+//! counterexamples as scripts.
 //!
-//! A script has a header, and then one command in each line. The results of a command are in the lines below it,
-//! indented. A script with these lines is an example to read and also a test, because a replay must give the same
-//! lines. Results are recognised by their words, so a command can be indented too.
+//! A script consists of a header followed by one command per line. Each command's results appear indented below it.
+//! With its results included, a script is both a readable example and a test, because a replay must reproduce the same
+//! lines. Result lines are recognised by their content, so commands may be indented too.
 //!
-//! A line that begins with `#` is a comment, and so is the text after ` # `. After a value, two spaces are needed
-//! before the `#`, because a value can contain this character.
+//! A line that starts with `#` is a comment, and so is any text after ` # `. Values can contain `#`, so a comment that
+//! follows a value needs two spaces before the `#`.
 //!
 //! ```text
 //! # Two nodes out of three are enough.
@@ -21,36 +22,39 @@
 //!     elect    n1 → n1 n2 n3  Prepare b1.1
 //! ```
 //!
-//! The header contains `protocol NAME` and `nodes N`, and can also contain:
+//! The header must contain `protocol NAME` and `nodes N`. It may also contain:
 //!
 //! - `quorums` with a rule, such as `majority`, `flexible P1 P2` or `grid COLUMNS`
-//! - `disk at-once`: every write is stable at once
-//! - `loopback at-once`: a message from a node to itself arrives at once
-//! - `option NAME NUMBER`: a setting of the protocol
-//! - `mutant NAME`: a wrong version of the protocol
+//! - `disk at-once`: every write is durable immediately
+//! - `loopback at-once`: a node's messages to itself arrive immediately
+//! - `option NAME NUMBER`: sets a protocol option
+//! - `mutant NAME`: runs a deliberately broken version of the protocol
 //! - `expect INVARIANT`: the run must violate this invariant
 //!
-//! These are the commands:
+//! The commands are:
 //!
-//! - `request n1 …`: the application of n1 sends a request
-//! - `hold n1 …`: the same, but n1 handles the request together with its next event, so it can join their messages
-//! - `deliver`, `duplicate` or `drop` with a message: its sender, its receiver and the beginning of its text, such as
-//!   `n1 n2 Prepare b1.1`, or its number
-//! - `deliver` alone: every message that is in flight now, once
+//! - `request n1 …`: n1 receives a request from its application
+//! - `hold n1 …`: like `request`, but n1 handles the request together with its next event, which lets it combine their
+//!   messages
+//! - `deliver`, `duplicate` or `drop`, followed by a message. Identify the message by its number, or by its sender, its
+//!   receiver and the start of its text, such as `n1 n2 Prepare b1.1`
+//! - `deliver` on its own: delivers each message that is currently in flight, once
 //! - `sync n1`, or `sync` for all nodes
-//! - `begin sync n1`: the next `sync n1` covers only the records so far, so n1 can write more meanwhile
+//! - `begin sync n1`: starts a sync, during which n1 can keep writing. The next `sync n1` covers only the records
+//!   written before this line
 //! - `fire n1 Retry`
-//! - `crash n1`, or `crash n1 keeping 2` if the first two of its unsynced records are on disk
+//! - `crash n1`, or `crash n1 keeping 2` if its first two unsynced records reach the disk
 //! - `restart n1`
 //! - `lose n1`: n1 loses its disk while it is down
-//! - `copy n1`, and later `restore n1` while n1 is down: n1 gets an old copy of its disk, and does not notice this
-//! - `checkpoint n1`: n1 replaces its log on disk by a checkpoint
-//! - `cut n1 n2` for the link from n1 to n2 in this direction, or `cut n1` for all its links in both directions
-//! - `heal` with the same nodes as `cut`, or `heal` alone for all links
-//! - `stabilize`: sync and deliver until nothing more happens
+//! - `copy n1`, and later `restore n1` while n1 is down: replaces n1's disk with the old copy, without n1 noticing
+//! - `checkpoint n1`: n1 replaces its on-disk log with a checkpoint
+//! - `cut n1 n2` for the one-way link from n1 to n2, or `cut n1` for all of n1's links in both directions
+//! - `heal` with the same arguments as `cut`, or on its own for all links
+//! - `stabilize`: syncs disks and delivers messages until nothing more happens
 //!
-//! In a message of a log, `chosen below s3` means that s0, s1 and s2 are chosen. The short spelling `chosen s3` selects
-//! the same message. Likewise, `has 0 bytes of the snapshot to s2` selects a `Fetch` that `has the value of s2`.
+//! In the messages of a replicated log, `chosen below s3` means that s0, s1 and s2 are chosen. The short spelling
+//! `chosen s3` selects the same message. Likewise, `has 0 bytes of the snapshot to s2` selects a `Fetch` that
+//! `has the value of s2`.
 
 mod missing;
 mod parse;
@@ -65,41 +69,49 @@ pub use write::{write_path, write_steps};
 
 use crate::Invariant;
 
-/// The description of the world in a script.
+/// A script's header, which describes the world that the script runs in.
 pub type Header = paxos_run::Header<Invariant>;
 
-/// A script: its header and its commands, in order.
+/// A parsed script, consisting of a header and a sequence of commands.
 #[derive(Clone, Debug)]
 pub struct Script {
-    /// The lines before the first command.
+    /// The settings from the lines before the first command.
     pub header: Header,
     pub(crate) lines: Vec<Line>,
 }
 
 impl Script {
-    /// Returns the lines of the header, and the commands. Comments and empty lines are left out.
+    /// Returns the text of the header lines and of the command lines, omitting comments and blank lines.
     #[must_use]
     pub fn texts(&self) -> (Vec<&str>, Vec<&str>) {
-        let written = self.lines.iter().filter(|line| !line.text.is_empty() && !line.text.starts_with('#'));
-        let (mut head, mut commands) = (Vec::new(), Vec::new());
-        for line in written {
-            (if line.command.is_some() { &mut commands } else { &mut head }).push(line.text.as_str());
+        let content_lines = self.lines.iter().filter(|line| !line.text.is_empty() && !line.text.starts_with('#'));
+
+        let mut header_lines = Vec::new();
+        let mut command_lines = Vec::new();
+        for line in content_lines {
+            if line.instruction.is_some() {
+                command_lines.push(line.text.as_str());
+            } else {
+                header_lines.push(line.text.as_str());
+            }
         }
-        (head, commands)
+
+        (header_lines, command_lines)
     }
 }
 
-/// One line of a script that is not an expected result.
+/// A line of a script. Result lines aren't stored, because a replay regenerates them.
 #[derive(Clone, Debug)]
 pub(crate) struct Line {
     pub(crate) number: usize,
     pub(crate) text: String,
-    pub(crate) command: Option<Order>,
+    /// `None` for header lines, comments and blank lines.
+    pub(crate) instruction: Option<Instruction>,
 }
 
-/// A [`Command`], or the command for a [`Step`](crate::Step) that is no choice.
+/// What a line tells a replay to do: either a [`Command`], or one of the [`Step`](crate::Step)s that aren't choices.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Order {
+pub(crate) enum Instruction {
     Command(Command),
     Hold(NodeId, String),
     Copy(NodeId),
@@ -108,54 +120,54 @@ pub(crate) enum Order {
     BeginSync(NodeId),
 }
 
-/// One command of a script. Its text is not yet converted to the types of a protocol.
+/// A script command. Its requests, timers and messages are still text, so it doesn't depend on any protocol's types.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Command {
-    /// Messages arrive.
+    /// Delivers one or all messages.
     Deliver(Which),
-    /// A message arrives, and a copy stays in flight.
+    /// Delivers a message and leaves a copy in flight.
     Duplicate(Which),
-    /// A message is lost.
+    /// Drops a message.
     Drop(Which),
-    /// The application of a node sends a request.
+    /// Passes a node a request from its application.
     Request(NodeId, String),
-    /// A timer fires.
+    /// Fires the timer with this name.
     Fire(NodeId, String),
-    /// The disk of one node syncs, or the disks of all nodes.
+    /// Syncs one node's disk, or all disks if no node is given.
     Sync(Option<NodeId>),
-    /// A node stops. This many of its unsynced records are on disk.
+    /// Crashes a node. The given number of its unsynced records reach the disk.
     Crash(NodeId, usize),
-    /// A node restarts.
+    /// Restarts a crashed node.
     Restart(NodeId),
-    /// The disk of a crashed node is lost.
+    /// Destroys a crashed node's disk.
     Lose(NodeId),
-    /// Links are cut.
+    /// Cuts links.
     Cut(Links),
-    /// Links work again.
+    /// Restores links that were cut.
     Heal(Links),
-    /// Sync all disks and deliver all messages until nothing more happens.
+    /// Syncs all disks and delivers all messages until nothing more happens.
     Stabilize,
 }
 
-/// The messages that a command refers to.
+/// A message selector, which identifies the messages that a command applies to.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Which {
     /// All messages that are in flight when the command starts.
     All,
-    /// The message at this position of the sorted network.
+    /// The message at this index in the sorted network.
     Number(usize),
-    /// The first message between two nodes with this text. If there is none, the first one whose text begins like this.
+    /// The first message on a link that has exactly this text or, failing that, the first one that starts with it.
     Like {
         /// The sender.
         from: NodeId,
         /// The receiver.
         to: NodeId,
-        /// The beginning of the text. It can be empty.
+        /// The start of the message's text, which may be empty.
         text: String,
     },
 }
 
-/// The links that a command refers to.
+/// The links that a `cut` or `heal` command applies to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Links {
     /// All links.
@@ -168,36 +180,36 @@ pub enum Links {
 
 impl Links {
     /// Whether these links include the link from `from` to `to`.
-    pub(crate) fn mean(self, from: NodeId, to: NodeId) -> bool {
+    pub(crate) fn include(self, from: NodeId, to: NodeId) -> bool {
         match self {
             Self::All => true,
             Self::Of(node) => node == from || node == to,
-            Self::One(one, other) => (one, other) == (from, to),
+            Self::One(sender, receiver) => (sender, receiver) == (from, to),
         }
     }
 }
 
-/// The position of the message with this text, in any spelling. A message with exactly this text is preferred to one
-/// that only begins with it.
-fn select(text: &str, messages: &[String]) -> Option<usize> {
-    let first = |fits: &dyn Fn(&str) -> bool| {
-        messages
-            .iter()
-            .position(|message| fits(message) || fits(&short_spelling(message)) || fits(&snapshot_spelling(message)))
+/// Returns the index of the message that `text` selects, in any spelling. An exact match takes precedence over a prefix
+/// match.
+fn select_message(text: &str, messages: &[String]) -> Option<usize> {
+    let find_first = |is_match: &dyn Fn(&str) -> bool| {
+        messages.iter().position(|message| {
+            is_match(message) || is_match(&to_short_spelling(message)) || is_match(&to_snapshot_spelling(message))
+        })
     };
-    first(&|message| message == text).or_else(|| first(&|message| message.starts_with(text)))
+    find_first(&|message| message == text).or_else(|| find_first(&|message| message.starts_with(text)))
 }
 
-/// A line with the short spelling of its message: `chosen s3` for `chosen below s3`. Scripts that users have saved
-/// contain it. This field follows the value, which can contain the same words.
-pub(crate) fn short_spelling(line: &str) -> String {
+/// Rewrites `chosen below s3` in `line` as `chosen s3`, the spelling found in scripts that users have saved. Only the
+/// last occurrence is rewritten, because the value that precedes this field could contain the same words.
+pub(crate) fn to_short_spelling(line: &str) -> String {
     line.rsplit_once(", chosen below s")
         .map_or_else(|| line.to_owned(), |(start, end)| format!("{start}, chosen s{end}"))
 }
 
-/// A line with the other spelling of a `Fetch` that `has the value of s2`: `has 0 bytes of the snapshot to s2`. Scripts
-/// that users have saved contain it.
-pub(crate) fn snapshot_spelling(line: &str) -> String {
+/// Rewrites `has the value of s2` in a `Fetch` line as `has 0 bytes of the snapshot to s2`, the spelling found in
+/// scripts that users have saved.
+pub(crate) fn to_snapshot_spelling(line: &str) -> String {
     match line.rsplit_once(", has the value of s") {
         Some((start, end)) if start.contains("Fetch from s") => {
             format!("{start}, has 0 bytes of the snapshot to s{end}")
@@ -206,7 +218,7 @@ pub(crate) fn snapshot_spelling(line: &str) -> String {
     }
 }
 
-/// Why a script cannot be read or replayed. The line is 0 if the error concerns the whole script.
+/// An error in parsing or replaying a script. Its line number is 0 if it applies to the script as a whole.
 pub type ScriptError = LineError;
 
 #[cfg(test)]

@@ -1,4 +1,4 @@
-//! The voters of each slot, for a [`Watch`](crate::Watch), which sees the votes of a run but not its world.
+//! Tracks each slot's voters for a [`Watch`](crate::Watch), which sees a run's votes but has no access to its world.
 
 use std::{hash::Hash, ops::RangeInclusive};
 
@@ -9,75 +9,90 @@ use paxos_quorums::Quorums;
 
 use crate::{World, invariants::Voters};
 
-/// Decides which votes choose a value, in the same way as the invariants.
+/// Tracks the voters of each slot and decides which votes form a quorum, using the same rules as the invariants.
 #[derive(Clone, Debug)]
 pub struct SlotVoters {
-    first: Quorums,
-    /// The result of the chosen changes. `None` if the members cannot change.
+    initial_quorums: Quorums,
+    /// The configuration after all chosen membership changes, or `None` if the membership is fixed.
     configuration: Option<Configuration>,
     gives_up_votes: bool,
     voters: Voters<String>,
-    /// The votes for changes, in slot order.
-    votes: Vec<(Slot, Vote<String>, NodeSet)>,
+    /// The votes for membership changes, in slot order.
+    change_votes: Vec<(Slot, Vote<String>, NodeSet)>,
 }
 
 impl SlotVoters {
-    /// The same voters in all slots.
+    /// Creates a tracker in which every slot uses `quorums`.
     #[must_use]
-    pub const fn fixed(first: Quorums) -> Self {
-        Self { first, configuration: None, gives_up_votes: false, voters: Voters::new(), votes: Vec::new() }
+    pub const fn fixed(quorums: Quorums) -> Self {
+        Self {
+            initial_quorums: quorums,
+            configuration: None,
+            gives_up_votes: false,
+            voters: Voters::new(),
+            change_votes: Vec::new(),
+        }
     }
 
-    /// The voters of a world in which no node has voted yet.
+    /// Creates a tracker for `world`. Call this before any node has voted.
     #[must_use]
     pub fn of<P: Observed + Clone + Hash>(world: &World<P>) -> Self {
-        let all = world.setting().quorums;
-        let members = all.members().iter().find_map(|node| world.process(node).first_members()?.parse().ok());
-        let configuration = members.map(|members| Configuration { members, ..Configuration::first(all, 1) });
-        let first = configuration.as_ref().map_or(all, |first| first.members.quorums);
-        let mut new = Self { configuration, gives_up_votes: P::GIVES_UP_VOTES, ..Self::fixed(first) };
-        new.voters.have_owners = P::HAS_OWNERS;
-        new
+        let world_quorums = world.setting().quorums;
+        let members = world_quorums.members().iter().find_map(|node| world.process(node).first_members()?.parse().ok());
+        let configuration = members.map(|members| Configuration { members, ..Configuration::first(world_quorums, 1) });
+        let initial_quorums = configuration.as_ref().map_or(world_quorums, |initial| initial.members.quorums);
+
+        let mut tracker = Self { configuration, gives_up_votes: P::GIVES_UP_VOTES, ..Self::fixed(initial_quorums) };
+        tracker.voters.slots_have_owners = P::HAS_OWNERS;
+        tracker
     }
 
-    /// `nodes` are all that have voted so far for the value with this text. Returns the slots in which
-    /// [`is_quorum`](Self::is_quorum) may have another result now. After a change of members, these are all later
-    /// slots.
+    /// Records a vote for the value whose text is `value`. `nodes` are all the acceptors that have cast this vote so
+    /// far.
+    ///
+    /// Returns the slots for which [`is_quorum`](Self::is_quorum) may now give a different result. For a membership
+    /// change, that includes all later slots.
     pub fn voted(&mut self, slot: Slot, ballot: Ballot, value: &str, nodes: NodeSet) -> RangeInclusive<Slot> {
-        let Some(now) = &mut self.configuration else { return slot..=slot };
+        let Some(configuration) = &mut self.configuration else { return slot..=slot };
         let Ok(change) = value.parse() else { return slot..=slot };
+
         let vote = Vote { ballot, value: value.to_owned() };
-        self.voters.add(slot, &vote.value, change);
-        match self.votes.binary_search_by(|(at, cast, _)| (*at, cast).cmp(&(slot, &vote))) {
-            Ok(place) => self.votes[place].2 = nodes,
-            Err(place) => self.votes.insert(place, (slot, vote, nodes)),
+        self.voters.add_change(slot, &vote.value, change);
+        match self
+            .change_votes
+            .binary_search_by(|(other_slot, other_vote, _)| (*other_slot, other_vote).cmp(&(slot, &vote)))
+        {
+            Ok(position) => self.change_votes[position].2 = nodes,
+            Err(position) => self.change_votes.insert(position, (slot, vote, nodes)),
         }
-        let next = self.voters.update(&self.votes, &self.first, self.gives_up_votes);
-        if 0 < next.members.number {
-            *now = next;
+
+        let recomputed = self.voters.recompute(&self.change_votes, &self.initial_quorums, self.gives_up_votes);
+        // Number 0 stands for the initial members, and means that no change has been chosen.
+        if recomputed.members.number > 0 {
+            *configuration = recomputed;
         }
         slot..=Slot::END
     }
 
-    /// Whether the votes of `nodes` in `ballot` choose a value in `slot`.
+    /// Whether votes from `nodes` in `ballot` are enough to choose a value in `slot`.
     #[must_use]
     pub fn is_quorum(&self, slot: Slot, ballot: Ballot, nodes: NodeSet) -> bool {
-        self.voters.choose(slot, ballot, nodes, &self.first, self.gives_up_votes)
+        self.voters.is_quorum(slot, ballot, nodes, &self.initial_quorums, self.gives_up_votes)
     }
 
-    /// The name of a slot for a reader: `s3`, or the command if the slots have owners.
+    /// Returns a display name for `slot`: either its number, as in `s3`, or its command ID if slots have owners.
     #[must_use]
     pub fn name(&self, slot: Slot) -> String {
-        if self.voters.have_owners { CommandId::of(slot).to_string() } else { slot.to_string() }
+        if self.voters.slots_have_owners { CommandId::of(slot).to_string() } else { slot.to_string() }
     }
 
-    /// The voters of `slot`, as far as changes are chosen.
+    /// Returns the quorums of `slot`, according to the membership changes chosen so far.
     #[must_use]
     pub fn of_slot(&self, slot: Slot) -> Quorums {
-        self.voters.of(slot).unwrap_or(self.first)
+        self.voters.quorums_at(slot).unwrap_or(self.initial_quorums)
     }
 
-    /// The members after all chosen changes. `None` if they cannot change.
+    /// Returns the configuration after all chosen membership changes, or `None` if the membership is fixed.
     #[must_use]
     pub const fn configuration(&self) -> Option<&Configuration> {
         self.configuration.as_ref()

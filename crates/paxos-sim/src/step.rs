@@ -1,36 +1,36 @@
-//! The type [`Step`]: a [`Choice`], or one of the events that only the simulation with clocks has.
+//! Defines [`Step`], which extends [`Choice`] with events that only timed simulations and scripts use.
 
 use paxos_process::{NodeId, Process};
 
 use crate::Choice;
 
-/// One thing that happens in a [`World`](crate::World): see [`World::take_step`](crate::World::take_step). The model
-/// checker tries only choices.
+/// One thing that happens in a [`World`](crate::World), applied with [`World::take_step`](crate::World::take_step). The
+/// model checker explores only the steps that are choices.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Step<T, Q> {
-    /// A choice.
+    /// Makes a [`Choice`].
     Choose(Choice<T, Q>),
-    /// A request waits at its node. The node handles it together with its next event, in one call of
+    /// A request is queued at a node, which handles it together with its next event in a single call to
     /// [`step_all`](Process::step_all).
     ///
-    /// Only requests can wait, because the invariants need the state of the process after each message.
+    /// Only requests can be queued, because the invariants need to see the process's state after each message.
     Hold(NodeId, Q),
-    /// An operator copies the disk of a node.
+    /// An operator copies a node's disk.
     Copy(NodeId),
-    /// An operator replaces the disk of a crashed node by its last copy. No protocol survives this, so a real node
-    /// refuses to run when a peer shows that its past is missing.
+    /// An operator replaces a crashed node's disk with its latest copy. No protocol survives this, which is why a real
+    /// node stops when a peer proves that the node has lost part of its past.
     Restore(NodeId),
-    /// A node without unsynced records replaces its log by a checkpoint of its running process, as a real node does.
-    /// This also stores what has no record of its own, such as a snapshot of the application.
+    /// A node with no unsynced records replaces its log with a checkpoint of its running process, as a real node does.
+    /// This also persists state that has no record of its own, such as the application's snapshot.
     Checkpoint(NodeId),
-    /// A node begins a sync, and goes on meanwhile. Its next [`Choice::Sync`] ends the sync. This covers only the
-    /// records from before this step, and only the messages leave that wait for no later record.
+    /// A node starts a sync and keeps running until its next [`Choice::Sync`] completes it. The sync covers only the
+    /// records written before this step, and releases only the messages that aren't waiting for a later record.
     BeginSync(NodeId),
 }
 
 impl<T, Q> Step<T, Q> {
-    /// The choice of this step. For a request that waits, this is the same request without waiting.
+    /// Converts this step into a choice, if it has an equivalent. A queued request becomes an ordinary request.
     #[must_use]
     pub fn into_choice(self) -> Option<Choice<T, Q>> {
         match self {
@@ -44,12 +44,11 @@ impl<T, Q> Step<T, Q> {
 /// The [`Step`] for the timers and requests of the process `P`.
 pub type StepOf<P> = Step<<P as Process>::Timer, <P as Process>::Request>;
 
-/// The steps that consist of these choices.
-pub(crate) fn steps_of<T: Clone, Q: Clone>(path: &[Choice<T, Q>]) -> Vec<Step<T, Q>> {
+pub(crate) fn choices_to_steps<T: Clone, Q: Clone>(path: &[Choice<T, Q>]) -> Vec<Step<T, Q>> {
     path.iter().cloned().map(Step::Choose).collect()
 }
 
-/// The choices of these steps.
-pub(crate) fn choices_of<T, Q>(steps: Vec<Step<T, Q>>) -> Vec<Choice<T, Q>> {
+/// Converts `steps` into choices, dropping those that have no equivalent.
+pub(crate) fn steps_to_choices<T, Q>(steps: Vec<Step<T, Q>>) -> Vec<Choice<T, Q>> {
     steps.into_iter().filter_map(Step::into_choice).collect()
 }

@@ -50,7 +50,7 @@ use paxos_messages::Observed;
 use paxos_process::{NodeId, NodeSet, Process};
 use serde::{Serialize, de::DeserializeOwned};
 
-use crate::{ChoiceOf, Happening, Invariant, Packet, Setting, StepOf, Watch, World, step::choices_of};
+use crate::{ChoiceOf, Happening, Invariant, Packet, Setting, StepOf, Watch, World, step::steps_to_choices};
 
 pub use agenda::Agenda;
 pub use aim::Aim;
@@ -320,7 +320,7 @@ pub fn simulate_under<S: System>(
     watch: &mut dyn Watch<S::Process>,
 ) -> Run<S> {
     let (run, steps) = run_engine(system, conditions, seed, watch);
-    Run { path: choices_of(steps), ..run }
+    Run { path: steps_to_choices(steps), ..run }
 }
 
 /// The same as [`simulate_under`], but also returns the steps with which a [`World`] repeats the run.
@@ -335,7 +335,7 @@ pub fn simulate_steps<S: System>(
     watch: &mut dyn Watch<S::Process>,
 ) -> (Run<S>, Vec<StepOf<S::Process>>) {
     let (run, steps) = run_engine(system, conditions, seed, watch);
-    (Run { path: choices_of(steps.clone()), ..run }, steps)
+    (Run { path: steps_to_choices(steps.clone()), ..run }, steps)
 }
 
 /// Most systems contain a closure, so each has a type of its own. The engine is large, and does not see this type. So

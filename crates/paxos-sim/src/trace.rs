@@ -1,9 +1,9 @@
-//! Traces in the format `paxos-trace/1`: JSON Lines that an external validator can compare with Lamport's
-//! specification.
+//! Writes traces in the `paxos-trace/1` format, a JSON Lines file that an external validator can check against
+//! Lamport's specification.
 //!
-//! The first line contains the format, the acceptors and the *stride*. The stride is higher than the number of every
-//! proposer, and turns a ballot `[round, proposer]` into one integer. If the quorums are not majorities, `quorums1` and
-//! `quorums2` list the smallest quorums of each phase. Each further line is one event:
+//! The first line gives the format, the acceptors and the *stride*. The stride is greater than every proposer's number,
+//! and is used to turn a ballot `[round, proposer]` into a single integer. If the quorums aren't majorities, `quorums1`
+//! and `quorums2` list the minimal quorums of each phase. Every other line is one event:
 //!
 //! | `ev` | fields | written when |
 //! |---|---|---|
@@ -14,20 +14,20 @@
 //! | `chosen` | `slot`, `val` | a learner considers the slot chosen for the first time |
 //! | `restart` | `promised`, `from`, `votes` | an acceptor has restarted with this state from its disk |
 //!
-//! `from` is the first slot that an event concerns. Ballots are opened and promised for all slots, so it is 0 in `1a`.
-//! In `1b` and `restart` it is above 0 only if the acceptor has removed its votes in the slots below, because they are
-//! chosen. The installation of a snapshot has no event, because it is not a step of the specification: it only tells a
-//! learner which values are chosen.
+//! `from` is the first slot that an event covers. Ballots are opened and promised for all slots, so it is always 0 in
+//! `1a`. In `1b` and `restart`, it is greater than 0 only if the acceptor has discarded its votes in the earlier slots
+//! because they are chosen. Installing a snapshot produces no event, because it isn't a step of the specification: it
+//! only informs a learner of which values are chosen.
 //!
-//! `val` is the text form of a value. Two values of a run can have the same text, such as two long values of the same
-//! length. Then the second one gets the suffix `~2`, because a validator must be able to distinguish them.
+//! `val` is the value's text. Two values in a run can have the same text, for example if they are long and of equal
+//! length. The second one then gets the suffix `~2`, so that a validator can tell them apart.
 //!
-//! All events have `node` and `run`, because a file can contain many runs. An identical repetition has `"dup":true`.
-//! There are no null values. A missing ballot is `[]`.
+//! Every event has `node` and `run` fields, because a file can contain many runs. An exact duplicate of an earlier
+//! event is marked with `"dup":true`. The format has no null values, and an absent ballot is written as `[]`.
 //!
-//! Refusals and confirmations promise nothing, so they are not written. A repeated promise is not written either if it
-//! only begins at another slot and reports the same votes. In the specification, acceptors never lose their state. So a
-//! run is written only until a disk is lost.
+//! Refusals and confirmations promise nothing, so they are omitted. So is a retransmitted promise that starts at a
+//! different slot but otherwise reports the same votes. Acceptors in the specification never lose their state, so a
+//! run's trace ends when a disk is lost.
 
 use std::{
     collections::BTreeMap,
@@ -44,136 +44,146 @@ use serde_json::{Value as Json, json};
 
 use crate::{Happening, Watch, fingerprint::fingerprint};
 
-/// Writes a trace while a run happens.
+/// A [`Watch`] that writes a `paxos-trace/1` trace of a run, for an external validator to check.
 #[derive(Debug)]
 pub struct Trace<W> {
     lines: JsonLines<W>,
     run: u64,
-    /// The events that were written in this run, each with its key. A second event with the same key is a repetition.
-    written: BTreeMap<String, Json>,
-    names: Names,
-    /// Whether a disk was lost in this run.
-    is_over: bool,
+    /// The events written in this run, indexed by [`event_key`]. A later event with the same key is a duplicate.
+    written_events: BTreeMap<String, Json>,
+    value_names: ValueNames,
+    /// Whether a disk has been lost in this run, after which nothing more is written.
+    has_lost_disk: bool,
 }
 
 impl<W: Write> Trace<W> {
-    /// Starts a trace of a cluster of `members` with majorities.
+    /// Starts a trace for a cluster of `members` that uses majority quorums.
     pub fn new(out: W, members: NodeSet) -> Self {
-        Self::begin_with(out, &meta(members))
+        Self::with_header(out, &header_json(members))
     }
 
-    /// Starts a trace of a cluster with these quorums.
+    /// Starts a trace for a cluster that uses `quorums`.
     ///
     /// # Panics
     ///
-    /// If the quorums are not majorities and the cluster has more than 16 members, because the list of the quorums
-    /// would be too long.
+    /// If the quorums aren't majorities and the cluster has more than 16 members, because there would be too many
+    /// quorums to list.
     pub fn with_quorums(out: W, quorums: &Quorums) -> Self {
         let members = quorums.members();
-        let mut meta = meta(members);
+        let mut header = header_json(members);
         if Quorums::majority(members).as_ref() != Ok(quorums) {
-            meta["quorums1"] = json!(smallest(members, |nodes| quorums.is_phase1(nodes)));
-            meta["quorums2"] = json!(smallest(members, |nodes| quorums.is_phase2(nodes)));
+            header["quorums1"] = json!(minimal_quorums(members, |nodes| quorums.is_phase1(nodes)));
+            header["quorums2"] = json!(minimal_quorums(members, |nodes| quorums.is_phase2(nodes)));
         }
-        Self::begin_with(out, &meta)
+        Self::with_header(out, &header)
     }
 
-    /// Starts a trace of one run without the first line of the file. Use this to make many runs at the same time, and
-    /// join their traces afterwards.
+    /// Starts a trace of a single run, without the file's header line. Use this to simulate many runs in parallel and
+    /// concatenate their traces afterwards.
     pub const fn of_run(out: W, run: u64) -> Self {
         Self {
             lines: JsonLines::new(out),
             run,
-            written: BTreeMap::new(),
-            names: Names(BTreeMap::new()),
-            is_over: false,
+            written_events: BTreeMap::new(),
+            value_names: ValueNames(BTreeMap::new()),
+            has_lost_disk: false,
         }
     }
 
-    fn begin_with(out: W, meta: &Json) -> Self {
+    fn with_header(out: W, header: &Json) -> Self {
         let mut trace = Self::of_run(out, 0);
-        trace.lines.write(meta);
+        trace.lines.write(header);
         trace
     }
 
-    /// Starts another run.
+    /// Starts a new run with the number `run` in the same trace.
     pub fn begin(&mut self, run: u64) {
         self.run = run;
-        self.written.clear();
-        self.names = Names::default();
-        self.is_over = false;
+        self.written_events.clear();
+        self.value_names = ValueNames::default();
+        self.has_lost_disk = false;
     }
 
-    /// Ends the trace.
+    /// Finishes the trace and returns the underlying writer.
     ///
     /// # Errors
     ///
-    /// The first write error.
+    /// Returns the first write error, if any occurred.
     pub fn finish(self) -> io::Result<W> {
         self.lines.finish()
     }
 
-    fn event(&mut self, node: NodeId, mut event: Json) {
-        self.sign(node, &mut event);
-        let (ev, about) = (event["ev"].clone(), about(&event));
-        match self.written.get(&about) {
-            _ if ev == "restart" => {}
-            None => _ = self.written.insert(about, event.clone()),
-            Some(_) if ev == "chosen" => return, // a restarted learner has learned it again: not the first time
-            Some(before) if ev == "1b" && *before != event => {
-                if tells_the_same(before, &event) {
+    /// Writes `event`, unless it is redundant. A duplicate of an earlier event is marked as such.
+    fn write_event(&mut self, node: NodeId, mut event: Json) {
+        self.add_node_and_run(node, &mut event);
+        let kind = event["ev"].clone();
+        let key = event_key(&event);
+
+        match self.written_events.get(&key) {
+            _ if kind == "restart" => {}
+            None => _ = self.written_events.insert(key, event.clone()),
+            Some(_) if kind == "chosen" => return, // a restarted learner has relearned the value
+            Some(original) if kind == "1b" && *original != event => {
+                if report_same_votes(original, &event) {
                     return;
                 }
-                // The second promise reports other votes. The specification does not allow this, so the trace must show
-                // it.
+                // This promise reports different votes from the first one. The specification forbids that, so the trace
+                // must show it.
             }
-            Some(before) => {
-                event.clone_from(before);
+            Some(original) => {
+                event.clone_from(original);
                 event["dup"] = json!(true);
             }
         }
+
         self.lines.write(&event);
     }
 
-    fn sign(&self, node: NodeId, event: &mut Json) {
+    fn add_node_and_run(&self, node: NodeId, event: &mut Json) {
         event["node"] = json!(node.to_string());
         event["run"] = json!(self.run);
     }
 
-    /// A disk can contain promises and votes that the node had not sent before it crashed. The event of the restart
-    /// contains them, so a later event for them is a repetition.
-    fn told_by_restart(&mut self, node: NodeId, mut event: Json) {
-        self.sign(node, &mut event);
-        self.written.entry(about(&event)).or_insert(event);
+    /// Remembers `event` as if it had been written.
+    ///
+    /// A disk can hold promises and votes that the node hadn't sent before it crashed. The `restart` event already
+    /// reports them, so sending one of them later counts as a duplicate.
+    fn mark_as_written(&mut self, node: NodeId, mut event: Json) {
+        self.add_node_and_run(node, &mut event);
+        self.written_events.entry(event_key(&event)).or_insert(event);
     }
 }
 
 impl<P: Observed<Decree: Display>, W: Write> Watch<P> for Trace<W> {
     fn see(&mut self, happening: Happening<'_, P>) {
         match happening {
-            _ if self.is_over => {}
-            Happening::Lost(_) => self.is_over = true,
+            _ if self.has_lost_disk => {}
+            Happening::Lost(_) => self.has_lost_disk = true,
             Happening::Fact(node, fact) => {
                 if let Fact::VotedAll { ballot, from, values } = fact {
                     for (slot, value) in (from.0..).zip(values) {
-                        let vote = self.names.vote(*ballot, Slot(slot), value);
-                        self.event(node, vote);
+                        let vote = self.value_names.vote_event(*ballot, Slot(slot), value);
+                        self.write_event(node, vote);
                     }
-                } else if let Some(line) = self.names.fact(fact) {
-                    self.event(node, line);
+                } else if let Some(event) = self.value_names.fact_event(fact) {
+                    self.write_event(node, event);
                 }
             }
             Happening::Restarted(node, memory) => {
-                let promised = memory.promised.map_or_else(|| json!([]), ballot);
-                let votes = self.names.votes(&memory.votes);
-                self.event(node, json!({"ev": "restart", "promised": promised, "from": memory.from.0, "votes": votes}));
+                let promised = memory.promised.map_or_else(|| json!([]), ballot_json);
+                let votes = self.value_names.votes_json(&memory.votes);
+                self.write_event(
+                    node,
+                    json!({"ev": "restart", "promised": promised, "from": memory.from.0, "votes": votes}),
+                );
+
                 for (slot, vote) in &memory.votes {
-                    let vote = self.names.vote(vote.ballot, *slot, &vote.value);
-                    self.told_by_restart(node, vote);
+                    let vote = self.value_names.vote_event(vote.ballot, *slot, &vote.value);
+                    self.mark_as_written(node, vote);
                 }
                 if let Some(promised) = memory.promised {
-                    let promise = self.names.promise(promised, memory.from, &memory.votes);
-                    self.told_by_restart(node, promise);
+                    let promise = self.value_names.promise_event(promised, memory.from, &memory.votes);
+                    self.mark_as_written(node, promise);
                 }
             }
             _ => {}
@@ -181,92 +191,106 @@ impl<P: Observed<Decree: Display>, W: Write> Watch<P> for Trace<W> {
     }
 }
 
-/// The key of an event. It leaves out the fields that can differ in a repetition. When a proposal is repeated, more
-/// acceptors may have promised, but it was made with the promises of the first time.
-fn about(event: &Json) -> String {
-    let mut about = event.clone();
-    for (of, name) in [("1b", "votes"), ("1b", "from"), ("2a", "q")] {
-        if event["ev"] == of {
-            about[name] = json!(0);
+/// Returns the key that identifies duplicates of `event`. It blanks out the fields that can differ in a retransmission.
+/// For example, more acceptors may have promised by the time a proposal is retransmitted, but the proposal is still
+/// based on the original promises.
+fn event_key(event: &Json) -> String {
+    let mut key = event.clone();
+    for (kind, field) in [("1b", "votes"), ("1b", "from"), ("2a", "q")] {
+        if event["ev"] == kind {
+            key[field] = json!(0);
         }
     }
-    about.to_string()
+    key.to_string()
 }
 
-/// Whether two promises of one ballot report the same votes in the slots that both cover. In the meantime, the acceptor
-/// may have learned that more slots are chosen, or it may have restarted and lost this knowledge.
-fn tells_the_same(first: &Json, second: &Json) -> bool {
-    let from = first["from"].as_u64().max(second["from"].as_u64());
-    let told = |report: &Json| -> Vec<Json> {
-        let votes = report["votes"].as_array().into_iter().flatten();
-        votes.filter(|vote| from <= vote["slot"].as_u64()).cloned().collect()
+/// Whether two promises for the same ballot report the same votes in the slots that both cover. They can cover
+/// different slots, because in between the acceptor may have learned that more slots are chosen, or forgotten that in a
+/// restart.
+fn report_same_votes(first: &Json, second: &Json) -> bool {
+    let first_shared_slot = first["from"].as_u64().max(second["from"].as_u64());
+    let shared_votes = |promise: &Json| -> Vec<Json> {
+        let votes = promise["votes"].as_array().into_iter().flatten();
+        votes.filter(|vote| vote["slot"].as_u64() >= first_shared_slot).cloned().collect()
     };
-    told(first) == told(second)
+    shared_votes(first) == shared_votes(second)
 }
 
-fn meta(members: NodeSet) -> Json {
+fn header_json(members: NodeSet) -> Json {
     let stride = members.iter().map(|node| u32::from(node.0) + 1).max().unwrap_or(1);
-    json!({"ev": "meta", "format": "paxos-trace/1", "acceptors": names(members), "stride": stride})
+    json!({"ev": "meta", "format": "paxos-trace/1", "acceptors": node_names(members), "stride": stride})
 }
 
-/// The minimal quorums: without any one of its members, such a set is no longer enough.
-fn smallest(members: NodeSet, is_enough: impl Fn(NodeSet) -> bool) -> Vec<Vec<String>> {
+/// Lists the minimal quorums, which stop being quorums if any one node is removed.
+fn minimal_quorums(members: NodeSet, is_quorum: impl Fn(NodeSet) -> bool) -> Vec<Vec<String>> {
     assert!(members.len() <= 16, "cannot list the quorums of {} nodes: the limit is 16 nodes", members.len());
-    let is_smallest = |nodes: &NodeSet| is_enough(*nodes) && nodes.iter().all(|node| !is_enough(nodes.without(node)));
-    members.subsets().filter(is_smallest).map(names).collect()
+    let is_minimal = |nodes: &NodeSet| is_quorum(*nodes) && nodes.iter().all(|node| !is_quorum(nodes.without(node)));
+    members.subsets().filter(is_minimal).map(node_names).collect()
 }
 
-/// The names of the values of a run. Values with the same text are numbered in the order in which they appeared.
+/// Gives each value in a run a unique name. It maps each text to the fingerprints of the values that have that text, in
+/// order of first appearance.
 #[derive(Clone, Debug, Default)]
-struct Names(BTreeMap<String, Vec<u64>>);
+struct ValueNames(BTreeMap<String, Vec<u64>>);
 
-impl Names {
-    fn of<V: Display + Hash>(&mut self, value: &V) -> String {
-        let (text, value) = (value.to_string(), fingerprint(value));
-        let alike = self.0.entry(text.clone()).or_default();
-        let position = alike.iter().position(|known| *known == value).unwrap_or_else(|| {
-            alike.push(value);
-            alike.len() - 1
+impl ValueNames {
+    fn name_of<V: Display + Hash>(&mut self, value: &V) -> String {
+        let text = value.to_string();
+        let hash = fingerprint(value);
+
+        let known_hashes = self.0.entry(text.clone()).or_default();
+        let position = known_hashes.iter().position(|known_hash| *known_hash == hash).unwrap_or_else(|| {
+            known_hashes.push(hash);
+            known_hashes.len() - 1
         });
+
         if position == 0 { text } else { format!("{text}~{}", position + 1) }
     }
 
-    fn fact<V: Display + Hash>(&mut self, fact: &Fact<V>) -> Option<Json> {
+    /// Converts `fact` into a trace event, if the format has one for it.
+    fn fact_event<V: Display + Hash>(&mut self, fact: &Fact<V>) -> Option<Json> {
         Some(match fact {
-            Fact::Opened { ballot: bal } => json!({"ev": "1a", "bal": ballot(*bal), "from": 0}),
-            Fact::Promised { ballot: bal, from, votes } => self.promise(*bal, *from, votes),
-            Fact::Proposed { slot, ballot: bal, value, quorum } => json!({
-                "ev": "2a", "bal": ballot(*bal), "slot": slot.0, "val": self.of(value), "q": names(*quorum)
+            Fact::Opened { ballot } => json!({"ev": "1a", "bal": ballot_json(*ballot), "from": 0}),
+            Fact::Promised { ballot, from, votes } => self.promise_event(*ballot, *from, votes),
+            Fact::Proposed { slot, ballot, value, quorum } => json!({
+                "ev": "2a",
+                "bal": ballot_json(*ballot),
+                "slot": slot.0,
+                "val": self.name_of(value),
+                "q": node_names(*quorum)
             }),
-            Fact::Voted { slot, vote } => self.vote(vote.ballot, *slot, &vote.value),
-            Fact::Learned { slot, value } => json!({"ev": "chosen", "slot": slot.0, "val": self.of(value)}),
-            // Snapshots and reads are not steps of the specification.
+            Fact::Voted { slot, vote } => self.vote_event(vote.ballot, *slot, &vote.value),
+            Fact::Learned { slot, value } => json!({"ev": "chosen", "slot": slot.0, "val": self.name_of(value)}),
+            // The specification has no steps for snapshots, reads, dependencies or execution.
             Fact::Installed { .. } | Fact::Answered { .. } | Fact::Depends { .. } | Fact::Executed { .. } => {
                 return None;
             }
-            Fact::VotedAll { .. } | Fact::All(_) => return None, // each part has its own line
+            Fact::VotedAll { .. } | Fact::All(_) => return None, // each part is written separately
         })
     }
 
-    fn promise<V: Display + Hash>(&mut self, bal: Ballot, from: Slot, votes: &[(Slot, Vote<V>)]) -> Json {
-        json!({"ev": "1b", "bal": ballot(bal), "from": from.0, "votes": self.votes(votes)})
+    fn promise_event<V: Display + Hash>(&mut self, ballot: Ballot, from: Slot, votes: &[(Slot, Vote<V>)]) -> Json {
+        json!({"ev": "1b", "bal": ballot_json(ballot), "from": from.0, "votes": self.votes_json(votes)})
     }
 
-    fn vote<V: Display + Hash>(&mut self, bal: Ballot, slot: Slot, value: &V) -> Json {
-        json!({"ev": "2b", "bal": ballot(bal), "slot": slot.0, "val": self.of(value)})
+    fn vote_event<V: Display + Hash>(&mut self, ballot: Ballot, slot: Slot, value: &V) -> Json {
+        json!({"ev": "2b", "bal": ballot_json(ballot), "slot": slot.0, "val": self.name_of(value)})
     }
 
-    fn votes<V: Display + Hash>(&mut self, votes: &[(Slot, Vote<V>)]) -> Json {
-        let vote = |(slot, vote): &(Slot, Vote<V>)| json!({"slot": slot.0, "bal": ballot(vote.ballot), "val": self.of(&vote.value)});
-        votes.iter().map(vote).collect()
+    fn votes_json<V: Display + Hash>(&mut self, votes: &[(Slot, Vote<V>)]) -> Json {
+        let to_json = |(slot, vote): &(Slot, Vote<V>)| {
+            let name = self.name_of(&vote.value);
+            json!({"slot": slot.0, "bal": ballot_json(vote.ballot), "val": name})
+        };
+        votes.iter().map(to_json).collect()
     }
 }
 
-fn ballot(ballot: Ballot) -> Json {
+fn ballot_json(ballot: Ballot) -> Json {
     json!([ballot.round, ballot.node.0])
 }
 
-fn names(nodes: NodeSet) -> Vec<String> {
+fn node_names(nodes: NodeSet) -> Vec<String> {
     nodes.iter().map(|node| node.to_string()).collect()
 }
 
@@ -274,11 +298,11 @@ fn names(nodes: NodeSet) -> Vec<String> {
 mod tests {
     use super::*;
 
-    /// A value that is shown only by its length, as long values are.
+    /// A value that displays only its length, as long values do.
     #[derive(Hash)]
-    struct Long(&'static str);
+    struct LongValue(&'static str);
 
-    impl Display for Long {
+    impl Display for LongValue {
         fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
             write!(f, "<{} bytes>", self.0.len())
         }
@@ -286,8 +310,8 @@ mod tests {
 
     #[test]
     fn values_with_the_same_text_have_different_names() {
-        let mut names = Names::default();
-        let named = ["aa", "bb", "c", "bb", "aa"].map(|value| names.of(&Long(value)));
-        assert_eq!(named, ["<2 bytes>", "<2 bytes>~2", "<1 bytes>", "<2 bytes>~2", "<2 bytes>"]);
+        let mut value_names = ValueNames::default();
+        let names = ["aa", "bb", "c", "bb", "aa"].map(|value| value_names.name_of(&LongValue(value)));
+        assert_eq!(names, ["<2 bytes>", "<2 bytes>~2", "<1 bytes>", "<2 bytes>~2", "<2 bytes>"]);
     }
 }

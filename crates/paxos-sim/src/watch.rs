@@ -1,12 +1,13 @@
-//! The events of a run, for code that observes it: scripts print them, traces write them, and diagrams draw them.
+//! The observer interface for runs. A [`Watch`] receives each event as it happens, which is how scripts print their
+//! results, traces are written and diagrams are drawn.
 
 use std::time::Duration;
 
 use paxos_messages::{Fact, Memory, Observed};
 use paxos_process::NodeId;
 
-/// A message in flight. Packets can be compared, because a world keeps its messages sorted. Their order says nothing
-/// about when they arrive.
+/// A message in flight, with its sender and receiver. Packets are ordered only so that a world can keep them sorted,
+/// and the order has no bearing on when they arrive.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Packet<M> {
     /// The sender.
@@ -17,46 +18,46 @@ pub struct Packet<M> {
     pub message: M,
 }
 
-/// An event of a run. Each [`Watch`] gets it when it happens.
+/// An event in a run, as reported to a [`Watch`].
 #[derive(Debug)]
 pub enum Happening<'a, P: Observed> {
     /// A message was sent.
     Sent(&'a Packet<P::Message>),
-    /// A copy of the next message that arrives stays in flight.
+    /// A message is about to be delivered, and a copy of it will stay in flight.
     Duplicated(&'a Packet<P::Message>),
-    /// A message has arrived.
+    /// A message was delivered.
     Delivered(&'a Packet<P::Message>),
     /// A message was lost.
     Dropped(&'a Packet<P::Message>),
-    /// The application of a node has sent a request.
+    /// A node received a request from its application.
     Asked(NodeId, &'a P::Request),
-    /// A node has set or restarted a timer. The code that runs the world decides when the timer fires.
+    /// A node set or restarted a timer. The code that runs the world decides when the timer fires.
     TimerSet(NodeId, P::Timer),
-    /// A timer has fired.
+    /// A timer fired.
     Fired(NodeId, P::Timer),
-    /// A node has written a record. It is stable when the node syncs.
+    /// A node wrote a record, which becomes durable when the node syncs.
     Wrote(NodeId, &'a P::Record),
-    /// A sync of a node has ended. All its records are stable, except those after a
+    /// A node completed a sync. All its records are now durable, except any written after a
     /// [`Step::BeginSync`](crate::Step::BeginSync).
     Synced(NodeId),
-    /// A node has delivered an output to its application.
+    /// A node delivered an output to its application.
     Told(NodeId, &'a P::Output),
-    /// A node has stopped, and has lost this many unsynced records.
+    /// A node crashed and lost the given number of unsynced records.
     Crashed(NodeId, usize),
-    /// A crashed node has lost its disk.
+    /// A crashed node lost its disk.
     Lost(NodeId),
-    /// A node has restarted, with this state from its disk.
+    /// A node restarted with the given state from its disk.
     Restarted(NodeId, &'a Memory<P::Decree>),
-    /// The link from one node to another is cut.
+    /// The link from the first node to the second was cut.
     Cut(NodeId, NodeId),
-    /// The link from one node to another works again.
+    /// The link from the first node to the second was restored.
     Healed(NodeId, NodeId),
-    /// A fact has become true, because its message is sent now or its output was delivered. If the message must wait
-    /// for a sync, so does the fact.
+    /// A node established a fact by sending a message or delivering an output. If the message has to wait for a sync,
+    /// so does the fact.
     Fact(NodeId, &'a Fact<P::Decree>),
 }
 
-/// Copies the references, so that several watchers can use them.
+/// An event holds only references and small values, so it is cheap to copy to several observers.
 impl<P: Observed> Clone for Happening<'_, P> {
     fn clone(&self) -> Self {
         *self
@@ -65,16 +66,16 @@ impl<P: Observed> Clone for Happening<'_, P> {
 
 impl<P: Observed> Copy for Happening<'_, P> {}
 
-/// Observes the events of a run. `()` observes nothing.
+/// An observer of the events in a run. Use `()` to ignore them.
 ///
-/// A [`World`](crate::World) calls each observer as a `dyn Watch`. There are many protocols and many observers, and
-/// compiling a world for each pair would take minutes.
+/// A [`World`](crate::World) calls its observer through `dyn Watch`, because there are many protocols and many
+/// observers, and compiling a world for every combination would take minutes.
 pub trait Watch<P: Observed> {
-    /// Called for each event, when it happens.
+    /// Called for each event as it happens.
     fn see(&mut self, happening: Happening<'_, P>);
 
-    /// All following events happen at this time, counted from the beginning of the run. Not called in runs without a
-    /// clock. The default does nothing.
+    /// Sets the time of the events that follow, measured from the start of the run. It isn't called in runs without a
+    /// clock, and does nothing by default.
     fn at(&mut self, _now: Duration) {}
 }
 
@@ -82,7 +83,7 @@ impl<P: Observed> Watch<P> for () {
     fn see(&mut self, _: Happening<'_, P>) {}
 }
 
-/// Keeps the outputs of all nodes, in order.
+/// Collects the outputs of all nodes in order.
 impl<P: Observed> Watch<P> for Vec<(NodeId, P::Output)> {
     fn see(&mut self, happening: Happening<'_, P>) {
         if let Happening::Told(id, output) = happening {

@@ -1,7 +1,8 @@
-//! The world: a cluster between two events, and what each choice does to it.
+//! Defines [`World`], the state of a simulated cluster, along with the choices that are possible in it and what each of
+//! them does.
 
-mod carry_out;
 mod commuting;
+mod driver;
 mod links;
 mod steps;
 
@@ -23,7 +24,7 @@ use crate::{
     node::Node,
 };
 
-/// A cluster between two events. It can be cloned cheaply, because unchanged parts are shared.
+/// The state of a simulated cluster between two events. Cloning is cheap, because clones share their unchanged parts.
 #[derive(Debug)]
 pub struct World<P: Observed> {
     setting: Arc<Setting>,
@@ -31,157 +32,178 @@ pub struct World<P: Observed> {
     network: Vec<Packet<P::Message>>,
     history: Arc<History<P::Decree>>,
     spent: Spent,
-    /// The sum of the fingerprints of the messages in flight.
-    flying: u64,
-    /// The first and the last slot with new messages since the last check of the invariants.
-    unchecked: Option<(Slot, Slot)>,
+    /// The wrapping sum of the fingerprints of the messages in flight.
+    network_fingerprint: u64,
+    /// The inclusive range of slots that have had new messages since the invariants were last checked.
+    unchecked_slots: Option<(Slot, Slot)>,
 }
 
 impl<P: Observed + Clone + Hash> World<P> {
-    /// Creates a cluster with the members of `setting`. `make` creates the process of each node, and all nodes are
-    /// started. If the members of a log can change, its processes may begin with fewer: the others can join later.
-    pub fn new(setting: Setting, make: impl Fn(NodeId) -> P) -> Self {
-        Self::start(setting, &make)
+    /// Creates a cluster with the members in `setting` and starts all its nodes. `make_process` creates each node's
+    /// process. If a log supports membership changes, its processes may start with fewer members and let the other
+    /// nodes join later.
+    pub fn new(setting: Setting, make_process: impl Fn(NodeId) -> P) -> Self {
+        Self::new_dyn(setting, &make_process)
     }
 
     #[inline(never)]
-    fn start(setting: Setting, make: &dyn Fn(NodeId) -> P) -> Self {
-        let nodes: Vec<_> = setting.quorums.members().iter().map(|id| Arc::new(Node::new(id, make(id)))).collect();
+    fn new_dyn(setting: Setting, make_process: &dyn Fn(NodeId) -> P) -> Self {
+        let nodes: Vec<_> =
+            setting.quorums.members().iter().map(|id| Arc::new(Node::new(id, make_process(id)))).collect();
+
         let mut history = History::new(P::unasked());
-        let first = nodes[0].process.first_members().and_then(|text| text.parse::<Members>().ok());
-        history.voters.first = first.filter(|first| first.voters() != setting.quorums.members());
-        (history.gives_up_votes, history.promises_each_slot) = (P::GIVES_UP_VOTES, P::PROMISES_EACH_SLOT);
-        history.voters.have_owners = P::HAS_OWNERS;
-        let (setting, network, history) = (Arc::new(setting), Vec::new(), Arc::new(history));
-        let mut world = Self { setting, nodes, network, history, spent: Spent::default(), flying: 0, unchecked: None };
+        let initial_members = nodes[0].process.first_members().and_then(|text| text.parse::<Members>().ok());
+        history.voters.initial_members =
+            initial_members.filter(|members| members.voters() != setting.quorums.members());
+        history.gives_up_votes = P::GIVES_UP_VOTES;
+        history.promises_each_slot = P::PROMISES_EACH_SLOT;
+        history.voters.slots_have_owners = P::HAS_OWNERS;
+
+        let mut world = Self {
+            setting: Arc::new(setting),
+            nodes,
+            network: Vec::new(),
+            history: Arc::new(history),
+            spent: Spent::default(),
+            network_fingerprint: 0,
+            unchecked_slots: None,
+        };
         for position in 0..world.nodes.len() {
             world.step(position, Event::Start, &mut ());
         }
         world
     }
 
-    /// The messages in flight, sorted.
+    /// Returns the messages in flight, in sorted order.
     #[must_use]
     pub fn network(&self) -> &[Packet<P::Message>] {
         &self.network
     }
 
-    /// All messages and outputs of the run that matter for safety.
+    /// Returns the history of the run, which holds all the messages and outputs that matter for safety.
     #[must_use]
     pub fn history(&self) -> &History<P::Decree> {
         &self.history
     }
 
-    /// The settings of this world.
+    /// Returns this world's settings.
     #[must_use]
     pub fn setting(&self) -> &Setting {
         &self.setting
     }
 
-    /// The process of a node. If the node is down, this is the state that a restart would restore.
+    /// Returns a node's process. If the node is down, this is the state that a restart would restore.
     ///
     /// # Panics
     ///
     /// If there is no such node.
     #[must_use]
     pub fn process(&self, id: NodeId) -> &P {
-        &self.nodes[self.known(id)].process
+        &self.nodes[self.expect_position(id)].process
     }
 
-    /// Whether a node is running. Also false if there is no such node.
+    /// Whether a node is running. Returns false if there is no such node.
     #[must_use]
     pub fn is_up(&self, id: NodeId) -> bool {
-        self.position(id).is_some_and(|position| self.nodes[position].up)
+        self.position(id).is_some_and(|position| self.nodes[position].is_up)
     }
 
-    /// The timers of a node that are set.
+    /// Returns a node's pending timers.
     #[must_use]
     pub fn timers(&self, id: NodeId) -> &[P::Timer] {
         self.position(id).map_or(&[], |position| &self.nodes[position].timers)
     }
 
-    /// Whether a node has written records that a crash would destroy.
+    /// Whether a node has unsynced records, which a crash would lose.
     #[must_use]
     pub fn has_unsynced(&self, id: NodeId) -> bool {
-        0 < self.unsynced(id)
+        self.unsynced(id) > 0
     }
 
-    /// The first of `invariants` that is violated.
+    /// Returns the first of `invariants` that is violated, if any.
     #[must_use]
     #[inline(never)]
     pub fn violated(&self, invariants: &[Invariant]) -> Option<Invariant> {
         invariants.iter().copied().find(|invariant| !invariant.holds(&self.history, &self.setting.quorums))
     }
 
-    /// The same as [`violated`](Self::violated), but checks only slots with new messages since the last call. Use it
-    /// after every choice: a log has hundreds of slots, and a choice concerns only a few.
+    /// Like [`violated`](Self::violated), but checks only the slots that have had new messages since the last call. Use
+    /// this when checking after every choice, because a log has hundreds of slots and a choice affects only a few.
     #[must_use]
     #[inline(never)]
     pub fn newly_violated(&mut self, invariants: &[Invariant]) -> Option<Invariant> {
         self.all_newly_violated(invariants).next()
     }
 
-    /// The same as [`newly_violated`](Self::newly_violated), but returns all violated invariants.
+    /// Like [`newly_violated`](Self::newly_violated), but returns all the violated invariants.
     pub(crate) fn all_newly_violated(&mut self, invariants: &[Invariant]) -> impl Iterator<Item = Invariant> {
-        if let Some(slots) = self.unchecked.filter(|slots| self.history.is_crowded(*slots)) {
-            Arc::make_mut(&mut self.history).thin_out(slots, &self.setting.quorums);
+        if let Some(slots) = self.unchecked_slots
+            && self.history.needs_pruning(slots)
+        {
+            Arc::make_mut(&mut self.history).prune(slots, &self.setting.quorums);
         }
-        let (part, quorums) = (self.history.part_of(self.unchecked.take()), &self.setting.quorums);
-        invariants.iter().copied().filter(move |invariant| !invariant.holds_for(&part, quorums))
+
+        let view = self.history.view(self.unchecked_slots.take());
+        let quorums = &self.setting.quorums;
+        invariants.iter().copied().filter(move |invariant| !invariant.holds_in_view(&view, quorums))
     }
 
-    /// The reason why `choice` is not possible now. `None` if it is possible.
+    /// Returns the reason why `choice` is impossible in the current state, or `None` if it is possible.
     #[must_use]
     #[inline(never)]
     pub fn obstacle(&self, choice: &ChoiceOf<P>) -> Option<String> {
-        let must_be = |up: bool, id: &NodeId| match self.position(*id) {
+        let require_state = |should_be_up: bool, id: &NodeId| match self.position(*id) {
             None => Some(format!("there is no node {id}")),
-            Some(position) if self.nodes[position].up == up => None,
-            Some(_) => Some(format!("{id} {}", if up { "is down" } else { "hasn't crashed" })),
+            Some(position) if self.nodes[position].is_up == should_be_up => None,
+            Some(_) => Some(format!("{id} {}", if should_be_up { "is down" } else { "hasn't crashed" })),
         };
+        let require_up = |id: &NodeId| require_state(true, id);
+        let require_down = |id: &NodeId| require_state(false, id);
+
         match choice {
             Choice::Deliver(index) | Choice::Duplicate(index) | Choice::Drop(index) => match self.network.get(*index) {
-                None => Some(no_such_message(*index, self.network.len())),
+                None => Some(no_such_message_error(*index, self.network.len())),
                 Some(_) if matches!(choice, Choice::Drop(_)) => None,
                 Some(Packet { from, to, .. }) if self.is_cut(*from, *to) => {
                     Some(format!("the link {from} → {to} is cut"))
                 }
-                Some(packet) => must_be(true, &packet.to),
+                Some(packet) => require_up(&packet.to),
             },
-            Choice::Fire(id, timer) => must_be(true, id).or_else(|| {
+            Choice::Fire(id, timer) => require_up(id).or_else(|| {
                 (!self.timers(*id).contains(timer)).then(|| format!("{id} has not set the timer {timer:?}"))
             }),
             Choice::Sync(id) => {
-                must_be(true, id).or_else(|| (!self.has_unsynced(*id)).then(|| format!("{id} has nothing to sync")))
+                require_up(id).or_else(|| (!self.has_unsynced(*id)).then(|| format!("{id} has nothing to sync")))
             }
-            Choice::Request(id, _) | Choice::Crash(id) => must_be(true, id),
-            Choice::CrashKeeping(id, kept) => must_be(true, id).or_else(|| {
+            Choice::Request(id, _) | Choice::Crash(id) => require_up(id),
+            Choice::CrashKeeping(id, kept) => require_up(id).or_else(|| {
                 let unsynced = self.unsynced(*id);
-                (unsynced < *kept).then(|| format!("{id} doesn't have that many unsynced records (it has {unsynced})"))
+                (*kept > unsynced).then(|| format!("{id} doesn't have that many unsynced records (it has {unsynced})"))
             }),
-            Choice::Restart(id) => must_be(false, id),
-            Choice::Lose(id) => must_be(false, id).or_else(|| {
-                let rule = self.disk(*id).without_memory(0);
-                rule.is_none().then(|| "this protocol can't recover from a lost disk".to_owned())
+            Choice::Restart(id) => require_down(id),
+            Choice::Lose(id) => require_down(id).or_else(|| {
+                let replacement = self.disk(*id).without_memory(0);
+                replacement.is_none().then(|| "this protocol can't recover from a lost disk".to_owned())
             }),
             Choice::Cut(from, to) | Choice::Heal(from, to) => self.link_obstacle(choice, *from, *to),
         }
     }
 
-    /// Applies `choice`.
+    /// Applies `choice` and reports the resulting events to `watch`.
     ///
     /// # Panics
     ///
     /// If there is an [obstacle](Self::obstacle).
     pub fn apply(&mut self, choice: &ChoiceOf<P>, watch: &mut (impl Watch<P> + ?Sized)) {
-        self.carry_out(choice, &mut |happening: Happening<'_, P>| watch.see(happening));
+        self.apply_dyn(choice, &mut |happening: Happening<'_, P>| watch.see(happening));
     }
 
+    /// The body of [`apply`](Self::apply), which is compiled once per protocol rather than once per observer.
     #[inline(never)]
-    fn carry_out(&mut self, choice: &ChoiceOf<P>, watch: &mut dyn Watch<P>) {
+    fn apply_dyn(&mut self, choice: &ChoiceOf<P>, watch: &mut dyn Watch<P>) {
         match choice {
             Choice::Deliver(index) => {
-                let packet = self.take(*index);
+                let packet = self.remove_packet(*index);
                 self.deliver(packet, watch);
             }
             Choice::Duplicate(index) => {
@@ -192,26 +214,26 @@ impl<P: Observed + Clone + Hash> World<P> {
             }
             Choice::Drop(index) => {
                 self.spent.drops = self.spent.drops.saturating_add(1);
-                watch.see(Happening::Dropped(&self.take(*index)));
+                watch.see(Happening::Dropped(&self.remove_packet(*index)));
             }
             Choice::Fire(id, timer) => {
                 self.spent.fires = self.spent.fires.saturating_add(1);
                 watch.see(Happening::Fired(*id, *timer));
-                let position = self.known(*id);
-                self.node(position).unset(*timer);
+                let position = self.expect_position(*id);
+                self.node_mut(position).cancel_timer(*timer);
                 self.step(position, Event::Timeout(*timer), watch);
             }
             Choice::Request(id, request) => {
-                self.note_request(*id, request, watch);
-                self.step(self.known(*id), Event::Request(request.clone()), watch);
+                self.record_request(*id, request, watch);
+                self.step(self.expect_position(*id), Event::Request(request.clone()), watch);
             }
-            Choice::Sync(id) => self.sync(self.known(*id), watch),
-            Choice::Crash(id) => self.crash(self.known(*id), 0, watch),
-            Choice::CrashKeeping(id, kept) => self.crash(self.known(*id), *kept, watch),
-            Choice::Restart(id) => self.restart(self.known(*id), watch),
-            Choice::Lose(id) => self.lose(self.known(*id), watch),
-            Choice::Cut(from, to) => self.cut(*from, *to, watch),
-            Choice::Heal(from, to) => self.heal(*from, *to, watch),
+            Choice::Sync(id) => self.sync(self.expect_position(*id), watch),
+            Choice::Crash(id) => self.crash(self.expect_position(*id), 0, watch),
+            Choice::CrashKeeping(id, kept) => self.crash(self.expect_position(*id), *kept, watch),
+            Choice::Restart(id) => self.restart(self.expect_position(*id), watch),
+            Choice::Lose(id) => self.lose_disk(self.expect_position(*id), watch),
+            Choice::Cut(from, to) => self.cut_link(*from, *to, watch),
+            Choice::Heal(from, to) => self.heal_link(*from, *to, watch),
         }
     }
 
@@ -219,42 +241,46 @@ impl<P: Observed + Clone + Hash> World<P> {
     ///
     /// # Errors
     ///
-    /// The [obstacle](Self::obstacle), if there is one. Then nothing changes.
+    /// Returns the [obstacle](Self::obstacle) if there is one, and leaves the world unchanged.
     pub fn try_apply(&mut self, choice: &ChoiceOf<P>, watch: &mut (impl Watch<P> + ?Sized)) -> Result<(), String> {
-        self.obstacle(choice).map_or(Ok(()), Err)?;
+        if let Some(obstacle) = self.obstacle(choice) {
+            return Err(obstacle);
+        }
         self.apply(choice, watch);
         Ok(())
     }
 
-    /// Syncs all disks and delivers all messages, in order, until nothing more happens. No message is lost and no timer
-    /// fires. Messages to crashed nodes and on cut links stay in flight.
+    /// Syncs all disks and delivers all messages in order until nothing more happens. No messages are dropped and no
+    /// timers fire. Messages to crashed nodes and messages on cut links stay in flight.
     pub fn stabilize(&mut self, watch: &mut (impl Watch<P> + ?Sized)) {
-        while let Some(choice) = self.next_delivery() {
+        while let Some(choice) = self.next_sync_or_delivery() {
             self.apply(&choice, watch);
         }
     }
 
-    /// The next choice of [`stabilize`](Self::stabilize).
-    pub(crate) fn next_delivery(&self) -> Option<ChoiceOf<P>> {
+    /// Returns the choice that [`stabilize`](Self::stabilize) makes next. Syncs come before deliveries.
+    pub(crate) fn next_sync_or_delivery(&self) -> Option<ChoiceOf<P>> {
         let sync = self.nodes.iter().find(|node| !node.unsynced.is_empty()).map(|node| Choice::Sync(node.id));
-        sync.or_else(|| self.network.iter().position(|packet| self.arrives(packet)).map(Choice::Deliver))
+        sync.or_else(|| self.network.iter().position(|packet| self.can_deliver(packet)).map(Choice::Deliver))
     }
 
-    /// Appends the choices that are possible next within `bounds` to `choices`. `CrashKeeping` is never one of them.
+    /// Appends to `choices` every choice that is possible next within `bounds`. These never include `CrashKeeping`.
     ///
-    /// If no more crashes are possible, a node with unsynced records must sync first. This loses nothing, because a
-    /// late sync is then the same as a late message.
+    /// Once no more crashes are allowed, a node with unsynced records must sync before anything else happens. This
+    /// doesn't hide any behaviour, because without crashes a late sync is equivalent to a late message.
     pub fn choices(&self, bounds: &BoundsOf<P>, choices: &mut Vec<ChoiceOf<P>>) {
         let may_crash = self.spent.crashes < bounds.crashes;
         if let Some(node) = self.nodes.iter().find(|node| !may_crash && !node.unsynced.is_empty()) {
             return choices.push(Choice::Sync(node.id));
         }
+
         for (index, packet) in self.network.iter().enumerate() {
-            let repeated = index > 0 && self.network[index - 1] == *packet;
-            let ignores = |node: &Arc<Node<P>>| node.id == packet.to && node.process.ignores(&packet.message);
-            if repeated || !self.arrives(packet) || self.nodes.iter().any(ignores) {
+            let is_duplicate = index > 0 && self.network[index - 1] == *packet;
+            let ignores_packet = |node: &Arc<Node<P>>| node.id == packet.to && node.process.ignores(&packet.message);
+            if is_duplicate || !self.can_deliver(packet) || self.nodes.iter().any(ignores_packet) {
                 continue;
             }
+
             choices.push(Choice::Deliver(index));
             if self.spent.duplicates < bounds.duplicates {
                 choices.push(Choice::Duplicate(index));
@@ -263,14 +289,16 @@ impl<P: Observed + Clone + Hash> World<P> {
                 choices.push(Choice::Drop(index));
             }
         }
-        for position in bounds.window(&self.spent) {
+
+        for position in bounds.request_window(&self.spent) {
             let (id, request) = &bounds.requests[position];
-            if !self.spent.asked(position) && self.is_up(*id) {
+            if !self.spent.is_requested(position) && self.is_up(*id) {
                 choices.push(Choice::Request(*id, request.clone()));
             }
         }
+
         for node in &self.nodes {
-            if !node.up {
+            if !node.is_up {
                 choices.push(Choice::Restart(node.id));
                 if self.spent.losses < bounds.losses && bounds.may_crash.contains(node.id) {
                     choices.push(Choice::Lose(node.id));
@@ -281,32 +309,34 @@ impl<P: Observed + Clone + Hash> World<P> {
                 choices.push(Choice::Sync(node.id));
             }
             if self.spent.fires < bounds.fires && bounds.may_fire.contains(node.id) {
-                choices.extend(node.searched().map(|timer| Choice::Fire(node.id, timer)));
+                choices.extend(node.searched_timers().map(|timer| Choice::Fire(node.id, timer)));
             }
             if may_crash && bounds.may_crash.contains(node.id) {
                 choices.push(Choice::Crash(node.id));
             }
         }
-        self.link_choices(bounds, choices);
+
+        self.append_link_choices(bounds, choices);
     }
 
-    /// The same as [`apply`](Self::apply), but also counts the choice against `bounds`, so that each request is made
-    /// only once.
+    /// Like [`apply`](Self::apply), but also counts the choice against `bounds`, so that each request is made only
+    /// once.
     pub fn apply_within(&mut self, bounds: &BoundsOf<P>, choice: &ChoiceOf<P>, watch: &mut (impl Watch<P> + ?Sized)) {
         if let Choice::Request(id, request) = choice {
-            let fresh = |position: &usize| {
-                let (node, asked) = &bounds.requests[*position];
-                node == id && asked == request && !self.spent.asked(*position)
+            let is_unused_match = |position: &usize| {
+                let (target, candidate) = &bounds.requests[*position];
+                target == id && candidate == request && !self.spent.is_requested(*position)
             };
-            if let Some(position) = bounds.window(&self.spent).find(fresh) {
-                self.spent.ask(position);
+            if let Some(position) = bounds.request_window(&self.spent).find(is_unused_match) {
+                self.spent.mark_requested(position);
             }
         }
+
         self.apply(choice, watch);
     }
 
-    /// The same world as the beginning of a search: earlier choices no longer count against the bounds. Cut links stay
-    /// cut, unless the search may cut one itself.
+    /// Resets the counts that [`Bounds`](crate::Bounds) limit, so that this world can be the starting point of a
+    /// search. Only lost disks still count. Cut links stay cut, unless the search is allowed to cut a link itself.
     #[must_use]
     pub fn with_nothing_spent(self) -> Self {
         Self { spent: Spent { losses: self.spent.losses, ..Spent::default() }, ..self }
@@ -316,39 +346,41 @@ impl<P: Observed + Clone + Hash> World<P> {
         self.nodes.iter().position(|node| node.id == id)
     }
 
-    /// The position of a node that must be in this cluster.
-    fn known(&self, id: NodeId) -> usize {
+    /// Returns the position of a node, and panics if it isn't in this cluster.
+    fn expect_position(&self, id: NodeId) -> usize {
         self.position(id).expect("the node is in this cluster")
     }
 
+    /// Returns a node for modification. Copies it first if another world shares it, and clears its cached fingerprint.
     #[inline(never)]
-    fn node(&mut self, position: usize) -> &mut Node<P> {
+    fn node_mut(&mut self, position: usize) -> &mut Node<P> {
         let node = Arc::make_mut(&mut self.nodes[position]);
         node.fingerprint = CachedFingerprint::default();
         node
     }
 
-    /// A hash of this world. Two different worlds have the same hash with a probability of 1 in 2^64.
+    /// Returns a 64-bit hash of this world. Two different worlds collide with a probability of 1 in 2^64.
     #[must_use]
     #[inline(never)]
     pub fn fingerprint(&self) -> u64 {
-        // A choice changes one node. The fingerprints of the other nodes are still valid.
-        let nodes = self.nodes.iter().fold(0u64, |sum, node| sum.wrapping_add(node.fingerprint.of(&**node)));
-        fingerprint(&(nodes, self.flying, &*self.history, self.spent))
+        // A choice changes only one node, so the other nodes' cached fingerprints are still valid.
+        let nodes_fingerprint =
+            self.nodes.iter().fold(0u64, |sum, node| sum.wrapping_add(node.fingerprint.get_or_compute(&**node)));
+        fingerprint(&(nodes_fingerprint, self.network_fingerprint, &*self.history, self.spent))
     }
 }
 
-fn no_such_message(index: usize, in_flight: usize) -> String {
-    let why = match in_flight {
+fn no_such_message_error(index: usize, in_flight: usize) -> String {
+    let reason = match in_flight {
         0 => "no messages are in flight".to_owned(),
         1 => "only message 0 is in flight".to_owned(),
         _ => format!("the messages in flight are numbered 0 to {}", in_flight - 1),
     };
-    format!("there is no message {index}: {why}")
+    format!("there is no message {index}: {reason}")
 }
 
 impl<P: Observed> Clone for World<P> {
-    /// Also reserves memory for the messages that the next choice will probably send.
+    /// Clones the world, reserving capacity for the messages that the next choice is likely to send.
     fn clone(&self) -> Self {
         let mut network = Vec::with_capacity(self.network.len() + self.nodes.len());
         network.extend_from_slice(&self.network);
@@ -358,33 +390,39 @@ impl<P: Observed> Clone for World<P> {
             network,
             history: Arc::clone(&self.history),
             spent: self.spent,
-            flying: self.flying,
-            unchecked: self.unchecked,
+            network_fingerprint: self.network_fingerprint,
+            unchecked_slots: self.unchecked_slots,
         }
     }
 
-    /// Use this to create many copies of one world, one after the other. It keeps the shared parts and the allocated
-    /// memory.
+    /// Overwrites this world with `source`, reusing the shared parts and the allocated memory. Prefer this to `clone`
+    /// when making many copies of one world in succession.
     fn clone_from(&mut self, source: &Self) {
-        // Most parts are already shared. To count them again would make the threads of a search wait for each other.
+        // Most parts are already shared, and updating their reference counts anyway would cause contention between a
+        // search's threads.
         fn share<T>(part: &mut Arc<T>, source: &Arc<T>) {
             if !Arc::ptr_eq(part, source) {
                 *part = Arc::clone(source);
             }
         }
+
         share(&mut self.setting, &source.setting);
         if self.nodes.len() != source.nodes.len() {
             self.nodes.clone_from(&source.nodes);
         }
-        self.nodes.iter_mut().zip(&source.nodes).for_each(|(node, source)| share(node, source));
+        for (node, source_node) in self.nodes.iter_mut().zip(&source.nodes) {
+            share(node, source_node);
+        }
         self.network.clone_from(&source.network);
         share(&mut self.history, &source.history);
-        (self.spent, self.flying, self.unchecked) = (source.spent, source.flying, source.unchecked);
+
+        self.spent = source.spent;
+        self.network_fingerprint = source.network_fingerprint;
+        self.unchecked_slots = source.unchecked_slots;
     }
 }
 
-/// Two worlds are equal if the same things can happen next, and if their histories are equal. The settings are not
-/// compared.
+/// Two worlds are equal if they have the same possible futures and the same history. Their settings aren't compared.
 impl<P: Observed + Eq> PartialEq for World<P> {
     fn eq(&self, other: &Self) -> bool {
         (&self.nodes, &self.network, &self.history, self.spent)

@@ -1,7 +1,8 @@
-//! The messages and outputs of a run, and the nodes that sent them: the ghost state that the invariants check.
+//! The history of a run: the proposals, promises, votes and outputs so far. This is the *ghost state* that the
+//! invariants are checked against, meaning that it exists only for verification.
 
 mod graph;
-mod sorted;
+mod sorted_set;
 
 use std::hash::{Hash, Hasher};
 
@@ -10,36 +11,38 @@ use paxos_messages::{Ballot, Fact, Memory, Slot, Vote};
 use paxos_process::{NodeId, NodeSet, Value};
 use paxos_quorums::Quorums;
 
-pub(crate) use sorted::Sorted;
+pub(crate) use sorted_set::SortedSet;
 
-use self::graph::Graph;
+use self::graph::DependencyGraph;
 use super::{Invariant, voters::Voters};
 
-/// All messages and outputs of a run that matter for safety. Only checkers can read this, not the processes.
+/// All the messages and outputs of a run that matter for safety. Checkers can read the history, but processes can't.
 ///
-/// The lists are sorted sets. So two runs with the same messages in a different order have the same history.
+/// Everything is stored in sorted sets, so two runs that send the same messages in a different order have equal
+/// histories.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct History<V> {
-    pub(crate) wanted: Sorted<V>,
-    pub(crate) proposals: Sorted<(Slot, Ballot, V)>,
-    pub(crate) votes: Sorted<(Slot, Vote<V>, NodeSet)>,
-    pub(crate) learned: Sorted<(Slot, V)>,
-    pub(crate) graph: Graph,
-    /// The voters of each slot. They follow from the votes, so they are not part of the hash.
+    /// The values that may be chosen without violating [`Invariant::Validity`].
+    pub(crate) valid_values: SortedSet<V>,
+    pub(crate) proposals: SortedSet<(Slot, Ballot, V)>,
+    pub(crate) votes: SortedSet<(Slot, Vote<V>, NodeSet)>,
+    pub(crate) learned: SortedSet<(Slot, V)>,
+    pub(crate) graph: DependencyGraph,
+    /// The voters of each slot. They are derived from the votes, so they aren't hashed.
     pub(crate) voters: Voters<V>,
-    /// The highest promise of each node: one for all slots, or one for each slot.
-    promised: Sorted<(Option<Slot>, NodeId, Ballot)>,
-    /// The reads that are not answered yet. Each has the first slot that no application had received when the read was
-    /// requested.
-    reads: Sorted<(NodeId, u64, Slot)>,
-    /// For each invariant, the nodes that have violated it. Empty if the invariant is not about a single node.
+    /// Each node's highest promise. The slot is `None` if the promise covers all slots.
+    promised: SortedSet<(Option<Slot>, NodeId, Ballot)>,
+    /// The reads that are waiting for a response. Each entry holds the node, the read's number, and the first slot that
+    /// no application had received when the read was requested.
+    pending_reads: SortedSet<(NodeId, u64, Slot)>,
+    /// For each invariant, the nodes that have violated it. Empty for invariants that aren't about a single node.
     pub(crate) violators: [NodeSet; Invariant::ALL.len()],
-    /// The nodes that have lost a disk. Their promises and votes are no longer expected on their disks after a restart.
-    lost: NodeSet,
+    /// The nodes that have lost a disk. After a restart, they are no longer expected to have their promises and votes.
+    nodes_with_lost_disk: NodeSet,
     /// Whether an acceptor may give up a vote when a leader with a higher ballot requires it: see
     /// [`Observed::GIVES_UP_VOTES`](paxos_messages::Observed::GIVES_UP_VOTES).
     pub(crate) gives_up_votes: bool,
-    /// Whether a promise is valid for one slot only: see
+    /// Whether a promise applies to only one slot: see
     /// [`Observed::PROMISES_EACH_SLOT`](paxos_messages::Observed::PROMISES_EACH_SLOT).
     pub(crate) promises_each_slot: bool,
 }
@@ -47,301 +50,353 @@ pub struct History<V> {
 impl<V> Hash for History<V> {
     fn hash<H: Hasher>(&self, state: &mut H) {
         let violators = |invariant: Invariant| invariant.violators(self);
-        (&self.wanted, &self.proposals, &self.votes, &self.learned).hash(state);
+        (&self.valid_values, &self.proposals, &self.votes, &self.learned).hash(state);
         (&self.promised, violators(Invariant::PromisesOnlyGrow), violators(Invariant::DurableBeforeVote)).hash(state);
-        (violators(Invariant::LogsArePrefixes), self.lost).hash(state);
-        (&self.reads, violators(Invariant::FreshReads)).hash(state);
-        if self.voters.have_owners {
+        (violators(Invariant::LogsArePrefixes), self.nodes_with_lost_disk).hash(state);
+        (&self.pending_reads, violators(Invariant::FreshReads)).hash(state);
+        if self.voters.slots_have_owners {
             self.graph.hash(state);
         }
     }
 }
 
 impl<V: Value> History<V> {
-    /// Creates an empty history. `unasked` are the values that can be chosen although no application has proposed them.
-    pub(crate) fn new(unasked: Vec<V>) -> Self {
+    /// Creates an empty history. `always_valid` lists the values that can be chosen without any application proposing
+    /// them.
+    pub(crate) fn new(always_valid: Vec<V>) -> Self {
         let mut history = Self {
-            wanted: Sorted::new(),
-            proposals: Sorted::new(),
-            votes: Sorted::new(),
-            learned: Sorted::new(),
-            graph: Graph { committed: Sorted::new(), answers: Sorted::new() },
+            valid_values: SortedSet::new(),
+            proposals: SortedSet::new(),
+            votes: SortedSet::new(),
+            learned: SortedSet::new(),
+            graph: DependencyGraph { committed: SortedSet::new(), results: SortedSet::new() },
             voters: Voters::new(),
-            promised: Sorted::new(),
-            reads: Sorted::new(),
+            promised: SortedSet::new(),
+            pending_reads: SortedSet::new(),
             violators: [NodeSet::EMPTY; Invariant::ALL.len()],
-            lost: NodeSet::EMPTY,
+            nodes_with_lost_disk: NodeSet::EMPTY,
             gives_up_votes: false,
             promises_each_slot: false,
         };
-        unasked.into_iter().for_each(|value| history.want(value));
+
+        for value in always_valid {
+            history.add_valid_value(value);
+        }
         history
     }
 
-    /// The values that applications have proposed, and the values that no application has to propose.
+    /// Returns the values that may validly be chosen: those that applications have proposed, and those that need no
+    /// proposal, such as a no-op.
     #[must_use]
     pub fn wanted(&self) -> &[V] {
-        &self.wanted
+        &self.valid_values
     }
 
-    /// All votes, and the acceptors that have cast them.
+    /// Returns all votes, each with its slot and the acceptors that cast it.
     #[must_use]
     pub fn votes(&self) -> &[(Slot, Vote<V>, NodeSet)] {
         &self.votes
     }
 
-    /// All proposals of proposers, each with its slot and its ballot.
+    /// Returns all proposals (phase 2a), each with its slot and ballot.
     #[must_use]
     pub fn proposals(&self) -> &[(Slot, Ballot, V)] {
         &self.proposals
     }
 
-    /// All values that any node has learned, each with its slot.
+    /// Returns all values that any node has learned, each with its slot.
     #[must_use]
     pub fn learned(&self) -> &[(Slot, V)] {
         &self.learned
     }
 
-    /// Two commands that violate [`Invariant::Visibility`], if there are any.
+    /// Returns the slots of two commands that violate [`Invariant::Visibility`], if there are any.
     #[must_use]
     pub fn unordered(&self) -> Option<[Slot; 2]> {
-        self.graph.unordered((Slot(0), Slot::END))
+        self.graph.find_unordered_pair((Slot(0), Slot::END))
     }
 
-    /// A command that violates [`Invariant::SameOrder`] and two of its answers, if there is one.
+    /// Returns the slot of a command that violates [`Invariant::SameOrder`], if there is one, along with two of its
+    /// differing results.
     #[must_use]
     pub fn two_answers(&self) -> Option<(Slot, [&str; 2])> {
-        self.graph.two_answers((Slot(0), Slot::END))
+        self.graph.find_divergent_results((Slot(0), Slot::END))
     }
 
-    /// The part of the history that concerns the slots from the first to the last of `range`. `None` means no slots.
+    /// Returns a view of the slots in the inclusive `range`, or of no slots if `range` is `None`.
     #[inline(never)]
-    pub(crate) fn part_of(&self, range: Option<(Slot, Slot)>) -> HistoryPart<'_, V> {
+    pub(crate) fn view(&self, range: Option<(Slot, Slot)>) -> HistoryView<'_, V> {
         let Some(range) = range else {
-            return HistoryPart { history: self, proposals: &[], votes: &[], learned: &[], range };
+            return HistoryView { history: self, proposals: &[], votes: &[], learned: &[], range };
         };
-        let proposals = slots(&self.proposals, range, |(slot, ..)| *slot);
-        let votes = slots(&self.votes, range, |(slot, ..)| *slot);
-        let learned = slots(&self.learned, range, |(slot, _)| *slot);
-        HistoryPart { history: self, proposals, votes, learned, range: Some(range) }
+
+        let proposals = filter_by_slot(&self.proposals, range, |(slot, ..)| *slot);
+        let votes = filter_by_slot(&self.votes, range, |(slot, ..)| *slot);
+        let learned = filter_by_slot(&self.learned, range, |(slot, _)| *slot);
+        HistoryView { history: self, proposals, votes, learned, range: Some(range) }
     }
 
-    /// Whether one of these slots has more than twice as many proposals as [`thin_out`](Self::thin_out) always keeps.
-    pub(crate) fn is_crowded(&self, range: (Slot, Slot)) -> bool {
-        let is_crowded = |window: &[(Slot, Ballot, V)]| window[0].0 == window[2 * BALLOTS].0;
-        2 * BALLOTS < self.proposals.len()
-            && slots(&self.proposals, range, |(slot, ..)| *slot).windows(2 * BALLOTS + 1).any(is_crowded)
+    /// Whether any slot in `range` has more than twice as many proposals as [`prune`](Self::prune) always keeps.
+    pub(crate) fn needs_pruning(&self, range: (Slot, Slot)) -> bool {
+        const THRESHOLD: usize = 2 * MIN_KEPT_BALLOTS;
+        let is_within_one_slot = |window: &[(Slot, Ballot, V)]| window[0].0 == window[THRESHOLD].0;
+        self.proposals.len() > THRESHOLD
+            && filter_by_slot(&self.proposals, range, |(slot, ..)| *slot).windows(THRESHOLD + 1).any(is_within_one_slot)
     }
 
-    /// Forgets old ballots of these slots that only repeat a value. Otherwise each ballot would make the check of its
-    /// slot longer. Each read of a CASPaxos register is such a ballot.
+    /// Discards old ballots in `range` that only repeat a value. Otherwise every new ballot would make its slot slower
+    /// to check, and each read of a CASPaxos register adds such a ballot.
     ///
-    /// What is left violates the same invariants, except `OneValuePerBallot` in a forgotten ballot. A second value
-    /// there is found only if a lower ballot has chosen another one.
+    /// The pruned history violates the same invariants, with one exception: `OneValuePerBallot` can't be checked for a
+    /// discarded ballot. A second value in that ballot is detected only if a lower ballot has chosen a different value.
     #[inline(never)]
-    pub(crate) fn thin_out(&mut self, range: (Slot, Slot), quorums: &Quorums) {
-        let mut repeated = Vec::new();
-        for votes in slots(&self.votes, range, |(slot, ..)| *slot).chunk_by(|one, next| one.0 == next.0) {
-            let (old, recent) = votes.split_at(votes.len().saturating_sub(BALLOTS));
-            let mut old = old.iter().skip_while(|(slot, vote, by)| !self.is_quorum(*slot, vote.ballot, *by, quorums));
-            let Some((slot, chosen, _)) = old.next() else { continue };
-            // The last vote of each acceptor stays, because it must be on its disk after a restart.
-            let later = recent.iter().fold(NodeSet::EMPTY, |all, (.., by)| all.union(*by));
-            let repeats = old.filter(|(_, vote, by)| chosen.ballot < vote.ballot && by.is_subset(later));
-            repeated.extend(
-                repeats.filter(|(_, vote, _)| vote.value == chosen.value).map(|(_, vote, _)| (*slot, vote.clone())),
-            );
+    pub(crate) fn prune(&mut self, range: (Slot, Slot), quorums: &Quorums) {
+        let mut redundant_votes = Vec::new();
+        let votes = filter_by_slot(&self.votes, range, |(slot, ..)| *slot);
+        for slot_votes in votes.chunk_by(|(slot, ..), (next_slot, ..)| slot == next_slot) {
+            let (old_votes, recent_votes) = slot_votes.split_at(slot_votes.len().saturating_sub(MIN_KEPT_BALLOTS));
+            let mut old_votes = old_votes
+                .iter()
+                .skip_while(|(slot, vote, voters)| !self.is_quorum(*slot, vote.ballot, *voters, quorums));
+            let Some((_, chosen, _)) = old_votes.next() else { continue };
+
+            // Keep each acceptor's latest vote, because that vote must still be on its disk after a restart.
+            let recent_voters = recent_votes.iter().fold(NodeSet::EMPTY, |nodes, (.., voters)| nodes.union(*voters));
+            for (slot, vote, voters) in old_votes {
+                if vote.ballot > chosen.ballot && voters.is_subset(recent_voters) && vote.value == chosen.value {
+                    redundant_votes.push((*slot, vote.clone()));
+                }
+            }
         }
-        for (slot, vote) in repeated {
-            self.votes.remove(|(at, cast, _)| (at, cast).cmp(&(&slot, &vote)));
+        for (slot, vote) in redundant_votes {
+            self.votes.remove(|(other_slot, other_vote, _)| (other_slot, other_vote).cmp(&(&slot, &vote)));
         }
-        // Of several proposals with the same value, the highest one shows every violation.
-        let proposals = slots(&self.proposals, range, |(slot, ..)| *slot).windows(BALLOTS + 1);
-        let repeated = proposals.filter(|next| next[0].0 == next[BALLOTS].0 && next[0].2 == next[1].2);
-        for proposal in repeated.map(|next| next[0].clone()).collect::<Vec<_>>() {
+
+        // Among proposals of the same value, the one with the highest ballot is enough to reveal any violation. A
+        // proposal is therefore redundant if the next one has the same value and its slot has enough later proposals.
+        let redundant_proposals: Vec<_> = filter_by_slot(&self.proposals, range, |(slot, ..)| *slot)
+            .windows(MIN_KEPT_BALLOTS + 1)
+            .filter(|window| window[0].0 == window[MIN_KEPT_BALLOTS].0 && window[0].2 == window[1].2)
+            .map(|window| window[0].clone())
+            .collect();
+        for proposal in redundant_proposals {
             self.proposals.remove(|other| other.cmp(&proposal));
         }
     }
 
-    pub(crate) fn want(&mut self, value: V) {
-        self.wanted.insert(value);
+    pub(crate) fn add_valid_value(&mut self, value: V) {
+        self.valid_values.insert(value);
     }
 
-    /// Records a fact that `node` has made true. `on_disk` returns the state that the node would have after a crash at
-    /// this moment.
+    /// Records a fact that `node` has established by sending a message or producing an output. `durable_state` returns
+    /// the state that the node would recover if it crashed now.
     #[inline(never)]
-    pub(crate) fn note(&mut self, node: NodeId, fact: Fact<V>, on_disk: &dyn Fn() -> Memory<V>) {
+    pub(crate) fn record_fact(&mut self, node: NodeId, fact: Fact<V>, durable_state: &dyn Fn() -> Memory<V>) {
         match fact {
             Fact::Opened { .. } | Fact::Installed { .. } | Fact::Answered { .. } => {}
             Fact::Proposed { slot, ballot, value, .. } => self.proposals.insert((slot, ballot, value)),
             Fact::Learned { slot, value } => self.learned.insert((slot, value)),
             Fact::Depends { slot, key, writes, deps } => self.graph.committed.insert((slot, key, writes, deps)),
-            Fact::Executed { slot, answer } => self.graph.answers.insert((slot, answer)),
+            Fact::Executed { slot, answer } => self.graph.results.insert((slot, answer)),
             Fact::Promised { ballot, from, .. } => {
-                self.promise(node, from, ballot);
-                self.must_be_durable(node, self.keeps_promise(&on_disk(), from, ballot));
+                self.record_promise(node, from, ballot);
+                self.require_durable(node, self.keeps_promise(&durable_state(), from, ballot));
             }
             Fact::Voted { slot, vote } => {
-                let new = self.voted(node, slot, vote, &on_disk());
-                new.into_iter().for_each(|vote| self.votes.insert(vote));
+                if let Some(new_vote) = self.record_vote(node, slot, vote, &durable_state()) {
+                    self.votes.insert(new_vote);
+                }
             }
             Fact::VotedAll { ballot, from, values } => {
-                let (disk, slots) = (on_disk(), (from.0..).map(Slot));
-                let new =
-                    slots.zip(values).filter_map(|(slot, value)| self.voted(node, slot, Vote { ballot, value }, &disk));
-                let new = new.collect();
-                self.votes.insert_new(new);
+                let disk = durable_state();
+                let slots = (from.0..).map(Slot);
+                let new_votes = slots
+                    .zip(values)
+                    .filter_map(|(slot, value)| self.record_vote(node, slot, Vote { ballot, value }, &disk))
+                    .collect();
+                self.votes.insert_batch(new_votes);
             }
             Fact::All(_) => unreachable!("a world records each fact separately"),
         }
     }
 
-    /// The first members of a log, if the world has further nodes that can join it.
+    /// Returns the log's initial members, if the world has additional nodes that can join later.
     #[must_use]
     pub const fn first_members(&self) -> Option<&Members> {
-        self.voters.first.as_ref()
+        self.voters.initial_members.as_ref()
     }
 
-    /// Whether the votes of `nodes` in `ballot` choose a value in `slot`. `quorums` are those of the world. They count
-    /// unless the members of a log can change.
+    /// Whether votes from `nodes` in `ballot` are enough to choose a value in `slot`. `quorums` are the world's
+    /// quorums, which apply unless the log's membership can change.
     #[must_use]
     pub fn is_quorum(&self, slot: Slot, ballot: Ballot, nodes: NodeSet, quorums: &Quorums) -> bool {
-        self.voters.choose(slot, ballot, nodes, quorums, self.gives_up_votes)
+        self.voters.is_quorum(slot, ballot, nodes, quorums, self.gives_up_votes)
     }
 
-    /// Records that a vote of `node`, which is already recorded, is for a change of members. On its disk, all slots
-    /// below `stored` are chosen.
+    /// Notes that a vote by `node`, which must already be recorded, is for a membership change. According to the node's
+    /// disk, all slots below `chosen_below` are chosen.
     #[inline(never)]
-    pub(crate) fn changes(
+    pub(crate) fn record_membership_vote(
         &mut self,
         node: NodeId,
         (slot, value, change): (Slot, V, Change),
-        stored: Slot,
-        all: &Quorums,
+        chosen_below: Slot,
+        world_quorums: &Quorums,
     ) {
-        if let Change::Settle(switch) = change {
-            self.want(value.clone()); // a leader proposes it by itself
-            // In Raft, a vote is for all earlier entries too.
-            self.must_be_durable(node, self.gives_up_votes || switch <= stored);
+        if let Change::Settle(switch_slot) = change {
+            self.add_valid_value(value.clone()); // the leader proposes this value on its own initiative
+            // The voter must have stored all of the old voters' slots. In Raft, a vote covers all earlier entries
+            // anyway.
+            self.require_durable(node, self.gives_up_votes || switch_slot <= chosen_below);
         }
-        self.voters.add(slot, &value, change);
-        self.voters.update(&self.votes, all, self.gives_up_votes);
+
+        self.voters.add_change(slot, &value, change);
+        self.voters.recompute(&self.votes, world_quorums, self.gives_up_votes);
     }
 
     /// Records all proposals of one message, which must be in slot order.
     #[inline(never)]
-    pub(crate) fn propose_all(&mut self, mut proposals: Vec<(Slot, Ballot, V)>) {
+    pub(crate) fn record_proposals(&mut self, mut proposals: Vec<(Slot, Ballot, V)>) {
         proposals.retain(|proposal| self.proposals.binary_search(proposal).is_err());
-        self.proposals.insert_new(proposals);
+        self.proposals.insert_batch(proposals);
     }
 
-    /// Records a vote. Returns it if no other acceptor has cast the same vote before.
-    fn voted(&mut self, node: NodeId, slot: Slot, vote: Vote<V>, disk: &Memory<V>) -> Option<(Slot, Vote<V>, NodeSet)> {
-        self.promise(node, slot, vote.ballot);
-        let kept = self.keeps(disk, slot, vote.ballot) && self.keeps_promise(disk, slot, vote.ballot);
-        self.must_be_durable(node, kept);
-        match self.votes.binary_search_by(|(at, cast, _)| (at, cast).cmp(&(&slot, &vote))) {
+    /// Checks a vote and adds `node` to its voters. If no acceptor has cast this vote before, returns a new entry for
+    /// the caller to insert into `votes`.
+    fn record_vote(
+        &mut self,
+        node: NodeId,
+        slot: Slot,
+        vote: Vote<V>,
+        disk: &Memory<V>,
+    ) -> Option<(Slot, Vote<V>, NodeSet)> {
+        self.record_promise(node, slot, vote.ballot);
+        let is_durable = self.keeps_vote(disk, slot, vote.ballot) && self.keeps_promise(disk, slot, vote.ballot);
+        self.require_durable(node, is_durable);
+
+        match self.votes.binary_search_by(|(other_slot, other_vote, _)| (other_slot, other_vote).cmp(&(&slot, &vote))) {
             Ok(position) => {
-                self.votes.update(position, |cast| _ = cast.2.insert(node));
+                self.votes.update(position, |(_, _, voters)| _ = voters.insert(node));
                 None
             }
             Err(_) => Some((slot, vote, NodeSet::only(node))),
         }
     }
 
-    /// The application of a node requests a read. The answer must include everything that any application has received
-    /// so far.
-    pub(crate) fn read(&mut self, node: NodeId, read: u64) {
-        let delivered = self.learned.last().map_or(Slot(0), |(slot, _)| slot.next());
-        self.reads.insert((node, read, delivered));
+    /// Records that the application on `node` has requested a read. The response must reflect everything that any
+    /// application has received so far.
+    pub(crate) fn record_read_request(&mut self, node: NodeId, read_number: u64) {
+        let required_prefix = self.learned.last().map_or(Slot(0), |(slot, _)| slot.next());
+        self.pending_reads.insert((node, read_number, required_prefix));
     }
 
-    /// A node reports that a read may be answered. `delivered` is how far it has delivered the log to its application.
-    pub(crate) fn answered(&mut self, node: NodeId, read: u64, delivered: Delivered) {
-        let mut asked = self.reads.iter().filter(|(of, number, _)| (*of, *number) == (node, read));
-        if asked.any(|(.., needed)| delivered.0 < *needed) {
-            self.accuse(node, Invariant::FreshReads);
+    /// Checks [`Invariant::FreshReads`] when `node` reports that a read may be served. `delivered` is how much of the
+    /// log the node has delivered to its application.
+    pub(crate) fn check_read_response(&mut self, node: NodeId, read_number: u64, delivered: DeliveredPrefix) {
+        let mut matching_reads =
+            self.pending_reads.iter().filter(|(reader, number, _)| (*reader, *number) == (node, read_number));
+        if matching_reads.any(|(.., required_prefix)| delivered.0 < *required_prefix) {
+            self.record_violation(node, Invariant::FreshReads);
         }
-        self.reads.retain(|(of, number, _)| (*of, *number) != (node, read));
+
+        self.pending_reads.retain(|(reader, number, _)| (*reader, *number) != (node, read_number));
     }
 
-    /// A node has restarted with the state `memory`. This state must contain all promises and votes of the node, unless
-    /// the node has lost a disk. `is_settled` names further slots that the node knows to be chosen.
+    /// Checks that `memory`, the state with which `node` has restarted, contains all its promises and votes. Nodes that
+    /// have lost a disk are exempt. `is_known_chosen` identifies any further slots that the node knows to be chosen.
     #[inline(never)]
-    pub(crate) fn restarted(&mut self, node: NodeId, memory: &Memory<V>, is_settled: &dyn Fn(Slot) -> bool) {
-        if self.lost.contains(node) {
+    pub(crate) fn check_restart(&mut self, node: NodeId, memory: &Memory<V>, is_known_chosen: &dyn Fn(Slot) -> bool) {
+        if self.nodes_with_lost_disk.contains(node) {
             return;
         }
-        let mut promises = self.promised.iter().filter(|(slot, of, _)| *of == node && !slot.is_some_and(is_settled));
-        let kept = promises.all(|(slot, _, ballot)| self.keeps_promise(memory, slot.unwrap_or(Slot(0)), *ballot));
-        self.must_be_durable(node, kept);
-        let settled = self.votes.partition_point(|(slot, ..)| *slot < memory.from);
-        let mut others =
-            self.votes[settled..].iter().filter(|(slot, _, voters)| voters.contains(node) && !is_settled(*slot));
-        let kept = others.all(|(slot, vote, _)| self.keeps(memory, *slot, vote.ballot));
-        self.must_be_durable(node, kept);
+
+        let mut promises =
+            self.promised.iter().filter(|(slot, acceptor, _)| *acceptor == node && !slot.is_some_and(is_known_chosen));
+        let keeps_promises =
+            promises.all(|(slot, _, ballot)| self.keeps_promise(memory, slot.unwrap_or(Slot(0)), *ballot));
+        self.require_durable(node, keeps_promises);
+
+        let first_open_index = self.votes.partition_point(|(slot, ..)| *slot < memory.from);
+        let mut open_votes = self.votes[first_open_index..]
+            .iter()
+            .filter(|(slot, _, voters)| voters.contains(node) && !is_known_chosen(*slot));
+        let keeps_votes = open_votes.all(|(slot, vote, _)| self.keeps_vote(memory, *slot, vote.ballot));
+        self.require_durable(node, keeps_votes);
     }
 
-    /// A node has lost its disk. Its messages to other nodes still count: promises must not fall, and chosen values
-    /// stay chosen. A promise in a ballot that the node itself has opened was not sent to any other node, so it is
-    /// removed.
-    pub(crate) fn lost(&mut self, node: NodeId) {
-        self.lost.insert(node);
-        self.promised.retain(|(_, of, ballot)| *of != node || ballot.node != node);
-    }
-
-    /// Whether an acceptor with the state `memory` still keeps its vote. One of these must be true:
+    /// Records that `node` has lost its disk.
     ///
-    /// - It has this vote, or a vote in a higher ballot.
-    /// - It knows that the slot is chosen, so no vote is needed there.
-    /// - It has promised the higher ballot of a leader, and may give up votes for this leader.
-    fn keeps(&self, memory: &Memory<V>, slot: Slot, ballot: Ballot) -> bool {
+    /// Whatever it has sent to other nodes still counts: its promises must not decrease, and chosen values stay chosen.
+    /// The exception is a promise for a ballot that the node opened itself, which is discarded because it never reached
+    /// another node.
+    pub(crate) fn record_disk_loss(&mut self, node: NodeId) {
+        self.nodes_with_lost_disk.insert(node);
+        self.promised.retain(|(_, acceptor, ballot)| *acceptor != node || ballot.node != node);
+    }
+
+    /// Whether an acceptor in the state `memory` still honours its vote for `ballot` in `slot`. It does if any of the
+    /// following is true:
+    ///
+    /// - It knows that the slot is chosen, so the vote is no longer needed.
+    /// - It has this vote or one in a higher ballot.
+    /// - It has promised a leader's higher ballot, and the protocol lets it give up votes for that leader.
+    fn keeps_vote(&self, memory: &Memory<V>, slot: Slot, ballot: Ballot) -> bool {
         slot < memory.from
-            || memory.vote_in(slot).is_some_and(|vote| ballot <= vote.ballot)
-            || self.gives_up_votes && self.was_overruled(memory, ballot)
+            || memory.vote_in(slot).is_some_and(|vote| vote.ballot >= ballot)
+            || (self.gives_up_votes && self.was_overruled(memory, ballot))
     }
 
-    /// Whether an acceptor with the state `memory` still keeps its promise. A promise for one slot is no longer needed
-    /// when the acceptor knows that the slot is chosen.
+    /// Whether an acceptor in the state `memory` still honours its promise of `ballot`. A per-slot promise is no longer
+    /// needed once the acceptor knows that the slot is chosen.
     fn keeps_promise(&self, memory: &Memory<V>, slot: Slot, ballot: Ballot) -> bool {
-        Some(ballot) <= memory.promised_in(slot) || self.promises_each_slot && slot < memory.from
+        memory.promised_in(slot) >= Some(ballot) || (self.promises_each_slot && slot < memory.from)
     }
 
-    /// Whether a leader with a higher ballot, which this acceptor has promised, has proposed anything. In Raft, the
-    /// votes in all slots have the ballot of the last log entry. If a leader cuts off the end of a log, the last entry
-    /// is then an older one. So all votes get a lower ballot, even in slots whose values do not change.
+    /// Whether a leader has proposed anything in a ballot that is higher than `ballot` and covered by this acceptor's
+    /// promise.
+    ///
+    /// In Raft, the votes in all slots carry the ballot of the last log entry. When a leader truncates a log, an older
+    /// entry becomes the last one, which lowers the ballot of every vote, even in slots whose values don't change.
     fn was_overruled(&self, memory: &Memory<V>, ballot: Ballot) -> bool {
-        // The last slots usually have the highest ballots.
-        self.proposals.iter().rev().any(|(_, other, _)| ballot < *other && Some(*other) <= memory.promised)
+        // Search backwards, because the last slots usually have the highest ballots.
+        self.proposals
+            .iter()
+            .rev()
+            .any(|(_, leader_ballot, _)| *leader_ballot > ballot && Some(*leader_ballot) <= memory.promised)
     }
 
-    fn must_be_durable(&mut self, node: NodeId, durable: bool) {
-        if !durable {
-            self.accuse(node, Invariant::DurableBeforeVote);
+    fn require_durable(&mut self, node: NodeId, is_durable: bool) {
+        if !is_durable {
+            self.record_violation(node, Invariant::DurableBeforeVote);
         }
     }
 
-    /// Records that `node` has violated `invariant`.
-    pub(crate) fn accuse(&mut self, node: NodeId, invariant: Invariant) {
+    pub(crate) fn record_violation(&mut self, node: NodeId, invariant: Invariant) {
         self.violators[invariant as usize].insert(node);
     }
 
-    fn promise(&mut self, node: NodeId, slot: Slot, ballot: Ballot) {
+    /// Raises the node's highest promise to `ballot`, or records a violation if it has already promised a higher one.
+    fn record_promise(&mut self, node: NodeId, slot: Slot, ballot: Ballot) {
         let slot = self.promises_each_slot.then_some(slot);
-        match self.promised.binary_search_by_key(&(slot, node), |(at, of, _)| (*at, *of)) {
-            Ok(position) if ballot < self.promised[position].2 => self.accuse(node, Invariant::PromisesOnlyGrow),
-            Ok(position) => self.promised.update(position, |promised| promised.2 = ballot),
+        match self
+            .promised
+            .binary_search_by_key(&(slot, node), |(promise_slot, acceptor, _)| (*promise_slot, *acceptor))
+        {
+            Ok(position) if ballot < self.promised[position].2 => {
+                self.record_violation(node, Invariant::PromisesOnlyGrow)
+            }
+            Ok(position) => self.promised.update(position, |(_, _, promised)| *promised = ballot),
             Err(_) => self.promised.insert((slot, node, ballot)),
         }
     }
 }
 
-/// The number of the last ballots of a slot that a history always keeps.
-const BALLOTS: usize = 32;
+/// How many of each slot's most recent ballots are never pruned.
+const MIN_KEPT_BALLOTS: usize = 32;
 
-/// The part of a history that concerns some slots.
-pub(crate) struct HistoryPart<'a, V> {
-    /// The whole history, for facts that do not concern a slot.
+/// The part of a [`History`] that covers a range of slots.
+pub(crate) struct HistoryView<'a, V> {
+    /// The whole history, for facts that aren't tied to a slot.
     pub(crate) history: &'a History<V>,
     pub(crate) proposals: &'a [(Slot, Ballot, V)],
     pub(crate) votes: &'a [(Slot, Vote<V>, NodeSet)],
@@ -349,29 +404,29 @@ pub(crate) struct HistoryPart<'a, V> {
     pub(crate) range: Option<(Slot, Slot)>,
 }
 
-/// The items of a list that concern the slots from `first` to `last`. The list must be sorted by slot.
-pub(crate) fn slots<T>(list: &[T], (first, last): (Slot, Slot), slot: impl Fn(&T) -> Slot) -> &[T] {
-    let begin = list.partition_point(|item| slot(item) < first);
-    let length = list[begin..].partition_point(|item| slot(item) <= last);
-    &list[begin..begin + length]
+/// Returns the items whose slots lie between `first` and `last`, inclusive. `items` must be sorted by slot.
+pub(crate) fn filter_by_slot<T>(items: &[T], (first, last): (Slot, Slot), slot_of: impl Fn(&T) -> Slot) -> &[T] {
+    let start = items.partition_point(|item| slot_of(item) < first);
+    let length = items[start..].partition_point(|item| slot_of(item) <= last);
+    &items[start..start + length]
 }
 
-/// How far a node has delivered the log to its application since its last start: the first slot that it has not
-/// delivered.
+/// The prefix of the log that a node has delivered to its application since it last started, stored as the first
+/// undelivered slot.
 ///
-/// This is not part of the hash of a world, because most processes store what they have delivered, and the hash
-/// contains their state. If a process does not store it, a search visits only one of two worlds that differ only in
-/// this value.
+/// This isn't part of a world's hash, because most processes track their own deliveries and their state is hashed
+/// already. For a process that doesn't, a search visits only one of two worlds that differ in nothing but this value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Delivered(Slot);
+pub(crate) struct DeliveredPrefix(Slot);
 
-impl Delivered {
-    pub(crate) const NOTHING: Self = Self(Slot(0));
+impl DeliveredPrefix {
+    pub(crate) const EMPTY: Self = Self(Slot(0));
 
-    /// Records the next delivery. Returns false if it leaves a gap. An earlier slot may be delivered again.
-    pub(crate) fn add<V>(&mut self, fact: &Fact<V>) -> bool {
+    /// Updates the prefix if `fact` is a delivery, and returns false if that delivery would leave a gap. Redelivering
+    /// an earlier slot is allowed.
+    pub(crate) fn try_advance<V>(&mut self, fact: &Fact<V>) -> bool {
         match fact {
-            Fact::Learned { slot, .. } if self.0 < *slot => return false,
+            Fact::Learned { slot, .. } if *slot > self.0 => return false,
             Fact::Learned { slot, .. } => self.0 = self.0.max(slot.next()),
             Fact::Installed { upto } => self.0 = *upto,
             _ => {} // not a delivery

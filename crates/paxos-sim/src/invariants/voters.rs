@@ -1,94 +1,108 @@
-//! The voters of each slot, if the members of a log can change. They follow from the votes for the changes, and not
-//! from what the processes believe.
+//! Works out who votes in each slot of a log whose membership can change. The voters are derived from the votes for the
+//! membership changes, regardless of what the processes believe.
 //!
-//! One rule covers both logs. In Multi-Paxos, a change in slot i names the voters from slot i + α on. Raft looks the
-//! same with α = 1: a quorum of the old voters makes the entry of a change permanent, and a quorum of the new voters
-//! each entry after it. A leader of Raft waits for both sets, because it cannot know which of them the next election
-//! will ask.
+//! One rule covers both Multi-Paxos and Raft. In Multi-Paxos, a change in slot i determines the voters from slot i + α
+//! on. Raft behaves the same way with α = 1: a quorum of the old voters commits the change's entry, and a quorum of the
+//! new voters commits each entry after it. A Raft leader waits for both quorums only because it can't know which of
+//! them the next election will use.
 
 use paxos_members::{Change, Configuration, Members};
 use paxos_messages::{Ballot, CommandId, Slot, Vote};
 use paxos_process::{NodeSet, Value};
 use paxos_quorums::{Egalitarian, Quorums};
 
-/// The changes of members in a run.
+/// The membership changes in a run, and the quorums that result from them.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Voters<V> {
-    /// The first voters, if some nodes of the world are not among them.
-    pub(crate) first: Option<Members>,
+    /// The initial members, if some of the world's nodes aren't voters at the start.
+    pub(crate) initial_members: Option<Members>,
     /// See [`Observed::HAS_OWNERS`](paxos_messages::Observed::HAS_OWNERS).
-    pub(crate) have_owners: bool,
-    /// The changes with a vote, in slot order.
+    pub(crate) slots_have_owners: bool,
+    /// The membership changes that have received at least one vote, in slot order.
     changes: Vec<(Slot, V, Change)>,
-    /// The chosen changes of voters: their first slot, the lowest ballot that has chosen the change, and the voters.
+    /// The points at which the voters change. Each entry holds the new voters' first slot, the lowest ballot that chose
+    /// the change, and the new quorums.
     switches: Vec<(Slot, Ballot, Quorums)>,
 }
 
 impl<V: Value> Voters<V> {
     pub(crate) const fn new() -> Self {
-        Self { first: None, have_owners: false, changes: Vec::new(), switches: Vec::new() }
+        Self { initial_members: None, slots_have_owners: false, changes: Vec::new(), switches: Vec::new() }
     }
 
-    /// Whether these votes choose a value in `slot`. `all` are the quorums of all nodes of the world.
+    /// Whether votes from `nodes` in `ballot` are enough to choose a value in `slot`. `world_quorums` are the quorums
+    /// over all of the world's nodes.
     ///
-    /// In Raft (`gives_up_votes`), votes in a lower ballot than that of a change may belong to a log without the
-    /// change. They choose nothing after it.
-    pub(crate) fn choose(
+    /// In Raft (`gives_up_votes`), votes in a lower ballot than a change's may belong to a log that doesn't contain the
+    /// change, so they can't choose anything in the slots after it.
+    pub(crate) fn is_quorum(
         &self,
         slot: Slot,
         ballot: Ballot,
         nodes: NodeSet,
-        all: &Quorums,
+        world_quorums: &Quorums,
         gives_up_votes: bool,
     ) -> bool {
-        match self.switches.iter().rfind(|(switch, ..)| *switch <= slot) {
-            Some((_, since, quorums)) => quorums.is_phase2(nodes) && (*since <= ballot || !gives_up_votes),
-            None if ballot == Ballot::FAST && self.have_owners => {
-                nodes.contains(CommandId::of(slot).owner) && Egalitarian::of(all).is_fast(nodes)
+        match self.switches.iter().rfind(|(first_slot, ..)| *first_slot <= slot) {
+            Some((_, change_ballot, quorums)) => {
+                quorums.is_phase2(nodes) && (ballot >= *change_ballot || !gives_up_votes)
             }
-            None if ballot == Ballot::FAST => all.is_fast(nodes),
-            None => self.first.as_ref().map_or(all, |first| &first.quorums).is_phase2(nodes),
+            None if ballot == Ballot::FAST && self.slots_have_owners => {
+                nodes.contains(CommandId::of(slot).owner) && Egalitarian::of(world_quorums).is_fast(nodes)
+            }
+            None if ballot == Ballot::FAST => world_quorums.is_fast(nodes),
+            None => self.initial_members.as_ref().map_or(world_quorums, |members| &members.quorums).is_phase2(nodes),
         }
     }
 
-    /// An acceptor has voted for `value` in `slot`, which is this change.
-    pub(crate) fn add(&mut self, slot: Slot, value: &V, change: Change) {
-        if let Err(place) = self.changes.binary_search_by(|(at, other, _)| (*at, other).cmp(&(slot, value))) {
-            self.changes.insert(place, (slot, value.clone(), change));
+    /// Records that an acceptor has voted in `slot` for `value`, which encodes `change`.
+    pub(crate) fn add_change(&mut self, slot: Slot, value: &V, change: Change) {
+        let search = self
+            .changes
+            .binary_search_by(|(other_slot, other_value, _)| (*other_slot, other_value).cmp(&(slot, value)));
+        if let Err(position) = search {
+            self.changes.insert(position, (slot, value.clone(), change));
         }
     }
 
-    /// The number of chosen changes of the voters.
+    /// Returns how many times the voters have changed.
     #[cfg(feature = "random")]
-    pub(crate) const fn switches(&self) -> usize {
+    pub(crate) const fn switch_count(&self) -> usize {
         self.switches.len()
     }
 
-    /// The voters of `slot`, if a chosen change has named them.
-    pub(crate) fn of(&self, slot: Slot) -> Option<Quorums> {
-        self.switches.iter().rfind(|(switch, ..)| *switch <= slot).map(|(.., quorums)| *quorums)
+    /// Returns the quorums of `slot`, or `None` if it still has the initial voters.
+    pub(crate) fn quorums_at(&self, slot: Slot) -> Option<Quorums> {
+        self.switches.iter().rfind(|(first_slot, ..)| *first_slot <= slot).map(|(.., quorums)| *quorums)
     }
 
-    /// Finds the chosen changes again, after a new vote for one of them. Returns their result.
-    pub(crate) fn update(
+    /// Recomputes which changes are chosen, and returns the resulting configuration. Call this after each new vote for
+    /// a change.
+    pub(crate) fn recompute(
         &mut self,
         votes: &[(Slot, Vote<V>, NodeSet)],
-        all: &Quorums,
+        world_quorums: &Quorums,
         gives_up_votes: bool,
     ) -> Configuration {
-        let mut now = Configuration::first(self.first.as_ref().map_or(*all, |first| first.quorums), 1);
+        let initial_quorums = self.initial_members.as_ref().map_or(*world_quorums, |members| members.quorums);
+        let mut configuration = Configuration::first(initial_quorums, 1);
         self.switches.clear();
+
         for (slot, value, change) in &self.changes {
-            let mut there =
-                votes[votes.partition_point(|(at, ..)| at < slot)..].iter().take_while(|(at, ..)| at == slot);
-            let chosen = there.find(|(_, vote, nodes)| {
-                vote.value == *value && self.choose(*slot, vote.ballot, *nodes, all, gives_up_votes)
+            let start = votes.partition_point(|(vote_slot, ..)| vote_slot < slot);
+            let mut slot_votes = votes[start..].iter().take_while(|(vote_slot, ..)| vote_slot == slot);
+            let chosen = slot_votes.find(|(_, vote, nodes)| {
+                vote.value == *value && self.is_quorum(*slot, vote.ballot, *nodes, world_quorums, gives_up_votes)
             });
-            if let Some(((_, vote, _), next)) = chosen.zip(now.after(*slot, change)) {
-                self.switches.extend(next.switch().map(|switch| (switch, vote.ballot, next.members.quorums)));
-                now = next;
+
+            if let (Some((_, vote, _)), Some(next)) = (chosen, configuration.after(*slot, change)) {
+                if let Some(first_slot) = next.switch() {
+                    self.switches.push((first_slot, vote.ballot, next.members.quorums));
+                }
+                configuration = next;
             }
         }
-        now
+
+        configuration
     }
 }

@@ -1,10 +1,10 @@
-//! Replays scripts.
+//! Replays a script in a world, checking the invariants along the way and writing each command's results below it.
 
 use std::fmt::Write as _;
 
 use paxos_process::{NodeId, NodeSet};
 
-use super::{Command, Header, Line, Links, Order, Script, ScriptError, Which, missing, select};
+use super::{Command, Header, Instruction, Line, Links, Script, ScriptError, Which, missing, select_message};
 use crate::{Choice, ChoiceOf, Happening, Invariant, Scriptable, Step, Watch, World};
 
 /// The result of replaying a script.
@@ -14,63 +14,77 @@ pub struct Replayed<P: Scriptable> {
     pub world: World<P>,
     /// The script, with the results below each command.
     pub text: String,
-    /// The violated invariants, each with the line after which it was violated first.
+    /// The violated invariants, each with the number of the line that first violated it.
     pub violated: Vec<(Invariant, usize)>,
 }
 
 impl Script {
-    /// The part of the script before a line, without an expected violation. Use it to see the state at that line.
+    /// Returns the part of the script that precedes `line`, with any expected violation removed. Replay it to inspect
+    /// the state at that line.
     #[must_use]
     pub fn before(&self, line: usize) -> Self {
         let header = Header { expect: None, ..self.header.clone() };
-        Self { header, lines: self.lines.iter().filter(|kept| kept.number < line).cloned().collect() }
+        Self { header, lines: self.lines.iter().filter(|candidate| candidate.number < line).cloned().collect() }
     }
 
-    /// The same choices with the correct protocol. `world` must be the world that the header describes, but without its
-    /// mutant. Commands that are not possible there become comments. At the end, all messages are delivered.
+    /// Converts a mutant's script into one that makes the same choices with the correct protocol.
+    ///
+    /// `world` must be the world that the header describes, but without the mutant. Commands that are impossible in
+    /// that world become comments, and a final `stabilize` delivers all remaining messages.
     #[must_use]
     #[inline(never)]
     pub fn corrected<P: Scriptable>(&self, mut world: World<P>) -> Self {
-        self.without_impossible(&mut |command| carry_out(command, &mut world, &mut (), &mut |_| {}).is_ok())
+        self.comment_out_impossible(&mut |instruction| execute(instruction, &mut world, &mut (), &mut |_| {}).is_ok())
     }
 
-    fn without_impossible(&self, is_carried_out: &mut dyn FnMut(&Order) -> bool) -> Self {
+    /// The non-generic part of [`corrected`](Self::corrected). `try_execute` returns whether an instruction was
+    /// possible.
+    fn comment_out_impossible(&self, try_execute: &mut dyn FnMut(&Instruction) -> bool) -> Self {
         let header = Header { mutant: None, expect: None, ..self.header.clone() };
-        // The comments above the header describe the mutant, so they are left out.
-        let head = self.lines.iter().skip_while(|line| line.text.is_empty() || line.text.starts_with('#'));
-        let about_the_mutant = |line: &&Line| {
-            line.command.is_none() && matches!(line.text.split_whitespace().next(), Some("mutant" | "expect"))
+
+        // Drop the comments above the header, which describe the mutant.
+        let remaining_lines = self.lines.iter().skip_while(|line| line.text.is_empty() || line.text.starts_with('#'));
+        let is_mutant_header = |line: &&Line| {
+            line.instruction.is_none() && matches!(line.text.split_whitespace().next(), Some("mutant" | "expect"))
         };
-        let of = self.header.mutant.as_ref().map_or_else(String::new, |mutant| format!(" of mutant {mutant}"));
-        let text = format!("# The script{of}, replayed with the correct protocol.");
-        let mut lines = vec![Line { number: 1, text, command: None }];
-        for line in head.filter(|line| !about_the_mutant(line)) {
-            lines.push(if line.command.as_ref().is_none_or(&mut *is_carried_out) {
+
+        let mutant_suffix =
+            self.header.mutant.as_ref().map_or_else(String::new, |mutant| format!(" of mutant {mutant}"));
+        let text = format!("# The script{mutant_suffix}, replayed with the correct protocol.");
+        let mut lines = vec![Line { number: 1, text, instruction: None }];
+        for line in remaining_lines.filter(|line| !is_mutant_header(line)) {
+            lines.push(if line.instruction.as_ref().is_none_or(&mut *try_execute) {
                 line.clone()
             } else {
                 Line {
                     text: format!("# Skipped, because the correct protocol makes this step impossible: {}", line.text),
-                    command: None,
+                    instruction: None,
                     ..*line
                 }
             });
         }
+
         let number = self.lines.last().map_or(1, |line| line.number + 1);
-        lines.push(Line { number, text: "stabilize".to_owned(), command: Some(Order::Command(Command::Stabilize)) });
+        lines.push(Line {
+            number,
+            text: "stabilize".to_owned(),
+            instruction: Some(Instruction::Command(Command::Stabilize)),
+        });
         Self { header, lines }
     }
 
-    /// Runs the script in `world`, which must be the world that the header describes. Reports all events to `watch`.
+    /// Replays the script in `world`, which must be the world that the header describes, and reports all events to
+    /// `watch`.
     ///
     /// # Errors
     ///
-    /// The first command that is not possible, and the reason. It is also an error if the script expects a violation
-    /// that does not happen.
+    /// Returns the line of the first impossible command, and why it is impossible. Also fails if the script expects a
+    /// violation that doesn't occur.
     pub fn replay<P: Scriptable>(&self, world: World<P>, watch: &mut dyn Watch<P>) -> Result<Replayed<P>, ScriptError> {
         self.replay_judged(world, &Invariant::ALL, watch)
     }
 
-    /// The same as [`replay`](Self::replay), but checks only these invariants.
+    /// Like [`replay`](Self::replay), but checks only `invariants`.
     ///
     /// # Errors
     ///
@@ -82,55 +96,67 @@ impl Script {
         invariants: &[Invariant],
         watch: &mut dyn Watch<P>,
     ) -> Result<Replayed<P>, ScriptError> {
-        let (text, violated) = self.run_commands(invariants, &mut |command, invariants| {
-            let mut lines = EventLines::<P>::new(matches!(
-                command,
-                Order::Command(Command::Deliver(Which::All) | Command::Stabilize)
-            ));
-            let mut both = |happening: Happening<'_, P>| {
+        let (text, violated) = self.run_instructions(invariants, &mut |instruction, invariants| {
+            let show_arrivals =
+                matches!(instruction, Instruction::Command(Command::Deliver(Which::All) | Command::Stabilize));
+            let mut lines = ResultLines::<P>::new(show_arrivals);
+            let mut combined_watch = |happening: Happening<'_, P>| {
                 lines.see(&happening);
                 watch.see(happening);
             };
-            // A command such as `stabilize` consists of many choices. A violation in the middle of them may not be
-            // visible at the end: a value that a node has learned too early can still be chosen.
-            let mut now = Vec::new();
-            let mut judge = |world: &mut World<P>| now.extend(world.all_newly_violated(invariants));
-            carry_out(command, &mut world, &mut both, &mut judge)?;
-            Ok((lines.finish(), now))
+
+            // A command such as `stabilize` makes many choices, and a violation among them may no longer be visible at
+            // the end. For example, a value that was learned too early can still be chosen later. Check after every
+            // choice instead.
+            let mut violations = Vec::new();
+            let mut check_invariants = |world: &mut World<P>| violations.extend(world.all_newly_violated(invariants));
+
+            execute(instruction, &mut world, &mut combined_watch, &mut check_invariants)?;
+            Ok((lines.finish(), violations))
         })?;
         Ok(Replayed { world, text, violated })
     }
 
-    /// The part of a replay that is the same for all protocols. Returns the text and the violations of [`Replayed`].
-    fn run_commands(
+    /// The non-generic part of a replay. Returns the `text` and `violated` fields of [`Replayed`].
+    fn run_instructions(
         &self,
         invariants: &[Invariant],
-        run: RunCommand<'_>,
+        run_instruction: RunInstruction<'_>,
     ) -> Result<(String, Vec<(Invariant, usize)>), ScriptError> {
-        let (mut text, mut violated) = (String::new(), Vec::new());
+        let mut text = String::new();
+        let mut violated = Vec::new();
         let invariants: Vec<Invariant> = self.checkable(invariants).collect();
-        for Line { number, text: source, command } in &self.lines {
+
+        for Line { number, text: source, instruction } in &self.lines {
             _ = writeln!(text, "{source}");
-            let Some(command) = command else { continue };
-            let (lines, now) = run(command, &invariants).map_err(|what| ScriptError { line: *number, what })?;
-            text += &lines;
-            for invariant in invariants.iter().filter(|invariant| now.contains(invariant)) {
-                if violated.iter().all(|(known, _)| known != invariant) {
+            let Some(instruction) = instruction else { continue };
+
+            let (result_lines, violations) = run_instruction(instruction, &invariants)
+                .map_err(|message| ScriptError { line: *number, what: message })?;
+            text += &result_lines;
+
+            for invariant in invariants.iter().filter(|invariant| violations.contains(invariant)) {
+                if violated.iter().all(|(reported, _)| reported != invariant) {
                     violated.push((*invariant, *number));
                     _ = writeln!(text, "    violates {invariant}");
                 }
             }
         }
-        if let Some(expected) = self.header.expect.filter(|e| violated.iter().all(|(failed, _)| failed != e)) {
-            let what =
+
+        if let Some(expected) = self.header.expect
+            && violated.iter().all(|(reported, _)| *reported != expected)
+        {
+            let message =
                 format!("the script expects a violation of {expected}, but that invariant held throughout the run");
-            return Err(ScriptError { line: 0, what });
+            return Err(ScriptError { line: 0, what: message });
         }
         Ok((text, violated))
     }
 
-    /// Those of `invariants` that a replay can check. With the option `acceptors`, the acceptors change during the run,
-    /// so a value can be chosen before a majority of all nodes has voted for it.
+    /// Returns those of `invariants` that a replay of this script can check.
+    ///
+    /// With the `acceptors` option, the set of acceptors changes during the run, so a value can be chosen before a
+    /// majority of all nodes has voted for it. [`Invariant::OnlyChosenIsLearned`] is left out in that case.
     pub fn checkable(&self, invariants: &[Invariant]) -> impl Iterator<Item = Invariant> {
         let has_fixed_quorums = !self.header.options.contains_key("acceptors");
         let is_checkable =
@@ -139,49 +165,54 @@ impl Script {
     }
 }
 
-/// Carries out a command. Returns the lines below it, and those of the given invariants that it has violated.
-type RunCommand<'a> = &'a mut dyn FnMut(&Order, &[Invariant]) -> Result<(String, Vec<Invariant>), String>;
+/// A callback that executes an instruction. It returns the result lines, and which of the given invariants were
+/// violated.
+type RunInstruction<'a> = &'a mut dyn FnMut(&Instruction, &[Invariant]) -> Result<(String, Vec<Invariant>), String>;
 
-/// Carries out a command, and calls `after` after each of its steps.
-fn carry_out<P: Scriptable>(
-    order: &Order,
+/// Executes one instruction in `world`, or returns the reason why it is impossible.
+fn execute<P: Scriptable>(
+    instruction: &Instruction,
     world: &mut World<P>,
     watch: &mut dyn Watch<P>,
-    after: &mut dyn FnMut(&mut World<P>),
+    after_choice: &mut dyn FnMut(&mut World<P>),
 ) -> Result<(), String> {
-    let step = match order {
-        Order::Command(command) => return choose(command, world, watch, after),
-        Order::Hold(id, words) => Step::Hold(*id, words.parse().map_err(|error| format!("{error}"))?),
-        Order::Checkpoint(id) => Step::Checkpoint(*id),
-        Order::BeginSync(id) => Step::BeginSync(*id),
-        Order::Copy(id) => Step::Copy(*id),
-        Order::Restore(id) => Step::Restore(*id),
+    let step = match instruction {
+        Instruction::Command(command) => return execute_command(command, world, watch, after_choice),
+        Instruction::Hold(id, request) => Step::Hold(*id, request.parse().map_err(|error| format!("{error}"))?),
+        Instruction::Checkpoint(id) => Step::Checkpoint(*id),
+        Instruction::BeginSync(id) => Step::BeginSync(*id),
+        Instruction::Copy(id) => Step::Copy(*id),
+        Instruction::Restore(id) => Step::Restore(*id),
     };
-    world.obstacle_of_step(&step).map_or(Ok(()), Err)?;
+
+    if let Some(obstacle) = world.obstacle_of_step(&step) {
+        return Err(obstacle);
+    }
     world.take_step(&step, watch);
     Ok(())
 }
 
-/// The same for a command that consists of choices.
-fn choose<P: Scriptable>(
+/// Makes the choices that `command` stands for. Calls `after_choice` after each one, except when cutting or healing a
+/// group of links.
+fn execute_command<P: Scriptable>(
     command: &Command,
     world: &mut World<P>,
     watch: &mut dyn Watch<P>,
-    after: &mut dyn FnMut(&mut World<P>),
+    after_choice: &mut dyn FnMut(&mut World<P>),
 ) -> Result<(), String> {
     let choice = match command {
         Command::Stabilize => {
-            while let Some(choice) = world.next_delivery() {
+            while let Some(choice) = world.next_sync_or_delivery() {
                 world.apply(&choice, watch);
-                after(world);
+                after_choice(world);
             }
             return Ok(());
         }
         Command::Deliver(Which::All) => {
             for packet in world.network().to_vec() {
-                if let Some(index) = world.network().iter().position(|flying| *flying == packet) {
+                if let Some(index) = world.network().iter().position(|in_flight| *in_flight == packet) {
                     _ = world.try_apply(&Choice::Deliver(index), watch);
-                    after(world);
+                    after_choice(world);
                 }
             }
             return Ok(());
@@ -189,7 +220,7 @@ fn choose<P: Scriptable>(
         Command::Sync(None) => {
             for id in world.setting().quorums.members() {
                 _ = world.try_apply(&Choice::Sync(id), watch);
-                after(world);
+                after_choice(world);
             }
             return Ok(());
         }
@@ -197,13 +228,13 @@ fn choose<P: Scriptable>(
         Command::Heal(Links::One(from, to)) => Choice::Heal(*from, *to),
         Command::Cut(links) => return apply_to_links(*links, Choice::Cut, world, watch),
         Command::Heal(links) => return apply_to_links(*links, Choice::Heal, world, watch),
-        Command::Deliver(which) => Choice::Deliver(find(which, world)?),
-        Command::Duplicate(which) => Choice::Duplicate(find(which, world)?),
-        Command::Drop(which) => Choice::Drop(find(which, world)?),
-        Command::Request(id, words) => Choice::Request(*id, words.parse().map_err(|error| format!("{error}"))?),
+        Command::Deliver(which) => Choice::Deliver(find_message(which, world)?),
+        Command::Duplicate(which) => Choice::Duplicate(find_message(which, world)?),
+        Command::Drop(which) => Choice::Drop(find_message(which, world)?),
+        Command::Request(id, request) => Choice::Request(*id, request.parse().map_err(|error| format!("{error}"))?),
         Command::Fire(id, name) => {
             let timer = world.timers(*id).iter().find(|timer| timer.to_string() == *name);
-            Choice::Fire(*id, *timer.ok_or_else(|| missing::timer(world, *id, name))?)
+            Choice::Fire(*id, *timer.ok_or_else(|| missing::timer_error(world, *id, name))?)
         }
         Command::Sync(Some(id)) => Choice::Sync(*id),
         Command::Crash(id, 0) => Choice::Crash(*id),
@@ -211,103 +242,111 @@ fn choose<P: Scriptable>(
         Command::Restart(id) => Choice::Restart(*id),
         Command::Lose(id) => Choice::Lose(*id),
     };
+
     world.try_apply(&choice, watch)?;
-    after(world);
+    after_choice(world);
     Ok(())
 }
 
-/// Cuts or heals `links`, and skips those that are already cut or healed.
+/// Cuts or heals `links`, skipping those that are already in the desired state.
 fn apply_to_links<P: Scriptable>(
     links: Links,
-    choice: fn(NodeId, NodeId) -> ChoiceOf<P>,
+    make_choice: fn(NodeId, NodeId) -> ChoiceOf<P>,
     world: &mut World<P>,
     watch: &mut dyn Watch<P>,
 ) -> Result<(), String> {
-    for (from, to) in ends(links, world.setting().quorums.members())? {
-        _ = world.try_apply(&choice(from, to), watch);
+    for (from, to) in expand_links(links, world.setting().quorums.members())? {
+        _ = world.try_apply(&make_choice(from, to), watch);
     }
     Ok(())
 }
 
-/// The sender and the receiver of each of these links.
-fn ends(links: Links, members: NodeSet) -> Result<Vec<(NodeId, NodeId)>, String> {
+/// Expands `links` into `(sender, receiver)` pairs.
+fn expand_links(links: Links, members: NodeSet) -> Result<Vec<(NodeId, NodeId)>, String> {
     if let Links::Of(node) = links
         && !members.contains(node)
     {
         return Err(format!("there is no node {node}"));
     }
-    let all = members.iter().flat_map(|from| members.iter().map(move |to| (from, to)));
-    Ok(all.filter(|(from, to)| links.mean(*from, *to)).collect())
+
+    let all_links = members.iter().flat_map(|from| members.iter().map(move |to| (from, to)));
+    Ok(all_links.filter(|(from, to)| links.include(*from, *to)).collect())
 }
 
-/// The position of the message that `which` refers to.
-pub(super) fn find<P: Scriptable>(which: &Which, world: &World<P>) -> Result<usize, String> {
-    match which {
+/// Returns the index in the network of the message that `selector` identifies.
+pub(super) fn find_message<P: Scriptable>(selector: &Which, world: &World<P>) -> Result<usize, String> {
+    match selector {
         Which::All => Err("this command must specify a single message".to_owned()),
         Which::Number(index) => Ok(*index),
         Which::Like { from, to, text } => {
-            let between = world.network().iter().enumerate().filter(|(_, p)| p.from == *from && p.to == *to);
-            let (indices, flying): (Vec<usize>, Vec<String>) =
-                between.map(|(index, packet)| (index, packet.message.to_string())).unzip();
-            let found = select(text, &flying).map(|position| indices[position]);
-            found.ok_or_else(|| missing::message(world, (*from, *to), text, &flying))
+            let on_link =
+                world.network().iter().enumerate().filter(|(_, packet)| packet.from == *from && packet.to == *to);
+            let (indices, texts): (Vec<usize>, Vec<String>) =
+                on_link.map(|(index, packet)| (index, packet.message.to_string())).unzip();
+            let index = select_message(text, &texts).map(|position| indices[position]);
+            index.ok_or_else(|| missing::message_error(world, (*from, *to), text, &texts))
         }
     }
 }
 
-/// Collects the lines below a command.
+/// Formats a command's events as the result lines that appear below it.
 ///
 /// These lines are a file format, so their wording must not change. The parser recognises them by their first words.
 /// [`golden`](crate::golden) and the tests that `paxos trace --format test` generates compare them byte for byte with
 /// scripts that users have saved.
-struct EventLines<P: Scriptable> {
+struct ResultLines<P: Scriptable> {
     text: String,
-    /// Whether to write the messages that arrive. This is not needed if the command names them.
-    arrivals: bool,
-    /// A message whose line is not written yet, because a message to several receivers is one line.
-    open: Option<(NodeId, P::Message, Vec<NodeId>)>,
+    /// Whether to write a line for each delivered message. This is unnecessary if the command itself names the message.
+    show_arrivals: bool,
+    /// The sender, message and recipients of a line that hasn't been written yet. It is buffered so that a broadcast
+    /// takes up only one line.
+    pending_send: Option<(NodeId, P::Message, Vec<NodeId>)>,
 }
 
-impl<P: Scriptable> EventLines<P> {
-    const fn new(arrivals: bool) -> Self {
-        Self { text: String::new(), arrivals, open: None }
+impl<P: Scriptable> ResultLines<P> {
+    const fn new(show_arrivals: bool) -> Self {
+        Self { text: String::new(), show_arrivals, pending_send: None }
     }
 
     fn see(&mut self, happening: &Happening<'_, P>) {
         if let Happening::Sent(packet) = happening {
-            match &mut self.open {
-                Some((from, message, to)) if *from == packet.from && *message == packet.message => to.push(packet.to),
+            match &mut self.pending_send {
+                Some((from, message, recipients)) if *from == packet.from && *message == packet.message => {
+                    recipients.push(packet.to)
+                }
                 _ => {
-                    self.close();
-                    self.open = Some((packet.from, packet.message.clone(), vec![packet.to]));
+                    self.flush_pending_send();
+                    self.pending_send = Some((packet.from, packet.message.clone(), vec![packet.to]));
                 }
             }
             return;
         }
-        self.close();
+
+        self.flush_pending_send();
         match happening {
-            Happening::Delivered(packet) if self.arrivals => {
+            Happening::Delivered(packet) if self.show_arrivals => {
                 let phase = P::phase(&packet.message).name();
-                self.line(phase, &format!("{} ← {}  {}", packet.to, packet.from, packet.message));
+                self.write_line(phase, &format!("{} ← {}  {}", packet.to, packet.from, packet.message));
             }
             Happening::Dropped(packet) => {
-                self.line("lost", &format!("{} → {}  {}", packet.from, packet.to, packet.message));
+                self.write_line("lost", &format!("{} → {}  {}", packet.from, packet.to, packet.message));
             }
-            Happening::Wrote(node, record) => self.line("disk", &format!("{node} writes {record}")),
-            Happening::Synced(node) => self.line("disk", &format!("{node} synced")),
-            Happening::Told(node, output) => self.line("output", &format!("{node} {output}")),
-            Happening::Crashed(node, lost) => {
-                self.line("crash", &format!("{node} forgets {lost} unsynced records"));
+            Happening::Wrote(node, record) => self.write_line("disk", &format!("{node} writes {record}")),
+            Happening::Synced(node) => self.write_line("disk", &format!("{node} synced")),
+            Happening::Told(node, output) => self.write_line("output", &format!("{node} {output}")),
+            Happening::Crashed(node, lost_records) => {
+                self.write_line("crash", &format!("{node} forgets {lost_records} unsynced records"));
             }
-            Happening::Lost(node) => self.line("crash", &format!("{node} loses its disk")),
+            Happening::Lost(node) => self.write_line("crash", &format!("{node} loses its disk")),
             Happening::Restarted(node, memory) => {
-                let promised = memory.promised.map_or_else(|| "no promise".to_owned(), |b| format!("promise {b}"));
+                let promised =
+                    memory.promised.map_or_else(|| "no promise".to_owned(), |ballot| format!("promise {ballot}"));
                 let votes: Vec<String> =
                     memory.votes.iter().map(|(_, vote)| format!(", vote {} in {}", vote.value, vote.ballot)).collect();
-                self.line("restart", &format!("{node} remembers {promised}{}", votes.concat()));
+                self.write_line("restart", &format!("{node} remembers {promised}{}", votes.concat()));
             }
-            Happening::Cut(from, to) => self.line("cut", &format!("{from} → {to}")),
-            Happening::Healed(from, to) => self.line("heal", &format!("{from} → {to}")),
+            Happening::Cut(from, to) => self.write_line("cut", &format!("{from} → {to}")),
+            Happening::Healed(from, to) => self.write_line("heal", &format!("{from} → {to}")),
             Happening::TimerSet(..)
             | Happening::Fired(..)
             | Happening::Asked(..)
@@ -318,19 +357,19 @@ impl<P: Scriptable> EventLines<P> {
         }
     }
 
-    fn close(&mut self) {
-        if let Some((from, message, to)) = self.open.take() {
-            let to: Vec<String> = to.iter().map(ToString::to_string).collect();
-            self.line(P::phase(&message).name(), &format!("{from} → {}  {message}", to.join(" ")));
+    fn flush_pending_send(&mut self) {
+        if let Some((from, message, recipients)) = self.pending_send.take() {
+            let recipients: Vec<String> = recipients.iter().map(ToString::to_string).collect();
+            self.write_line(P::phase(&message).name(), &format!("{from} → {}  {message}", recipients.join(" ")));
         }
     }
 
-    fn line(&mut self, label: &str, what: &str) {
-        _ = writeln!(self.text, "    {label:<8} {what}");
+    fn write_line(&mut self, label: &str, description: &str) {
+        _ = writeln!(self.text, "    {label:<8} {description}");
     }
 
     fn finish(mut self) -> String {
-        self.close();
+        self.flush_pending_send();
         self.text
     }
 }

@@ -1,29 +1,32 @@
-//! Tests that the error for an invalid script contains the line and the reason.
+//! Tests of the script parser, its error messages and message selection.
 
 use super::*;
 
-const HEAD: &str = "protocol basic\nnodes 3\n";
+const HEADER: &str = "protocol basic\nnodes 3\n";
 
-fn error(text: &str) -> String {
+fn parse_error(text: &str) -> String {
     Script::parse(text).expect_err("a script that cannot be read").to_string()
 }
 
-/// The commands of a script for three nodes.
-fn commands(text: &str) -> Vec<Command> {
-    let script = Script::parse(&format!("{HEAD}{text}")).unwrap_or_else(|error| panic!("{text:?}: {error}"));
+/// Parses `text` as the body of a three-node script and returns its commands.
+fn parse_commands(text: &str) -> Vec<Command> {
+    let script = Script::parse(&format!("{HEADER}{text}")).unwrap_or_else(|error| panic!("{text:?}: {error}"));
     script
         .lines
         .into_iter()
-        .filter_map(|line| if let Order::Command(command) = line.command? { Some(command) } else { None })
+        .filter_map(|line| if let Instruction::Command(command) = line.instruction? { Some(command) } else { None })
         .collect()
 }
 
 #[test]
-fn an_error_names_the_line_and_the_reason() {
-    let check = |text: &str, expected| assert!(error(text).contains(expected), "{text:?} says {:?}", error(text));
-    check("", "the protocol is missing");
-    check("protocol\nnodes 3\n", "line 1: `protocol` takes exactly one value");
-    check(&"#".repeat(17 << 20), "at most");
+fn errors_report_the_line_and_the_reason() {
+    let assert_error =
+        |text: &str, expected| assert!(parse_error(text).contains(expected), "{text:?} says {:?}", parse_error(text));
+
+    assert_error("", "the protocol is missing");
+    assert_error("protocol\nnodes 3\n", "line 1: `protocol` takes exactly one value");
+    assert_error(&"#".repeat(17 << 20), "at most");
+
     for (lines, expected) in [
         ("", "the number of nodes is missing"),
         ("nodes 0", "line 2: the number of nodes must be between 1 and 63"),
@@ -46,16 +49,17 @@ fn an_error_names_the_line_and_the_reason() {
         ("nodes 3\nexpect Peace", "line 3: invalid invariant \"Peace\""),
         ("nodes 3\nsync\nnodes 4", "line 4: `nodes` must be in the header"),
     ] {
-        check(&format!("protocol basic\n{lines}\n"), expected);
+        assert_error(&format!("protocol basic\n{lines}\n"), expected);
     }
 }
 
-/// The parser skips only lines that a replay has written. If it skipped a wrong command too, the replay would check a
-/// shorter script, and report no error.
+/// The parser must skip only the lines that a replay has written. If it also skipped mistyped commands, a replay would
+/// silently check a shorter script.
 #[test]
 fn indented_commands_are_not_skipped() {
-    // The golden scripts contain every kind of result with its usual indentation.
-    for result in [
+    // Replay output is skipped at any indentation. The golden scripts cover every kind of result at its usual
+    // indentation.
+    for output_line in [
         "\tdisk     n1 synced",
         "disk     n1 synced",
         "        elect    n1 → n1 n2 n3  Prepare b1.1",
@@ -64,40 +68,50 @@ fn indented_commands_are_not_skipped() {
         " ├──────▶│       │   elect    Prepare b1.1",
         "held: every invariant, after every command",
     ] {
-        assert_eq!(commands(&format!("crash n1\n{result}\n")), [Command::Crash(NodeId(1), 0)], "{result}");
+        assert_eq!(
+            parse_commands(&format!("crash n1\n{output_line}\n")),
+            [Command::Crash(NodeId(1), 0)],
+            "{output_line}"
+        );
     }
-    let expected = commands("crash n3\nrestart n3\ncut n1 n2\nrequest n1 propose a b\n");
+
+    // Commands are recognised despite unusual spacing, punctuation and capitalisation.
+    let expected = parse_commands("crash n3\nrestart n3\ncut n1 n2\nrequest n1 propose a b\n");
     assert_eq!(expected.len(), 4);
-    for typed in [
+    for variant in [
         "    crash n3\n    restart n3\n    cut n1 n2\n    request n1 propose a b\n",
         "\tcrash\tn3\r\n\trestart\tn3\r\n\tcut\tn1\tn2\r\n\trequest\tn1\tpropose a b\r\n",
         "crash N3,\nrestart N3,\ncut n1, n2\nrequest n1 propose a b   # two words\n",
         "    crash    n3\n    restart  n3\n    cut      n1 n2\n    request  n1 propose a b\n",
     ] {
-        assert_eq!(commands(typed), expected, "{typed}");
+        assert_eq!(parse_commands(variant), expected, "{variant}");
     }
-    for wrong in
+
+    // Anything else is an error.
+    for invalid_line in
         ["    reqest n1 propose a", "    propose a", "    cut n1 → n2", "    disk n1", "  • crash n1", "    a note"]
     {
-        let found = error(&format!("{HEAD}{wrong}\n"));
-        assert!(found.starts_with("line 3: "), "{wrong:?}: {found}");
+        let message = parse_error(&format!("{HEADER}{invalid_line}\n"));
+        assert!(message.starts_with("line 3: "), "{invalid_line:?}: {message}");
     }
 }
 
 #[test]
-fn values_may_hold_spaces() {
-    for (line, value) in [("two words", "two words"), ("fix # 5", "fix # 5"), ("fix  # a comment", "fix")] {
+fn values_may_contain_spaces() {
+    for (input, value) in [("two words", "two words"), ("fix # 5", "fix # 5"), ("fix  # a comment", "fix")] {
         let expected = Command::Request(NodeId(1), format!("propose {value}"));
-        assert_eq!(commands(&format!("request n1 propose {line}\n")), [expected]);
+        assert_eq!(parse_commands(&format!("request n1 propose {input}\n")), [expected]);
     }
-    let which = Which::Like { from: NodeId(1), to: NodeId(1), text: "Accept b1.1 two  spaces".to_owned() };
-    assert_eq!(commands("drop n1 n1 Accept b1.1 two  spaces\n"), [Command::Drop(which)]);
+
+    let selector = Which::Like { from: NodeId(1), to: NodeId(1), text: "Accept b1.1 two  spaces".to_owned() };
+    assert_eq!(parse_commands("drop n1 n1 Accept b1.1 two  spaces\n"), [Command::Drop(selector)]);
 }
 
 #[test]
 fn both_spellings_select_the_same_message() {
     let messages =
         ["a, chosen below s10", "a, chosen below s1", "b, chosen below s7, chosen below s2"].map(str::to_owned);
+
     for (text, expected) in [
         ("a, chosen below s1", Some(1)),
         ("a, chosen s1", Some(1)),
@@ -106,6 +120,6 @@ fn both_spellings_select_the_same_message() {
         ("b, chosen below s7, chosen s2", Some(2)),
         ("b, chosen s7", None),
     ] {
-        assert_eq!(select(text, &messages), expected, "{text}");
+        assert_eq!(select_message(text, &messages), expected, "{text}");
     }
 }

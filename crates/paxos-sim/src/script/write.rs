@@ -1,50 +1,60 @@
-//! Writes a script for a run that was chosen in another way.
+//! Converts a run, such as a counterexample from a search or a simulation, into a script.
 
 use std::fmt::Write as _;
 
 use paxos_quorums::Rule;
 
-use super::{Command, Header, Order, Script, Which, replay::find};
-use crate::{Choice, ChoiceOf, Disk, Loopback, Scriptable, Step, StepOf, World, step::steps_of};
+use super::{Command, Header, Instruction, Script, Which, replay::find_message};
+use crate::{Choice, ChoiceOf, Disk, Loopback, Scriptable, Step, StepOf, World, step::choices_to_steps};
 
-/// Writes a script for `path`, a run from a new world that `header` describes. Messages are written as text, so the
-/// script still works if the order of the network changes. A number is used only if the text would select another
-/// message.
+/// Returns a script that replays `path`, with `description` as its opening comment. `world` must be a new world that
+/// matches `header`.
+///
+/// Messages are identified by their text, so the script keeps working if the order of the network changes. A message's
+/// number is used only if its text wouldn't select it.
 ///
 /// # Panics
 ///
-/// If `path` is not a run of that world.
-pub fn write_path<P: Scriptable>(header: &Header, about: &str, world: World<P>, path: &[ChoiceOf<P>]) -> String {
-    write_steps(header, about, world, &steps_of(path))
+/// If `path` is not a valid run of that world.
+pub fn write_path<P: Scriptable>(header: &Header, description: &str, world: World<P>, path: &[ChoiceOf<P>]) -> String {
+    write_steps(header, description, world, &choices_to_steps(path))
 }
 
-/// The same as [`write_path`], for steps.
+/// Like [`write_path`], but for a run that consists of [`Step`]s.
 ///
 /// # Panics
 ///
-/// If `steps` are not a run of that world.
+/// If `steps` is not a valid run of that world.
 #[inline(never)]
-pub fn write_steps<P: Scriptable>(header: &Header, about: &str, mut world: World<P>, steps: &[StepOf<P>]) -> String {
+pub fn write_steps<P: Scriptable>(
+    header: &Header,
+    description: &str,
+    mut world: World<P>,
+    steps: &[StepOf<P>],
+) -> String {
     let mut text = String::new();
-    for line in about.lines() {
+    for line in description.lines() {
         _ = writeln!(text, "{}", format!("# {line}").trim_end());
     }
-    text += &head(header);
+    text += &format_header(header);
+
     for step in steps {
-        let message = |index: &usize| {
+        let format_selector = |index: &usize| {
             let packet = &world.network()[*index];
-            let text = format!("{} {} {}", packet.from, packet.to, packet.message);
-            // Two messages can have the same text, but differ in a part that is not shown. The text then refers to the
-            // first of them. A value can also contain text that does not fit into one line.
-            match read_message(&text).and_then(|which| find(&which, &world).ok()) {
-                Some(found) if world.network()[found] == *packet => text,
+            let selector = format!("{} {} {}", packet.from, packet.to, packet.message);
+
+            // Fall back to the index if the text doesn't select this message. Two messages can have the same text but
+            // differ in a field that isn't displayed, and a value's text may not fit on one line.
+            match parse_as_selector(&selector).and_then(|parsed| find_message(&parsed, &world).ok()) {
+                Some(selected_index) if world.network()[selected_index] == *packet => selector,
                 _ => index.to_string(),
             }
         };
-        let chosen = |choice: &ChoiceOf<P>| match choice {
-            Choice::Deliver(index) => format!("deliver {}", message(index)),
-            Choice::Duplicate(index) => format!("duplicate {}", message(index)),
-            Choice::Drop(index) => format!("drop {}", message(index)),
+
+        let format_choice = |choice: &ChoiceOf<P>| match choice {
+            Choice::Deliver(index) => format!("deliver {}", format_selector(index)),
+            Choice::Duplicate(index) => format!("duplicate {}", format_selector(index)),
+            Choice::Drop(index) => format!("drop {}", format_selector(index)),
             Choice::Fire(id, timer) => format!("fire {id} {timer}"),
             Choice::Request(id, request) => format!("request {id} {request}"),
             Choice::Sync(id) => format!("sync {id}"),
@@ -55,8 +65,9 @@ pub fn write_steps<P: Scriptable>(header: &Header, about: &str, mut world: World
             Choice::Cut(from, to) => format!("cut {from} {to}"),
             Choice::Heal(from, to) => format!("heal {from} {to}"),
         };
+
         let line = match step {
-            Step::Choose(choice) => chosen(choice),
+            Step::Choose(choice) => format_choice(choice),
             Step::Hold(id, request) => format!("hold {id} {request}"),
             Step::Checkpoint(id) => format!("checkpoint {id}"),
             Step::BeginSync(id) => format!("begin sync {id}"),
@@ -66,20 +77,22 @@ pub fn write_steps<P: Scriptable>(header: &Header, about: &str, mut world: World
         _ = writeln!(text, "{line}");
         world.take_step(step, &mut ());
     }
+
     text
 }
 
-/// The message that a script refers to with this text.
-fn read_message(text: &str) -> Option<Which> {
+/// Parses `text` as a message selector, exactly as a script would.
+fn parse_as_selector(text: &str) -> Option<Which> {
     let script = Script::parse(&format!("protocol any\nnodes 1\ndeliver {text}")).ok()?;
-    match script.lines.into_iter().nth(2)?.command? {
-        Order::Command(Command::Deliver(which)) => Some(which),
+    match script.lines.into_iter().nth(2)?.instruction? {
+        Instruction::Command(Command::Deliver(selector)) => Some(selector),
         _ => None,
     }
 }
 
-fn head(header: &Header) -> String {
+fn format_header(header: &Header) -> String {
     let mut text = format!("protocol {}\nnodes {}\n", header.protocol, header.quorums.members().len());
+
     let rule = header.quorums.rule();
     if rule != Rule::Majority {
         _ = writeln!(text, "quorums {rule}");
@@ -99,5 +112,6 @@ fn head(header: &Header) -> String {
     if let Some(invariant) = header.expect {
         _ = writeln!(text, "expect {invariant}");
     }
+
     text + "\n"
 }

@@ -101,7 +101,7 @@ impl<S: System + ?Sized> Engine<'_, S> {
         } else {
             self.separate(NodeSet::only(id), self.all().without(id), until);
         }
-        let changes = self.world.history().voters.switches() + self.rng.random_range(2..=3);
+        let changes = self.world.history().voters.switch_count() + self.rng.random_range(2..=3);
         self.come_back(Away { position, voters, changes, until });
     }
 
@@ -111,7 +111,7 @@ impl<S: System + ?Sized> Engine<'_, S> {
         if self.now < away.until {
             // The last change needs a moment to take effect.
             let later = self.now + self.rng.random_range(0..=self.span() / 4);
-            let until = if self.world.history().voters.switches() < away.changes { away.until } else { later };
+            let until = if self.world.history().voters.switch_count() < away.changes { away.until } else { later };
             return self.agenda.enter(later, Due::Return(Away { until, ..away }));
         }
         let (id, end) = (self.nodes[away.position].id, self.now + self.rng.random_range(self.span() / 2..=self.span()));
@@ -186,7 +186,7 @@ impl<S: System + ?Sized> Engine<'_, S> {
     pub(super) fn voters(&self) -> NodeSet {
         let history = self.world.history();
         let first = || history.first_members().map(|first| first.quorums);
-        history.voters.of(Slot::END).or_else(first).map_or(self.all(), |quorums| quorums.members())
+        history.voters.quorums_at(Slot::END).or_else(first).map_or(self.all(), |quorums| quorums.members())
     }
 
     /// The measure for the lengths of these faults: a quarter of the time with faults, but at most a second. This is

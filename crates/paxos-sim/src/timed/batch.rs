@@ -168,7 +168,7 @@ impl<S: System + ?Sized> Engine<'_, S> {
     fn is_step_next(&self, position: usize) -> bool {
         match self.nodes[position].inbox.front() {
             Some(Job::Request(..)) => true,
-            Some(Job::Deliver(packet, _)) => self.world.arrives(packet),
+            Some(Job::Deliver(packet, _)) => self.world.can_deliver(packet),
             Some(Job::Fire(..) | Job::Closed(_)) | None => false,
         }
     }

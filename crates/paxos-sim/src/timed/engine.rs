@@ -373,7 +373,7 @@ impl<'a, S: System + ?Sized> Engine<'a, S> {
             load.see(Duration::from_nanos(*now), &happening);
             watch.see(happening);
         };
-        world.carry_out_step(&step, observer);
+        world.take_step_dyn(&step, observer);
         self.violation = self.world.newly_violated(&self.invariants).map(Violation::Invariant);
         self.send_all();
     }

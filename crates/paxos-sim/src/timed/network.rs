@@ -151,7 +151,7 @@ impl<S: System + ?Sized> Engine<'_, S> {
             return self.deliver_late(blocked, packet, bytes);
         }
         let is_lost = self.links.is_cut(from, to, self.now) || !self.world.is_up(packet.to);
-        if !is_lost && self.world.arrives(&packet) {
+        if !is_lost && self.world.can_deliver(&packet) {
             self.receive(to, Job::Deliver(packet, bytes));
         } else if is_lost || self.rng.random_bool(0.5) {
             // The message is lost with its connection.
@@ -171,7 +171,7 @@ impl<S: System + ?Sized> Engine<'_, S> {
     /// A node processes a message that has arrived. The network can deliver a copy later.
     pub(super) fn deliver(&mut self, packet: PacketOf<S>, bytes: usize) {
         let index = self.world.network().binary_search(&packet).expect("the message is in flight");
-        if !self.world.arrives(&packet) {
+        if !self.world.can_deliver(&packet) {
             return self.arrive(packet, bytes); // its link was cut before the node has processed it
         }
         self.counts.delivered += 1;

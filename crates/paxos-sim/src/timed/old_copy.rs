@@ -65,7 +65,7 @@ impl<S: System + ?Sized> Engine<'_, S> {
         if self.nodes[position].has_lost_disk || self.nodes[position].refused || !self.world.is_up(id) {
             return;
         }
-        let Some(copy) = self.world.copy(id).cloned() else { return self.take_step(Step::Copy(id)) };
+        let Some(copy) = self.world.disk_copy(id).cloned() else { return self.take_step(Step::Copy(id)) };
         let is_noticed = self.missing_past(id, &copy).is_some();
         if !is_noticed && !self.witnesses(id).any(|(_, witnessed)| witnessed.is_missing_in(id, &copy)) {
             return;

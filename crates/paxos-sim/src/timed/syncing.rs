@@ -99,7 +99,10 @@ impl<S: System + ?Sized> Engine<'_, S> {
         // With `Loopback::AtOnce`, one choice has several steps, and the writer does not learn the order of their votes
         // and records.
         let is_compared = self.world.setting().loopback == Loopback::InFlight;
-        assert!(!is_compared || released == self.world.covered(node.id), "a sync releases the votes that it covers");
+        assert!(
+            !is_compared || released == self.world.messages_covered_by_sync(node.id),
+            "a sync releases the votes that it covers"
+        );
         if let Some(end_of_pause) = node.writer.next_wakeup(now).filter(|_| 0 < node.writer.waiting_votes()) {
             self.agenda.enter(nanoseconds(end_of_pause), Due::Quiet(position, node.life));
         }

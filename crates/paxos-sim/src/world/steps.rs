@@ -1,4 +1,5 @@
-//! What the steps that are no choices do to a world.
+//! Applies [`Step`]s to a world, including those that aren't choices: queued requests, disk copies, checkpoints and
+//! syncs that run in the background.
 
 use std::{hash::Hash, sync::Arc};
 
@@ -9,7 +10,7 @@ use super::World;
 use crate::{Choice, Happening, Step, StepOf, Watch};
 
 impl<P: Observed + Clone + Hash> World<P> {
-    /// The reason why `step` is not possible now. `None` if it is possible.
+    /// Returns the reason why `step` is impossible in the current state, or `None` if it is possible.
     #[must_use]
     pub fn obstacle_of_step(&self, step: &StepOf<P>) -> Option<String> {
         match step {
@@ -17,59 +18,63 @@ impl<P: Observed + Clone + Hash> World<P> {
             Step::Hold(id, _) => self.obstacle(&Choice::Crash(*id)), // both need a running node
             Step::Copy(id) => self.position(*id).is_none().then(|| format!("there is no node {id}")),
             Step::Restore(id) => self.obstacle(&Choice::Restart(*id)).or_else(|| {
-                let is_missing = self.nodes[self.known(*id)].copy.is_none();
-                is_missing.then(|| format!("there is no copy of {id}'s disk\nhelp: make one earlier with `copy {id}`"))
+                let has_no_copy = self.nodes[self.expect_position(*id)].disk_copy.is_none();
+                has_no_copy.then(|| format!("there is no copy of {id}'s disk\nhelp: make one earlier with `copy {id}`"))
             }),
             Step::Checkpoint(id) => self.obstacle(&Choice::Crash(*id)).or_else(|| {
                 self.has_unsynced(*id)
                     .then(|| format!("{id} has unsynced records\nhelp: add `sync {id}` before this line"))
             }),
             Step::BeginSync(id) => self.obstacle(&Choice::Sync(*id)).or_else(|| {
-                let syncing = self.nodes[self.known(*id)].syncing;
-                syncing.map(|_| format!("{id} is already syncing\nhelp: finish that sync with `sync {id}` first"))
+                let sync_in_progress = self.nodes[self.expect_position(*id)].sync_in_progress;
+                sync_in_progress
+                    .map(|_| format!("{id} is already syncing\nhelp: finish that sync with `sync {id}` first"))
             }),
         }
     }
 
-    /// Applies `step`.
+    /// Applies `step` and reports the resulting events to `watch`.
     ///
     /// # Panics
     ///
     /// If there is an [obstacle](Self::obstacle_of_step).
     pub fn take_step(&mut self, step: &StepOf<P>, watch: &mut (impl Watch<P> + ?Sized)) {
-        self.carry_out_step(step, &mut |happening: Happening<'_, P>| watch.see(happening));
+        self.take_step_dyn(step, &mut |happening: Happening<'_, P>| watch.see(happening));
     }
 
+    /// The body of [`take_step`](Self::take_step), which is compiled once per protocol rather than once per observer.
     #[inline(never)]
-    pub(crate) fn carry_out_step(&mut self, step: &StepOf<P>, watch: &mut dyn Watch<P>) {
+    pub(crate) fn take_step_dyn(&mut self, step: &StepOf<P>, watch: &mut dyn Watch<P>) {
         match step {
-            Step::Choose(choice) => self.carry_out(choice, watch),
+            Step::Choose(choice) => self.apply_dyn(choice, watch),
             Step::Hold(id, request) => {
-                self.note_request(*id, request, watch);
-                self.node(self.known(*id)).requests.push(request.clone());
+                self.record_request(*id, request, watch);
+                self.node_mut(self.expect_position(*id)).held_requests.push(request.clone());
             }
             Step::Copy(id) => {
-                let node = self.node(self.known(*id));
-                node.copy = Some(Arc::new(node.disk.clone()));
+                let node = self.node_mut(self.expect_position(*id));
+                node.disk_copy = Some(Arc::new(node.disk.clone()));
             }
             Step::Restore(id) => {
-                let copy = self.copy(*id).expect("there is a copy").clone();
-                self.replace_disk(self.known(*id), copy);
+                let copy = self.disk_copy(*id).expect("there is a copy").clone();
+                self.replace_disk(self.expect_position(*id), copy);
             }
             Step::BeginSync(id) => {
-                let node = self.node(self.known(*id));
-                node.syncing = Some((node.unsynced.len(), node.held.len()));
+                let node = self.node_mut(self.expect_position(*id));
+                node.sync_in_progress = Some((node.unsynced.len(), node.held_messages.len()));
             }
             Step::Checkpoint(id) => {
-                let node = self.node(self.known(*id));
-                node.disk = P::clone(&node.blank);
-                node.process.checkpoint().into_iter().for_each(|record| node.disk.replay(record));
+                let node = self.node_mut(self.expect_position(*id));
+                node.disk = P::clone(&node.blank_process);
+                for record in node.process.checkpoint() {
+                    node.disk.replay(record);
+                }
             }
         }
     }
 
-    /// The process that a replay of the last copy of a node's disk gives.
-    pub(crate) fn copy(&self, id: NodeId) -> Option<&P> {
-        self.nodes[self.known(id)].copy.as_deref()
+    /// Returns the process that replaying the latest copy of a node's disk would produce, if there is a copy.
+    pub(crate) fn disk_copy(&self, id: NodeId) -> Option<&P> {
+        self.nodes[self.expect_position(id)].disk_copy.as_deref()
     }
 }

@@ -1,43 +1,55 @@
-//! The dependencies and the answers of commands, in a protocol whose slots have no order.
+//! The part of a history that only Egalitarian Paxos needs. Its slots are unordered, so the invariants look at the
+//! commands' dependencies and results instead.
 
 use paxos_messages::{CommandId, Slot};
 
-use super::{Sorted, slots};
+use super::{SortedSet, filter_by_slot};
 
-/// A committed command: its slot, its key or `None` for all keys, whether it writes, and its dependencies.
-pub(crate) type Committed = (Slot, Option<String>, bool, Vec<CommandId>);
+/// A committed command: its slot, its key (`None` for all keys), whether it writes, and its dependencies.
+pub(crate) type CommittedCommand = (Slot, Option<String>, bool, Vec<CommandId>);
 
+/// The committed commands with their dependencies, and the results of executing them.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub(crate) struct Graph {
-    pub(crate) committed: Sorted<Committed>,
-    pub(crate) answers: Sorted<(Slot, String)>,
+pub(crate) struct DependencyGraph {
+    pub(crate) committed: SortedSet<CommittedCommand>,
+    /// Each distinct result that a command has produced on any node.
+    pub(crate) results: SortedSet<(Slot, String)>,
 }
 
-impl Graph {
-    /// A command in these slots and a conflicting one, neither of which depends on the other.
-    pub(crate) fn unordered(&self, range: (Slot, Slot)) -> Option<[Slot; 2]> {
-        let depends = |(.., deps): &Committed, (slot, ..): &Committed| {
+impl DependencyGraph {
+    /// Finds two conflicting commands of which neither depends on the other. The first one lies in `range`.
+    pub(crate) fn find_unordered_pair(&self, range: (Slot, Slot)) -> Option<[Slot; 2]> {
+        // A dependency stands for all of its owner's earlier commands too.
+        let depends_on = |(.., deps): &CommittedCommand, (slot, ..): &CommittedCommand| {
             let id = CommandId::of(*slot);
-            deps.iter().any(|last| last.owner == id.owner && id.number <= last.number)
+            deps.iter().any(|dependency| dependency.owner == id.owner && dependency.number >= id.number)
         };
-        let conflict = |(slot, key, writes, _): &Committed, other: &Committed| {
-            *slot != other.0 && (*writes || other.2) && (key.is_none() || other.1.is_none() || *key == other.1)
+        let conflicts = |command: &CommittedCommand, other: &CommittedCommand| {
+            let (slot, key, writes, _) = command;
+            let (other_slot, other_key, other_writes, _) = other;
+            slot != other_slot
+                && (*writes || *other_writes)
+                && (key.is_none() || other_key.is_none() || key == other_key)
         };
-        slots(&self.committed, range, |(slot, ..)| *slot).iter().find_map(|one| {
-            let is_unordered =
-                |other: &&Committed| !depends(one, other) && !depends(other, one) && conflict(one, other);
-            Some([one.0, self.committed.iter().find(is_unordered)?.0])
+
+        filter_by_slot(&self.committed, range, |(slot, ..)| *slot).iter().find_map(|command| {
+            let is_unordered = |other: &&CommittedCommand| {
+                !depends_on(command, other) && !depends_on(other, command) && conflicts(command, other)
+            };
+            let (other_slot, ..) = self.committed.iter().find(is_unordered)?;
+            Some([command.0, *other_slot])
         })
     }
 
-    /// Whether each command in these slots is committed with only one set of dependencies.
-    pub(crate) fn agrees(&self, range: (Slot, Slot)) -> bool {
-        slots(&self.committed, range, |(slot, ..)| *slot).windows(2).all(|two| two[0].0 != two[1].0)
+    /// Whether each command in `range` was committed with only one set of dependencies.
+    pub(crate) fn has_unique_commits(&self, range: (Slot, Slot)) -> bool {
+        filter_by_slot(&self.committed, range, |(slot, ..)| *slot).windows(2).all(|pair| pair[0].0 != pair[1].0)
     }
 
-    /// A command in these slots with two different answers.
-    pub(crate) fn two_answers(&self, range: (Slot, Slot)) -> Option<(Slot, [&str; 2])> {
-        let mut pairs = slots(&self.answers, range, |(slot, _)| *slot).windows(2);
-        pairs.find(|two| two[0].0 == two[1].0).map(|two| (two[0].0, [two[0].1.as_str(), two[1].1.as_str()]))
+    /// Finds a command in `range` that has produced two different results.
+    pub(crate) fn find_divergent_results(&self, range: (Slot, Slot)) -> Option<(Slot, [&str; 2])> {
+        let mut neighbours = filter_by_slot(&self.results, range, |(slot, _)| *slot).array_windows();
+        let [(slot, first), (_, second)] = neighbours.find(|[(slot, _), (next_slot, _)]| slot == next_slot)?;
+        Some((*slot, [first.as_str(), second.as_str()]))
     }
 }

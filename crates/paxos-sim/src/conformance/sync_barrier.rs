@@ -1,8 +1,10 @@
-//! A test for drivers: does a vote wait for all earlier records?
+//! A conformance test for drivers, which checks the sync barrier: a vote may be sent only once all earlier records are
+//! durable.
 
 use paxos_process::{EffectsOf, Environment, Event, EventOf, NodeId, NodeSet, Outgoing, Process, TimerOp};
 
-/// Promises the highest number that it has received. It repeats its promise, so some promises need no new record.
+/// A minimal acceptor that replies to each message by promising the highest number it has received so far. If that
+/// number hasn't changed, it sends the promise without writing a new record.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Promiser(u64);
 
@@ -15,7 +17,7 @@ impl Process for Promiser {
 
     fn step(&mut self, event: EventOf<Self>, out: &mut EffectsOf<Self>) {
         if let Event::Receive { from, message } = event {
-            if self.0 < message {
+            if message > self.0 {
                 self.0 = message;
                 out.persist(message);
             }
@@ -32,12 +34,13 @@ impl Process for Promiser {
     }
 }
 
-/// A disk and a network. It checks that no promise leaves that a crash would make the process forget.
+/// A fake disk and network that panics if it is given a promise that the process would forget in a crash.
 #[derive(Debug, Default)]
 pub struct Fragile {
-    written: Vec<u64>,
-    stable: u64,
-    promises: usize,
+    unsynced: Vec<u64>,
+    /// The highest promise that has been synced.
+    durable_promise: u64,
+    promises_sent: usize,
 }
 
 impl Environment<Promiser> for Fragile {
@@ -45,30 +48,30 @@ impl Environment<Promiser> for Fragile {
 
     fn send(&mut self, messages: &mut Vec<Outgoing<u64>>) {
         for Outgoing { message, .. } in messages.drain(..) {
-            assert!(message <= self.stable, "promise {message} was sent before its record was synced");
-            self.promises += 1;
+            assert!(message <= self.durable_promise, "promise {message} was sent before its record was synced");
+            self.promises_sent += 1;
         }
     }
 
     fn deliver(&mut self, _: &mut Vec<()>) {}
 
     fn append(&mut self, records: &mut Vec<u64>) -> Result<(), ()> {
-        self.written.append(records);
+        self.unsynced.append(records);
         Ok(())
     }
 
     fn sync(&mut self) -> Result<(), ()> {
-        self.stable = self.written.drain(..).fold(self.stable, u64::max);
+        self.durable_promise = self.unsynced.drain(..).fold(self.durable_promise, u64::max);
         Ok(())
     }
 
     fn set_timers(&mut self, _: &mut Vec<TimerOp<()>>) {}
 }
 
-/// A driver sends no promise before its record is stable, also if the record was written in an earlier step.
+/// Checks that a driver doesn't send a promise until its record is durable, even if an earlier step wrote that record.
 ///
-/// `turn` is the driver: it passes the events to the process, and carries out the effects. The test passes if it does
-/// both with [`paxos_process::turn()`]. If your driver has a loop of its own, call its parts here:
+/// `turn` is the driver under test. It must pass the events to the process and perform the effects, as
+/// [`paxos_process::turn()`] does. If your driver has its own event loop, call the parts of that loop from the closure:
 ///
 /// ```
 /// paxos_sim::conformance::a_driver_keeps_the_order(|process, events, out, environment| {
@@ -78,17 +81,21 @@ impl Environment<Promiser> for Fragile {
 ///
 /// # Panics
 ///
-/// If the driver sends a promise too early, or not at all.
+/// If the driver sends a promise too early or never sends it.
 pub fn a_driver_keeps_the_order(
     mut turn: impl FnMut(&mut Promiser, Vec<EventOf<Promiser>>, &mut EffectsOf<Promiser>, &mut Fragile),
 ) {
-    let (mut process, mut out, mut fragile) = (Promiser::default(), EffectsOf::<Promiser>::new(), Fragile::default());
-    let received = |message| Event::Receive { from: NodeId(2), message };
+    let mut process = Promiser::default();
+    let mut out = EffectsOf::<Promiser>::new();
+    let mut environment = Fragile::default();
+    let receive_event = |message| Event::Receive { from: NodeId(2), message };
+
     for batch in [vec![1], vec![1], vec![2, 2], vec![3, 1], vec![], vec![4]] {
-        turn(&mut process, batch.into_iter().map(received).collect(), &mut out, &mut fragile);
+        turn(&mut process, batch.into_iter().map(receive_event).collect(), &mut out, &mut environment);
     }
+
     assert_eq!(
-        (fragile.promises, out.is_empty()),
+        (environment.promises_sent, out.is_empty()),
         (7, true),
         "the driver must send all 7 promises and carry out every effect"
     );
@@ -100,7 +107,7 @@ mod tests {
 
     #[test]
     #[should_panic(expected = "promise 1 was sent before")]
-    fn a_driver_that_sends_first_is_found() {
+    fn catches_a_driver_that_sends_before_syncing() {
         a_driver_keeps_the_order(|process, events, out, environment| {
             process.step_all(events, out);
             environment.send(&mut out.sends_after_sync);
@@ -109,22 +116,23 @@ mod tests {
         });
     }
 
-    /// It syncs once for several steps. But a promise without a record of its own leaves at once.
+    /// This driver syncs once per batch, but immediately sends any promise whose own step wrote no record.
     #[test]
     #[should_panic(expected = "promise 2 was sent before")]
-    fn a_driver_that_waits_only_for_the_records_of_the_same_step_is_found() {
+    fn catches_a_driver_that_ignores_records_from_earlier_steps() {
         a_driver_keeps_the_order(|process, events, out, environment| {
-            let mut waiting = Vec::new();
+            let mut held_promises = Vec::new();
             for event in events {
                 process.step(event, out);
                 if out.records.is_empty() {
                     environment.send(&mut out.sends_after_sync);
                 }
                 environment.append(&mut out.records).unwrap();
-                waiting.append(&mut out.sends_after_sync);
+                held_promises.append(&mut out.sends_after_sync);
             }
+
             environment.sync().unwrap();
-            environment.send(&mut waiting);
+            environment.send(&mut held_promises);
         });
     }
 }
