@@ -32,7 +32,7 @@ pub use self::{
 };
 use crate::{
     Choice, Happening, Trace, Watch, World,
-    timed::{Counts, Kind, Run, System, simulate, stands_by},
+    timed::{Counts, Kind, Run, System, keeps_promises_and_votes, simulate},
 };
 
 /// Generates a module that runs the [`conformance`](mod@crate::conformance) tests on a
@@ -187,7 +187,7 @@ pub fn a_checkpoint_keeps_promises_and_votes<S: System>(system: &S, seeds: Range
                 if index == last_index || index.is_multiple_of(CHOICES_PER_CHECKPOINT) {
                     let restored = restore_from_checkpoint(blank, world.process(*id));
                     let original = world.process(*id).memory();
-                    let is_preserved = stands_by(&restored, &original);
+                    let is_preserved = keeps_promises_and_votes(&restored, &original);
                     assert!(
                         is_preserved,
                         "seed {seed}: {id}'s checkpoint restores {restored:?} instead of {original:?}"

@@ -1,48 +1,51 @@
-//! A simulation with clocks, delays, slow disks and faults.
+//! A discrete-event simulation with clocks, network delays, slow disks and faults.
 //!
-//! It has a virtual clock and a list of planned events. If an event changes the cluster, it becomes a
-//! [`Choice`](crate::Choice) in a [`World`]. So a run is a list of choices, like any other: the same invariants check
-//! it, and it can be written as a script, drawn, traced and made shorter. The list of choices contains no times.
+//! The simulator keeps a virtual clock and a queue of scheduled events. Every event that changes the cluster becomes a
+//! [`Choice`](crate::Choice) in a [`World`], so a timed run is a list of choices like any other run. It is checked by
+//! the same invariants, and it can be saved as a script, drawn, traced and minimised. The list of choices doesn't
+//! include any times.
 //!
-//! [`Random`](crate::Random) gives each event a probability, and finds orders that no clock would produce. Here, a
-//! heartbeat is late because its link is slow, and a leader is replaced because its node was paused. The runs look like
-//! those of a data centre, but are thousands of times as fast.
+//! [`Random`](crate::Random) picks each event by probability, and finds interleavings that no clock would produce. In
+//! this simulator, a heartbeat is late because its link is slow, and a leader is replaced because its node was paused.
+//! The runs resemble what happens in a data centre, but are thousands of times faster.
 //!
 //! A run has two phases:
 //!
-//! 1. [`Conditions`] from the seed decide which faults happen, and how often. On average, a seed switches more than
-//!    half of the kinds off (swarm testing; Groce and others, ISSTA 2012).
-//! 2. All faults end. The cluster must then make progress within [`Limits::healing`] of virtual time. Earlier faults
-//!    may delay it, but must not stop it.
+//! 1. Faults are injected. The seed selects [`Conditions`], which determine the kinds of faults and their rates. On
+//!    average, a seed disables more than half of the kinds (swarm testing; Groce and others, ISSTA 2012).
+//! 2. All faults end, and the cluster must make progress within [`Limits::healing`] of virtual time. Earlier faults may
+//!    delay its progress, but must not prevent it.
 //!
-//! A node works in batches, like a real node, and its inputs wait for [overdue timers](paxos_process::Overdue). It
-//! handles no event during a sync, unless its system [says so](System::works_during_syncs). [`Random`](crate::Random)
-//! and the model checker always try such events.
+//! Like a real node, a simulated node handles events in batches, and its inputs wait for
+//! [overdue timers](paxos_process::Overdue). It doesn't handle events during a sync unless the system
+//! [enables that](System::works_during_syncs). [`Random`](crate::Random) and the model checker always try events during
+//! a sync.
 //!
-//! The simulation does not cause faults that no protocol can survive. It never damages more disks than the other nodes
-//! can replace. If a store refuses to open, its node stays down, or it restarts and knows that it has lost its data.
+//! The simulator only injects faults that a protocol can survive, so it never damages more disks than the remaining
+//! nodes can make up for. If a node's log is rejected on startup, the node either stays down or restarts knowing that
+//! it has lost its data.
 
+mod adaptive_timers;
 mod agenda;
 mod aim;
-mod aiming;
 mod batch;
 mod conditions;
 mod cores;
 mod counts;
+mod crashes;
 mod delay;
 mod engine;
-mod failing;
 mod frames;
 mod links;
 mod machine;
 mod network;
 mod old_copy;
 mod outage;
-mod pacing;
+mod random_faults;
 mod shrink;
-mod store;
-mod strike;
+mod storage;
 mod syncing;
+mod targeted_faults;
 
 use std::{fmt, hash::Hash, mem::discriminant, ops::RangeInclusive, time::Duration};
 
@@ -56,101 +59,105 @@ pub use agenda::Agenda;
 pub use aim::Aim;
 pub use conditions::{Conditions, Costs, DiskFaults, Hardware};
 pub use counts::{Counts, Kind};
+pub(crate) use crashes::keeps_promises_and_votes;
 pub use delay::Jitter;
 pub use engine::{Engine, panic_message};
-pub(crate) use failing::stands_by;
 use links::Links;
 pub use machine::Work;
 pub use shrink::shrink;
-pub use store::{Reopen, Storage};
+pub use storage::{Reopen, Storage};
 
-/// A protocol, with everything that a simulation needs to run it.
+/// The system under test: a protocol, together with everything that the simulator needs to run it.
 pub trait System {
-    /// The process on each node.
+    /// The process that runs on each node.
     type Process: Observed<Record: Serialize + DeserializeOwned> + Clone + Eq + Hash;
-    /// The requests to the processes.
+    /// The workload, which sends requests to the processes.
     type Load: Load<Self::Process>;
 
-    /// The settings of the world. They must contain `Disk::Manual`, because the simulation decides when a disk syncs.
+    /// The world's settings. They must use `Disk::Manual`, because the simulator decides when each disk syncs.
     fn setting(&self) -> Setting;
 
-    /// Creates the process of a node.
+    /// Creates the process for node `id`.
     fn make(&self, id: NodeId) -> Self::Process;
 
-    /// The length of a timer. A new value from this range is used each time the timer is set.
+    /// The range of durations for `timer`. Each time the timer is set, the simulator picks a new duration from this
+    /// range.
     fn clock(&self, timer: <Self::Process as Process>::Timer) -> RangeInclusive<Duration>;
 
-    /// The same for one node, if the nodes have different settings.
+    /// Like [`clock`](Self::clock), but for a single node. Override this if the nodes are configured differently.
     fn clock_of(&self, _node: NodeId, timer: <Self::Process as Process>::Timer) -> RangeInclusive<Duration> {
         self.clock(timer)
     }
 
-    /// Whether timers become longer if the node that they wait for is slow, as on a real node: see
-    /// [`Silence`](paxos_process::Silence) and [`Pace`](paxos_process::Pace). Without this, a run has more elections.
+    /// Whether timeouts grow when the node that they wait for is slow, as they do on a real node (see
+    /// [`Silence`](paxos_process::Silence) and [`Pace`](paxos_process::Pace)). Fixed timeouts lead to more elections.
     fn measures_delays(&self) -> bool {
         false
     }
 
-    /// The requests for the run of this seed.
+    /// Creates the workload for the run with this seed.
     fn load(&self, seed: u64) -> Self::Load;
 
-    /// The invariants that are checked after every choice.
+    /// The invariants to check after every choice.
     fn invariants(&self) -> Vec<Invariant> {
         Invariant::ALL.to_vec()
     }
 
-    /// The length of a run.
+    /// The limits on the length of a run.
     fn limits(&self) -> Limits;
 
-    /// Links that fail at a certain time, besides the random faults: the time, the sender and the receiver. They work
-    /// again when all faults end.
+    /// Links to cut at fixed times in addition to the random faults, as `(time, sender, receiver)`. They are restored
+    /// when all faults end.
     fn cuts(&self) -> Vec<(Duration, NodeId, NodeId)> {
         Vec::new()
     }
 
-    /// The faults that aim at rare moments, besides those of the [`Conditions`].
+    /// The targeted faults to inject in addition to the random faults in the [`Conditions`].
     fn aims(&self) -> &[Aim] {
         &[]
     }
 
-    /// Whether a node handles the requests of a batch with [`Process::step_all`], so that it can join their messages.
+    /// Whether a node passes the requests in a batch to [`Process::step_all`], which lets the process combine their
+    /// messages.
     fn joins(&self) -> bool {
         false
     }
 
-    /// Whether the messages of a batch leave together and arrive together, as in the frames of a real node. A batch
-    /// then has all events that have arrived until its node gets a processor. Without this, batches are smaller, and a
-    /// run has more orders of events.
+    /// Whether the messages from one batch leave together and arrive together, as they do in a real node's frames. If
+    /// so, a batch contains all the events that have arrived by the time its node gets a CPU core. Otherwise batches
+    /// are smaller, and runs cover more interleavings.
     fn sends_together(&self) -> bool {
         false
     }
 
-    /// Whether a node goes on while a slow disk syncs, as a real node does: see [`Syncs`](paxos_process::Syncs). A
-    /// leader then also [hands over](Load::hand_over) when its disk is behind. By default, this happens in all runs
-    /// with [aims](Self::aims), because the other runs must be lists of choices.
+    /// Whether a node keeps handling events while a slow disk syncs, as a real node does (see
+    /// [`Syncs`](paxos_process::Syncs)). If so, a leader also [transfers leadership](Load::hand_over) when its disk
+    /// falls behind. By default this is enabled only in runs with [targeted faults](Self::aims), because other runs
+    /// must be reproducible from their choices alone.
     fn works_during_syncs(&self) -> bool {
         !self.aims().is_empty()
     }
 
-    /// The longest setting of the election timeout, if the run should judge its outages. This needs a log with a
-    /// leader, and a load with steady requests. While no fault lasts, a new slot must then be learned within an
-    /// ordinary election.
+    /// The longest configured election timeout, or `None` to skip the check on the length of outages. The check
+    /// requires a leader-based log and a workload that sends requests steadily. Whenever no fault is active, a new slot
+    /// must be learned within the time that an ordinary election takes.
     fn election_timeout(&self) -> Option<Duration> {
         None
     }
 
-    /// The rules for storage on disk.
+    /// The storage rules that the nodes follow.
     fn storage(&self) -> Storage {
         Storage::SOUND
     }
 
-    /// The size of a message on the network, in bytes. It decides how long the message takes to leave its node: see
-    /// `Costs`.
+    /// The size of a message on the network, in bytes. This determines how long the message takes to send (see
+    /// `Costs`).
     fn size(&self, _message: &<Self::Process as Process>::Message) -> usize {
         0
     }
 
-    /// The size of an output that its node sends to a client, in bytes. `None` if the output stays at the node.
+    /// The size in bytes of the response that carries this output to a client, or `None` if the output stays on the
+    /// node.
     fn answer(&self, _output: &<Self::Process as Process>::Output) -> Option<usize> {
         None
     }
@@ -160,92 +167,94 @@ pub trait System {
         Hardware::default()
     }
 
-    /// Whether this is only a measurement. Then the simulation keeps neither the choices nor the bytes on the disks, so
-    /// that it can be long.
+    /// Whether this run only measures performance. If so, the simulator keeps neither the choices nor the contents of
+    /// the disks, which allows long runs.
     fn is_measurement(&self) -> bool {
         false
     }
 }
 
-/// The length of a run.
+/// The limits on the length of a run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Limits {
-    /// The time with faults.
+    /// The duration of the fault phase.
     pub faults: Duration,
-    /// The time after the faults in which the cluster must make progress. This is the test for liveness.
+    /// How long the cluster has to make progress after the faults end. This is the liveness check.
     pub healing: Duration,
-    /// The maximum number of choices in the time with faults.
+    /// The maximum number of choices in the fault phase.
     pub choices: usize,
 }
 
-/// The applications of the nodes, and their clients.
+/// A workload: the applications that run on the nodes, and their clients.
 pub trait Load<P: Observed> {
-    /// Appends the requests of this moment to `requests`. Returns the time of the next call.
+    /// Appends the requests that are due at `now` to `requests`. Returns the time at which it should be called next.
     fn ask(&mut self, now: Duration, world: &World<P>, requests: &mut Vec<(NodeId, P::Request)>) -> Option<Duration>;
 
-    /// Appends requests that cannot wait for the next call of [`ask`](Self::ask), because they aim at the moment after
-    /// an event.
+    /// Appends requests that are meant to follow an event immediately, and therefore can't wait for the next call to
+    /// [`ask`](Self::ask).
     fn react(&mut self, _requests: &mut Vec<(NodeId, P::Request)>) {}
 
-    /// The request with which a leader hands over to `successor`. By default, there is none.
+    /// The request that makes a leader transfer leadership to `successor`. The default is `None`.
     fn hand_over(&self, _successor: NodeId) -> Option<P::Request> {
         None
     }
 
-    /// Called after each event of the run.
+    /// Called after each event in the run.
     fn see(&mut self, now: Duration, happening: &Happening<'_, P>);
 
     /// Called when a message leaves its node, with its size in bytes.
     fn sent(&mut self, _now: Duration, _packet: &Packet<P::Message>, _bytes: usize) {}
 
-    /// Called when a node sends an [answer](System::answer) to a client, which leaves the node at the time `left`.
-    fn answered(&mut self, _left: Duration, _node: NodeId, _output: P::Output) {}
+    /// Called when a node sends a [response](System::answer) to a client. The response leaves the node at `sent_at`.
+    fn answered(&mut self, _sent_at: Duration, _node: NodeId, _output: P::Output) {}
 
     /// Called once, when all faults have ended.
     fn mended(&mut self, now: Duration);
 
-    /// The nodes that an operator has stopped permanently, because they were removed from the log.
+    /// The nodes that an operator has shut down permanently because they are no longer members.
     fn stopped(&self) -> NodeSet {
         NodeSet::EMPTY
     }
 
-    /// Called after [`ask`](Self::ask). Returns a node that an operator restarts now, for example to update it.
+    /// Returns a node that an operator is restarting now, for example to upgrade it. Called after [`ask`](Self::ask).
     fn restarts(&mut self) -> Option<NodeId> {
         None
     }
 
-    /// Whether the cluster has made progress since the faults ended. This means that a new decision has reached all of
-    /// `nodes`, the nodes that run until the end.
+    /// Whether the cluster has made progress since the faults ended, meaning that a new decision has reached all of
+    /// `nodes`. These are the nodes that stay up until the end of the run.
     fn has_recovered(&self, nodes: NodeSet, world: &World<P>) -> bool;
 
-    /// Called once at the end. Returns a description of the problem, if the clients have seen a wrong result.
+    /// Returns a description of the problem if the clients have seen an incorrect result. Called once, at the end of
+    /// the run.
     fn complaint(&mut self, _world: &World<P>) -> Option<String> {
         None
     }
 }
 
-/// The problem that a run has found.
+/// A failure found by a run.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Violation {
     /// An invariant was violated.
     Invariant(Invariant),
-    /// Liveness: the cluster did not make progress in time after the faults had ended.
+    /// A liveness failure: the cluster didn't make progress in time after the faults ended.
     DoesNotRecover,
-    /// After a crash, the log of a node was wrong: a synced record was missing, a record was different, the records did
-    /// not restore the node's promise and votes, or the log was refused although the disk was not damaged.
+    /// A node's log was incorrect after a crash. Either a synced record was missing, a record had changed, the records
+    /// didn't restore the node's promise and votes, or the log was rejected even though the disk wasn't damaged.
     WrongRecord(String),
-    /// The load has found a problem, such as a wrong answer to a client.
+    /// The workload found a problem, such as an incorrect response to a client.
     Complaint(String),
     /// A process panicked, for example because one of its own assertions failed.
     Panicked(String),
 }
 
 impl Violation {
-    /// Whether this is probably the same mistake: the same invariant, or the same kind of problem.
+    /// Whether both violations probably come from the same bug, because they concern the same invariant or the same
+    /// kind of problem.
     #[must_use]
     pub fn is_like(&self, other: &Self) -> bool {
         match (self, other) {
-            (Self::Invariant(one), Self::Invariant(other)) => one == other,
+            (Self::Invariant(invariant), Self::Invariant(other_invariant)) => invariant == other_invariant,
             _ => discriminant(self) == discriminant(other),
         }
     }
@@ -256,9 +265,9 @@ impl fmt::Display for Violation {
         match self {
             Self::Invariant(invariant) => write!(f, "{invariant}"),
             Self::DoesNotRecover => f.write_str("DoesNotRecover"),
-            Self::WrongRecord(what) => write!(f, "WrongRecord: {what}"),
-            Self::Complaint(what) => write!(f, "Complaint: {what}"),
-            Self::Panicked(what) => write!(f, "Panicked: {what}"),
+            Self::WrongRecord(description) => write!(f, "WrongRecord: {description}"),
+            Self::Complaint(description) => write!(f, "Complaint: {description}"),
+            Self::Panicked(description) => write!(f, "Panicked: {description}"),
         }
     }
 }
@@ -266,31 +275,31 @@ impl fmt::Display for Violation {
 /// A finished run.
 #[derive(Debug)]
 pub struct Run<S: System + ?Sized> {
-    /// The choices. If the system [joins](System::joins) messages, has [aims](System::aims) or
-    /// [works during syncs](System::works_during_syncs), they may not be enough to repeat the run: see
-    /// [`simulate_steps`].
+    /// The choices that were made. They may not be enough to reproduce the run if the system
+    /// [combines messages](System::joins), has [targeted faults](System::aims) or
+    /// [works during syncs](System::works_during_syncs). Use [`simulate_steps`] in that case.
     pub path: Vec<ChoiceOf<S::Process>>,
-    /// The number of choices before the faults ended.
+    /// The number of choices made before the faults ended.
     pub broken: usize,
-    /// The world at the end.
+    /// The final state of the world.
     pub world: World<S::Process>,
-    /// The load at the end.
+    /// The final state of the workload.
     pub load: S::Load,
     /// The number of events of each kind.
     pub counts: Counts,
-    /// The problem, if there was one. The run stops there.
+    /// The violation that stopped the run, if any.
     pub violation: Option<Violation>,
-    /// The virtual time of the run.
+    /// The duration of the run, in virtual time.
     pub time: Duration,
-    /// The time that the cluster needed to make progress after the faults had ended.
+    /// How long the cluster took to make progress after the faults ended.
     pub healing: Duration,
 }
 
 impl<S: System> Run<S> {
-    /// A number that is the same for the same choices, on every machine and in every build.
+    /// A hash of the run's choices that is the same on every machine and in every build.
     #[must_use]
     pub fn fingerprint(&self) -> u64 {
-        // FNV-1a over the text form of the choices, so that the result does not depend on the size of a pointer.
+        // FNV-1a over the choices' text form, so that the result doesn't depend on the pointer size.
         let mut hash = 0xcbf2_9ce4_8422_2325_u64;
         for choice in &self.path {
             for byte in format!("{choice:?}").bytes() {
@@ -301,18 +310,17 @@ impl<S: System> Run<S> {
     }
 }
 
-/// Runs `system` with the conditions that `seed` selects. Reports all events to `watch`.
+/// Runs `system` under the conditions that `seed` selects, and reports every event to `watch`.
 pub fn simulate<S: System>(system: &S, seed: u64, watch: &mut dyn Watch<S::Process>) -> Run<S> {
     let conditions = Conditions::swarm(seed, system.setting().quorums.members(), &system.limits());
     simulate_under(system, conditions, seed, watch)
 }
 
-/// Runs `system` under these conditions. All other random numbers come from `seed`.
+/// Runs `system` under the given conditions. All remaining randomness comes from `seed`.
 ///
 /// # Panics
 ///
-/// If the setting of the system does not contain `Disk::Manual`, or if a process writes a record when it starts for the
-/// first time.
+/// If the system's settings don't use `Disk::Manual`, or if a process writes a record when it first starts.
 pub fn simulate_under<S: System>(
     system: &S,
     conditions: Conditions,
@@ -323,11 +331,11 @@ pub fn simulate_under<S: System>(
     Run { path: steps_to_choices(steps), ..run }
 }
 
-/// The same as [`simulate_under`], but also returns the steps with which a [`World`] repeats the run.
+/// Like [`simulate_under`], but also returns the steps needed to replay the run in a [`World`].
 ///
 /// # Panics
 ///
-/// As for [`simulate_under`].
+/// In the same cases as [`simulate_under`].
 pub fn simulate_steps<S: System>(
     system: &S,
     conditions: Conditions,
@@ -338,8 +346,8 @@ pub fn simulate_steps<S: System>(
     (Run { path: steps_to_choices(steps.clone()), ..run }, steps)
 }
 
-/// Most systems contain a closure, so each has a type of its own. The engine is large, and does not see this type. So
-/// it is compiled only once for each process and load.
+/// Runs the engine with `system` as a trait object. Most systems contain a closure and therefore have a unique type.
+/// Erasing that type means that the engine, which is large, is compiled only once per process and workload.
 fn run_engine<S: System>(
     system: &S,
     conditions: Conditions,
@@ -348,6 +356,7 @@ fn run_engine<S: System>(
 ) -> (Run<S>, Vec<StepOf<S::Process>>) {
     let system: &dyn System<Process = S::Process, Load = S::Load> = system;
     let (run, steps) = Engine::new(system, conditions, seed, watch).run();
+
     let Run { path, broken, world, load, counts, violation, time, healing } = run;
     (Run { path, broken, world, load, counts, violation, time, healing }, steps)
 }

@@ -1,46 +1,47 @@
-//! A list of planned events. The earliest event is first. Events with the same time keep the order in which they were
-//! added.
+//! The simulator's event queue. Events are ordered by time, and events with the same time stay in insertion order.
 
 use std::{cmp::Ordering, collections::BinaryHeap, time::Duration};
 
-/// Nanoseconds since the run began.
+/// A duration in nanoseconds, or a point in virtual time measured from the start of the run.
 pub(super) type Time = u64;
 
 pub(super) fn nanoseconds(duration: Duration) -> Time {
     u64::try_from(duration.as_nanos()).unwrap_or(Time::MAX)
 }
 
-/// A list of planned events, each with its time in nanoseconds.
+/// A priority queue of scheduled events, each with a time in nanoseconds.
 #[derive(Debug)]
 pub struct Agenda<T> {
-    events: BinaryHeap<Planned<T>>,
-    /// The number of events that were added so far.
-    entered: u64,
+    events: BinaryHeap<Entry<T>>,
+    /// The sequence number of the most recently added event.
+    last_sequence: u64,
 }
 
 impl<T> Agenda<T> {
-    /// Creates an empty list.
+    /// Creates an empty queue.
     #[must_use]
     pub const fn new() -> Self {
-        Self { events: BinaryHeap::new(), entered: 0 }
+        Self { events: BinaryHeap::new(), last_sequence: 0 }
     }
 
-    /// Adds an event. Events with the same time happen in the order in which they were added.
-    pub fn enter(&mut self, at: Time, due: T) {
-        self.entered += 1;
-        self.events.push(Planned((at, self.entered), due));
+    /// Schedules `event` for the time `at`. Events with the same time happen in the order in which they were added.
+    pub fn enter(&mut self, at: Time, event: T) {
+        self.last_sequence += 1;
+        self.events.push(Entry((at, self.last_sequence), event));
     }
 
     /// The time of the next event, if there is one.
     #[must_use]
     pub fn next_at(&self) -> Option<Time> {
-        self.events.peek().map(|Planned((at, _), _)| *at)
+        self.events.peek().map(|Entry((at, _), _)| *at)
     }
 
-    /// Removes and returns the next event, unless it is later than `end`.
+    /// Removes and returns the next event and its time, unless that time is later than `end`.
     pub fn next_before(&mut self, end: u64) -> Option<(u64, T)> {
-        self.next_at().filter(|at| *at <= end)?;
-        self.events.pop().map(|Planned((at, _), due)| (at, due))
+        if self.next_at()? > end {
+            return None;
+        }
+        self.events.pop().map(|Entry((at, _), event)| (at, event))
     }
 }
 
@@ -50,26 +51,27 @@ impl<T> Default for Agenda<T> {
     }
 }
 
-/// An event with its time and its number. An earlier one is greater, because a heap returns its greatest item first.
+/// An event, keyed by its time and sequence number. The ordering is reversed, because `BinaryHeap` pops its greatest
+/// item first.
 #[derive(Debug)]
-struct Planned<T>((Time, u64), T);
+struct Entry<T>((Time, u64), T);
 
-impl<T> Ord for Planned<T> {
+impl<T> Ord for Entry<T> {
     fn cmp(&self, other: &Self) -> Ordering {
         other.0.cmp(&self.0)
     }
 }
 
-impl<T> PartialOrd for Planned<T> {
+impl<T> PartialOrd for Entry<T> {
     fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
         Some(self.cmp(other))
     }
 }
 
-impl<T> PartialEq for Planned<T> {
+impl<T> PartialEq for Entry<T> {
     fn eq(&self, other: &Self) -> bool {
         self.0 == other.0
     }
 }
 
-impl<T> Eq for Planned<T> {}
+impl<T> Eq for Entry<T> {}

@@ -1,32 +1,38 @@
-//! Faults that aim at rare moments.
+//! The kinds of targeted faults, which deliberately create rare situations.
 //!
-//! A random fault hits a random node at a random time. Some mistakes need several events in one order, such as a node
-//! that misses two changes of members and then cannot reach the leader. Thousands of random runs do not have this
-//! order. So these faults look at the run: which node leads, and how often the voters have changed. All else about them
-//! is random.
+//! A random fault hits a random node at a random time. Some bugs only show up after several events in a particular
+//! order, for example when a node misses two membership changes and then can't reach the leader. Even thousands of
+//! random runs don't produce that order. Targeted faults therefore take the state of the run into account, namely which
+//! node leads and how often the voters have changed. Everything else about them is random.
 
-/// A kind of fault that aims at a rare moment. [`System::aims`](super::System::aims) selects them.
+/// A kind of targeted fault, which deliberately creates a rare situation. [`System::aims`](super::System::aims) selects
+/// the kinds to inject.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Aim {
-    /// A voter is down or cut off while the voters change several times. It returns behind a partition. When it opens a
-    /// ballot, the leader can lose its other links too, so that it does not learn of this ballot while its lease lasts.
+    /// A voter is down or isolated during several membership changes, and then returns behind a partition. When it
+    /// opens a ballot, the leader may lose its remaining links too, so that the leader doesn't hear of the ballot while
+    /// its lease is valid.
     Away,
-    /// The leader pauses, usually for longer than its lease. It can be cut off at the same time, with some of its
-    /// followers.
+    /// The leader pauses, usually for longer than its lease. At the same time, it may be partitioned from the rest of
+    /// the cluster together with some of its followers.
     Stall,
-    /// Several nodes pause together, as if they shared a machine or a disk. Afterwards all their timers are overdue.
+    /// Several nodes pause together, as if they shared a machine or a disk. When they resume, all their timers are
+    /// overdue.
     Freeze,
-    /// A node restarts with an old copy of its disk, while a peer that knows its missing past can reach it.
+    /// A node restarts from an outdated copy of its disk, and can be reached by a peer that knows what the copy is
+    /// missing.
     OldCopy,
-    /// The disk of the leader becomes slow, so that the leader delivers commands that its own disk lacks. Then this
-    /// node loses its power, or all nodes do. Without a leader, this hits the node that has proposed last, or any node.
+    /// The leader's disk becomes slow, so the leader delivers commands that aren't on its own disk yet. Then either
+    /// that node or the whole cluster loses power. In a protocol without a leader, the target is the node that proposed
+    /// last, or else any node.
     PowerCut,
-    /// The messages to the leader are held back, and a little later its own messages are lost. The held ones arrive
-    /// just after its successor has had a slot chosen. So the old leader gets answers from a time at which it did lead.
+    /// Messages to the leader are held back, and shortly afterwards its outgoing messages are lost as well. The held
+    /// messages arrive just after its successor gets a slot chosen, so the old leader receives replies from the time
+    /// when it really was the leader.
     HeldAnswers,
-    /// The disks of several nodes end no sync for up to some seconds, as on shared storage. Often these are all nodes,
-    /// all except the leader, or only the leader.
+    /// The disks of several nodes stop completing syncs for up to a few seconds, as can happen on shared storage. The
+    /// stall often affects all nodes, all nodes except the leader, or only the leader.
     DiskStall,
 }
 
@@ -35,19 +41,20 @@ impl Aim {
     pub const ALL: &[Self] =
         &[Self::Away, Self::Stall, Self::Freeze, Self::OldCopy, Self::PowerCut, Self::HeldAnswers, Self::DiskStall];
 
-    /// The name on a command line.
+    /// The name used on the command line.
     #[must_use]
     pub const fn word(self) -> &'static str {
         self.names()[0]
     }
 
-    /// The name in reports. It is also a key in their JSON, by which `paxos merge` adds up saved results, so it must
-    /// not change.
+    /// The name used in reports. It must not change, because it is also the JSON key by which `paxos merge` adds up
+    /// saved results.
     #[must_use]
     pub const fn name(self) -> &'static str {
         self.names()[1]
     }
 
+    /// The command-line name and the report name.
     const fn names(self) -> [&'static str; 2] {
         match self {
             Self::Away => ["away", "returns behind a partition"],

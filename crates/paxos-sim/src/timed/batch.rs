@@ -1,11 +1,11 @@
-//! The loop of a node. Like `paxos_node::drive`, a node works in batches:
+//! A simulated node's event loop. Like `paxos_node::drive`, it handles events in batches:
 //!
-//! 1. It processes an overdue timer, and the inputs that [`Overdue`] admits. It sends the messages that do not need a
-//!    sync.
-//! 2. If votes wait for its records, it syncs them once. Then it sends the votes. `syncing.rs` has this step.
-//! 3. It sets its timers. Events that have arrived in the meantime are the next batch.
+//! 1. The node processes an overdue timer and the inputs that [`Overdue`] admits, and sends the messages that don't
+//!    have to wait for a sync.
+//! 2. If any votes are waiting for their records, it syncs once and then sends the votes. See `syncing.rs`.
+//! 3. It sets its timers. The events that have arrived in the meantime form the next batch.
 //!
-//! So a node uses its processor, its link and its disk in the same order as a real node.
+//! A simulated node therefore uses its CPU, network link and disk in the same order as a real node.
 
 use std::{collections::VecDeque, time::Duration};
 
@@ -17,264 +17,319 @@ use super::{
     Kind, System,
     agenda::{Time, nanoseconds},
     engine::Engine,
-    machine::{Due, Job, Machine, Work},
+    machine::{InboxEvent, Machine, SimEvent, Work},
 };
 use crate::{Choice, Step};
 
 impl<S: System + ?Sized> Engine<'_, S> {
-    /// Gives a node a request with this size in bytes. Returns false if the node is down. Then the request is lost.
+    /// Submits a request of size `bytes` to a node. If the node is down, the request is lost and this returns false.
     pub fn request(&mut self, id: NodeId, request: <S::Process as Process>::Request, bytes: usize) -> bool {
         let is_up = self.world.is_up(id);
         if is_up {
-            self.receive(self.position(id), Job::Request(request, bytes));
+            self.receive(self.position(id), InboxEvent::Request(request, bytes));
         }
         is_up
     }
 
-    /// Returns the work of each node since the last call.
+    /// Returns the work that each node has done since the previous call.
     pub fn take_work(&mut self) -> Vec<Work> {
         self.nodes.iter_mut().map(|node| std::mem::take(&mut node.work)).collect()
     }
 
-    /// From now on, a node needs this many times as long for everything.
-    pub fn slow_down(&mut self, node: usize, times: u32) {
-        self.nodes[node].slowness.0 = times.into();
+    /// Makes everything that a node does take `factor` times as long from now on.
+    pub fn slow_down(&mut self, node: usize, factor: u32) {
+        self.nodes[node].slowdown.0 = factor.into();
     }
 
-    /// From now on, the disk of a node needs this many times as long, in addition to [`slow_down`](Self::slow_down).
-    pub fn slow_disk(&mut self, node: usize, times: u32) {
-        self.nodes[node].slowness.1 = times.into();
+    /// Makes a node's disk take `factor` times as long from now on, on top of [`slow_down`](Self::slow_down).
+    pub fn slow_disk(&mut self, node: usize, factor: u32) {
+        self.nodes[node].slowdown.1 = factor.into();
     }
 
-    /// Another program on the same machine needs a processor for the time `cost`, and can begin at `ready`. Returns the
-    /// beginning and the end of its work.
-    pub fn compute(&mut self, ready: Time, cost: Time) -> (Time, Time) {
-        let begins = self.cores.begin(ready);
-        self.cores.end(begins + cost);
-        (begins, begins + cost)
+    /// Reserves a CPU core for another program on the same machine, which needs `cost` nanoseconds and can start at
+    /// `ready_at`. Returns the times at which its work starts and finishes.
+    pub fn compute(&mut self, ready_at: Time, cost: Time) -> (Time, Time) {
+        let start = self.cores.earliest_start(ready_at);
+        self.cores.occupy_until(start + cost);
+        (start, start + cost)
     }
 
-    pub(super) fn receive(&mut self, position: usize, job: Job<S::Process>) {
-        self.nodes[position].inbox.push_back(job);
+    /// Adds an event to a node's inbox, and starts or schedules a batch if the node is idle.
+    pub(super) fn receive(&mut self, position: usize, event: InboxEvent<S::Process>) {
+        self.nodes[position].inbox.push_back(event);
         if !self.system.sends_together() {
-            self.go(position);
+            self.try_run_batch(position);
         } else if !self.nodes[position].is_busy {
-            self.wake(position);
+            self.schedule_batch(position);
         }
     }
 
-    /// Plans the next batch of a node for the moment at which a processor is free. The rest of a frame arrives before
-    /// it.
-    fn wake(&mut self, position: usize) {
+    /// Schedules a node's next batch for the time at which a core is free. The rest of the current frame arrives before
+    /// the batch starts.
+    fn schedule_batch(&mut self, position: usize) {
         self.nodes[position].is_busy = true;
-        self.agenda.enter(self.cores.begin(self.now), Due::Wake(position, self.nodes[position].life));
+        let start = self.cores.earliest_start(self.now);
+        self.agenda.enter(start, SimEvent::StartBatch(position, self.nodes[position].incarnation));
     }
 
-    /// Sends the messages and answers that have waited for the end of the batch.
-    fn release(&mut self) {
-        if std::mem::take(&mut self.new.are_held) {
-            self.send_all();
+    /// Sends the messages and responses that were deferred until the end of the batch.
+    fn send_deferred(&mut self) {
+        if std::mem::take(&mut self.observed.is_sending_deferred) {
+            self.send_pending();
         }
     }
 
-    pub(super) fn fire(&mut self, position: usize, timer: <S::Process as Process>::Timer, set: u32) {
-        if self.is_set(position, timer, set) {
-            // A real node also looks at its timers first. After a pause, a timer can fire although a message has
-            // arrived that would have stopped it.
+    /// Queues an expired timer ahead of the node's inputs, unless it has been restarted or cancelled.
+    pub(super) fn on_timer_expired(&mut self, position: usize, timer: <S::Process as Process>::Timer, generation: u32) {
+        if self.is_timer_active(position, timer, generation) {
+            // A real node also checks its timers first. After a pause, a timer can therefore fire even though a message
+            // that would have stopped it has already arrived.
             let inbox = &mut self.nodes[position].inbox;
-            let earlier = inbox.iter().take_while(|job| matches!(job, Job::Fire(..))).count();
-            inbox.insert(earlier, Job::Fire(timer, set));
-            self.go(position);
+            let queued_timers = inbox.iter().take_while(|event| matches!(event, InboxEvent::Fire(..))).count();
+            inbox.insert(queued_timers, InboxEvent::Fire(timer, generation));
+            self.try_run_batch(position);
         }
     }
 
-    pub(super) fn is_set(&self, position: usize, timer: <S::Process as Process>::Timer, set: u32) -> bool {
+    /// Whether this generation of a timer can still fire, because the timer hasn't been restarted or cancelled since.
+    pub(super) fn is_timer_active(
+        &self,
+        position: usize,
+        timer: <S::Process as Process>::Timer,
+        generation: u32,
+    ) -> bool {
         let node = &self.nodes[position];
-        node.timers.get(&timer) == Some(&set) && self.world.timers(node.id).contains(&timer)
+        node.timer_generations.get(&timer) == Some(&generation) && self.world.timers(node.id).contains(&timer)
     }
 
-    /// Starts the next batch of a node, if the node is idle and has work.
-    pub(super) fn go(&mut self, position: usize) {
+    /// Runs a node's next batch if the node is idle and has events waiting.
+    pub(super) fn try_run_batch(&mut self, position: usize) {
         let node = &self.nodes[position];
-        if node.is_busy || node.inbox.is_empty() || self.now < node.paused_until || node.writer.must_wait(self.time()) {
+        if node.is_busy
+            || node.inbox.is_empty()
+            || self.now < node.paused_until
+            || node.writer.must_wait(self.elapsed())
+        {
             return;
         }
-        if self.system.sends_together() && self.now < self.cores.begin(self.now) {
-            return self.wake(position);
+        if self.system.sends_together() && self.now < self.cores.earliest_start(self.now) {
+            return self.schedule_batch(position);
         }
-        self.new.are_held = self.system.sends_together();
-        let batch = self.admit(position);
-        let (node, mut events, mut bytes) = (&mut self.nodes[position], 0, 0);
-        for job in node.inbox.range(..batch) {
-            let size = match job {
-                // It does not come through the network.
-                Job::Deliver(packet, _) if packet.from == packet.to => continue,
-                Job::Deliver(_, size) | Job::Request(_, size) => *size,
-                Job::Fire(..) | Job::Closed(_) => 0,
+
+        self.observed.is_sending_deferred = self.system.sends_together();
+        let batch_len = self.select_batch(position);
+
+        // Work out how much CPU time the batch takes.
+        let node = &mut self.nodes[position];
+        let mut events = 0;
+        let mut bytes = 0;
+        for event in node.inbox.range(..batch_len) {
+            let size = match event {
+                // A node's messages to itself don't cross the network.
+                InboxEvent::Deliver(packet, _) if packet.from == packet.to => continue,
+                InboxEvent::Deliver(_, size) | InboxEvent::Request(_, size) => *size,
+                InboxEvent::Fire(..) | InboxEvent::ConnectionClosed(_) => 0,
             };
-            (events, bytes) = (events + 1, bytes + size as Time);
+            events += 1;
+            bytes += size as Time;
         }
-        let slow = if self.now < node.slow.0 { node.slow.1 } else { 0 };
-        let steps = events * (self.conditions.costs.step + slow) + bytes * self.hardware.kilobyte / 1_000;
-        let (life, begins) = (node.life, self.cores.begin(self.now));
-        self.leaves = begins + node.slowness.0 * steps;
+        let (slow_until, slow_step_delay) = node.slow_steps;
+        let extra_delay = if self.now < slow_until { slow_step_delay } else { 0 };
+        let cpu_time = events * (self.conditions.costs.step + extra_delay) + bytes * self.hardware.kilobyte / 1_000;
+        let incarnation = node.incarnation;
+        let start = self.cores.earliest_start(self.now);
+        let (node_slowdown, _) = node.slowdown;
+        self.departure_time = start + node_slowdown * cpu_time;
         node.is_busy = true;
-        if 0 < slow {
-            self.extend_fault_until(self.leaves);
+        if extra_delay > 0 {
+            self.extend_fault_until(self.departure_time);
         }
-        for left in (0..batch).rev() {
-            let Some(job) = self.nodes[position].inbox.pop_front() else { return self.release() };
-            self.process(position, job, 0 < left);
-            if self.nodes[position].life != life {
-                return; // it has crashed
+
+        for remaining in (0..batch_len).rev() {
+            let Some(event) = self.nodes[position].inbox.pop_front() else { return self.send_deferred() };
+            self.process_event(position, event, remaining > 0);
+            if self.nodes[position].incarnation != incarnation {
+                return; // the node has crashed
             }
             self.report_votes(position);
         }
-        self.release();
-        self.finish_steps(position, begins, Activity::Busy);
+
+        self.send_deferred();
+        self.finish_processing(position, start, Activity::Busy);
     }
 
-    /// Moves the events of the next batch to the front of the inbox, and returns their number.
-    fn admit(&mut self, position: usize) -> usize {
+    /// Moves the events for the next batch to the front of the inbox, and returns how many there are.
+    fn select_batch(&mut self, position: usize) -> usize {
         let Machine { id, inbox, collected, .. } = &self.nodes[position];
-        let fired = inbox.iter().take_while(|job| matches!(job, Job::Fire(..))).count();
-        let (timers, inputs) = collected.unwrap_or((fired, inbox.len() - fired));
-        let is_set = |job: &Job<S::Process>| match job {
-            Job::Fire(timer, set) => Some(*timer).filter(|timer| self.is_set(position, *timer, *set)),
+        let queued_timers = inbox.iter().take_while(|event| matches!(event, InboxEvent::Fire(..))).count();
+        let (timer_count, input_count) = collected.unwrap_or((queued_timers, inbox.len() - queued_timers));
+        let active_timer = |event: &InboxEvent<S::Process>| match event {
+            InboxEvent::Fire(timer, generation) if self.is_timer_active(position, *timer, *generation) => Some(*timer),
             _ => None,
         };
-        let overdue = Overdue::of(self.world.process(*id), inbox.range(..timers).filter_map(is_set));
+        let overdue = Overdue::of(self.world.process(*id), inbox.range(..timer_count).filter_map(active_timer));
+
         let Machine { inbox, collected, .. } = &mut self.nodes[position];
         if collected.take().is_none() && overdue.admits_requests {
             return inbox.len();
         }
-        let (mut batch, mut waiting, mut left) = (VecDeque::new(), VecDeque::new(), (timers, inputs));
-        for (nth, job) in inbox.drain(..).enumerate() {
-            let (is_admitted, left) = match &job {
-                Job::Fire(timer, _) => (nth < timers && Some(*timer) == overdue.first, &mut left.0),
-                Job::Deliver(..) | Job::Closed(_) => (nth < fired + inputs && overdue.admits_messages, &mut left.1),
-                Job::Request(..) => (nth < fired + inputs && overdue.admits_requests, &mut left.1),
+
+        // Split the inbox into the events that may run now and those that have to wait.
+        let mut batch = VecDeque::new();
+        let mut postponed = VecDeque::new();
+        let mut remaining_timers = timer_count;
+        let mut remaining_inputs = input_count;
+        for (index, event) in inbox.drain(..).enumerate() {
+            let is_collected = index < queued_timers + input_count;
+            let (is_admitted, remaining) = match &event {
+                InboxEvent::Fire(timer, _) => {
+                    (index < timer_count && Some(*timer) == overdue.first, &mut remaining_timers)
+                }
+                InboxEvent::Deliver(..) | InboxEvent::ConnectionClosed(_) => {
+                    (is_collected && overdue.admits_messages, &mut remaining_inputs)
+                }
+                InboxEvent::Request(..) => (is_collected && overdue.admits_requests, &mut remaining_inputs),
             };
-            *left -= usize::from(is_admitted);
-            if is_admitted { &mut batch } else { &mut waiting }.push_back(job);
+            if is_admitted {
+                *remaining -= 1;
+                batch.push_back(event);
+            } else {
+                postponed.push_back(event);
+            }
         }
+
         let count = batch.len();
-        (*inbox, *collected) = (batch, Some(left).filter(|_| !overdue.admits_requests));
-        inbox.append(&mut waiting);
+        *inbox = batch;
+        inbox.append(&mut postponed);
+        *collected = if overdue.admits_requests { None } else { Some((remaining_timers, remaining_inputs)) };
         count
     }
 
-    /// Whether a request can wait for the next event in the inbox, because this event will be a step of the process.
-    fn is_step_next(&self, position: usize) -> bool {
+    /// Whether the next event in the inbox will step the process. If so, a request can be held and handled together
+    /// with that event.
+    fn next_event_is_step(&self, position: usize) -> bool {
         match self.nodes[position].inbox.front() {
-            Some(Job::Request(..)) => true,
-            Some(Job::Deliver(packet, _)) => self.world.can_deliver(packet),
-            Some(Job::Fire(..) | Job::Closed(_)) | None => false,
+            Some(InboxEvent::Request(..)) => true,
+            Some(InboxEvent::Deliver(packet, _)) => self.world.can_deliver(packet),
+            Some(InboxEvent::Fire(..) | InboxEvent::ConnectionClosed(_)) | None => false,
         }
     }
 
-    /// `has_more` is whether the batch has further events.
-    fn process(&mut self, position: usize, job: Job<S::Process>, has_more: bool) {
+    /// Handles one event of a batch. `has_more` says whether more events follow in the same batch.
+    fn process_event(&mut self, position: usize, event: InboxEvent<S::Process>, has_more: bool) {
         let id = self.nodes[position].id;
-        match job {
-            Job::Deliver(packet, bytes) => {
+        match event {
+            InboxEvent::Deliver(packet, bytes) => {
                 let node = &mut self.nodes[position];
-                (node.closed, node.has_heard) = (node.closed.without(packet.from), node.has_heard || packet.from != id);
+                node.closed_peers = node.closed_peers.without(packet.from);
+                node.heard_from_peer |= packet.from != id;
                 self.deliver(packet, bytes);
             }
-            Job::Request(request, _) if has_more && self.system.joins() && self.is_step_next(position) => {
+            InboxEvent::Request(request, _) if has_more && self.system.joins() && self.next_event_is_step(position) => {
                 self.take_step(Step::Hold(id, request));
             }
-            Job::Request(request, _) => self.apply(Choice::Request(id, request)),
-            Job::Fire(timer, set) if self.is_set(position, timer, set) => {
+            InboxEvent::Request(request, _) => self.apply(Choice::Request(id, request)),
+            InboxEvent::Fire(timer, generation) if self.is_timer_active(position, timer, generation) => {
                 if let Some(wait) = self.world.process(id).wait(timer) {
                     self.nodes[position].pace.fired(wait);
                 }
                 self.apply(Choice::Fire(id, timer));
             }
-            Job::Fire(..) => return,
-            Job::Closed(node) => {
-                self.nodes[position].closed.insert(node);
+            InboxEvent::Fire(..) => return,
+            InboxEvent::ConnectionClosed(peer) => {
+                self.nodes[position].closed_peers.insert(peer);
                 return;
             }
         }
-        let chance = self.conditions.boundary;
-        if 0 < chance && self.mended.is_none() && self.rng.next_u32() % 100_000 < chance {
-            self.counts.add(Kind::AtBoundary);
-            self.release();
-            self.fail(position);
+
+        // Occasionally crash right after the step, before its records are durable.
+        let crash_rate = self.conditions.boundary;
+        if crash_rate > 0 && self.faults_ended.is_none() && self.rng.next_u32() % 100_000 < crash_rate {
+            self.counts.increment(Kind::AtBoundary);
+            self.send_deferred();
+            self.crash_and_schedule_restart(position);
         }
     }
 
-    /// Ends the batch of a node, and the sync if there was one. Then the node sends its votes and sets its timers.
-    pub(super) fn end_batch(&mut self, position: usize) {
-        let (begins, life) = (self.cores.begin(self.now), self.nodes[position].life);
-        self.leaves = begins;
-        self.end_sync(position);
-        if self.nodes[position].life != life {
-            return; // its disk has failed
+    /// Finishes a node's batch, including its sync if there was one. The node then sends its votes and sets its timers.
+    pub(super) fn finish_batch(&mut self, position: usize) {
+        let start = self.cores.earliest_start(self.now);
+        let incarnation = self.nodes[position].incarnation;
+        self.departure_time = start;
+        self.collect_finished_sync(position);
+        if self.nodes[position].incarnation != incarnation {
+            return; // the node crashed because its disk failed
         }
-        for timer in std::mem::take(&mut self.nodes[position].new_timers) {
+
+        for timer in std::mem::take(&mut self.nodes[position].pending_timers) {
             if self.world.timers(self.nodes[position].id).contains(&timer) {
-                self.set_timer(position, timer);
+                self.schedule_timer(position, timer);
             }
         }
-        if std::mem::take(&mut self.nodes[position].has_heard) && self.system.measures_delays() {
-            self.hear(position);
+        if std::mem::take(&mut self.nodes[position].heard_from_peer) && self.system.measures_delays() {
+            self.note_peer_activity(position);
         }
-        std::mem::take(&mut self.nodes[position].closed).iter().for_each(|node| self.hurry(position, node));
-        let end = std::mem::replace(&mut self.leaves, self.now);
-        self.cores.end(end);
-        self.nodes[position].work.busy += end - begins;
+        for peer in std::mem::take(&mut self.nodes[position].closed_peers) {
+            self.expedite_timers(position, peer);
+        }
+
+        let end = std::mem::replace(&mut self.departure_time, self.now);
+        self.cores.occupy_until(end);
+        self.nodes[position].work.busy += end - start;
         if self.now < end {
-            self.agenda.enter(end, Due::Sent(position, life));
+            self.agenda.enter(end, SimEvent::VotesSent(position, incarnation));
         } else {
-            self.rest(position);
+            self.continue_or_idle(position);
         }
     }
 
-    /// A message of another node has arrived.
-    fn hear(&mut self, position: usize) {
+    /// Records a sign of life from another node, from which the adaptive timers learn how long the usual silence is.
+    fn note_peer_activity(&mut self, position: usize) {
         let node = &mut self.nodes[position];
-        let (process, timers) = (self.world.process(node.id), self.world.timers(node.id));
+        let process = self.world.process(node.id);
+        let timers = self.world.timers(node.id);
         if let Some(timer) = timers.iter().find(|timer| process.awaited(**timer) == Some(Awaited::Others)) {
             node.silence.hear(Awaited::Others, Duration::from_nanos(self.now), &self.system.clock_of(node.id, *timer));
         }
     }
 
-    /// The connection of `closed` was closed, so the timers that wait for it fire soon.
-    fn hurry(&mut self, position: usize, closed: NodeId) {
+    /// Makes the timers that are waiting for `peer` fire soon, because its connection has closed.
+    fn expedite_timers(&mut self, position: usize, peer: NodeId) {
         let node = &self.nodes[position];
-        let (process, closed) = (self.world.process(node.id), Awaited::Node(closed));
-        for timer in self.world.timers(node.id).iter().filter(|timer| process.awaited(**timer) == Some(closed)) {
-            let longest = *Silence::hurried(&self.system.clock_of(node.id, *timer)).end();
-            let at = self.now + self.rng.random_range(0..=nanoseconds(longest));
-            self.agenda.enter(at, Due::Fire(position, *timer, node.timers[timer]));
+        let process = self.world.process(node.id);
+        let awaited = Awaited::Node(peer);
+        for timer in self.world.timers(node.id).iter().filter(|timer| process.awaited(**timer) == Some(awaited)) {
+            let max_delay = *Silence::hurried(&self.system.clock_of(node.id, *timer)).end();
+            let at = self.now + self.rng.random_range(0..=nanoseconds(max_delay));
+            self.agenda.enter(at, SimEvent::TimerExpired(position, *timer, node.timer_generations[timer]));
         }
     }
 
-    /// A node has ended a batch. It continues with the next one, or it is idle.
-    pub(super) fn rest(&mut self, position: usize) {
+    /// Decides what a node does between batches. It finishes a sync that has completed, runs its next batch, or goes
+    /// idle.
+    pub(super) fn continue_or_idle(&mut self, position: usize) {
         let node = &mut self.nodes[position];
-        node.is_busy = node.sync.is_some_and(|sync| sync.has_ended) && node.paused_until <= self.now;
+        node.is_busy = node.sync.is_some_and(|sync| sync.is_finished) && node.paused_until <= self.now;
         if node.is_busy {
-            return self.end_batch(position);
+            return self.finish_batch(position);
         }
-        self.advise(position);
-        self.go(position);
-        self.plan_sync(position);
+
+        self.transfer_leadership_if_disk_is_slow(position);
+        self.try_run_batch(position);
+        self.schedule_idle_sync(position);
     }
 
-    /// The pause of a node ends, unless another one has begun in the meantime.
+    /// Resumes a paused node, unless another pause has started in the meantime.
     pub(super) fn resume(&mut self, position: usize) {
         let node = &mut self.nodes[position];
         if self.now < node.paused_until {
             return;
         }
-        if std::mem::take(&mut node.is_done) {
-            self.end_batch(position);
+
+        if std::mem::take(&mut node.has_paused_batch) {
+            self.finish_batch(position);
         } else if !node.is_busy {
-            self.rest(position);
+            self.continue_or_idle(position);
         }
     }
 }

@@ -11,137 +11,148 @@ use super::{
     agenda::{Time, nanoseconds},
 };
 
-/// The delays and faults of a run, until the faults end. This type is public so that a benchmark can set exact values.
+/// The delays and faults that apply during a run's fault phase. This type is public so that benchmarks can set exact
+/// values.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Conditions {
-    /// The minimum delay between two nodes in nanoseconds. There is a row for each sender, in the order of the node
-    /// IDs.
+    /// The minimum delay between each pair of nodes, in nanoseconds. There is one row per sender, ordered by node ID.
     pub latency: Vec<Vec<Time>>,
-    /// The additional random delay of a message.
+    /// The random delay that is added to each message's latency.
     pub jitter: Jitter,
-    /// The number of lost messages in a thousand.
+    /// The number of messages per thousand that are lost.
     pub loss: u32,
-    /// The number of messages in a thousand that arrive twice. The second copy can arrive when it no longer matters.
+    /// The number of messages per thousand that are duplicated. The duplicate may arrive long after it is relevant.
     pub copies: u32,
-    /// The number of messages in a thousand with a very long delay.
+    /// The number of messages per thousand that are delayed for a very long time.
     pub late: u32,
-    /// The maximum error of a clock, in thousandths. Each node has its own error for the whole run.
+    /// The maximum clock drift, in thousandths. Each node gets its own drift, which is constant throughout the run.
     pub drift: u32,
-    /// The number of timers in a thousand that fire late.
+    /// The number of timers per thousand that fire late.
     pub timers_late: u32,
-    /// The number of steps in a hundred thousand after which the node crashes.
+    /// The number of steps per hundred thousand after which the node crashes.
     pub boundary: u32,
-    /// The kinds of other faults, and the average time between two of them in nanoseconds.
+    /// The faults that start at random times, each with the mean interval between its occurrences in nanoseconds.
     pub strikes: Vec<(Kind, Time)>,
-    /// The faults of disks.
+    /// The disk faults that a crash can cause.
     pub disk: DiskFaults,
     /// The time that normal operations take.
     pub costs: Costs,
-    /// How long faults happen, in nanoseconds, unless the limits of the system end this earlier.
+    /// The duration of the fault phase in nanoseconds. The system's [`Limits`] may end the phase earlier.
     pub lasting: Time,
 }
 
-/// What a crash can do to the disk of its node.
+/// What a crash can do to the node's disk.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct DiskFaults {
-    /// Whether the crash can interrupt a write, so that only the first part of the unsynced bytes is on disk.
+    /// Whether a write can be torn, so that only a prefix of the unsynced bytes reaches the disk.
     pub torn: bool,
-    /// Whether there can be zeros in the place of unsynced records.
+    /// Whether unsynced records can be replaced by zeros.
     pub zeros: bool,
-    /// Whether later bytes can be on disk while earlier ones are missing.
+    /// Whether later bytes can reach the disk while earlier ones are missing.
     pub holes: bool,
-    /// The number of crashes in a thousand after which synced data is damaged.
+    /// The number of crashes per thousand that corrupt synced data.
     pub damage: u32,
 }
 
 /// The time that normal operations take.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Costs {
-    /// The time that a node needs for one step, in nanoseconds.
+    /// The time that a node takes for one step, in nanoseconds.
     pub step: Time,
-    /// The time that a byte needs on the network, in nanoseconds. The next message of the sender can leave only after
-    /// all bytes of this one.
+    /// The time to transmit one byte, in nanoseconds. A sender has to finish transmitting one message before it can
+    /// start the next.
     pub byte: Time,
-    /// The shortest and the longest time of a sync, in nanoseconds.
+    /// The minimum and maximum duration of a sync, in nanoseconds.
     pub sync: (Time, Time),
 }
 
-/// How long a machine needs for work that [`Costs`] does not contain. By default, this work takes no time.
+/// The cost of the work that [`Costs`] doesn't cover. By default, this work takes no time.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Hardware {
-    /// The processor time to send a message to one node, or an answer to a client, in nanoseconds.
+    /// The CPU time to send a message to one node or a response to a client, in nanoseconds.
     pub send: Time,
-    /// The processor time to encode or decode a thousand bytes, in nanoseconds.
+    /// The CPU time to encode or decode a thousand bytes, in nanoseconds.
     pub kilobyte: Time,
-    /// The time that a thousand bytes need on the network, in nanoseconds, in addition to [`Costs::byte`].
+    /// The time to transmit a thousand bytes, in nanoseconds. This is added to [`Costs::byte`].
     pub wire: Time,
-    /// The additional time of a sync for each thousand bytes that it writes, in nanoseconds.
+    /// The extra time that a sync takes per thousand bytes written, in nanoseconds.
     pub written: Time,
-    /// The part of a sync in which the processor is busy too, in nanoseconds.
+    /// How long a sync also keeps the CPU busy, in nanoseconds.
     pub flush: Time,
-    /// Whether messages on a link keep their order, as on a TCP connection.
+    /// Whether each link delivers its messages in order, as a TCP connection does.
     pub in_order: bool,
-    /// The number of processors that all nodes share. With `None`, each node has its own.
+    /// The number of CPU cores that the nodes share, or `None` if each node has its own.
     pub cores: Option<usize>,
 }
 
 impl Conditions {
-    /// No faults. Every message takes half a millisecond, and every sync takes a quarter of a millisecond.
+    /// Conditions without any faults. Every message takes 0.5 ms and every sync takes 0.25 ms.
     #[must_use]
     pub fn calm(nodes: usize) -> Self {
         let costs = Costs { sync: (250 * MICROSECOND, 250 * MICROSECOND), ..Costs::default() };
         Self { latency: vec![vec![500 * MICROSECOND; nodes]; nodes], costs, lasting: Time::MAX, ..Self::default() }
     }
 
-    /// The conditions for a seed. On average, they contain less than half of all kinds of faults, each with a rate that
-    /// the seed selects.
+    /// Generates random conditions from `seed` for swarm testing. On average, fewer than half of the kinds of faults
+    /// are enabled, each at a random rate.
     #[must_use]
     pub fn swarm(seed: u64, members: NodeSet, limits: &Limits) -> Self {
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
-        rng.set_stream(CONDITIONS);
+        rng.set_stream(CONDITIONS_RNG_STREAM);
+
         let nodes = members.len();
-        let slowest = [200 * MICROSECOND, 2 * MILLISECOND, 20 * MILLISECOND][rng.random_range(0..3)];
-        let latency = (0..nodes).map(|_| (0..nodes).map(|_| rng.random_range(slowest / 10..=slowest)).collect());
-        let latency = latency.collect();
+        let max_latency = [200 * MICROSECOND, 2 * MILLISECOND, 20 * MILLISECOND][rng.random_range(0..3)];
+        let rows = (0..nodes).map(|_| (0..nodes).map(|_| rng.random_range(max_latency / 10..=max_latency)).collect());
+        let latency = rows.collect();
         let jitter = match rng.random_range(0..3) {
             0 => Jitter::None,
-            1 => Jitter::Exponential(slowest / 2),
-            _ => Jitter::HeavyTail(slowest / 4),
+            1 => Jitter::Exponential(max_latency / 2),
+            _ => Jitter::HeavyTail(max_latency / 4),
         };
-        let mut swarm = |most: u32| if rng.random_bool(0.5) { rng.random_range(1..=most) } else { 0 };
-        let (loss, copies, late) = (swarm(200), swarm(200), swarm(50));
-        let (drift, timers_late, boundary) = (swarm(200), swarm(100), swarm(300));
-        let (torn, zeros, holes) = (0 < swarm(1), 0 < swarm(1), 0 < swarm(1));
-        let disk = DiskFaults { torn, zeros, holes, damage: swarm(300) };
-        let longest = nanoseconds(limits.faults);
+
+        // Each of these faults is enabled with a probability of one half.
+        let mut pick_rate = |max: u32| if rng.random_bool(0.5) { rng.random_range(1..=max) } else { 0 };
+        let loss = pick_rate(200);
+        let copies = pick_rate(200);
+        let late = pick_rate(50);
+        let drift = pick_rate(200);
+        let timers_late = pick_rate(100);
+        let boundary = pick_rate(300);
+        let torn = pick_rate(1) > 0;
+        let zeros = pick_rate(1) > 0;
+        let holes = pick_rate(1) > 0;
+        let disk = DiskFaults { torn, zeros, holes, damage: pick_rate(300) };
+
+        let fault_phase = nanoseconds(limits.faults);
         let mut strikes = Vec::new();
-        for kind in STRIKES {
+        for kind in SCHEDULED_FAULTS {
             if rng.random_bool(0.3) {
-                strikes.push((kind, rng.random_range(longest / 12..=longest)));
+                strikes.push((kind, rng.random_range(fault_phase / 12..=fault_phase)));
             }
         }
-        let quickest = [20 * MICROSECOND, MILLISECOND, 5 * MILLISECOND][rng.random_range(0..3)];
-        let costs = Costs { step: 0, byte: 0, sync: (quickest, quickest * rng.random_range(1..=4)) };
-        let lasting = longest;
+
+        let min_sync_time = [20 * MICROSECOND, MILLISECOND, 5 * MILLISECOND][rng.random_range(0..3)];
+        let costs = Costs { step: 0, byte: 0, sync: (min_sync_time, min_sync_time * rng.random_range(1..=4)) };
+        let lasting = fault_phase;
         Self { latency, jitter, loss, copies, late, drift, timers_late, boundary, strikes, disk, costs, lasting }
     }
 
-    /// The kinds of faults that can happen: some of [`Kind::FAULTS`].
+    /// The kinds of faults that are enabled, a subset of [`Kind::FAULTS`].
     #[must_use]
     pub fn faults(&self) -> Vec<Kind> {
-        Kind::FAULTS.into_iter().filter(|kind| self.clone().switch_off(*kind)).collect()
+        Kind::FAULTS.into_iter().filter(|kind| self.clone().disable(*kind)).collect()
     }
 
-    /// Removes all faults except these kinds. Their rates do not change.
+    /// Disables all faults except the given kinds, whose rates stay the same.
     pub fn only(&mut self, kinds: &[Kind]) {
         for kind in Kind::FAULTS.into_iter().filter(|kind| !kinds.contains(kind)) {
-            self.switch_off(kind);
+            self.disable(kind);
         }
     }
 
-    /// Switches a kind of fault off. Returns whether it was on.
-    pub(super) fn switch_off(&mut self, kind: Kind) -> bool {
-        let chance = match kind {
+    /// Disables a kind of fault, and returns whether it was enabled.
+    pub(super) fn disable(&mut self, kind: Kind) -> bool {
+        let rate = match kind {
             Kind::Lost => &mut self.loss,
             Kind::Copied => &mut self.copies,
             Kind::Late => &mut self.late,
@@ -152,20 +163,20 @@ impl Conditions {
             Kind::Torn => return mem::take(&mut self.disk.torn),
             Kind::Zeroed => return mem::take(&mut self.disk.zeros),
             Kind::Hole => return mem::take(&mut self.disk.holes),
-            other => return 0 < self.strikes.extract_if(.., |(kind, _)| *kind == other).count(),
+            other => return self.strikes.extract_if(.., |(kind, _)| *kind == other).count() > 0,
         };
-        0 < mem::take(chance)
+        mem::take(rate) > 0
     }
 
-    /// The maximum length of a fault, in nanoseconds: a fifth of the time with faults.
-    pub(super) fn longest_strike(limits: &Limits) -> Time {
+    /// The maximum duration of a single fault, in nanoseconds: a fifth of the fault phase.
+    pub(super) fn max_fault_duration(limits: &Limits) -> Time {
         nanoseconds(limits.faults / 5).max(MILLISECOND)
     }
 }
 
-/// The faults that begin at random times. `Crashed` is in the list twice, so it is more frequent. The other faults have
-/// no time of their own: they happen to a message, a timer or a clock, after a step, or when a node crashes.
-const STRIKES: [Kind; 18] = {
+/// The faults that start at random times. `Crashed` is listed twice to make it more frequent. The remaining faults
+/// aren't scheduled, because they apply to a message, a timer, a clock, a step or a crash.
+const SCHEDULED_FAULTS: [Kind; 18] = {
     use Kind::*;
     [
         Isolated, OneWay, Halves, Bridge, Chain, Ring, Flapped, Clogged, Swizzled, Paused, Slowed, Crashed, Crashed,
@@ -173,9 +184,9 @@ const STRIKES: [Kind; 18] = {
     ]
 };
 
-/// The stream of random numbers for the conditions. It is separate, so that the conditions do not change other random
-/// numbers.
-const CONDITIONS: u64 = 7;
+/// The random number stream from which the conditions are generated. Using a separate stream keeps them from affecting
+/// the run's other random numbers.
+const CONDITIONS_RNG_STREAM: u64 = 7;
 
 pub(super) const MICROSECOND: Time = 1_000;
 pub(super) const MILLISECOND: Time = 1_000_000;
@@ -187,22 +198,24 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_kind_of_fault_can_be_switched_off() {
+    fn every_kind_of_fault_can_be_disabled() {
         let limits = Limits { faults: Duration::from_secs(1), healing: Duration::from_secs(1), choices: 1 };
-        let mut seen = Vec::new();
+        let mut generated_kinds = Vec::new();
+
         for seed in 0..200 {
             let mut conditions = Conditions::swarm(seed, NodeSet::first(3), &limits);
-            let all = conditions.faults();
-            if let Some(first) = all.first() {
-                conditions.only(&all[1..]);
-                assert_eq!(conditions.faults(), all[1..], "without {first}");
+            let enabled = conditions.faults();
+            if let Some(first) = enabled.first() {
+                conditions.only(&enabled[1..]);
+                assert_eq!(conditions.faults(), enabled[1..], "without {first}");
             }
             conditions.only(&[]);
             assert_eq!(conditions.faults(), []);
-            seen.extend(all);
+            generated_kinds.extend(enabled);
         }
+
         for kind in Kind::FAULTS {
-            assert!(seen.contains(&kind), "{kind} is never drawn");
+            assert!(generated_kinds.contains(&kind), "{kind} is never drawn");
         }
         assert!(Conditions::calm(3).faults().is_empty());
     }

@@ -1,8 +1,8 @@
-//! The processors that nodes and clients share. Work begins in the order in which it becomes ready.
+//! The CPU cores that the simulated nodes and clients share. Tasks start in the order in which they become ready.
 
 use super::agenda::Time;
 
-/// The time at which each processor becomes free. If the list is empty, each node has its own processor.
+/// The time at which each core becomes free. The list is empty if each node has a core of its own.
 pub(super) struct Cores(Vec<Time>);
 
 impl Cores {
@@ -10,15 +10,15 @@ impl Cores {
         Self(vec![0; count.unwrap_or(0)])
     }
 
-    /// The time at which work can begin if it is ready now.
-    pub(super) fn begin(&self, now: Time) -> Time {
-        self.0.iter().min().map_or(now, |free| now.max(*free))
+    /// The earliest time at which a task that is ready at `now` can start.
+    pub(super) fn earliest_start(&self, now: Time) -> Time {
+        self.0.iter().min().map_or(now, |free_at| now.max(*free_at))
     }
 
-    /// Gives work to the processor that becomes free first. It is then busy until this time.
-    pub(super) fn end(&mut self, at: Time) {
-        if let Some(free) = self.0.iter_mut().min() {
-            *free = at.max(*free);
+    /// Occupies the core that becomes free first until `finish_time`.
+    pub(super) fn occupy_until(&mut self, finish_time: Time) {
+        if let Some(free_at) = self.0.iter_mut().min() {
+            *free_at = finish_time.max(*free_at);
         }
     }
 }
@@ -28,14 +28,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn three_tasks_share_two_processors() {
+    fn third_task_waits_for_one_of_two_cores() {
         let mut cores = Cores::new(Some(2));
-        let begun = [5, 6, 7].map(|ready| {
-            let begins = cores.begin(ready);
-            cores.end(begins + 10);
-            begins
+        let start_times = [5, 6, 7].map(|ready_at| {
+            let start = cores.earliest_start(ready_at);
+            cores.occupy_until(start + 10);
+            start
         });
-        assert_eq!(begun, [5, 6, 15]);
-        assert_eq!(Cores::new(None).begin(7), 7);
+
+        assert_eq!(start_times, [5, 6, 15]);
+        assert_eq!(Cores::new(None).earliest_start(7), 7);
     }
 }

@@ -1,34 +1,35 @@
-//! Counts the events of each kind. The counters show whether a sweep has reached rare states: a fault that never
-//! happened was not tested.
+//! Counters for each kind of event. They show whether a sweep has reached the rare states, because a fault that never
+//! happened hasn't been tested.
 
 use std::{fmt, str::FromStr};
 
 use super::Aim;
 
+/// Defines [`Kind`] from a table of variants, report names and descriptions.
 macro_rules! kinds {
-    ($($kind:ident, $name:literal, $what:literal;)*) => {
+    ($($kind:ident, $name:literal, $description:literal;)*) => {
         /// A kind of event in a simulation.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
         pub enum Kind {
-            $(#[doc = $what] $kind,)*
+            $(#[doc = $description] $kind,)*
         }
 
         impl Kind {
-            /// All kinds: first the faults and their consequences, then the normal events.
+            /// All kinds, starting with the faults and their consequences and ending with the normal events.
             pub const ALL: [Self; [$(Self::$kind),*].len()] = [$(Self::$kind),*];
 
-            /// The name in reports. It is also a key in their JSON, by which `paxos merge` adds up saved results, so
-            /// it must not change.
+            /// The name used in reports. It must not change, because it is also the JSON key by which `paxos merge`
+            /// adds up saved results.
             #[must_use]
             pub const fn name(self) -> &'static str {
                 match self { $(Self::$kind => $name,)* }
             }
 
-            /// The name on a command line, as one word: `one-way`.
+            /// The name used on the command line, in kebab case, such as `one-way`.
             #[must_use]
             pub fn word(self) -> String {
-                let camel = match self { $(Self::$kind => stringify!($kind),)* };
-                camel.chars().fold(String::new(), |word, letter| {
+                let camel_case = match self { $(Self::$kind => stringify!($kind),)* };
+                camel_case.chars().fold(String::new(), |word, letter| {
                     let dash = if letter.is_uppercase() && !word.is_empty() { "-" } else { "" };
                     format!("{word}{dash}{}", letter.to_lowercase())
                 })
@@ -82,8 +83,8 @@ kinds! {
 }
 
 impl Kind {
-    /// The kinds of faults that can be switched off in a run. All other kinds are consequences of faults, or normal
-    /// events. `Flipped` stands for all damage to synced data.
+    /// The kinds of faults that can be disabled in a run. Every other kind is either a consequence of a fault or a
+    /// normal event. Here, `Flipped` stands for any corruption of synced data.
     pub const FAULTS: [Self; 27] = {
         use Kind::*;
         [
@@ -97,11 +98,11 @@ impl Kind {
 impl FromStr for Kind {
     type Err = String;
 
-    /// Parses one of [`FAULTS`](Self::FAULTS) from its [`word`](Self::word).
+    /// Parses one of the [`FAULTS`](Self::FAULTS) from its [command-line name](Self::word).
     fn from_str(text: &str) -> Result<Self, String> {
         Self::FAULTS.into_iter().find(|kind| kind.word() == text).ok_or_else(|| {
-            let words: Vec<String> = Self::FAULTS.into_iter().map(Self::word).collect();
-            format!("invalid fault {text:?}: expected one of {}", words.join(", "))
+            let valid_names: Vec<String> = Self::FAULTS.into_iter().map(Self::word).collect();
+            format!("invalid fault {text:?}: expected one of {}", valid_names.join(", "))
         })
     }
 }
@@ -109,54 +110,54 @@ impl FromStr for Kind {
 /// The number of events of each kind.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Counts {
-    counts: [u64; Kind::ALL.len()],
-    aimed: [u64; Aim::ALL.len()],
-    /// The number of choices.
+    by_kind: [u64; Kind::ALL.len()],
+    by_aim: [u64; Aim::ALL.len()],
+    /// The number of choices made.
     pub choices: u64,
-    /// The number of messages that arrived.
+    /// The number of messages delivered.
     pub delivered: u64,
 }
 
 impl Counts {
-    /// Creates counters that are all 0.
+    /// Creates a set of counters that are all zero.
     #[must_use]
     pub const fn new() -> Self {
-        Self { counts: [0; Kind::ALL.len()], aimed: [0; Aim::ALL.len()], choices: 0, delivered: 0 }
+        Self { by_kind: [0; Kind::ALL.len()], by_aim: [0; Aim::ALL.len()], choices: 0, delivered: 0 }
     }
 
-    pub(super) const fn add(&mut self, kind: Kind) {
-        self.counts[kind as usize] += 1;
+    pub(super) const fn increment(&mut self, kind: Kind) {
+        self.by_kind[kind as usize] += 1;
     }
 
     /// The number of events of this kind.
     #[must_use]
     pub const fn of(&self, kind: Kind) -> u64 {
-        self.counts[kind as usize]
+        self.by_kind[kind as usize]
     }
 
-    pub(super) const fn add_aim(&mut self, aim: Aim) {
-        self.aimed[aim as usize] += 1;
+    pub(super) const fn increment_aim(&mut self, aim: Aim) {
+        self.by_aim[aim as usize] += 1;
     }
 
-    /// The number of aimed faults of this kind.
+    /// The number of targeted faults of this kind.
     #[must_use]
     pub const fn of_aim(&self, aim: Aim) -> u64 {
-        self.aimed[aim as usize]
+        self.by_aim[aim as usize]
     }
 
-    /// Adds the counters of another run.
+    /// Adds another run's counts to these.
     pub fn merge(&mut self, other: &Self) {
         for kind in Kind::ALL {
-            self.counts[kind as usize] += other.of(kind);
+            self.by_kind[kind as usize] += other.of(kind);
         }
         for aim in Aim::ALL {
-            self.aimed[*aim as usize] += other.of_aim(*aim);
+            self.by_aim[*aim as usize] += other.of_aim(*aim);
         }
         self.choices += other.choices;
         self.delivered += other.delivered;
     }
 
-    /// All kinds, with their counters.
+    /// Iterates over all kinds and their counts.
     pub fn iter(&self) -> impl Iterator<Item = (Kind, u64)> {
         Kind::ALL.into_iter().map(|kind| (kind, self.of(kind)))
     }

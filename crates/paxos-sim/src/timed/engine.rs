@@ -1,4 +1,4 @@
-//! The clock and the planned events. The engine turns them into choices.
+//! The core of the simulator. It advances the virtual clock and turns scheduled events into choices.
 
 use std::{
     any::Any,
@@ -18,17 +18,19 @@ use super::{
     agenda::{Agenda, Time, nanoseconds},
     conditions::MILLISECOND,
     cores::Cores,
-    delay::{exponential, heavy_tail, per_mille},
-    machine::{Due, Excused, Held, Machine, NewEvents, Work, position},
-    store::Store,
+    delay::{exponential, happens_per_mille, heavy_tail},
+    machine::{HeldMessages, Machine, Observations, Outage, SimEvent, Work, position_of},
+    storage::SimulatedLog,
 };
 use crate::{Choice, ChoiceOf, Disk, Happening, Invariant, Packet, Step, StepOf, Watch, World};
 
-/// A simulated cluster with a clock. [`simulate`](super::simulate) uses it to run a cluster with random faults. A
-/// benchmark uses it directly: it makes the requests, decides when a fault happens, and how long the run is. Then the
-/// engine uses neither [`Load::ask`], [`System::cuts`] and [`System::limits`], nor the `strikes` of the [`Conditions`].
+/// A simulated cluster with a virtual clock.
 ///
-/// The methods take the position of a node in the order of the node IDs, and panic if there is no such node.
+/// [`simulate`](super::simulate) uses an engine to run a cluster with random faults. A benchmark drives the engine
+/// directly, submitting the requests, injecting the faults and deciding when to stop. In that case, the engine ignores
+/// [`Load::ask`], [`System::cuts`], [`System::limits`] and the `strikes` in the [`Conditions`].
+///
+/// The methods identify a node by its position in node ID order, and panic if there is no such node.
 #[expect(missing_debug_implementations, reason = "it contains a reference to an observer")]
 pub struct Engine<'a, S: System + ?Sized> {
     pub(super) system: &'a S,
@@ -37,96 +39,103 @@ pub struct Engine<'a, S: System + ?Sized> {
     pub(super) hardware: Hardware,
     invariants: Vec<Invariant>,
     pub(super) rng: ChaCha8Rng,
-    pub(super) agenda: Agenda<Due<S::Process>>,
+    pub(super) agenda: Agenda<SimEvent<S::Process>>,
     pub(super) now: Time,
-    /// The time at which the effects of the current step leave their node.
-    pub(super) leaves: Time,
+    /// The time at which the current step's effects leave the node. It advances as the node spends CPU time.
+    pub(super) departure_time: Time,
     pub(super) world: World<S::Process>,
     pub(super) nodes: Vec<Machine<S::Process>>,
     pub(super) cores: Cores,
     pub(super) links: Links<Packet<<S::Process as Process>::Message>>,
-    /// The time at which the last message on each link arrives. There is a row for each sender.
-    pub(super) arrivals: Vec<Time>,
-    /// For each link, the time until which arriving messages wait. Then all of them arrive.
-    pub(super) blocked: Vec<Time>,
-    /// The applications and clients of the nodes.
+    /// For each link, the time at which its last message arrives. There is one row per sender.
+    pub(super) last_arrival: Vec<Time>,
+    /// For each link, the time until which it is clogged. Its messages wait until then and all arrive at once.
+    pub(super) clogged_until: Vec<Time>,
+    /// The workload: the nodes' applications and clients.
     pub load: S::Load,
-    pub(super) path: Vec<StepOf<S::Process>>,
+    pub(super) steps: Vec<StepOf<S::Process>>,
     pub(super) counts: Counts,
-    pub(super) new: NewEvents<S::Process>,
-    /// Whether the protocol has a rule for a lost disk.
-    pub(super) has_rule: bool,
+    pub(super) observed: Observations<S::Process>,
+    /// Whether the protocol has a rule for recovering from a lost disk.
+    pub(super) has_recovery_rule: bool,
     /// The number of damaged or lost disks.
     pub(super) lost_disks: usize,
-    /// A node that has returned behind a partition, and the end of this partition.
-    pub(super) returned: Option<(NodeId, Time)>,
-    pub(super) held: Option<Held<S::Process>>,
-    pub(super) excused: Excused,
-    /// The time of the last event that a fault has delayed, apart from [timers](Machine::late_timers).
+    /// The node that has returned behind a partition after its absence, and the time at which that partition ends.
+    pub(super) returned_node: Option<(NodeId, Time)>,
+    pub(super) held_messages: Option<HeldMessages<S::Process>>,
+    pub(super) outage: Outage,
+    /// The time of the latest event that a fault has delayed, not counting [timers](Machine::late_timers).
     pub(super) delayed_until: Option<Time>,
-    pub(super) mended: Option<(Time, usize)>,
+    /// Once the faults have ended, the time at which they ended and the number of steps taken until then.
+    pub(super) faults_ended: Option<(Time, usize)>,
     pub(super) violation: Option<Violation>,
 }
 
 impl<'a, S: System + ?Sized> Engine<'a, S> {
-    /// Creates a cluster, and starts all of its nodes.
+    /// Creates a cluster and starts all its nodes.
     ///
     /// # Panics
     ///
-    /// If the setting of the system does not contain `Disk::Manual`, or if a process writes a record when it starts for
-    /// the first time.
+    /// If the system's settings don't use `Disk::Manual`, or if a process writes a record when it first starts.
     #[inline(never)]
     pub fn new(system: &'a S, conditions: Conditions, seed: u64, watch: &'a mut dyn Watch<S::Process>) -> Self {
-        let (setting, hardware) = (system.setting(), system.hardware());
+        let setting = system.setting();
+        let hardware = system.hardware();
         assert!(
             setting.disk == Disk::Manual,
             "a timed simulation requires `Disk::Manual`, because it schedules the syncs"
         );
+
         let members = setting.quorums.members();
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
         let has_rule = members.iter().next().is_some_and(|id| system.make(id).without_memory(0).is_some());
         let mut counts = Counts::new();
         let drift = conditions.drift;
-        if 0 < drift {
-            counts.add(Kind::Drifted);
+        if drift > 0 {
+            counts.increment(Kind::Drifted);
         }
+
         let mut links = Links::new(members.len(), 1_000 * conditions.costs.byte + hardware.wire);
-        (0..members.len()).for_each(|position| links.start(position));
-        links.connect(0);
-        let mut machine = |id| Machine {
+        for position in 0..members.len() {
+            links.mark_up(position);
+        }
+        links.update_connections(0);
+
+        let mut new_machine = |id| Machine {
             id,
-            life: 0,
+            incarnation: 0,
             inbox: VecDeque::new(),
             collected: None,
             is_busy: false,
-            is_done: false,
+            has_paused_batch: false,
             writer: Writer::new(id, system.works_during_syncs()),
             sync: None,
-            stalled_until: 0,
+            disk_stalled_until: 0,
             slow_disk: (0, 0),
-            awaits_quiet: false,
+            is_idle_sync_scheduled: false,
             paused_until: 0,
-            slow: (0, 0),
-            slowness: (1, 1),
-            rate: Time::from(rng.random_range(1_000 - drift..=1_000 + drift)),
-            timers: BTreeMap::new(),
-            new_timers: Vec::new(),
+            slow_steps: (0, 0),
+            slowdown: (1, 1),
+            clock_rate: Time::from(rng.random_range(1_000 - drift..=1_000 + drift)),
+            timer_generations: BTreeMap::new(),
+            pending_timers: Vec::new(),
             late_timers: BTreeMap::new(),
-            closed: NodeSet::EMPTY,
-            has_heard: false,
+            closed_peers: NodeSet::EMPTY,
+            heard_from_peer: false,
             silence: Silence::default(),
             pace: Pace::default(),
-            failing: None,
-            loops: 0,
-            refused: false,
+            next_sync_fault: None,
+            remaining_crashes: 0,
+            is_disk_unusable: false,
             has_lost_disk: false,
-            witnessed: BTreeMap::new(),
-            blank: system.make(id),
-            store: (!system.is_measurement()).then(|| Store::new(system.storage())),
+            evidence: BTreeMap::new(),
+            initial_process: system.make(id),
+            log: (!system.is_measurement()).then(|| SimulatedLog::new(system.storage())),
             work: Work::default(),
         };
+
         let mut engine = Self {
-            nodes: members.iter().map(&mut machine).collect(),
+            nodes: members.iter().map(&mut new_machine).collect(),
             system,
             watch,
             conditions,
@@ -135,109 +144,125 @@ impl<'a, S: System + ?Sized> Engine<'a, S> {
             rng,
             agenda: Agenda::new(),
             now: 0,
-            leaves: 0,
+            departure_time: 0,
             world: World::new(setting, |id| system.make(id)),
             cores: Cores::new(hardware.cores),
             links,
-            arrivals: vec![0; members.len() * members.len()],
-            blocked: vec![0; members.len() * members.len()],
+            last_arrival: vec![0; members.len() * members.len()],
+            clogged_until: vec![0; members.len() * members.len()],
             load: system.load(seed),
-            path: Vec::new(),
+            steps: Vec::new(),
             counts,
-            new: NewEvents::new(),
-            has_rule,
+            observed: Observations::new(),
+            has_recovery_rule: has_rule,
             lost_disks: 0,
-            returned: None,
-            held: None,
-            excused: Excused::default(),
+            returned_node: None,
+            held_messages: None,
+            outage: Outage::default(),
             delayed_until: None,
-            mended: None,
+            faults_ended: None,
             violation: None,
         };
-        engine.begin();
+
+        engine.start_nodes();
         engine
     }
 
-    /// Plans the timers and messages from the start of the processes.
-    fn begin(&mut self) {
+    /// Schedules the timers and messages that the processes produced on startup.
+    fn start_nodes(&mut self) {
         for position in 0..self.nodes.len() {
             let id = self.nodes[position].id;
             assert!(!self.world.has_unsynced(id), "{id} must not write a record when it first starts");
             for timer in self.world.timers(id).to_vec() {
-                self.nodes[position].timers.insert(timer, 1);
-                self.set_timer(position, timer);
+                self.nodes[position].timer_generations.insert(timer, 1);
+                self.schedule_timer(position, timer);
             }
         }
-        self.new.sent = self.world.network().to_vec();
-        self.send_all();
-        (0..self.nodes.len()).for_each(|position| self.go(position));
+
+        self.observed.messages = self.world.network().to_vec();
+        self.send_pending();
+        for position in 0..self.nodes.len() {
+            self.try_run_batch(position);
+        }
     }
 
-    /// Runs the cluster with random faults, until it has recovered from them. Returns the steps beside a run without
-    /// choices.
+    /// Runs the cluster with random faults until it has recovered from them. The steps are returned separately, and the
+    /// `path` in the returned `Run` is empty.
     #[inline(never)]
     pub(super) fn run(mut self) -> (Run<S>, Vec<StepOf<S::Process>>) {
         let limits = self.system.limits();
-        self.plan_faults(nanoseconds(limits.faults).min(self.conditions.lasting));
+        self.schedule_initial_events(nanoseconds(limits.faults).min(self.conditions.lasting));
+
         let mut healing = Duration::ZERO;
         while self.violation.is_none() {
-            // A panic of a process is also a result of the run. The choice that caused it is the last one.
-            match catch_unwind(AssertUnwindSafe(|| self.next_before(Time::MAX).then(|| self.react()).is_some())) {
+            // A panic in a process is a result of the run too. The choice that caused it is the last one recorded.
+            let handle_next_event = || {
+                let has_event = self.next_before(Time::MAX);
+                if has_event {
+                    self.after_event();
+                }
+                has_event
+            };
+            match catch_unwind(AssertUnwindSafe(handle_next_event)) {
                 Ok(true) => {}
                 Ok(false) => break,
                 Err(panic) => self.violation = Some(Violation::Panicked(panic_message(&*panic).to_owned())),
             }
-            if let Some((since, _)) = self.mended {
-                healing = Duration::from_nanos(self.now - since);
-                if limits.healing < healing || self.load.has_recovered(self.survivors(), &self.world) {
+
+            if let Some((ended_at, _)) = self.faults_ended {
+                healing = Duration::from_nanos(self.now - ended_at);
+                if healing > limits.healing || self.load.has_recovered(self.survivors(), &self.world) {
                     break;
                 }
-            } else if limits.choices <= self.path.len() {
-                self.mend();
+            } else if self.steps.len() >= limits.choices {
+                self.end_faults();
             }
         }
+
         if self.violation.is_none() && !self.load.has_recovered(self.survivors(), &self.world) {
             self.violation = Some(Violation::DoesNotRecover);
         }
         if self.violation.is_none() {
             self.violation = self.load.complaint(&self.world).map(Violation::Complaint);
         }
-        self.counts.choices = self.path.len() as u64;
-        let Self { path, world, load, counts, violation, now, mended, .. } = self;
-        let before = &path[..mended.map_or(path.len(), |(_, steps)| steps)];
-        let broken = before.iter().filter(|step| matches!(step, Step::Choose(_) | Step::Hold(..))).count();
-        (
-            Run { path: Vec::new(), broken, world, load, counts, violation, time: Duration::from_nanos(now), healing },
-            path,
-        )
+
+        self.counts.choices = self.steps.len() as u64;
+        let Self { steps, world, load, counts, violation, now, faults_ended, .. } = self;
+        let fault_phase = &steps[..faults_ended.map_or(steps.len(), |(_, step_count)| step_count)];
+        let broken = fault_phase.iter().filter(|step| matches!(step, Step::Choose(_) | Step::Hold(..))).count();
+        let time = Duration::from_nanos(now);
+        (Run { path: Vec::new(), broken, world, load, counts, violation, time, healing }, steps)
     }
 
-    /// Plans the first requests, the faults, and the end of all faults.
-    fn plan_faults(&mut self, end: Time) {
+    /// Schedules the first requests, the first fault of each kind, and the end of the fault phase.
+    fn schedule_initial_events(&mut self, end: Time) {
         for (at, from, to) in self.system.cuts() {
-            self.agenda.enter(nanoseconds(at), Due::Cut(vec![(from, to)]));
+            self.agenda.enter(nanoseconds(at), SimEvent::Cut(vec![(from, to)]));
         }
-        self.agenda.enter(0, Due::Ask);
-        self.agenda.enter(end, Due::Mend);
-        for (kind, mean) in self.conditions.strikes.clone() {
-            let first = exponential(&mut self.rng, mean);
-            self.agenda.enter(first, Due::Strike(kind, mean));
+        self.agenda.enter(0, SimEvent::PollLoad);
+        self.agenda.enter(end, SimEvent::EndFaults);
+
+        for (kind, mean_interval) in self.conditions.strikes.clone() {
+            let first_at = exponential(&mut self.rng, mean_interval);
+            self.agenda.enter(first_at, SimEvent::RandomFault(kind, mean_interval));
         }
-        self.system.aims().iter().for_each(|aim| self.plan_aim(*aim, 0));
+        for aim in self.system.aims() {
+            self.schedule_targeted_fault(*aim, 0);
+        }
     }
 
-    /// The current time, in nanoseconds.
+    /// The current virtual time, in nanoseconds.
     #[must_use]
     pub const fn now(&self) -> Time {
         self.now
     }
 
-    /// The same as [`now`](Self::now), for the rules that a simulated node shares with a real one.
-    pub(super) const fn time(&self) -> Duration {
+    /// [`now`](Self::now) as a `Duration`, for the code that a simulated node shares with a real one.
+    pub(super) const fn elapsed(&self) -> Duration {
         Duration::from_nanos(self.now)
     }
 
-    /// The nodes and the messages in flight.
+    /// The world, which contains the nodes' processes and the messages in flight.
     #[must_use]
     pub const fn world(&self) -> &World<S::Process> {
         &self.world
@@ -249,82 +274,98 @@ impl<'a, S: System + ?Sized> Engine<'a, S> {
         &self.counts
     }
 
-    /// The first problem that was found. From then on, nothing happens any more.
+    /// The first violation found, if any. The world doesn't change after a violation.
     #[must_use]
     pub const fn violation(&self) -> Option<&Violation> {
         self.violation.as_ref()
     }
 
-    /// Lets the next event happen if it is earlier than `end`. Otherwise, the time is `end`, and the result is false.
+    /// Handles the next event if it is due before `end`, and returns true. Otherwise advances the clock to `end` and
+    /// returns false.
     pub fn next_before(&mut self, end: Time) -> bool {
         let next = end.checked_sub(1).and_then(|last| self.agenda.next_before(last));
         let at = next.as_ref().map_or(end, |(at, _)| *at);
-        if self.now < at && at < Time::MAX {
+        if at > self.now && at < Time::MAX {
             self.now = at;
             self.watch.at(Duration::from_nanos(at));
         }
-        self.leaves = self.now;
-        next.map(|(_, due)| self.carry_out(due)).is_some()
+        self.departure_time = self.now;
+
+        let Some((_, event)) = next else { return false };
+        self.handle_event(event);
+        true
     }
 
-    fn carry_out(&mut self, due: Due<S::Process>) {
-        let lives = |position: usize, life| self.nodes[position].life == life;
-        match due {
-            Due::Processed(position, life)
-            | Due::Wake(position, life)
-            | Due::Synced(position, life)
-            | Due::Sent(position, life)
-            | Due::Quiet(position, life)
-            | Due::Restart(position, life)
-            | Due::Crash(position, life)
-                if !lives(position, life) => {}
-            Due::Strike(..)
-            | Due::Cut(_)
-            | Due::Clog(..)
-            | Due::Crash(..)
-            | Due::Aim(_)
-            | Due::PowerCut(_)
-            | Due::Return(_)
-                if self.mended.is_some() => {}
-            Due::Transmit(from, to) => self.transmit(from, to),
-            Due::Deliver(packet, bytes) => self.arrive(packet, bytes),
-            Due::Closed(from, to) => self.receive_closed(from, to),
-            Due::Fire(position, timer, set) => self.fire(position, timer, set),
-            Due::Processed(position, _) if self.now < self.nodes[position].paused_until => {
-                self.nodes[position].is_done = true;
+    fn handle_event(&mut self, event: SimEvent<S::Process>) {
+        let is_current = |position: usize, incarnation| self.nodes[position].incarnation == incarnation;
+        match event {
+            // Ignore events from before the node's last crash.
+            SimEvent::BatchProcessed(position, incarnation)
+            | SimEvent::StartBatch(position, incarnation)
+            | SimEvent::SyncFinished(position, incarnation)
+            | SimEvent::VotesSent(position, incarnation)
+            | SimEvent::IdleSync(position, incarnation)
+            | SimEvent::Restart(position, incarnation)
+            | SimEvent::Crash(position, incarnation)
+                if !is_current(position, incarnation) => {}
+            // Ignore faults once the fault phase is over.
+            SimEvent::RandomFault(..)
+            | SimEvent::Cut(_)
+            | SimEvent::Clog(..)
+            | SimEvent::Crash(..)
+            | SimEvent::TargetedFault(_)
+            | SimEvent::PowerCut(_)
+            | SimEvent::TryEndAbsence(_)
+                if self.faults_ended.is_some() => {}
+            SimEvent::Transmit(from, to) => self.transmit(from, to),
+            SimEvent::Deliver(packet, bytes) => self.on_arrival(packet, bytes),
+            SimEvent::ConnectionClosed(from, to) => self.on_connection_closed(from, to),
+            SimEvent::TimerExpired(position, timer, generation) => self.on_timer_expired(position, timer, generation),
+            SimEvent::BatchProcessed(position, _) if self.now < self.nodes[position].paused_until => {
+                self.nodes[position].has_paused_batch = true;
             }
-            Due::Processed(position, _) => self.end_batch(position),
-            Due::Wake(position, _) | Due::Sent(position, _) => self.rest(position),
-            Due::Synced(position, _) => self.on_synced(position),
-            Due::Resume(position) => self.resume(position),
-            Due::Quiet(position, _) => self.sync_if_idle(position),
-            Due::Ask => self.ask(),
-            Due::Restart(position, _) => self.restart(position),
-            Due::Crash(position, _) => self.fail(position),
-            Due::Strike(kind, mean) => self.strike(kind, mean),
-            Due::Aim(aim) => self.aim(aim),
-            Due::PowerCut(position) => self.cut_power(position),
-            Due::Release => self.release_held(),
-            Due::Return(away) => self.come_back(away),
-            Due::Cut(links) => links.into_iter().for_each(|(from, to)| self.apply_if_possible(Choice::Cut(from, to))),
-            Due::Heal(links) => links.into_iter().for_each(|(from, to)| self.apply_if_possible(Choice::Heal(from, to))),
-            Due::Clog(position, until) => {
-                let count = self.nodes.len();
-                for other in 0..count {
-                    self.blocked[position * count + other] = until;
-                    self.blocked[other * count + position] = until;
+            SimEvent::BatchProcessed(position, _) => self.finish_batch(position),
+            SimEvent::StartBatch(position, _) | SimEvent::VotesSent(position, _) => self.continue_or_idle(position),
+            SimEvent::SyncFinished(position, _) => self.on_background_sync_finished(position),
+            SimEvent::Resume(position) => self.resume(position),
+            SimEvent::IdleSync(position, _) => self.sync_if_idle(position),
+            SimEvent::PollLoad => self.poll_load(),
+            SimEvent::Restart(position, _) => self.restart(position),
+            SimEvent::Crash(position, _) => self.crash_and_schedule_restart(position),
+            SimEvent::RandomFault(kind, mean_interval) => self.inject_random_fault(kind, mean_interval),
+            SimEvent::TargetedFault(aim) => self.inject_targeted_fault(aim),
+            SimEvent::PowerCut(position) => self.cut_power(position),
+            SimEvent::ReleaseHeldMessages => self.release_held_messages(),
+            SimEvent::TryEndAbsence(absence) => self.try_end_absence(absence),
+            SimEvent::Cut(links) => {
+                for (from, to) in links {
+                    self.apply_if_possible(Choice::Cut(from, to));
                 }
             }
-            Due::Reconnect => self.reconnect(),
-            Due::Mend => self.mend(),
+            SimEvent::Heal(links) => {
+                for (from, to) in links {
+                    self.apply_if_possible(Choice::Heal(from, to));
+                }
+            }
+            SimEvent::Clog(position, until) => {
+                let node_count = self.nodes.len();
+                for other in 0..node_count {
+                    self.clogged_until[position * node_count + other] = until;
+                    self.clogged_until[other * node_count + position] = until;
+                }
+            }
+            SimEvent::Reconnect => self.reconnect(),
+            SimEvent::EndFaults => self.end_faults(),
         }
     }
 
-    fn ask(&mut self) {
+    /// Performs the restarts, shutdowns and requests that the workload wants now.
+    fn poll_load(&mut self) {
         let mut requests = Vec::new();
-        let next = self.load.ask(Duration::from_nanos(self.now), &self.world, &mut requests);
+        let next_poll = self.load.ask(Duration::from_nanos(self.now), &self.world, &mut requests);
+
         if let Some(id) = self.load.restarts() {
-            self.fail(self.position(id));
+            self.crash_and_schedule_restart(self.position(id));
         }
         for id in self.load.stopped() {
             self.crash(self.position(id));
@@ -332,17 +373,19 @@ impl<'a, S: System + ?Sized> Engine<'a, S> {
         for (id, request) in requests {
             self.request(id, request, 0);
         }
-        if let Some(next) = next {
-            self.agenda.enter(nanoseconds(next).max(self.now + 1), Due::Ask);
+
+        if let Some(next_poll) = next_poll {
+            self.agenda.enter(nanoseconds(next_poll).max(self.now + 1), SimEvent::PollLoad);
         }
     }
 
-    /// Lets the aimed faults and the load react to an event.
-    fn react(&mut self) {
-        let decider = self.new.decider.take();
-        self.judge_outage(decider.is_some());
-        self.watch_held(decider);
-        self.watch_returned();
+    /// Checks for an outage, and lets the targeted faults and the workload react to the event that just happened.
+    fn after_event(&mut self) {
+        let decider = self.observed.decider.take();
+        self.check_outage(decider.is_some());
+        self.check_leader_replaced(decider);
+        self.check_returned_node();
+
         let mut requests = Vec::new();
         self.load.react(&mut requests);
         for (id, request) in requests {
@@ -360,45 +403,51 @@ impl<'a, S: System + ?Sized> Engine<'a, S> {
         self.take_step(Step::Choose(choice));
     }
 
+    /// Applies a step to the world, checks the invariants and sends the resulting messages.
     pub(super) fn take_step(&mut self, step: StepOf<S::Process>) {
         if self.violation.is_some() {
             return;
         }
         if !self.system.is_measurement() {
-            self.path.push(step.clone());
+            self.steps.push(step.clone());
         }
-        let Self { system, world, watch, load, nodes, counts, new, now, .. } = self;
+
+        let Self { system, world, watch, load, nodes, counts, observed, now, .. } = self;
         let observer: &mut dyn Watch<_> = &mut |happening: Happening<'_, S::Process>| {
-            new.note(*system, &happening, *now, nodes, counts);
+            observed.observe(*system, &happening, *now, nodes, counts);
             load.see(Duration::from_nanos(*now), &happening);
             watch.see(happening);
         };
         world.take_step_dyn(&step, observer);
+
         self.violation = self.world.newly_violated(&self.invariants).map(Violation::Invariant);
-        self.send_all();
+        self.send_pending();
     }
 
-    pub(super) fn set_timer(&mut self, position: usize, timer: <S::Process as Process>::Timer) {
-        let set = self.nodes[position].timers[&timer];
-        let (shortest, longest) = self.lengths(position, timer).into_inner();
-        let mut length = self.rng.random_range(nanoseconds(shortest)..=nanoseconds(longest));
-        if self.mended.is_none() {
-            length = length * 1_000 / self.nodes[position].rate;
-            if per_mille(&mut self.rng, self.conditions.timers_late) {
-                self.counts.add(Kind::TimerLate);
-                length += heavy_tail(&mut self.rng, 10 * MILLISECOND);
-                self.nodes[position].late_timers.insert(timer, set);
+    /// Schedules a timer's expiry. During the fault phase, the node's clock may drift and the timer may fire late.
+    pub(super) fn schedule_timer(&mut self, position: usize, timer: <S::Process as Process>::Timer) {
+        let generation = self.nodes[position].timer_generations[&timer];
+        let (min, max) = self.timer_range(position, timer).into_inner();
+        let mut duration = self.rng.random_range(nanoseconds(min)..=nanoseconds(max));
+
+        if self.faults_ended.is_none() {
+            duration = duration * 1_000 / self.nodes[position].clock_rate;
+            if happens_per_mille(&mut self.rng, self.conditions.timers_late) {
+                self.counts.increment(Kind::TimerLate);
+                duration += heavy_tail(&mut self.rng, 10 * MILLISECOND);
+                self.nodes[position].late_timers.insert(timer, generation);
             }
         }
-        self.agenda.enter(self.now + length, Due::Fire(position, timer, set));
+
+        self.agenda.enter(self.now + duration, SimEvent::TimerExpired(position, timer, generation));
     }
 
     pub(super) fn position(&self, id: NodeId) -> usize {
-        position(&self.nodes, id)
+        position_of(&self.nodes, id)
     }
 }
 
-/// The message of a panic that was caught.
+/// Extracts the message from a caught panic's payload.
 #[must_use]
 pub fn panic_message(panic: &(dyn Any + Send)) -> &str {
     let text = panic.downcast_ref::<String>().map(String::as_str).or_else(|| panic.downcast_ref::<&str>().copied());

@@ -1,52 +1,70 @@
-//! What a node [sends together](super::System::sends_together) arrives together.
+//! Groups the messages that a node [sends together](super::System::sends_together) into frames, so that they arrive
+//! together.
 //!
-//! A real node puts the messages of a batch into one frame for each receiver, and the receiver reads only whole frames.
-//! If they arrived one by one, an idle receiver would begin a batch and a sync for the first of them alone.
+//! A real node packs a batch's messages into one frame per receiver, and the receiver only reads whole frames. If the
+//! messages arrived one at a time, an idle receiver would start a batch and a sync for the first message alone.
 
 use std::{mem::take, time::Duration};
 
 use super::{Load, System, agenda::Time, engine::Engine};
 
 impl<S: System + ?Sized> Engine<'_, S> {
-    /// Sends what the steps of a batch have produced: first the messages, and then the answers.
+    /// Sends everything that a batch has produced: first the messages to peers, and then the responses to clients.
     pub(super) fn send_frames(&mut self) {
-        let (mut sent, mut last, mut links) = (Vec::new(), None, Vec::new());
-        for packet in take(&mut self.new.sent) {
-            sent.push((self.encode(&packet, &mut last), packet));
+        let mut encoded = Vec::new();
+        let mut previous = None;
+        for packet in take(&mut self.observed.messages) {
+            encoded.push((self.charge_for_message(&packet, &mut previous), packet));
         }
-        for (bytes, packet) in sent {
-            links.extend(self.enqueue(packet, bytes).filter(|link| !links.contains(link)));
-        }
-        links.into_iter().for_each(|(from, to)| self.transmit(from, to));
 
-        let answers = take(&mut self.new.answers);
-        answers.iter().for_each(|(id, _, bytes)| self.encode_answer(*id, *bytes));
-        let leave =
-            |(id, output, bytes)| (self.links.leave(self.position(id), self.leaves, bytes), bytes, (id, output));
-        for (left, frame) in frames(answers.into_iter().map(leave)) {
+        // Queue all the messages before transmitting any, so that those on the same link can share a frame.
+        let mut used_links = Vec::new();
+        for (bytes, packet) in encoded {
+            if let Some(link) = self.enqueue(packet, bytes)
+                && !used_links.contains(&link)
+            {
+                used_links.push(link);
+            }
+        }
+        for (from, to) in used_links {
+            self.transmit(from, to);
+        }
+
+        let responses = take(&mut self.observed.responses);
+        for (id, _, bytes) in &responses {
+            self.charge_for_response(*id, *bytes);
+        }
+        let departures = responses.into_iter().map(|(id, output, bytes)| {
+            let sent_at = self.links.send_bytes(self.position(id), self.departure_time, bytes);
+            (sent_at, bytes, (id, output))
+        });
+        for (sent_at, frame) in pack_into_frames(departures) {
             for (_, (id, output)) in frame {
-                self.load.answered(Duration::from_nanos(left), id, output);
+                self.load.answered(Duration::from_nanos(sent_at), id, output);
             }
         }
     }
 }
 
-/// Puts messages into frames. A message has the time of its last byte and its size, and a frame the time of its last
-/// message.
-pub(super) fn frames<M>(messages: impl Iterator<Item = (Time, usize, M)>) -> Vec<(Time, Vec<(usize, M)>)> {
-    let (mut frames, mut filled): (Vec<(Time, Vec<_>)>, _) = (Vec::new(), 0);
-    for (left, bytes, message) in messages {
-        filled += bytes;
-        if let Some((last, frame)) = frames.last_mut().filter(|_| filled <= FRAME) {
-            *last = left;
+/// Packs messages into frames. Each message comes with the time at which its last byte is sent, and its size. Each
+/// frame is returned with the time of its last message.
+pub(super) fn pack_into_frames<M>(messages: impl Iterator<Item = (Time, usize, M)>) -> Vec<(Time, Vec<(usize, M)>)> {
+    let mut frames: Vec<(Time, Vec<_>)> = Vec::new();
+    let mut frame_bytes = 0;
+    for (sent_at, bytes, message) in messages {
+        frame_bytes += bytes;
+        if frame_bytes <= MAX_FRAME_BYTES
+            && let Some((frame_sent_at, frame)) = frames.last_mut()
+        {
+            *frame_sent_at = sent_at;
             frame.push((bytes, message));
         } else {
-            frames.push((left, vec![(bytes, message)]));
-            filled = bytes;
+            frames.push((sent_at, vec![(bytes, message)]));
+            frame_bytes = bytes;
         }
     }
     frames
 }
 
-/// The size of a frame of `paxos-node`, in bytes. A longer message has a frame of its own.
-const FRAME: usize = 64 << 10;
+/// The frame size that `paxos-node` uses. A larger message gets a frame of its own.
+const MAX_FRAME_BYTES: usize = 64 << 10;

@@ -1,8 +1,8 @@
-//! The links between the nodes: their speed, and the messages that wait for them.
+//! The links between nodes, with their bandwidth and their queues of outgoing messages.
 //!
-//! The messages wait in the same [`Backlog`] as on a real node. A link accepts a message while it has room, and no
-//! later message can pass this one. So even a heartbeat must wait until the link has transferred the messages before
-//! it.
+//! Messages are queued in the same [`Backlog`] as on a real node. A link accepts a message whenever its buffer has free
+//! space, and from then on no later message can overtake it. Even a heartbeat therefore has to wait until the link has
+//! transferred the messages ahead of it.
 
 use std::time::Duration;
 
@@ -10,157 +10,173 @@ use paxos_process::{Backlog, Waiting};
 
 use super::agenda::Time;
 
-/// The links between all nodes of a cluster. Their methods take the positions of the nodes.
+/// All the links in a cluster. The methods identify nodes by position.
 #[derive(Clone, Debug)]
 pub(super) struct Links<M> {
-    nodes: Vec<Node>,
-    /// The links on which the first node sends come first.
+    nodes: Vec<Interface>,
+    /// One row of links per sender.
     links: Vec<Link<M>>,
-    /// The time that a node needs to send a thousand bytes, to whichever node.
-    kilobyte: Time,
+    /// The time that a node takes to send a thousand bytes, regardless of the receiver.
+    time_per_kilobyte: Time,
 }
 
+/// A node's network interface, which all its outgoing links share.
 #[derive(Clone, Debug, Default)]
-struct Node {
+struct Interface {
     is_up: bool,
-    /// The time at which it has sent all messages that no longer wait.
+    /// The time at which the node finishes sending the messages that have left its backlogs.
     busy_until: Time,
 }
 
+/// A one-way connection between two nodes.
 #[derive(Clone, Debug)]
 struct Link<M> {
     backlog: Backlog<M>,
-    /// The end of its outage.
+    /// The time at which the link's outage ends.
     cut_until: Time,
     is_connected: bool,
-    /// Its speed in bytes per second. `None` if it transfers every message at once.
+    /// The bandwidth in bytes per second, or `None` if transfers are instantaneous.
     rate: Option<u64>,
-    loss: f64,
-    /// The time at which it has transferred all messages that it has accepted.
+    loss_probability: f64,
+    /// The time at which the link finishes transferring the messages that it has accepted.
     busy_until: Time,
-    /// The last result of [`Links::next_at`].
-    planned: Time,
+    /// The last time that [`Links::next_transmit_time`] returned.
+    last_scheduled: Time,
 }
 
 impl<M> Links<M> {
-    /// Creates the links between this number of nodes. All nodes are down. A node needs the time `kilobyte` to send a
-    /// thousand bytes.
+    /// Creates the links between `node_count` nodes, which are all down initially.
     #[must_use]
-    pub(super) fn new(nodes: usize, kilobyte: Time) -> Self {
-        let link = |_| Link {
+    pub(super) fn new(node_count: usize, time_per_kilobyte: Time) -> Self {
+        let new_link = |_| Link {
             backlog: Backlog::new(),
             cut_until: 0,
             is_connected: false,
             rate: None,
-            loss: 0.0,
+            loss_probability: 0.0,
             busy_until: 0,
-            planned: 0,
+            last_scheduled: 0,
         };
-        Self { nodes: vec![Node::default(); nodes], links: (0..nodes * nodes).map(link).collect(), kilobyte }
+        Self {
+            nodes: vec![Interface::default(); node_count],
+            links: (0..node_count * node_count).map(new_link).collect(),
+            time_per_kilobyte,
+        }
     }
 
-    /// A node starts. Then call [`connect`](Self::connect).
-    pub(super) fn start(&mut self, node: usize) {
+    /// Marks a node as up. Call [`update_connections`](Self::update_connections) afterwards.
+    pub(super) fn mark_up(&mut self, node: usize) {
         self.nodes[node].is_up = true;
     }
 
-    /// A node crashes. Returns the messages that no node will get.
+    /// Marks a node as down, and returns the messages that are lost as a result.
     pub(super) fn crash(&mut self, node: usize, now: Time) -> Vec<M> {
         self.nodes[node].is_up = false;
-        let mut lost = self.connect(now);
-        let count = self.nodes.len();
-        for link in &mut self.links[node * count..(node + 1) * count] {
+        let mut lost = self.update_connections(now);
+        let node_count = self.nodes.len();
+        for link in &mut self.links[node * node_count..(node + 1) * node_count] {
             lost.extend(std::iter::from_fn(|| link.backlog.pop()).map(|waiting| waiting.message));
         }
         lost
     }
 
-    /// A link has an outage in one direction. Returns the messages that no node will get. When the outage has ended,
-    /// call [`connect`](Self::connect).
+    /// Cuts a link in one direction, and returns the messages that are lost as a result. Call
+    /// [`update_connections`](Self::update_connections) when the outage ends.
     pub(super) fn cut(&mut self, from: usize, to: usize, until: Time, now: Time) -> Vec<M> {
-        self.link(from, to).cut_until = until;
-        self.connect(now)
+        self.link_mut(from, to).cut_until = until;
+        self.update_connections(now)
     }
 
-    /// Ends all outages. Then call [`connect`](Self::connect).
+    /// Ends all outages. Call [`update_connections`](Self::update_connections) afterwards.
     pub(super) fn heal(&mut self) {
-        self.links.iter_mut().for_each(|link| link.cut_until = 0);
+        for link in &mut self.links {
+            link.cut_until = 0;
+        }
     }
 
-    /// Sets the speed of all links from and to a node, in bytes per second. `None` transfers every message at once.
+    /// Sets the bandwidth of all links to and from a node, in bytes per second. `None` makes transfers instantaneous.
     pub(super) fn set_rate(&mut self, node: usize, rate: Option<u64>) {
-        let count = self.nodes.len();
-        for other in 0..count {
-            (self.links[node * count + other].rate, self.links[other * count + node].rate) = (rate, rate);
+        let node_count = self.nodes.len();
+        for other in 0..node_count {
+            self.links[node * node_count + other].rate = rate;
+            self.links[other * node_count + node].rate = rate;
         }
     }
 
     /// The probability that a link loses a message.
-    pub(super) fn loss(&mut self, from: usize, to: usize) -> &mut f64 {
-        &mut self.link(from, to).loss
+    pub(super) fn loss_mut(&mut self, from: usize, to: usize) -> &mut f64 {
+        &mut self.link_mut(from, to).loss_probability
     }
 
-    /// Whether the link from one node to another has an outage now.
+    /// Whether the link from `from` to `to` is cut at the time `now`.
     #[must_use]
     pub(super) fn is_cut(&self, from: usize, to: usize, now: Time) -> bool {
         now < self.links[from * self.nodes.len() + to].cut_until
     }
 
-    /// Adds a message. Returns the messages that are removed, because too many wait or because the same data already
-    /// waits.
+    /// Queues a message. Returns any messages that are dropped, either because the backlog is full or because the same
+    /// data is already queued.
     pub(super) fn push(&mut self, from: usize, to: usize, waiting: Waiting<M>) -> Vec<M> {
         let mut lost = Vec::new();
-        let repeated = self.link(from, to).backlog.push(waiting, |message| lost.push(message));
-        lost.extend(repeated);
+        let duplicate = self.link_mut(from, to).backlog.push(waiting, |message| lost.push(message));
+        lost.extend(duplicate);
         lost
     }
 
-    /// Removes the message that leaves next, if the link has room for it. Returns it with its size and the time of its
-    /// last byte.
+    /// Takes the next message from a link's backlog if the link has capacity for it. Returns the time at which its last
+    /// byte is transferred, its size and the message.
     pub(super) fn pop(&mut self, from: usize, to: usize, now: Time) -> Option<(Time, usize, M)> {
-        let link = self.link(from, to);
-        if !link.is_connected || now < link.has_room_at() {
+        let link = self.link_mut(from, to);
+        if !link.is_connected || now < link.ready_at() {
             return None;
         }
+
         let Waiting { since, bytes, message, .. } = link.backlog.pop()?;
-        let left = self.leave(from, now.max(since.as_nanos() as Time), bytes);
-        let link = self.link(from, to);
-        link.busy_until = link.busy_until.max(left) + link.time_of(bytes);
+        let sent_at = self.send_bytes(from, now.max(since.as_nanos() as Time), bytes);
+        let link = self.link_mut(from, to);
+        link.busy_until = link.busy_until.max(sent_at) + link.transfer_time(bytes);
         Some((link.busy_until, bytes, message))
     }
 
-    /// A node sends this number of bytes, to a node or to a client. Returns the time at which they have left.
-    pub(super) fn leave(&mut self, node: usize, ready: Time, bytes: usize) -> Time {
+    /// Occupies a node's interface with sending `bytes` to a peer or a client, starting no earlier than `ready_at`.
+    /// Returns the time at which the last byte leaves.
+    pub(super) fn send_bytes(&mut self, node: usize, ready_at: Time, bytes: usize) -> Time {
         let node = &mut self.nodes[node];
-        node.busy_until = node.busy_until.max(ready) + bytes as Time * self.kilobyte / 1_000;
+        node.busy_until = node.busy_until.max(ready_at) + bytes as Time * self.time_per_kilobyte / 1_000;
         node.busy_until
     }
 
-    /// If messages wait on a connected link, the time at which it has room for the next one. Each time is returned only
-    /// once, so that the caller plans one event for it.
-    pub(super) fn next_at(&mut self, from: usize, to: usize) -> Option<Time> {
-        let link = self.link(from, to);
-        let waits = link.is_connected && 0 < link.backlog.bytes();
-        let at = Some(link.has_room_at()).filter(|at| waits && *at != link.planned)?;
-        link.planned = at;
+    /// Returns the time at which a link has capacity for its next message, if it is connected and has messages queued.
+    /// Each time is returned only once, so that the caller schedules a single event for it.
+    pub(super) fn next_transmit_time(&mut self, from: usize, to: usize) -> Option<Time> {
+        let link = self.link_mut(from, to);
+        let has_backlog = link.is_connected && link.backlog.bytes() > 0;
+        let at = link.ready_at();
+        if !has_backlog || at == link.last_scheduled {
+            return None;
+        }
+
+        link.last_scheduled = at;
         Some(at)
     }
 
-    fn link(&mut self, from: usize, to: usize) -> &mut Link<M> {
-        let count = self.nodes.len();
-        &mut self.links[from * count + to]
+    fn link_mut(&mut self, from: usize, to: usize) -> &mut Link<M> {
+        let node_count = self.nodes.len();
+        &mut self.links[from * node_count + to]
     }
 
-    /// Connects all links that work, and disconnects the others. The nodes notice this at once. Returns the messages
-    /// that no node will get.
-    pub(super) fn connect(&mut self, now: Time) -> Vec<M> {
-        let (count, mut lost) = (self.nodes.len(), Vec::new());
-        for (position, link) in self.links.iter_mut().enumerate() {
-            let works =
-                link.cut_until <= now && self.nodes[position / count].is_up && self.nodes[position % count].is_up;
-            if link.is_connected != works {
-                (link.is_connected, link.busy_until) = (works, now);
-                link.backlog.connected(works, Duration::from_nanos(now), |message| lost.push(message));
+    /// Connects the links that work and disconnects the rest. The nodes notice the change immediately. Returns the
+    /// messages that are lost as a result.
+    pub(super) fn update_connections(&mut self, now: Time) -> Vec<M> {
+        let node_count = self.nodes.len();
+        let mut lost = Vec::new();
+        for (index, link) in self.links.iter_mut().enumerate() {
+            let (from, to) = (index / node_count, index % node_count);
+            let is_working = link.cut_until <= now && self.nodes[from].is_up && self.nodes[to].is_up;
+            if link.is_connected != is_working {
+                link.is_connected = is_working;
+                link.busy_until = now;
+                link.backlog.connected(is_working, Duration::from_nanos(now), |message| lost.push(message));
             }
         }
         lost
@@ -168,17 +184,18 @@ impl<M> Links<M> {
 }
 
 impl<M> Link<M> {
-    fn has_room_at(&self) -> Time {
-        self.rate.map_or(0, |_| (self.busy_until + 1).saturating_sub(self.time_of(BUFFER)))
+    /// The time at which the link's buffer has free space again.
+    fn ready_at(&self) -> Time {
+        self.rate.map_or(0, |_| (self.busy_until + 1).saturating_sub(self.transfer_time(BUFFER_BYTES)))
     }
 
-    fn time_of(&self, bytes: usize) -> Time {
+    fn transfer_time(&self, bytes: usize) -> Time {
         self.rate.map_or(0, |rate| bytes as Time * 1_000_000_000 / rate)
     }
 }
 
-/// The size of the buffers of a link, in bytes. Systems and routers have such buffers.
-const BUFFER: usize = 128 << 10;
+/// The size of a link's buffer, which models the buffers in operating systems and routers.
+const BUFFER_BYTES: usize = 128 << 10;
 
 #[cfg(test)]
 mod tests {
@@ -186,43 +203,54 @@ mod tests {
 
     const SECOND: Time = 1_000_000_000;
 
-    const fn waiting(bulk: Option<u64>, bytes: usize, message: char) -> Waiting<char> {
+    const fn queued_message(bulk: Option<u64>, bytes: usize, message: char) -> Waiting<char> {
         let bulk = if let Some(number) = bulk { Some((0, number)) } else { None };
         Waiting { since: Duration::ZERO, bytes, bulk, message }
     }
 
-    /// The messages that leave the first node now, each with the time of its last byte.
-    fn leave(links: &mut Links<char>, now: Time) -> Vec<(char, Time)> {
+    /// Pops all the messages that node 0 can send to node 1 at `now`, each with the time at which its last byte is
+    /// transferred.
+    fn drain(links: &mut Links<char>, now: Time) -> Vec<(char, Time)> {
         std::iter::from_fn(|| links.pop(0, 1, now)).map(|(at, _, message)| (message, at)).collect()
     }
 
     #[test]
-    fn a_heartbeat_waits_only_for_the_buffer_of_the_link() {
+    fn heartbeat_waits_only_for_the_link_buffer() {
         let mut links = Links::new(2, 0);
-        links.set_rate(1, Some(BUFFER as u64));
-        (0..2).for_each(|node| links.start(node));
-        links.connect(0);
+        links.set_rate(1, Some(BUFFER_BYTES as u64));
+        links.mark_up(0);
+        links.mark_up(1);
+        links.update_connections(0);
+
+        // Each of these bulk messages fills the buffer and takes a second to transfer.
         for (number, value) in (0..).zip("abc".chars()) {
-            links.push(0, 1, waiting(Some(number), BUFFER, value));
+            links.push(0, 1, queued_message(Some(number), BUFFER_BYTES, value));
         }
-        assert_eq!(leave(&mut links, 0), [('a', SECOND)]);
-        links.push(0, 1, waiting(None, 0, 'h'));
-        assert_eq!(leave(&mut links, SECOND / 2), [('h', SECOND), ('b', 2 * SECOND)]);
-        assert_eq!((links.next_at(0, 1), links.next_at(0, 1)), (Some(SECOND + 1), None));
+        assert_eq!(drain(&mut links, 0), [('a', SECOND)]);
+
+        // The heartbeat overtakes the bulk messages that are still in the backlog.
+        links.push(0, 1, queued_message(None, 0, 'h'));
+        assert_eq!(drain(&mut links, SECOND / 2), [('h', SECOND), ('b', 2 * SECOND)]);
+        assert_eq!((links.next_transmit_time(0, 1), links.next_transmit_time(0, 1)), (Some(SECOND + 1), None));
     }
 
     #[test]
-    fn a_node_that_returns_gets_the_latest_messages() {
+    fn restarted_node_receives_the_latest_messages() {
         let mut links = Links::new(2, 0);
-        links.start(0);
-        assert_eq!(links.push(0, 1, waiting(Some(1), 1, 'a')), ['a']);
-        assert_eq!(links.push(0, 1, waiting(None, 1, 'b')), []);
-        assert_eq!(leave(&mut links, 0), []);
-        links.start(1);
-        links.connect(SECOND / 2);
-        assert_eq!(leave(&mut links, SECOND / 2), [('b', SECOND / 2)]);
+        links.mark_up(0);
+
+        // While node 1 is down, the bulk message is dropped and the ordinary one is queued.
+        assert_eq!(links.push(0, 1, queued_message(Some(1), 1, 'a')), ['a']);
+        assert_eq!(links.push(0, 1, queued_message(None, 1, 'b')), []);
+        assert_eq!(drain(&mut links, 0), []);
+
+        links.mark_up(1);
+        links.update_connections(SECOND / 2);
+        assert_eq!(drain(&mut links, SECOND / 2), [('b', SECOND / 2)]);
+
+        // A queued message is lost if its sender crashes.
         links.cut(0, 1, Time::MAX, SECOND);
-        links.push(0, 1, waiting(None, 1, 'c'));
-        assert_eq!((leave(&mut links, SECOND), links.crash(0, SECOND)), (vec![], vec!['c']));
+        links.push(0, 1, queued_message(None, 1, 'c'));
+        assert_eq!((drain(&mut links, SECOND), links.crash(0, SECOND)), (vec![], vec!['c']));
     }
 }

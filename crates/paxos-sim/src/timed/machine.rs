@@ -1,5 +1,5 @@
-//! A node of the simulation, the events that are planned for it, and the events of a choice from which the engine plans
-//! the next ones.
+//! The engine's data types: scheduled events, the state of each simulated node, and the observations from which the
+//! engine schedules further events.
 
 use std::{
     collections::{BTreeMap, BTreeSet, VecDeque},
@@ -16,244 +16,249 @@ use serde::Serialize;
 use super::{
     Aim, Counts, Kind, System,
     agenda::Time,
-    store::{Store, encoded},
+    storage::{SimulatedLog, encode_record},
 };
 use crate::{Happening, Packet};
 
-/// A planned event. Nodes and links are given by their positions. If an event has the number of a life, it happens only
-/// if its node has not crashed since then.
-pub(super) enum Due<P: Observed> {
-    /// A link has room for the next message.
+/// A scheduled event. Nodes are identified by position (`usize`), and links by the positions of their sender and
+/// receiver. An event that carries a node's incarnation (`u32`) is ignored if that node has crashed in the meantime.
+pub(super) enum SimEvent<P: Observed> {
+    /// A link has capacity for its next message.
     Transmit(usize, usize),
-    /// A message with this size reaches its receiver.
+    /// A message of the given size reaches its receiver.
     Deliver(Packet<P::Message>, usize),
-    /// The second node notices that the connection of the first one is closed.
-    Closed(usize, usize),
-    /// A timer fires, unless it was set again or cancelled since then.
-    Fire(usize, P::Timer, u32),
-    /// A node begins a batch, if a processor is free.
-    Wake(usize, u32),
-    /// A node has processed a batch. If votes wait for its records, these are synced.
-    Processed(usize, u32),
-    /// A sync ends during which its node has gone on.
-    Synced(usize, u32),
-    /// A node has sent its votes.
-    Sent(usize, u32),
-    /// The pause of a node ends.
+    /// The second node notices that the first node's connection has closed.
+    ConnectionClosed(usize, usize),
+    /// The given generation of a timer expires, unless the timer has been restarted or cancelled.
+    TimerExpired(usize, P::Timer, u32),
+    /// A node starts a batch if a core is free.
+    StartBatch(usize, u32),
+    /// A node has processed a batch, and has finished waiting for the sync if its votes needed one.
+    BatchProcessed(usize, u32),
+    /// A sync finishes in the background, while its node was free to handle other events.
+    SyncFinished(usize, u32),
+    /// A node has finished sending its votes.
+    VotesSent(usize, u32),
+    /// A node's pause ends.
     Resume(usize),
-    /// An idle node may have waited long enough before its next sync.
-    Quiet(usize, u32),
-    /// The load returns its next requests.
-    Ask,
+    /// An idle node checks whether it has waited long enough to start its next sync.
+    IdleSync(usize, u32),
+    /// The workload is polled for its next requests.
+    PollLoad,
     /// A node restarts.
     Restart(usize, u32),
     /// A node crashes.
     Crash(usize, u32),
-    /// A fault of this kind begins. The time is the average time to the next one.
-    Strike(Kind, Time),
-    /// An aimed fault begins.
-    Aim(Aim),
-    /// The second part of [`Aim::PowerCut`].
+    /// A fault of this kind starts. The time is the mean interval until the next one.
+    RandomFault(Kind, Time),
+    /// A targeted fault starts.
+    TargetedFault(Aim),
+    /// A node whose disk was slowed down by [`Aim::PowerCut`] loses power.
     PowerCut(usize),
-    /// The end of [`Aim::HeldAnswers`].
-    Release,
-    /// A node that is away may return.
-    Return(Away),
-    /// Links are cut, and lose all messages.
+    /// The messages held back by [`Aim::HeldAnswers`] are delivered.
+    ReleaseHeldMessages,
+    /// An absent node returns if the time has come.
+    TryEndAbsence(Absence),
+    /// These links are cut, and lose all messages.
     Cut(Vec<(NodeId, NodeId)>),
+    /// These links are restored.
     Heal(Vec<(NodeId, NodeId)>),
-    /// The links of a node are blocked until this time.
+    /// All of a node's links are clogged until the given time.
     Clog(usize, Time),
-    /// The outage of a link ends.
+    /// A link's outage ends.
     Reconnect,
-    /// All faults end.
-    Mend,
+    /// The fault phase ends.
+    EndFaults,
 }
 
-/// The state of a node in the simulation.
+/// The state of a simulated node, apart from its process, which lives in the world.
 pub(super) struct Machine<P: Observed> {
     pub(super) id: NodeId,
-    /// The number of its crashes.
-    pub(super) life: u32,
-    /// The events that have arrived, and that the node has not processed yet.
-    pub(super) inbox: VecDeque<Job<P>>,
-    /// While inputs wait for overdue timers: how many of the timers and of the inputs were there at the last look at
-    /// the clock.
+    /// The number of times that the node has crashed.
+    pub(super) incarnation: u32,
+    /// Events that have arrived but haven't been processed yet.
+    pub(super) inbox: VecDeque<InboxEvent<P>>,
+    /// While inputs are waiting for overdue timers, the numbers of timers and inputs that remain from the last time the
+    /// node read its clock. See [`Overdue`](paxos_process::Overdue).
     pub(super) collected: Option<(usize, usize)>,
-    /// Whether it works on a batch.
+    /// Whether the node is working on a batch.
     pub(super) is_busy: bool,
-    /// Whether it has completed the batch during a pause, which still lasts.
-    pub(super) is_done: bool,
+    /// Whether the node's batch was completed during a pause that hasn't ended yet.
+    pub(super) has_paused_batch: bool,
     pub(super) writer: Writer,
     pub(super) sync: Option<RunningSync>,
-    /// No sync of its disk ends before this time.
-    pub(super) stalled_until: Time,
-    /// The end of a slow period of its disk, and the additional time for each sync until then.
+    /// The time before which no sync can finish.
+    pub(super) disk_stalled_until: Time,
+    /// The time until which the disk is slow, and the extra delay per sync until then.
     pub(super) slow_disk: (Time, Time),
-    /// Whether [`Due::Quiet`] is planned.
-    pub(super) awaits_quiet: bool,
+    /// Whether a [`SimEvent::IdleSync`] event is pending.
+    pub(super) is_idle_sync_scheduled: bool,
     pub(super) paused_until: Time,
-    /// The end of a slow period, and the additional time for each step until then.
-    pub(super) slow: (Time, Time),
-    /// The node needs this many times as long for everything, and its disk again this many times as long.
-    pub(super) slowness: (Time, Time),
-    /// The speed of its clock in thousandths of the correct speed.
-    pub(super) rate: Time,
-    /// For each timer, how often it was set. An older setting must not fire.
-    pub(super) timers: BTreeMap<P::Timer, u32>,
-    /// The timers that begin at the end of the batch.
-    pub(super) new_timers: Vec<P::Timer>,
-    /// For each timer, the last setting that a fault has delayed. The delay matters only while that setting can still
-    /// fire, and most election timers are restarted long before they would.
+    /// The time until which the node is slow, and the extra delay per step until then.
+    pub(super) slow_steps: (Time, Time),
+    /// The factor by which the whole node is slowed down, and an additional factor for its disk.
+    pub(super) slowdown: (Time, Time),
+    /// The speed of the node's clock, in thousandths of the correct speed.
+    pub(super) clock_rate: Time,
+    /// How many times each timer has been set. Only a timer's latest generation may fire.
+    pub(super) timer_generations: BTreeMap<P::Timer, u32>,
+    /// The timers to start at the end of the batch.
+    pub(super) pending_timers: Vec<P::Timer>,
+    /// For each timer, the last generation that a fault has delayed. The delay matters only while that generation can
+    /// still fire, and most election timers are restarted long before they would.
     pub(super) late_timers: BTreeMap<P::Timer, u32>,
-    /// The nodes whose connections were closed during the batch.
-    pub(super) closed: NodeSet,
-    /// Whether the batch has messages of other nodes.
-    pub(super) has_heard: bool,
+    /// The peers whose connections closed during the batch.
+    pub(super) closed_peers: NodeSet,
+    /// Whether the batch contains a message from another node.
+    pub(super) heard_from_peer: bool,
     pub(super) silence: Silence,
     pub(super) pace: Pace,
-    /// The fault that will happen at its next sync.
-    pub(super) failing: Option<Kind>,
-    /// The number of further crashes, each soon after a restart.
-    pub(super) loops: u32,
-    /// Whether its disk is damaged or lost.
-    pub(super) refused: bool,
-    /// Whether it has restarted without its data.
+    /// The disk fault that will hit the node's next sync.
+    pub(super) next_sync_fault: Option<Kind>,
+    /// In a restart loop, how many more times the node will crash soon after restarting.
+    pub(super) remaining_crashes: u32,
+    /// Whether the disk is currently damaged or lost.
+    pub(super) is_disk_unusable: bool,
+    /// Whether the node has ever restarted without its data.
     pub(super) has_lost_disk: bool,
-    /// What it has received from each peer, in a run with old copies.
-    pub(super) witnessed: BTreeMap<NodeId, Witnessed>,
-    /// The process before the first record in `store`. A check replays the records on a copy of it.
-    pub(super) blank: P,
-    /// The bytes on its disk, unless the run is only a [measurement](System::is_measurement).
-    pub(super) store: Option<Store>,
+    /// What the node knows about each peer's past from that peer's messages. Only runs with [`Aim::OldCopy`] track
+    /// this.
+    pub(super) evidence: BTreeMap<NodeId, Evidence>,
+    /// The state of the process before the first record in `log`. Recovery is checked by replaying the records on a
+    /// copy.
+    pub(super) initial_process: P,
+    /// The contents of the disk, or `None` if the run is only a [measurement](System::is_measurement).
+    pub(super) log: Option<SimulatedLog>,
     pub(super) work: Work,
 }
 
-/// A sync whose end its node has not seen yet.
+/// A sync that the node has started but hasn't yet seen finish.
 #[derive(Clone, Copy)]
 pub(super) struct RunningSync {
-    /// How long it takes.
-    pub(super) time: Time,
-    /// Whether the batch of the node lasts until its end. Otherwise the node goes on.
-    pub(super) is_awaited: bool,
-    /// If the node goes on: whether the disk is done. The node notices this between two batches.
-    pub(super) has_ended: bool,
+    pub(super) duration: Time,
+    /// Whether the node's batch lasts until the sync finishes. Otherwise the sync runs in the background.
+    pub(super) is_blocking: bool,
+    /// Whether a background sync has finished. The node notices this between batches.
+    pub(super) is_finished: bool,
 }
 
-/// The last moment at which a new slot was learned, or at which a fault lasted.
+/// The current period in which no fault has been active and no new slot has been learned.
 #[derive(Clone, Copy, Default)]
-pub(super) struct Excused {
-    pub(super) at: Time,
-    /// Whether a slot was learned after the end of all faults. From then on, the load may have no more requests.
-    pub(super) is_final: bool,
-    /// The largest factor by which the nodes have lengthened their timers since then.
-    pub(super) stretch: u32,
+pub(super) struct Outage {
+    /// The last time at which a new slot was learned or a fault was active.
+    pub(super) started_at: Time,
+    /// Whether a slot has been learned since the fault phase ended. After that, the workload may stop sending requests.
+    pub(super) has_recovered: bool,
+    /// The largest factor by which the nodes may have lengthened their timers during the outage.
+    pub(super) max_timer_factor: u32,
 }
 
-/// The messages to a leader that [`Aim::HeldAnswers`] holds back, with their sizes.
-pub(super) struct Held<P: Observed> {
+/// The messages to a leader that [`Aim::HeldAnswers`] is holding back, with their sizes.
+pub(super) struct HeldMessages<P: Observed> {
     pub(super) leader: NodeId,
     pub(super) packets: Vec<(Packet<P::Message>, usize)>,
-    /// Whether another node has had a slot chosen, so that the messages will soon arrive.
-    pub(super) is_replaced: bool,
+    /// Whether another node has got a slot chosen, in which case the messages will be released soon.
+    pub(super) is_leader_replaced: bool,
 }
 
-/// A node that is away.
-pub(super) struct Away {
+/// The absence of a node that a targeted fault has crashed or isolated during membership changes.
+pub(super) struct Absence {
     pub(super) position: usize,
-    /// The voters when it left.
+    /// The voters at the time when the node left.
     pub(super) voters: NodeSet,
-    /// It returns when the run has this number of changes of the voters, or at the latest at the time `until`.
-    pub(super) changes: usize,
+    /// The node returns once the voters have changed this many times in the run, or at `until` if that is earlier.
+    pub(super) return_after_changes: usize,
     pub(super) until: Time,
 }
 
-/// What a node has received from one peer since its own start.
+/// What a node has learned about one peer's past, from the messages that it has received since it last started.
 #[derive(Clone, Copy, Debug, Default)]
-pub(super) struct Witnessed {
-    /// What a driver collects.
+pub(super) struct Evidence {
+    /// The evidence that a real driver collects.
     pub(super) past: Past,
-    /// The highest round in which the peer has promised, and the last command that it has begun as its owner. These
-    /// come from the facts of the invariants. So they also show a missing past if a process reports no [`Past`] (mutant
-    /// X3).
-    pub(super) round: Option<u64>,
-    pub(super) command: Option<Slot>,
+    /// The highest round in which the peer has made a promise. Like `last_command`, this comes from the facts that the
+    /// invariants use, so it reveals a missing past even if the process doesn't report a [`Past`] (mutant X3).
+    pub(super) promised_round: Option<u64>,
+    /// The last of its own commands that the peer has proposed.
+    pub(super) last_command: Option<Slot>,
 }
 
-/// An event that a node has not processed yet. Messages and requests have a size in bytes.
-pub(super) enum Job<P: Observed> {
+/// An event in a node's inbox. Messages and requests come with their size in bytes.
+pub(super) enum InboxEvent<P: Observed> {
     Deliver(Packet<P::Message>, usize),
     Request(P::Request, usize),
-    /// The connection of this node is closed.
-    Closed(NodeId),
-    /// A timer, unless it was set again or cancelled since then.
+    /// The connection from this peer has closed.
+    ConnectionClosed(NodeId),
+    /// The given generation of a timer fires, unless the timer has been restarted or cancelled.
     Fire(P::Timer, u32),
 }
 
-impl<P: Observed> Job<P> {
-    /// Whether it comes from outside of its node.
-    pub(super) fn is_input(&self) -> bool {
+impl<P: Observed> InboxEvent<P> {
+    /// Whether the event comes from outside the node.
+    pub(super) fn is_external(&self) -> bool {
         match self {
             Self::Deliver(packet, _) => packet.from != packet.to,
-            Self::Request(..) | Self::Closed(_) => true,
+            Self::Request(..) | Self::ConnectionClosed(_) => true,
             Self::Fire(..) => false,
         }
     }
 }
 
-/// The work of a node in a measurement.
+/// The work that a node has done during a measurement.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Work {
-    /// Its processor time, in nanoseconds.
+    /// The CPU time used, in nanoseconds.
     pub busy: Time,
-    /// The number of its syncs.
+    /// The number of syncs.
     pub syncs: u64,
-    /// The time of all syncs, in nanoseconds.
+    /// The total duration of the syncs, in nanoseconds.
     pub syncing: Time,
-    /// The size of the records that it has written, in bytes.
+    /// The total size of the records written, in bytes.
     pub written: u64,
 }
 
-pub(super) fn position<P: Observed>(nodes: &[Machine<P>], id: NodeId) -> usize {
+pub(super) fn position_of<P: Observed>(nodes: &[Machine<P>], id: NodeId) -> usize {
     nodes.iter().position(|node| node.id == id).expect("the node is in this cluster")
 }
 
-/// The messages that a choice has sent, and its answers to clients with their sizes in bytes.
-pub(super) struct NewEvents<P: Observed> {
-    pub(super) sent: Vec<Packet<P::Message>>,
-    pub(super) answers: Vec<(NodeId, P::Output, usize)>,
-    /// Whether they wait for the end of the batch.
-    pub(super) are_held: bool,
-    /// The node that has proposed last. In a log with a leader, it probably leads.
-    pub(super) proposer: Option<NodeId>,
+/// What the engine has observed in the world's steps: the messages and responses that it still has to send, and the
+/// facts that the targeted faults and the outage check depend on.
+pub(super) struct Observations<P: Observed> {
+    pub(super) messages: Vec<Packet<P::Message>>,
+    /// Responses to clients, each with its node and its size in bytes.
+    pub(super) responses: Vec<(NodeId, P::Output, usize)>,
+    /// Whether sending is deferred until the end of the batch.
+    pub(super) is_sending_deferred: bool,
+    /// The node that proposed most recently. In a leader-based log, this is probably the leader.
+    pub(super) last_proposer: Option<NodeId>,
     /// A node that has just opened a ballot.
-    pub(super) opener: Option<NodeId>,
-    /// The ballots in which a candidate has asked for promises since the outage was last [`Excused`]. This is a set
-    /// because every `Prepare` reports its ballot as opened, including retransmissions and requests for further pages.
+    pub(super) candidate: Option<NodeId>,
+    /// The ballots in which a candidate has requested promises during the current [`Outage`]. This is a set because
+    /// every `Prepare` reports its ballot as opened, including retransmissions and requests for further pages.
     pub(super) ballots: BTreeSet<Ballot>,
-    /// The highest slot that a node has learned.
-    newest: Option<Slot>,
-    /// A node that has just learned such a slot as the first one.
+    /// The highest slot that any node has learned.
+    highest_learned: Option<Slot>,
+    /// The node that has just raised `highest_learned`, if any.
     pub(super) decider: Option<NodeId>,
 }
 
-impl<P: Observed<Record: Serialize>> NewEvents<P> {
+impl<P: Observed<Record: Serialize>> Observations<P> {
     pub(super) const fn new() -> Self {
         Self {
-            sent: Vec::new(),
-            answers: Vec::new(),
-            are_held: false,
-            proposer: None,
-            opener: None,
+            messages: Vec::new(),
+            responses: Vec::new(),
+            is_sending_deferred: false,
+            last_proposer: None,
+            candidate: None,
             ballots: BTreeSet::new(),
-            newest: None,
+            highest_learned: None,
             decider: None,
         }
     }
 
-    /// Observes a choice while it is made: collects what leaves the node, writes records to the stores, and counts
-    /// events.
-    pub(super) fn note(
+    /// Observes one effect of a choice. Collects outgoing messages and responses, appends records to the simulated
+    /// logs, and counts events.
+    pub(super) fn observe(
         &mut self,
         system: &(impl System<Process = P> + ?Sized),
         happening: &Happening<'_, P>,
@@ -262,54 +267,54 @@ impl<P: Observed<Record: Serialize>> NewEvents<P> {
         counts: &mut Counts,
     ) {
         match happening {
-            Happening::Sent(packet) => self.sent.push((*packet).clone()),
-            // A message that was sent on a cut link is lost at once.
+            Happening::Sent(packet) => self.messages.push((*packet).clone()),
+            // A message sent on a cut link is lost immediately.
             Happening::Dropped(packet) => {
-                if let Some(position) = self.sent.iter().rposition(|sent| sent == *packet) {
-                    self.sent.remove(position);
+                if let Some(index) = self.messages.iter().rposition(|sent| sent == *packet) {
+                    self.messages.remove(index);
                 }
             }
             Happening::Told(id, output) => {
                 if let Some(bytes) = system.answer(output) {
-                    self.answers.push((*id, (*output).clone(), bytes));
+                    self.responses.push((*id, (*output).clone(), bytes));
                 }
             }
             Happening::TimerSet(id, timer) => {
-                let node = &mut nodes[position(nodes, *id)];
-                *node.timers.entry(*timer).or_default() += 1;
-                if !node.new_timers.contains(timer) {
-                    node.new_timers.push(*timer);
+                let node = &mut nodes[position_of(nodes, *id)];
+                *node.timer_generations.entry(*timer).or_default() += 1;
+                if !node.pending_timers.contains(timer) {
+                    node.pending_timers.push(*timer);
                 }
             }
             Happening::Wrote(id, record) => {
-                let node = &mut nodes[position(nodes, *id)];
-                let bytes = match &mut node.store {
-                    Some(store) => store.append(&encoded(record)),
+                let node = &mut nodes[position_of(nodes, *id)];
+                let bytes = match &mut node.log {
+                    Some(log) => log.append(&encode_record(record)),
                     None => Image::RECORD_HEADER + encoded_len(record).expect("a record fits into a payload"),
                 };
                 node.writer.add_records(Duration::from_nanos(now), bytes as u64);
                 node.work.written += bytes as u64;
             }
             Happening::Synced(id) => {
-                if let Some(store) = &mut nodes[position(nodes, *id)].store {
-                    store.synced();
+                if let Some(log) = &mut nodes[position_of(nodes, *id)].log {
+                    log.finish_sync();
                 }
             }
-            Happening::Fact(id, fact) => counts.add(match fact {
+            Happening::Fact(id, fact) => counts.increment(match fact {
                 Fact::Opened { ballot } => {
-                    self.opener = Some(*id);
+                    self.candidate = Some(*id);
                     self.ballots.insert(*ballot);
                     Kind::Opened
                 }
                 Fact::Promised { .. } => Kind::Promised,
                 Fact::Proposed { .. } => {
-                    self.proposer = Some(*id);
+                    self.last_proposer = Some(*id);
                     Kind::Proposed
                 }
                 Fact::Voted { .. } | Fact::VotedAll { .. } => Kind::Voted,
                 Fact::Learned { slot, .. } => {
-                    if self.newest < Some(*slot) {
-                        self.newest = Some(*slot);
+                    if Some(*slot) > self.highest_learned {
+                        self.highest_learned = Some(*slot);
                         self.decider = Some(*id);
                     }
                     Kind::Learned

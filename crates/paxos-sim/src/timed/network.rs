@@ -1,4 +1,5 @@
-//! Messages between nodes: how long they take, and which of them are lost, repeated or delayed.
+//! Carries messages between nodes. This file decides how long each message takes, and whether it is lost, duplicated or
+//! delayed.
 
 use std::{iter::from_fn, mem::take, time::Duration};
 
@@ -9,67 +10,76 @@ use super::{
     Kind, Load, System,
     agenda::Time,
     conditions::MILLISECOND,
-    delay::{exponential, heavy_tail, per_mille},
+    delay::{exponential, happens_per_mille, heavy_tail},
     engine::Engine,
-    frames::frames,
-    machine::{Due, Job},
+    frames::pack_into_frames,
+    machine::{InboxEvent, SimEvent},
 };
 use crate::{Choice, Loopback, Packet};
 
 type PacketOf<S> = Packet<<<S as System>::Process as Process>::Message>;
 
 impl<S: System + ?Sized> Engine<'_, S> {
-    /// Sends what a step has produced. The node needs time for each message and each answer.
-    pub(super) fn send_all(&mut self) {
-        if self.new.are_held {
+    /// Sends the messages and responses that a step has produced. Each of them costs the node some CPU time.
+    pub(super) fn send_pending(&mut self) {
+        if self.observed.is_sending_deferred {
             return;
         }
         if self.system.sends_together() {
             return self.send_frames();
         }
-        let (mut sent, mut last) = (take(&mut self.new.sent), None);
-        for packet in sent.drain(..) {
-            let bytes = self.encode(&packet, &mut last);
+
+        let mut packets = take(&mut self.observed.messages);
+        let mut previous = None;
+        for packet in packets.drain(..) {
+            let bytes = self.charge_for_message(&packet, &mut previous);
             if let Some((from, to)) = self.enqueue(packet, bytes) {
                 self.transmit(from, to);
             }
         }
-        sent.append(&mut self.new.sent);
-        self.new.sent = sent; // the next step reuses its memory
-        for (id, output, bytes) in take(&mut self.new.answers) {
-            self.encode_answer(id, bytes);
-            let left = self.links.leave(self.position(id), self.leaves, bytes);
-            self.load.answered(Duration::from_nanos(left), id, output);
+        packets.append(&mut self.observed.messages);
+        self.observed.messages = packets; // let the next step reuse the allocation
+
+        for (id, output, bytes) in take(&mut self.observed.responses) {
+            self.charge_for_response(id, bytes);
+            let sent_at = self.links.send_bytes(self.position(id), self.departure_time, bytes);
+            self.load.answered(Duration::from_nanos(sent_at), id, output);
         }
     }
 
-    /// Spends the processor time for a message, and returns its size. `last` is the message before it, with its size.
-    pub(super) fn encode(&mut self, packet: &PacketOf<S>, last: &mut Option<(PacketOf<S>, usize)>) -> usize {
+    /// Charges the sender the CPU time for a message, and returns the message's size. `previous` holds the preceding
+    /// message and its size.
+    pub(super) fn charge_for_message(
+        &mut self,
+        packet: &PacketOf<S>,
+        previous: &mut Option<(PacketOf<S>, usize)>,
+    ) -> usize {
         if packet.from == packet.to {
             return 0;
         }
-        let slowness = self.nodes[self.position(packet.from)].slowness.0;
-        self.leaves += slowness * self.hardware.send;
-        match last {
-            // A message to several nodes is encoded only once.
-            Some((last, bytes)) if last.message == packet.message => *bytes,
+
+        let (slowdown, _) = self.nodes[self.position(packet.from)].slowdown;
+        self.departure_time += slowdown * self.hardware.send;
+        match previous {
+            // A broadcast is encoded only once.
+            Some((previous, bytes)) if previous.message == packet.message => *bytes,
             _ => {
                 let bytes = self.system.size(&packet.message);
-                self.leaves += slowness * bytes as Time * self.hardware.kilobyte / 1_000;
-                *last = Some((packet.clone(), bytes));
+                self.departure_time += slowdown * bytes as Time * self.hardware.kilobyte / 1_000;
+                *previous = Some((packet.clone(), bytes));
                 bytes
             }
         }
     }
 
-    /// Spends the processor time for an answer of this size.
-    pub(super) fn encode_answer(&mut self, id: NodeId, bytes: usize) {
-        let steps = self.hardware.send + bytes as Time * self.hardware.kilobyte / 1_000;
-        self.leaves += self.nodes[self.position(id)].slowness.0 * steps;
+    /// Charges a node the CPU time for a response of this size.
+    pub(super) fn charge_for_response(&mut self, id: NodeId, bytes: usize) {
+        let cpu_time = self.hardware.send + bytes as Time * self.hardware.kilobyte / 1_000;
+        let (slowdown, _) = self.nodes[self.position(id)].slowdown;
+        self.departure_time += slowdown * cpu_time;
     }
 
-    /// Lets a new message with this size wait for its link, and returns the link. A message of a node to itself needs
-    /// none.
+    /// Queues a new message on its link, and returns that link. A node's message to itself doesn't use a link.
     pub(super) fn enqueue(&mut self, packet: PacketOf<S>, bytes: usize) -> Option<(usize, usize)> {
         let (from, to) = (self.position(packet.from), self.position(packet.to));
         if from == to {
@@ -77,158 +87,186 @@ impl<S: System + ?Sized> Engine<'_, S> {
             if self.world.setting().loopback != Loopback::AtOnce {
                 let inbox = &mut self.nodes[to].inbox;
                 // A real node handles its own messages before those from the network.
-                let first = self.system.sends_together().then(|| inbox.iter().position(Job::is_input)).flatten();
-                inbox.insert(first.unwrap_or(inbox.len()), Job::Deliver(packet, 0));
+                let first_external =
+                    if self.system.sends_together() { inbox.iter().position(InboxEvent::is_external) } else { None };
+                inbox.insert(first_external.unwrap_or(inbox.len()), InboxEvent::Deliver(packet, 0));
             }
             return None;
         }
-        let (since, bulk) = (Duration::from_nanos(self.leaves), S::Process::bulk(&packet.message));
+
+        let since = Duration::from_nanos(self.departure_time);
+        let bulk = S::Process::bulk(&packet.message);
         let lost = self.links.push(from, to, Waiting { since, bytes, bulk, message: packet });
-        self.lose_all(lost);
+        self.drop_packets(lost);
         Some((from, to))
     }
 
-    /// Plans the arrival of the messages that wait, until the link has no more room.
+    /// Transmits a link's queued messages until its buffer is full, and schedules the next attempt if any remain.
     pub(super) fn transmit(&mut self, from: usize, to: usize) {
         if self.system.sends_together() {
-            for (left, frame) in frames(from_fn(|| self.links.pop(from, to, self.now))) {
-                self.carry(from, to, left, frame);
+            for (sent_at, frame) in pack_into_frames(from_fn(|| self.links.pop(from, to, self.now))) {
+                self.schedule_arrival(from, to, sent_at, frame);
             }
         } else {
-            while let Some((left, bytes, packet)) = self.links.pop(from, to, self.now) {
-                self.carry(from, to, left, [(bytes, packet)]);
+            while let Some((sent_at, bytes, packet)) = self.links.pop(from, to, self.now) {
+                self.schedule_arrival(from, to, sent_at, [(bytes, packet)]);
             }
         }
-        if let Some(at) = self.links.next_at(from, to) {
-            self.agenda.enter(at, Due::Transmit(from, to));
+
+        if let Some(at) = self.links.next_transmit_time(from, to) {
+            self.agenda.enter(at, SimEvent::Transmit(from, to));
         }
     }
 
-    /// Plans the arrival of messages with their sizes, which have left together. Some of them are lost.
-    fn carry(&mut self, from: usize, to: usize, left: Time, frame: impl IntoIterator<Item = (usize, PacketOf<S>)>) {
-        let (link, loss) = (from * self.nodes.len() + to, *self.links.loss(from, to));
-        let mut arrives = left + self.conditions.latency[from][to] + self.conditions.jitter.draw(&mut self.rng);
+    /// Schedules the arrival of a frame's messages, which come with their sizes. Faults may drop or delay individual
+    /// messages.
+    fn schedule_arrival(
+        &mut self,
+        from: usize,
+        to: usize,
+        sent_at: Time,
+        frame: impl IntoIterator<Item = (usize, PacketOf<S>)>,
+    ) {
+        let link = from * self.nodes.len() + to;
+        let loss = *self.links.loss_mut(from, to);
+        let mut frame_arrival =
+            sent_at + self.conditions.latency[from][to] + self.conditions.jitter.sample(&mut self.rng);
         if self.hardware.in_order {
-            arrives = arrives.max(self.arrivals[link]);
-            self.arrivals[link] = arrives;
+            frame_arrival = frame_arrival.max(self.last_arrival[link]);
+            self.last_arrival[link] = frame_arrival;
         }
+
         for (bytes, packet) in frame {
             self.load.sent(Duration::from_nanos(self.now), &packet, bytes);
-            let mut arrives = arrives;
-            if self.mended.is_none() {
-                if per_mille(&mut self.rng, self.conditions.loss) || 0.0 < loss && self.rng.random_bool(loss) {
-                    self.lose(&packet);
+            let mut arrival = frame_arrival;
+            if self.faults_ended.is_none() {
+                if happens_per_mille(&mut self.rng, self.conditions.loss) || (loss > 0.0 && self.rng.random_bool(loss))
+                {
+                    self.drop_packet(&packet);
                     continue;
                 }
-                if per_mille(&mut self.rng, self.conditions.late) {
-                    self.counts.add(Kind::Late);
-                    arrives += heavy_tail(&mut self.rng, 20 * MILLISECOND);
-                    self.extend_fault_until(arrives);
+                if happens_per_mille(&mut self.rng, self.conditions.late) {
+                    self.counts.increment(Kind::Late);
+                    arrival += heavy_tail(&mut self.rng, 20 * MILLISECOND);
+                    self.extend_fault_until(arrival);
                 }
             }
-            self.agenda.enter(arrives, Due::Deliver(packet, bytes));
+            self.agenda.enter(arrival, SimEvent::Deliver(packet, bytes));
         }
     }
 
-    pub(super) fn lose(&mut self, packet: &PacketOf<S>) {
+    pub(super) fn drop_packet(&mut self, packet: &PacketOf<S>) {
         let index = self.world.network().binary_search(packet).expect("the message is in flight");
-        self.counts.add(Kind::Lost);
+        self.counts.increment(Kind::Lost);
         self.apply(Choice::Drop(index));
     }
 
-    pub(super) fn lose_all(&mut self, packets: Vec<PacketOf<S>>) {
-        packets.iter().for_each(|packet| self.lose(packet));
+    pub(super) fn drop_packets(&mut self, packets: Vec<PacketOf<S>>) {
+        for packet in &packets {
+            self.drop_packet(packet);
+        }
     }
 
-    /// A message reaches its receiver, unless the receiver is down or the link does not work.
-    pub(super) fn arrive(&mut self, packet: PacketOf<S>, bytes: usize) {
+    /// Handles a message that has crossed the network. It goes into the receiver's inbox, unless the receiver is down
+    /// or a fault affects the link.
+    pub(super) fn on_arrival(&mut self, packet: PacketOf<S>, bytes: usize) {
         let (from, to) = (self.position(packet.from), self.position(packet.to));
-        if let Some(held) = self.held.as_mut().filter(|held| held.leader == packet.to) {
+        if let Some(held) = self.held_messages.as_mut().filter(|held| held.leader == packet.to) {
             return held.packets.push((packet, bytes));
         }
-        let blocked = self.blocked[from * self.nodes.len() + to];
-        if self.now < blocked {
-            return self.deliver_late(blocked, packet, bytes);
+
+        let clogged_until = self.clogged_until[from * self.nodes.len() + to];
+        if self.now < clogged_until {
+            return self.deliver_late(clogged_until, packet, bytes);
         }
+
         let is_lost = self.links.is_cut(from, to, self.now) || !self.world.is_up(packet.to);
         if !is_lost && self.world.can_deliver(&packet) {
-            self.receive(to, Job::Deliver(packet, bytes));
+            self.receive(to, InboxEvent::Deliver(packet, bytes));
         } else if is_lost || self.rng.random_bool(0.5) {
-            // The message is lost with its connection.
-            self.lose(&packet);
+            // The message is lost along with its connection.
+            self.drop_packet(&packet);
         } else {
-            let later = self.now + exponential(&mut self.rng, 100 * MILLISECOND);
-            self.deliver_late(later, packet, bytes);
+            let arrival = self.now + exponential(&mut self.rng, 100 * MILLISECOND);
+            self.deliver_late(arrival, packet, bytes);
         }
     }
 
-    /// Plans the arrival of a message that a fault has held back or duplicated.
+    /// Schedules the arrival of a message that a fault has held back or duplicated.
     pub(super) fn deliver_late(&mut self, at: Time, packet: PacketOf<S>, bytes: usize) {
         self.extend_fault_until(at);
-        self.agenda.enter(at, Due::Deliver(packet, bytes));
+        self.agenda.enter(at, SimEvent::Deliver(packet, bytes));
     }
 
-    /// A node processes a message that has arrived. The network can deliver a copy later.
+    /// Delivers a message from the inbox to its process. The network may deliver a duplicate later.
     pub(super) fn deliver(&mut self, packet: PacketOf<S>, bytes: usize) {
         let index = self.world.network().binary_search(&packet).expect("the message is in flight");
         if !self.world.can_deliver(&packet) {
-            return self.arrive(packet, bytes); // its link was cut before the node has processed it
+            return self.on_arrival(packet, bytes); // the link was cut while the message was in the inbox
         }
+
         self.counts.delivered += 1;
-        self.witness(&packet);
-        if packet.from != packet.to && self.mended.is_none() && per_mille(&mut self.rng, self.conditions.copies) {
-            self.counts.add(Kind::Copied);
-            let again = self.now + heavy_tail(&mut self.rng, 10 * MILLISECOND);
-            self.deliver_late(again, packet, bytes);
+        self.collect_evidence(&packet);
+        if packet.from != packet.to
+            && self.faults_ended.is_none()
+            && happens_per_mille(&mut self.rng, self.conditions.copies)
+        {
+            self.counts.increment(Kind::Copied);
+            let duplicate_arrival = self.now + heavy_tail(&mut self.rng, 10 * MILLISECOND);
+            self.deliver_late(duplicate_arrival, packet, bytes);
             self.apply(Choice::Duplicate(index));
         } else {
             self.apply(Choice::Deliver(index));
         }
     }
 
-    /// Closes the connections of a node, as the system does when only the process crashes. Each other node notices this
-    /// after the last messages of the link, unless the link is cut.
+    /// Closes a node's connections, as the operating system does when only the program crashes. Each peer notices after
+    /// it has received the last message on the link, unless that link is cut.
     pub fn close(&mut self, from: usize) {
         for to in (0..self.nodes.len()).filter(|to| *to != from) {
-            let arrives = self.now + self.conditions.latency[from][to] + self.conditions.jitter.draw(&mut self.rng);
-            self.agenda.enter(arrives.max(self.arrivals[from * self.nodes.len() + to]), Due::Closed(from, to));
+            let arrival = self.now + self.conditions.latency[from][to] + self.conditions.jitter.sample(&mut self.rng);
+            self.agenda.enter(
+                arrival.max(self.last_arrival[from * self.nodes.len() + to]),
+                SimEvent::ConnectionClosed(from, to),
+            );
         }
     }
 
-    pub(super) fn receive_closed(&mut self, from: usize, to: usize) {
+    pub(super) fn on_connection_closed(&mut self, from: usize, to: usize) {
         if !self.links.is_cut(from, to, self.now) && self.world.is_up(self.nodes[to].id) {
-            self.receive(to, Job::Closed(self.nodes[from].id));
+            self.receive(to, InboxEvent::ConnectionClosed(self.nodes[from].id));
         }
     }
 
-    /// Begins an outage of a link in one direction. New messages wait at their sender, and those on their way are lost.
+    /// Cuts a link in one direction until the given time. New messages are queued at the sender, and messages in flight
+    /// are lost.
     pub fn cut(&mut self, from: usize, to: usize, until: Time) {
         let lost = self.links.cut(from, to, until, self.now);
-        self.lose_all(lost);
+        self.drop_packets(lost);
         if until < Time::MAX {
-            self.agenda.enter(until, Due::Reconnect);
+            self.agenda.enter(until, SimEvent::Reconnect);
         }
     }
 
-    /// Sets the speed of all links from and to a node, in bytes per second. `None` transfers every message at once.
+    /// Sets the bandwidth of all links to and from a node, in bytes per second. `None` makes transfers instantaneous.
     ///
     /// # Panics
     ///
-    /// If the speed is 0. To stop a link, [`cut`](Self::cut) it.
+    /// If the rate is 0. To stop a link, use [`cut`](Self::cut).
     pub fn set_rate(&mut self, node: usize, rate: Option<u64>) {
         assert!(rate != Some(0), "a link's rate must not be 0. To stop a link, use `cut`");
         self.links.set_rate(node, rate);
     }
 
-    /// From now on, a link loses each message in one direction with this probability, besides the loss of the
-    /// conditions.
+    /// Sets the probability that a link loses each message in one direction. This is in addition to the loss rate in
+    /// the conditions.
     ///
     /// # Panics
     ///
     /// If the probability is not between 0 and 1.
     pub fn set_loss(&mut self, from: usize, to: usize, probability: f64) {
         assert!((0.0..=1.0).contains(&probability), "the probability must be between 0 and 1, but is {probability}");
-        *self.links.loss(from, to) = probability;
+        *self.links.loss_mut(from, to) = probability;
     }
 
     /// Sets the minimum delay of a link in one direction, in nanoseconds.
@@ -236,17 +274,22 @@ impl<S: System + ?Sized> Engine<'_, S> {
         self.conditions.latency[from][to] = latency;
     }
 
-    /// Ends all outages.
+    /// Ends all link outages.
     pub fn heal(&mut self) {
         self.links.heal();
         self.reconnect();
     }
 
-    /// Sends the messages that have waited for links that work again, and for nodes that have started.
+    /// Reconnects the links that work again, for example after a node has restarted, and transmits their queued
+    /// messages.
     pub(super) fn reconnect(&mut self) {
-        let lost = self.links.connect(self.now);
-        self.lose_all(lost);
-        let count = self.nodes.len();
-        (0..count * count).for_each(|link| self.transmit(link / count, link % count));
+        let lost = self.links.update_connections(self.now);
+        self.drop_packets(lost);
+
+        for from in 0..self.nodes.len() {
+            for to in 0..self.nodes.len() {
+                self.transmit(from, to);
+            }
+        }
     }
 }

@@ -1,4 +1,4 @@
-//! Judges how long a log stays without a decision after its faults: see [`System::election_timeout`].
+//! Checks that a log doesn't go too long without a decision while no fault is active. See [`System::election_timeout`].
 
 use std::time::Duration;
 
@@ -6,35 +6,47 @@ use super::{
     Aim, Load, System, Violation,
     agenda::Time,
     engine::Engine,
-    machine::{Excused, Machine},
+    machine::{Machine, Outage},
 };
 
 impl<S: System + ?Sized> Engine<'_, S> {
-    /// Call this after each event. `has_decided` is whether a new slot was learned.
-    pub(super) fn judge_outage(&mut self, has_decided: bool) {
-        let Some(timeout) = self.system.election_timeout().filter(|_| !self.excused.is_final) else { return };
-        if has_decided || self.has_fault() {
-            self.excused = Excused { at: self.now, stretch: 0, is_final: has_decided && self.mended.is_some() };
-            self.new.ballots.clear();
+    /// Reports a violation if the current outage has lasted too long. Call this after each event. `has_decided` says
+    /// whether that event led to a new slot being learned.
+    pub(super) fn check_outage(&mut self, has_decided: bool) {
+        let Some(timeout) = self.system.election_timeout() else { return };
+        if self.outage.has_recovered {
             return;
         }
-        // A leader needs a timeout to step down, and another node needs one to begin. Each ballot can fail, and cost
-        // one more.
-        let timeouts = 2 + u32::try_from(self.new.ballots.len()).unwrap_or(u32::MAX - 2);
-        let outage = Duration::from_nanos(self.now - self.excused.at);
-        if outage < timeout {
+
+        if has_decided || self.is_fault_active() {
+            self.outage = Outage {
+                started_at: self.now,
+                max_timer_factor: 0,
+                has_recovered: has_decided && self.faults_ended.is_some(),
+            };
+            self.observed.ballots.clear();
             return;
         }
-        // A successful election ends the backoff, but the time that the long timers have already taken still counts.
-        self.excused.stretch = self.excused.stretch.max(self.stretch());
-        let allowed = timeout * timeouts * self.excused.stretch + BETWEEN_REQUESTS;
-        if allowed < outage && self.violation.is_none() {
-            let (since, allowed) = (Duration::from_nanos(self.excused.at).as_millis(), allowed.as_millis());
-            let what = format!(
+
+        // It takes one timeout for a leader to step down, and another for a candidate to start an election. Each ballot
+        // may fail and cost one more.
+        let allowed_timeouts = 2 + u32::try_from(self.observed.ballots.len()).unwrap_or(u32::MAX - 2);
+        let duration = Duration::from_nanos(self.now - self.outage.started_at);
+        if duration < timeout {
+            return;
+        }
+
+        // A successful election ends the backoff, but the time already spent on the longer timers still counts.
+        self.outage.max_timer_factor = self.outage.max_timer_factor.max(self.allowed_timer_factor());
+        let limit = timeout * allowed_timeouts * self.outage.max_timer_factor + MAX_REQUEST_INTERVAL;
+        if duration > limit && self.violation.is_none() {
+            let since = Duration::from_nanos(self.outage.started_at).as_millis();
+            let allowed = limit.as_millis();
+            let description = format!(
                 "an outage lasted too long: from {since} ms into the run, no new slot was learned for more than \
                  {allowed} ms, although no fault was active"
             );
-            self.violation = Some(Violation::Complaint(what));
+            self.violation = Some(Violation::Complaint(description));
         }
     }
 
@@ -44,36 +56,43 @@ impl<S: System + ?Sized> Engine<'_, S> {
         self.delayed_until = self.delayed_until.max(Some(at));
     }
 
-    /// How many times as long as their settings the timers may be. They rightly adapt to silent nodes and to failed
-    /// ballots, but a stall of the disks says nothing about the time after it.
-    fn stretch(&self) -> u32 {
+    /// The factor by which timers may exceed their configured duration. They are supposed to adapt to silent nodes and
+    /// failed ballots, but not to a stall of the disks, which says nothing about the time that follows.
+    fn allowed_timer_factor(&self) -> u32 {
         let has_other_faults = self.system.aims() != [Aim::DiskStall] || !self.conditions.faults().is_empty();
         let failed_ballots = self.nodes.iter().map(|node| node.pace.failed_ballots()).max().unwrap_or(0);
         if self.system.measures_delays() && has_other_faults { 2 << failed_ballots } else { 1 }
     }
 
     /// Whether a fault is active now. A fault lasts until everything that it delayed has happened.
-    fn has_fault(&self) -> bool {
+    fn is_fault_active(&self) -> bool {
         let conditions = &self.conditions;
-        let is_unreliable = self.mended.is_none() && 0 < conditions.loss + conditions.late + conditions.timers_late;
-        let running = self.survivors().difference(self.load.stopped());
-        let is_hit = |node: &Machine<S::Process>| {
-            let until = node.paused_until.max(node.slow.0).max(node.slow_disk.0).max(node.stalled_until);
-            self.now < until || running.contains(node.id) && !self.world.is_up(node.id)
+        let is_unreliable =
+            self.faults_ended.is_none() && conditions.loss + conditions.late + conditions.timers_late > 0;
+        let expected_up = self.survivors().difference(self.load.stopped());
+        let is_affected = |node: &Machine<S::Process>| {
+            let (slow_until, _) = node.slow_steps;
+            let (disk_slow_until, _) = node.slow_disk;
+            let until = node.paused_until.max(slow_until).max(disk_slow_until).max(node.disk_stalled_until);
+            self.now < until || (expected_up.contains(node.id) && !self.world.is_up(node.id))
         };
+
         is_unreliable
-            || self.held.is_some()
-            || self.nodes.iter().any(is_hit)
-            || self.blocked.iter().any(|until| self.now < *until)
+            || self.held_messages.is_some()
+            || self.nodes.iter().any(is_affected)
+            || self.clogged_until.iter().any(|until| self.now < *until)
             || !self.world.cut_links().is_empty()
             || self.delayed_until.is_some_and(|until| self.now <= until)
             || (0..self.nodes.len()).any(|position| self.has_late_timer(position))
     }
 
     fn has_late_timer(&self, position: usize) -> bool {
-        self.nodes[position].late_timers.iter().any(|(timer, set)| self.is_set(position, *timer, *set))
+        self.nodes[position]
+            .late_timers
+            .iter()
+            .any(|(timer, generation)| self.is_timer_active(position, *timer, *generation))
     }
 }
 
-/// The longest time in which a load may have no request.
-const BETWEEN_REQUESTS: Duration = Duration::from_millis(100);
+/// The longest that a workload may go without sending a request.
+const MAX_REQUEST_INTERVAL: Duration = Duration::from_millis(100);

@@ -1,59 +1,69 @@
-//! Makes the run of a seed smaller as a whole: with fewer kinds of faults, and for a shorter time.
+//! Shrinks a failing run as a whole, by using fewer kinds of faults and a shorter fault phase.
 //!
-//! [`minimise_within`](crate::minimise_within) removes single choices from a run. This is not possible if the cluster
-//! does not recover or a client has seen a wrong result, because these problems depend on the clock and on the end of
-//! the run. But the seed also selects a list of *fault kinds*, and this list can be made shorter. Without one kind,
-//! everything after its first fault is another run, which may fail or not. So the search tries it.
+//! [`minimise_within`](crate::minimise_within) removes individual choices from a run. That doesn't work if the cluster
+//! failed to recover or a client saw an incorrect result, because these failures depend on the clock and on how the run
+//! ends. However, the seed also selects a list of *fault kinds*, and that list can be shortened. Removing a kind
+//! changes everything after its first occurrence, so the search has to rerun the simulation to see whether it still
+//! fails.
 
 use super::{Conditions, System, Violation, agenda::nanoseconds, conditions::MILLISECOND, simulate_under};
 
-/// Finds a smaller example for the same kind of `violation` with the same `seed`: with fewer kinds of faults than
-/// `conditions`, and for a shorter time. None of the remaining kinds can be left out, unless the search has stopped
-/// early: because of `go_on`, or because the time is already very short.
+/// Shrinks `conditions` to fewer kinds of faults and a shorter fault phase, such that the same `seed` still produces
+/// the same kind of `violation`.
+///
+/// Every remaining kind is necessary, unless the search stopped early because `should_continue` returned false or
+/// because the fault phase had become very short.
 pub fn shrink<S: System>(
     system: &S,
     mut conditions: Conditions,
     seed: u64,
     violation: &Violation,
-    go_on: &mut dyn FnMut() -> bool,
+    should_continue: &mut dyn FnMut() -> bool,
 ) -> Conditions {
-    let mut fails = |conditions: &Conditions| {
-        go_on().then(|| {
-            let shown = simulate_under(system, conditions.clone(), seed, &mut ()).violation;
-            shown.is_some_and(|shown| shown.is_like(violation))
-        })
+    // Returns `None` if the caller wants the search to stop.
+    let mut still_fails = |conditions: &Conditions| {
+        if !should_continue() {
+            return None;
+        }
+        let run = simulate_under(system, conditions.clone(), seed, &mut ());
+        Some(run.violation.is_some_and(|found| found.is_like(violation)))
     };
+
     loop {
-        let before = conditions.clone();
+        let previous = conditions.clone();
+
+        // Try to disable each kind of fault.
         for kind in conditions.faults() {
-            let mut fewer = conditions.clone();
-            fewer.switch_off(kind);
-            match fails(&fewer) {
-                Some(true) => conditions = fewer,
+            let mut candidate = conditions.clone();
+            candidate.disable(kind);
+            match still_fails(&candidate) {
+                Some(true) => conditions = candidate,
                 Some(false) => {}
                 None => return conditions,
             }
         }
-        let longest = nanoseconds(system.limits().faults);
-        // Tries half of the time, then three quarters, then seven eighths.
+
+        let max_duration = nanoseconds(system.limits().faults);
+        // Try half of the duration, then three quarters, then seven eighths.
         for eighths in [4, 6, 7] {
-            let lasting = conditions.lasting.min(longest) / 8 * eighths;
+            let duration = conditions.lasting.min(max_duration) / 8 * eighths;
             // Whole milliseconds are easier to report.
-            let shorter = Conditions { lasting: lasting - lasting % MILLISECOND, ..conditions.clone() };
-            match fails(&shorter) {
+            let candidate = Conditions { lasting: duration - duration % MILLISECOND, ..conditions.clone() };
+            match still_fails(&candidate) {
                 Some(true) => {
-                    conditions = shorter;
+                    conditions = candidate;
                     break;
                 }
                 Some(false) => {}
                 None => return conditions,
             }
         }
-        if conditions == before || conditions.lasting < SHORTEST {
+
+        if conditions == previous || conditions.lasting < MIN_FAULT_PHASE_NANOS {
             return conditions;
         }
     }
 }
 
-/// The search stops when the time with faults is shorter than this, in nanoseconds.
-const SHORTEST: u64 = 10 * MILLISECOND;
+/// The search stops once the fault phase is shorter than this, in nanoseconds.
+const MIN_FAULT_PHASE_NANOS: u64 = 10 * MILLISECOND;

@@ -1,6 +1,8 @@
-//! The disk of a node. It gets its jobs from the same [`Writer`](paxos_host::writer::Writer) as that of a real node.
+//! Simulates a node's disk syncs. The disk gets its jobs from the same [`Writer`](paxos_host::writer::Writer) as on a
+//! real node.
 //!
-//! The world keeps the records and the votes. It replaces a long log in one step, so the writer never hears of one.
+//! The records and the waiting votes are kept in the world. A long log is replaced in a single step, so the writer is
+//! never told that the log is long.
 
 use std::time::Duration;
 
@@ -15,168 +17,207 @@ use super::{
     Kind, Load, System,
     agenda::{Time, nanoseconds},
     engine::Engine,
-    machine::{self, Due, RunningSync},
-    store::{Store, encoded},
+    machine::{InboxEvent, RunningSync, SimEvent},
+    storage::encode_record,
 };
 use crate::{Choice, Loopback, Step};
 
 impl<S: System + ?Sized> Engine<'_, S> {
-    /// The node has processed a batch since `begins`. Now it begins a sync if this is necessary.
-    pub(super) fn finish_steps(&mut self, position: usize, begins: Time, activity: Activity) {
+    /// Called when a node has processed the events of a batch that began at `start`. Starts a sync if one is needed,
+    /// and schedules the end of the batch.
+    pub(super) fn finish_processing(&mut self, position: usize, start: Time, activity: Activity) {
         self.report_votes(position);
         self.nodes[position].writer.end_batch(activity);
-        let (now, mut end) = (self.time(), self.leaves);
-        while let Some(order) = self.nodes[position].writer.next_action(now) {
+
+        let now = self.elapsed();
+        let mut end = self.departure_time;
+        while let Some(action) = self.nodes[position].writer.next_action(now) {
             let node = &mut self.nodes[position];
-            match order {
+            match action {
                 Action::Append => {
                     let decides_alone = self.world.process(node.id).is_quorum(NodeSet::only(node.id));
                     node.writer.on_appended(now, LogStatus { decides_alone, ..LogStatus::default() });
                 }
-                Action::RunJob(Job::Sync, patience) => end = self.begin_sync(position, patience.map(nanoseconds)),
-                _ => unreachable!("{order:?}: votes leave only after a sync, and the log is never long"),
+                Action::RunJob(Job::Sync, max_wait) => end = self.start_sync(position, max_wait.map(nanoseconds)),
+                _ => unreachable!("{action:?}: votes leave only after a sync, and the log is never long"),
             }
         }
+
         let node = &mut self.nodes[position];
-        node.work.busy += self.leaves - begins;
-        self.cores.end(self.leaves);
-        self.agenda.enter(end, Due::Processed(position, node.life));
-        self.leaves = self.now;
+        node.work.busy += self.departure_time - start;
+        self.cores.occupy_until(self.departure_time);
+        self.agenda.enter(end, SimEvent::BatchProcessed(position, node.incarnation));
+        self.departure_time = self.now;
     }
 
-    /// Tells the writer of the votes that have begun to wait. Call this after each step, before the records of the next
-    /// one.
+    /// Reports newly waiting votes to the writer. Call this after each step, before the next step's records are added.
     pub(super) fn report_votes(&mut self, position: usize) {
-        let (now, node) = (self.time(), &mut self.nodes[position]);
+        let now = self.elapsed();
+        let node = &mut self.nodes[position];
         for vote in self.world.waiting(node.id).skip(node.writer.waiting_votes()) {
             node.writer.add_vote(now, vote.to);
         }
     }
 
-    /// Returns the time at which the node goes on.
-    fn begin_sync(&mut self, position: usize, patience: Option<Time>) -> Time {
-        let (node, begin) = (&mut self.nodes[position], self.leaves);
-        let ((least, most), bytes) = (self.conditions.costs.sync, node.writer.unsynced_bytes());
-        let usual = if least < most { self.rng.random_range(least..=most) } else { least };
-        let slow = if self.now < node.slow_disk.0 { node.slow_disk.1 } else { 0 };
-        let stall = node.stalled_until.saturating_sub(begin);
-        let time = node.slowness.0 * node.slowness.1 * (usual + bytes * self.hardware.written / 1_000) + slow + stall;
-        node.work.syncing += time;
+    /// Starts a sync and returns the time at which the node can continue. If the sync takes longer than `max_wait`, it
+    /// finishes in the background.
+    fn start_sync(&mut self, position: usize, max_wait: Option<Time>) -> Time {
+        let node = &mut self.nodes[position];
+        let start = self.departure_time;
+
+        let (min_time, max_time) = self.conditions.costs.sync;
+        let base_time = if min_time < max_time { self.rng.random_range(min_time..=max_time) } else { min_time };
+        let write_time = node.writer.unsynced_bytes() * self.hardware.written / 1_000;
+        let (slow_until, slow_sync_delay) = node.slow_disk;
+        let extra_delay = if self.now < slow_until { slow_sync_delay } else { 0 };
+        let stall = node.disk_stalled_until.saturating_sub(start);
+        let (node_slowdown, disk_slowdown) = node.slowdown;
+        let duration = node_slowdown * disk_slowdown * (base_time + write_time) + extra_delay + stall;
+        node.work.syncing += duration;
         node.work.syncs += 1;
-        let computes_until = begin + time.min(node.slowness.0 * self.hardware.flush);
-        let patience = patience.filter(|patience| *patience < time);
-        node.sync = Some(RunningSync { time, is_awaited: patience.is_none(), has_ended: false });
-        if patience.is_some() {
+
+        let cpu_busy_until = start + duration.min(node_slowdown * self.hardware.flush);
+        let max_wait = max_wait.filter(|max_wait| *max_wait < duration);
+        node.sync = Some(RunningSync { duration, is_blocking: max_wait.is_none(), is_finished: false });
+        if max_wait.is_some() {
             let id = node.id;
-            node.store.iter_mut().for_each(Store::begin_sync);
-            self.agenda.enter(begin + time, Due::Synced(position, node.life));
+            if let Some(log) = &mut node.log {
+                log.start_background_sync();
+            }
+            self.agenda.enter(start + duration, SimEvent::SyncFinished(position, node.incarnation));
             self.take_step(Step::BeginSync(id));
         }
-        if 0 < slow + stall {
-            self.extend_fault_until(begin + time);
+        if extra_delay + stall > 0 {
+            self.extend_fault_until(start + duration);
         }
-        self.leaves = computes_until;
-        computes_until.max(begin + patience.unwrap_or(time))
+
+        self.departure_time = cpu_busy_until;
+        cpu_busy_until.max(start + max_wait.unwrap_or(duration))
     }
 
-    /// The disk has ended a sync during which its node has gone on.
-    pub(super) fn on_synced(&mut self, position: usize) {
+    /// Called when the disk finishes a background sync.
+    pub(super) fn on_background_sync_finished(&mut self, position: usize) {
         let node = &mut self.nodes[position];
-        node.sync.iter_mut().for_each(|sync| sync.has_ended = true);
+        if let Some(sync) = &mut node.sync {
+            sync.is_finished = true;
+        }
         if !node.is_busy {
-            self.rest(position);
+            self.continue_or_idle(position);
         }
     }
 
-    /// Call this between two batches. If a sync has ended, the node sends the votes that have waited for it.
-    pub(super) fn end_sync(&mut self, position: usize) {
-        let (now, node) = (self.time(), &mut self.nodes[position]);
-        let Some(sync) = node.sync.take_if(|sync| sync.is_awaited || sync.has_ended) else { return };
-        let time = Duration::from_nanos(sync.time);
-        node.pace.synced(time);
-        node.writer.on_job_finished(now, JobOutcome::Synced(time));
-        let released = if let Some(Action::SendVotes(count)) = node.writer.next_action(now) { count } else { 0 };
-        // With `Loopback::AtOnce`, one choice has several steps, and the writer does not learn the order of their votes
-        // and records.
-        let is_compared = self.world.setting().loopback == Loopback::InFlight;
+    /// If a sync has finished, sends the votes that were waiting for it. Call this between batches.
+    pub(super) fn collect_finished_sync(&mut self, position: usize) {
+        let now = self.elapsed();
+        let node = &mut self.nodes[position];
+        let Some(sync) = node.sync.take_if(|sync| sync.is_blocking || sync.is_finished) else { return };
+        let duration = Duration::from_nanos(sync.duration);
+        node.pace.synced(duration);
+        node.writer.on_job_finished(now, JobOutcome::Synced(duration));
+
+        let released_votes = if let Some(Action::SendVotes(count)) = node.writer.next_action(now) { count } else { 0 };
+        // With `Loopback::AtOnce`, one choice consists of several steps, and the writer doesn't see the order of their
+        // votes and records.
+        let is_comparable = self.world.setting().loopback == Loopback::InFlight;
         assert!(
-            !is_compared || released == self.world.messages_covered_by_sync(node.id),
+            !is_comparable || released_votes == self.world.messages_covered_by_sync(node.id),
             "a sync releases the votes that it covers"
         );
-        if let Some(end_of_pause) = node.writer.next_wakeup(now).filter(|_| 0 < node.writer.waiting_votes()) {
-            self.agenda.enter(nanoseconds(end_of_pause), Due::Quiet(position, node.life));
+
+        if let Some(end_of_pause) = node.writer.next_wakeup(now)
+            && node.writer.waiting_votes() > 0
+        {
+            self.agenda.enter(nanoseconds(end_of_pause), SimEvent::IdleSync(position, node.incarnation));
         }
-        self.sync(position);
+        self.apply_sync(position);
     }
 
-    fn sync(&mut self, position: usize) {
+    /// Makes a node's records durable in the world, unless a disk fault crashes the node first. Then replaces the log
+    /// with a checkpoint if it has grown too long.
+    fn apply_sync(&mut self, position: usize) {
         let id = self.nodes[position].id;
-        if let Some(kind) = self.nodes[position].failing.take() {
-            self.counts.add(kind);
-            match &mut self.nodes[position].store {
-                Some(store) if !store.rules.ends_with_its_disk => store.fails(),
-                _ => return self.fail(position),
+        if let Some(kind) = self.nodes[position].next_sync_fault.take() {
+            self.counts.increment(kind);
+            match &mut self.nodes[position].log {
+                Some(log) if !log.rules.ends_with_its_disk => log.fail_sync_silently(),
+                _ => return self.crash_and_schedule_restart(position),
             }
         }
+
         self.apply_if_possible(Choice::Sync(id));
-        if self.nodes[position].store.as_ref().is_some_and(|store| store.is_long()) && !self.world.has_unsynced(id) {
-            // A run without aimed faults must be a list of choices, and this step is none.
+
+        if self.nodes[position].log.as_ref().is_some_and(|log| log.needs_checkpoint()) && !self.world.has_unsynced(id) {
+            // A run without targeted faults must consist of choices only, and this step isn't a choice.
             if !self.system.aims().is_empty() && self.world.is_up(id) {
                 self.take_step(Step::Checkpoint(id));
             }
-            let records: Vec<Vec<u8>> = self.world.disk(id).checkpoint().iter().map(encoded).collect();
-            self.nodes[position].store.iter_mut().for_each(|store| store.replace(&records));
-            self.counts.add(Kind::Checkpoint);
+            let records: Vec<Vec<u8>> = self.world.disk(id).checkpoint().iter().map(encode_record).collect();
+            if let Some(log) = &mut self.nodes[position].log {
+                log.replace(&records);
+            }
+            self.counts.increment(Kind::Checkpoint);
         }
     }
 
-    /// Call this between two batches. A leader whose disk is behind gets the request to hand over. Its heartbeats make
-    /// sure that it has batches.
-    pub(super) fn advise(&mut self, position: usize) {
-        let (now, id) = (self.time(), self.nodes[position].id);
-        if !self.nodes[position].writer.advice(now).transfer_leadership || self.new.proposer != Some(id) {
+    /// Asks a leader whose disk has fallen behind to transfer leadership. Call this between batches. A leader's
+    /// heartbeats ensure that it has batches regularly.
+    pub(super) fn transfer_leadership_if_disk_is_slow(&mut self, position: usize) {
+        let now = self.elapsed();
+        let id = self.nodes[position].id;
+        if !self.nodes[position].writer.advice(now).transfer_leadership || self.observed.last_proposer != Some(id) {
             return;
         }
-        let follower = |peer: usize| {
+
+        let eligible_follower = |peer: usize| {
             let node = &self.nodes[peer];
             let last_sync = node.pace.last_sync().max(node.writer.job_duration(now).unwrap_or_default());
-            // The replica itself refuses a successor that lags too much.
+            // The replica itself rejects a successor that lags too far behind.
             let follower = Follower { node: node.id, lag: Duration::ZERO, last_sync };
-            (peer != position && self.answers(position, peer) && self.voters().contains(node.id)).then_some(follower)
+            let is_eligible =
+                peer != position && self.replies_to_pings(position, peer) && self.voters().contains(node.id);
+            is_eligible.then_some(follower)
         };
-        let followers: Vec<_> = (0..self.nodes.len()).filter_map(follower).collect();
-        let best =
+        let followers: Vec<_> = (0..self.nodes.len()).filter_map(eligible_follower).collect();
+
+        let successor =
             choose_successor(TransferReason::SlowDisk(&|nodes| self.world.process(id).is_quorum(nodes)), &followers);
-        if let Some(request) = best.and_then(|best| self.load.hand_over(best.node)) {
-            self.nodes[position].inbox.push_back(machine::Job::Request(request, 0));
+        if let Some(successor) = successor
+            && let Some(request) = self.load.hand_over(successor.node)
+        {
+            self.nodes[position].inbox.push_back(InboxEvent::Request(request, 0));
         }
     }
 
-    /// If a node is idle and has unsynced records, plans their sync.
-    pub(super) fn plan_sync(&mut self, position: usize) {
-        if let Some(at) = self.idle_until(position).filter(|_| !self.nodes[position].awaits_quiet) {
-            self.nodes[position].awaits_quiet = true;
-            self.agenda.enter(at.max(self.now), Due::Quiet(position, self.nodes[position].life));
+    /// Schedules a sync if a node is idle and has unsynced records.
+    pub(super) fn schedule_idle_sync(&mut self, position: usize) {
+        if let Some(at) = self.idle_sync_time(position)
+            && !self.nodes[position].is_idle_sync_scheduled
+        {
+            self.nodes[position].is_idle_sync_scheduled = true;
+            self.agenda.enter(at.max(self.now), SimEvent::IdleSync(position, self.nodes[position].incarnation));
         }
     }
 
-    /// If a node is still idle, it syncs its records.
+    /// Syncs a node's records if the node is still idle.
     pub(super) fn sync_if_idle(&mut self, position: usize) {
-        self.nodes[position].awaits_quiet = false;
-        match self.idle_until(position).filter(|_| self.nodes[position].paused_until <= self.now) {
-            None => {}                                        // it calls `rest` later
-            Some(at) if self.now < at => self.rest(position), // these are newer records
+        self.nodes[position].is_idle_sync_scheduled = false;
+        let is_paused = self.now < self.nodes[position].paused_until;
+        match self.idle_sync_time(position).filter(|_| !is_paused) {
+            // The node is busy or paused, or has nothing to sync.
+            None => {}
+            // These records are newer, so they have to wait longer.
+            Some(at) if self.now < at => self.continue_or_idle(position),
             Some(_) => {
                 self.nodes[position].is_busy = true;
-                self.leaves = self.cores.begin(self.now);
-                self.finish_steps(position, self.leaves, Activity::Idle);
+                self.departure_time = self.cores.earliest_start(self.now);
+                self.finish_processing(position, self.departure_time, Activity::Idle);
             }
         }
     }
 
-    /// When an idle node begins its next sync.
-    fn idle_until(&self, position: usize) -> Option<Time> {
+    /// The time at which an idle node should start its next sync.
+    fn idle_sync_time(&self, position: usize) -> Option<Time> {
         let node = &self.nodes[position];
-        node.writer.next_wakeup(self.time()).filter(|_| !node.is_busy && node.sync.is_none()).map(nanoseconds)
+        node.writer.next_wakeup(self.elapsed()).filter(|_| !node.is_busy && node.sync.is_none()).map(nanoseconds)
     }
 }

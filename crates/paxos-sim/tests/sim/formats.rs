@@ -1,4 +1,5 @@
-//! Texts that saved files contain. They are spelled out here so that `UPDATE_GOLDEN` can't rewrite them.
+//! Tests the text that appears in saved files. The expected text is spelled out here so that `UPDATE_GOLDEN` can't
+//! rewrite it.
 
 use paxos_basic::Replica;
 use paxos_sim::{
@@ -8,8 +9,8 @@ use paxos_sim::{
 
 /// Generated tests and golden scripts compare every byte, including the plural in `1 unsynced records`.
 #[test]
-fn the_result_lines_of_a_saved_script_are_reproduced_exactly() {
-    let saved = "\
+fn replaying_a_saved_script_reproduces_its_text_exactly() {
+    let saved_text = "\
 protocol basic
 nodes 3
 request n1 propose a
@@ -37,14 +38,16 @@ cut n1 n2
 heal n1 n2
     heal     n1 → n2
 ";
-    let script = Script::parse(saved).expect("a valid script");
+
+    let script = Script::parse(saved_text).expect("a valid script");
     let world = World::new(script.header.setting(), |id| Replica::<String>::new(id, script.header.quorums));
-    assert_eq!(script.replay(world, &mut ()).expect("every command is possible").text, saved);
+
+    assert_eq!(script.replay(world, &mut ()).expect("every command is possible").text, saved_text);
 }
 
 #[test]
-fn the_lines_that_released_versions_print_after_a_script_are_skipped() {
-    let printed = [
+fn parser_skips_output_lines_from_released_versions() {
+    let output_lines = [
         "    output   n1 learned a",
         "    violates Agreement",
         "    crash    n1 loses its disk",
@@ -53,7 +56,8 @@ fn the_lines_that_released_versions_print_after_a_script_are_skipped() {
         " ✗       │       │            n1 crashes and loses 1 unsynced records",
         "held: every invariant, after every command",
     ];
-    for line in printed {
+
+    for line in output_lines {
         let script = Script::parse(&format!("protocol basic\nnodes 3\n{line}\n")).expect(line);
         assert!(!script.has_commands(), "{line}");
     }
@@ -61,7 +65,7 @@ fn the_lines_that_released_versions_print_after_a_script_are_skipped() {
 
 /// `paxos sim kv` and `paxos sweep` use these names as JSON keys.
 #[test]
-fn the_counters_keep_their_names() {
+fn counter_names_do_not_change() {
     assert_eq!(
         Kind::ALL.map(Kind::name).join("; "),
         "messages lost; messages twice; messages very late; one node cut off; one direction cut; two sides; two \
@@ -72,6 +76,7 @@ fn the_counters_keep_their_names() {
          checkpoints; ballots opened; promises; proposals; votes; values learned; snapshots taken over; reads \
          answered"
     );
+
     assert_eq!(
         Aim::ALL.iter().map(|aim| aim.name()).collect::<Vec<_>>().join("; "),
         "returns behind a partition; leaders stalled; pauses of several nodes; old copies; power cuts during a \

@@ -1,5 +1,5 @@
-//! Tests worlds and the shortening of runs. The tests form a single program so that a world's code is compiled only
-//! once.
+//! Integration tests for `paxos-sim`: worlds, file formats, minimisation and the outage check. They form a single
+//! binary so that the code for a world is compiled only once.
 
 mod formats;
 mod minimise;

@@ -1,4 +1,4 @@
-//! Tests that a counterexample becomes smaller and still violates the invariant.
+//! Tests that minimising a counterexample makes it shorter and preserves the violation.
 
 use paxos_basic::Replica;
 use paxos_messages::single::{Request, Timer};
@@ -8,63 +8,81 @@ use paxos_sim::{Bounds, Choice, Invariant, Random, Setting, World, minimise, min
 
 type Path = Vec<Choice<Timer, Request<char>>>;
 
-/// Four nodes. By mistake, the first two believe that they are the whole cluster, and so do the other two.
-fn fresh() -> World<Replica<char>> {
+/// A misconfigured cluster of four nodes, in which each pair believes that it is the whole cluster.
+fn split_brain_world() -> World<Replica<char>> {
     let halves = [[1, 2], [3, 4]].map(|half| half.into_iter().map(NodeId).collect());
-    let quorums = |id| halves.into_iter().find(|half: &NodeSet| half.contains(id)).map(Quorums::majority);
-    let all = Quorums::majority(NodeSet::first(4)).expect("four nodes");
-    World::new(Setting::new(all), |id| Replica::new(id, quorums(id).expect("a half").expect("two nodes")))
+    let quorums_of = |id| halves.into_iter().find(|half: &NodeSet| half.contains(id)).map(Quorums::majority);
+    let true_quorums = Quorums::majority(NodeSet::first(4)).expect("four nodes");
+    World::new(Setting::new(true_quorums), |id| Replica::new(id, quorums_of(id).expect("a half").expect("two nodes")))
 }
 
-/// The run of a seed, if it violates an invariant.
-fn failing(seed: u64) -> Option<(Invariant, Path)> {
-    let asked = vec![(NodeId(1), Request::Propose('a')), (NodeId(3), Request::Propose('b'))];
-    let (fires, crashes, drops, duplicates, may_crash) = (9, 3, 9, 9, NodeSet::first(4));
-    let bounds = Bounds { fires, crashes, drops, duplicates, may_crash, ..Bounds::requests(asked) };
+/// Runs the world with this seed. If an invariant is violated, returns that invariant and the choices that led to it.
+fn find_counterexample(seed: u64) -> Option<(Invariant, Path)> {
+    let requests = vec![(NodeId(1), Request::Propose('a')), (NodeId(3), Request::Propose('b'))];
+    let bounds = Bounds {
+        fires: 9,
+        crashes: 3,
+        drops: 9,
+        duplicates: 9,
+        may_crash: NodeSet::first(4),
+        ..Bounds::requests(requests)
+    };
+
     let mut path = Vec::new();
-    let tally = Random::new(seed).run(&mut fresh(), &bounds, &Invariant::ALL, 300, &mut path, &mut ());
+    let tally = Random::new(seed).run(&mut split_brain_world(), &bounds, &Invariant::ALL, 300, &mut path, &mut ());
     tally.violated.map(|invariant| (invariant, path))
 }
 
-/// Whether all these choices are possible, and then violate `invariant`.
-fn fails(invariant: Invariant, path: &[Choice<Timer, Request<char>>]) -> bool {
-    let mut world = fresh();
+/// Whether `path` can be replayed in full and ends in a state that violates `invariant`.
+fn violates(invariant: Invariant, path: &[Choice<Timer, Request<char>>]) -> bool {
+    let mut world = split_brain_world();
     path.iter().all(|choice| world.try_apply(choice, &mut ()).is_ok()) && world.violated(&[invariant]).is_some()
 }
 
-/// Checks that `least` violates the invariant, but not without any one of its choices.
-fn check_least(seed: u64, invariant: Invariant, least: &Path) {
-    assert!(fails(invariant, least), "seed {seed}: {least:?}");
-    for position in 0..least.len() {
-        let rest = [&least[..position], &least[position + 1..]].concat();
-        assert!(!fails(invariant, &rest), "seed {seed}: choice {position} can be left out of {least:?}");
+/// Asserts that `path` violates the invariant, and no longer does if any one choice is removed.
+fn assert_minimal(seed: u64, invariant: Invariant, path: &Path) {
+    assert!(violates(invariant, path), "seed {seed}: {path:?}");
+    for position in 0..path.len() {
+        let shorter_path = [&path[..position], &path[position + 1..]].concat();
+        assert!(!violates(invariant, &shorter_path), "seed {seed}: choice {position} can be left out of {path:?}");
     }
 }
 
 #[test]
-fn a_smaller_run_fails_and_needs_each_of_its_choices() {
-    let (mut smaller, mut exactly, mut alike) = (0, 0, 0);
+fn minimised_run_still_fails_and_needs_every_choice() {
+    let mut shortened_runs = 0;
+    let mut minimise_len = 0;
+    let mut minimise_within_len = 0;
     for seed in 0..50 {
-        let Some((invariant, path)) = failing(seed) else { continue };
-        let least = minimise(&fresh(), invariant, &path);
-        check_least(seed, invariant, &least);
-        smaller += usize::from(least.len() < path.len());
-        exactly += least.len();
-        let least = minimise_within(&fresh(), invariant, &path, u64::MAX, &mut |_| true);
-        assert!(least.is_least);
-        check_least(seed, invariant, &least.path);
-        alike += least.path.len();
+        let Some((invariant, path)) = find_counterexample(seed) else { continue };
 
-        let spent = minimise_within(&fresh(), invariant, &path, 0, &mut |_| true);
-        assert_eq!((spent.is_least, spent.path.len()), (false, path.len()));
-        let mut tries = 3;
-        let stopped = minimise_within(&fresh(), invariant, &path, u64::MAX, &mut |_| {
-            tries -= 1;
-            0 < tries
+        let minimal_path = minimise(&split_brain_world(), invariant, &path);
+        assert_minimal(seed, invariant, &minimal_path);
+        shortened_runs += usize::from(minimal_path.len() < path.len());
+        minimise_len += minimal_path.len();
+
+        let minimal = minimise_within(&split_brain_world(), invariant, &path, u64::MAX, &mut |_| true);
+        assert!(minimal.is_least);
+        assert_minimal(seed, invariant, &minimal.path);
+        minimise_within_len += minimal.path.len();
+
+        // Without any effort to spend, the path stays as it is.
+        let unchanged = minimise_within(&split_brain_world(), invariant, &path, 0, &mut |_| true);
+        assert_eq!((unchanged.is_least, unchanged.path.len()), (false, path.len()));
+
+        // A search that is stopped early still returns a counterexample.
+        let mut remaining_calls = 3;
+        let interrupted = minimise_within(&split_brain_world(), invariant, &path, u64::MAX, &mut |_| {
+            remaining_calls -= 1;
+            remaining_calls > 0
         });
-        assert!(!stopped.is_least && fails(invariant, &stopped.path), "seed {seed}");
+        assert!(!interrupted.is_least && violates(invariant, &interrupted.path), "seed {seed}");
     }
-    assert!(10 < smaller, "there was something to make smaller: {smaller}");
-    // One decision has only a few numbers that can change. For a log, the difference is larger.
-    assert!(alike <= exactly, "{alike} choices in all, and {exactly} without changing any number");
+
+    assert!(shortened_runs > 10, "there was something to make smaller: {shortened_runs}");
+    // Single-decree Paxos has only a few numbers that `minimise_within` can change. The difference is larger for a log.
+    assert!(
+        minimise_within_len <= minimise_len,
+        "{minimise_within_len} choices in all, and {minimise_len} without changing any number"
+    );
 }

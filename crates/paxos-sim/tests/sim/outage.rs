@@ -1,5 +1,5 @@
-//! Tests when a timed simulation reports an outage. The cluster never decides anything, so every run must end with such
-//! a report, and the time of the report shows how long the simulator was willing to wait.
+//! Tests when a timed simulation reports an outage. The test cluster never decides anything, so every run must end with
+//! an outage report, and the time of that report shows how long the simulator was willing to wait.
 
 use std::{ops::RangeInclusive, time::Duration};
 
@@ -17,122 +17,129 @@ const N2: NodeId = NodeId(2);
 const MS: Duration = Duration::from_millis(1);
 const ELECTION_TIMEOUT: Duration = Duration::from_millis(400);
 /// The limit for an outage without ballots: two election timeouts and the longest gap between requests.
-const LIMIT: Duration = Duration::from_millis(900);
+const OUTAGE_LIMIT: Duration = Duration::from_millis(900);
 const FAULTS_END: Duration = Duration::from_millis(500);
-/// The simulator checks for an outage after each event, and the load causes one at this interval.
-const TICK: Duration = Duration::from_millis(5);
+/// The simulator checks for an outage after each event, and the workload causes an event at this interval.
+const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
 #[test]
 fn a_cluster_that_never_decides_has_an_outage() {
-    assert_reported_at(&Cluster::doing([]).run(calm(), 0).0, LIMIT);
+    assert_reported_at(&Cluster::with_schedule([]).run(no_faults(), 0).0, OUTAGE_LIMIT);
 }
 
 #[test]
 fn ordinary_messages_do_not_excuse_an_outage() {
-    let cluster = Cluster::doing((0..30).map(|nth| (100 * nth * MS, N1, Action::Send)));
-    let slow_links = Conditions { latency: vec![vec![nanoseconds(300 * MS); 2]; 2], ..calm() };
-    assert_reported_at(&cluster.run(slow_links, 0).0, LIMIT);
+    let cluster = Cluster::with_schedule((0..30).map(|index| (100 * index * MS, N1, Action::Send)));
+    let slow_links = Conditions { latency: vec![vec![nanoseconds(300 * MS); 2]; 2], ..no_faults() };
+    assert_reported_at(&cluster.run(slow_links, 0).0, OUTAGE_LIMIT);
 }
 
 #[test]
 fn a_fault_lasts_until_a_late_message_arrives() {
     assert_waits_for_last_event(
         &Cluster::just_before_faults_end([Action::Send]),
-        &Conditions { late: 1_000, ..calm() },
+        &Conditions { late: 1_000, ..no_faults() },
     );
 }
 
 #[test]
 fn a_fault_lasts_until_a_duplicate_arrives() {
-    let conditions = Conditions { copies: 1_000, ..calm() };
+    let conditions = Conditions { copies: 1_000, ..no_faults() };
     assert_waits_for_last_event(&Cluster::just_before_faults_end([Action::Send]), &conditions);
 }
 
 #[test]
 fn a_fault_lasts_until_a_message_from_a_cut_link_arrives() {
-    let cut_while_in_flight = (FAULTS_END - TICK + MS / 10, N1, N2);
+    let cut_while_in_flight = (FAULTS_END - POLL_INTERVAL + MS / 10, N1, N2);
     let cluster = Cluster { cuts: vec![cut_while_in_flight], ..Cluster::just_before_faults_end([Action::Send]) };
-    assert_waits_for_last_event(&cluster, &calm());
+    assert_waits_for_last_event(&cluster, &no_faults());
 }
 
 #[test]
 fn a_fault_lasts_until_a_late_timer_fires() {
-    let conditions = Conditions { timers_late: 1_000, ..calm() };
+    let conditions = Conditions { timers_late: 1_000, ..no_faults() };
     assert_waits_for_last_event(&Cluster::just_before_faults_end([Action::SetTimer]), &conditions);
 }
 
 #[test]
 fn a_late_timer_that_was_cancelled_or_restarted_does_not_excuse_an_outage() {
     for action in [Action::CancelTimer, Action::SetTimer] {
-        let cluster = Cluster::doing([(FAULTS_END - TICK, N1, Action::SetTimer), (FAULTS_END + TICK, N1, action)]);
+        let cluster = Cluster::with_schedule([
+            (FAULTS_END - POLL_INTERVAL, N1, Action::SetTimer),
+            (FAULTS_END + POLL_INTERVAL, N1, action),
+        ]);
         for seed in 0..50 {
-            let (run, _) = cluster.run(Conditions { timers_late: 1_000, ..calm() }, seed);
-            assert_reported_at(&run, FAULTS_END + LIMIT);
+            let (run, _) = cluster.run(Conditions { timers_late: 1_000, ..no_faults() }, seed);
+            assert_reported_at(&run, FAULTS_END + OUTAGE_LIMIT);
         }
     }
 }
 
 #[test]
 fn a_fault_lasts_until_a_slow_node_finishes_its_batch() {
-    let conditions = Conditions { strikes: vec![(Kind::Slowed, nanoseconds(50 * MS))], ..calm() };
+    let conditions = Conditions { strikes: vec![(Kind::Slowed, nanoseconds(50 * MS))], ..no_faults() };
     assert_waits_for_last_event(&Cluster::just_before_faults_end([Action::Send; 50]), &conditions);
 }
 
 #[test]
 fn a_fault_lasts_until_a_slow_disk_finishes_its_sync() {
-    // This fault slows a disk down first. The faults end before it gets to cut the power.
+    // This fault starts by slowing a disk down. The fault phase ends before the power is cut.
     let cluster = Cluster { aims: vec![Aim::PowerCut], ..Cluster::just_before_faults_end([Action::SendAfterSync]) };
-    assert_waits_for_last_event(&cluster, &calm());
+    assert_waits_for_last_event(&cluster, &no_faults());
 }
 
 #[test]
 fn each_ballot_extends_the_limit_by_a_timeout() {
-    let cluster = Cluster::doing((1..=3).map(|round| (100 * round * MS, N1, Action::Prepare(round.into()))));
-    assert_reported_at(&cluster.run(calm(), 0).0, LIMIT + 3 * ELECTION_TIMEOUT);
+    let cluster = Cluster::with_schedule((1..=3).map(|round| (100 * round * MS, N1, Action::Prepare(round.into()))));
+    assert_reported_at(&cluster.run(no_faults(), 0).0, OUTAGE_LIMIT + 3 * ELECTION_TIMEOUT);
 }
 
 #[test]
 fn a_retransmitted_prepare_does_not_extend_the_limit() {
-    let (run, _) = Cluster::doing((1..=5).map(|nth| (100 * nth * MS, N1, Action::Prepare(1)))).run(calm(), 0);
-    assert_reported_at(&run, LIMIT + ELECTION_TIMEOUT);
+    let (run, _) =
+        Cluster::with_schedule((1..=5).map(|index| (100 * index * MS, N1, Action::Prepare(1)))).run(no_faults(), 0);
+    assert_reported_at(&run, OUTAGE_LIMIT + ELECTION_TIMEOUT);
     assert_eq!(run.counts.of(Kind::Opened), 5, "the public counter includes retransmissions");
 }
 
 #[test]
 fn two_candidates_in_one_raft_term_count_as_one_ballot() {
-    let cluster = Cluster::doing([N1, N2].map(|candidate| (100 * MS, candidate, Action::Prepare(1))));
-    assert_reported_at(&cluster.run(calm(), 0).0, LIMIT + ELECTION_TIMEOUT);
+    let cluster = Cluster::with_schedule([N1, N2].map(|candidate| (100 * MS, candidate, Action::Prepare(1))));
+    assert_reported_at(&cluster.run(no_faults(), 0).0, OUTAGE_LIMIT + ELECTION_TIMEOUT);
 }
 
 #[test]
 fn a_ballot_counts_only_if_it_is_still_in_use_after_the_fault() {
-    let lossy = Conditions { loss: 1, ..calm() };
-    let during = (100 * MS, N1, Action::Prepare(1));
-    let after = (FAULTS_END + 100 * MS, N1, Action::Prepare(1));
+    let lossy = Conditions { loss: 1, ..no_faults() };
+    let during_faults = (100 * MS, N1, Action::Prepare(1));
+    let after_faults = (FAULTS_END + 100 * MS, N1, Action::Prepare(1));
 
-    assert_reported_at(&Cluster::doing([during]).run(lossy.clone(), 0).0, FAULTS_END + LIMIT);
-    assert_reported_at(&Cluster::doing([during, after]).run(lossy, 0).0, FAULTS_END + LIMIT + ELECTION_TIMEOUT);
+    assert_reported_at(&Cluster::with_schedule([during_faults]).run(lossy.clone(), 0).0, FAULTS_END + OUTAGE_LIMIT);
+    assert_reported_at(
+        &Cluster::with_schedule([during_faults, after_faults]).run(lossy, 0).0,
+        FAULTS_END + OUTAGE_LIMIT + ELECTION_TIMEOUT,
+    );
 }
 
-/// Timers that adapt may take twice their setting, and twice as long again after each failed ballot.
+/// Adaptive timers may take twice their configured duration, and this doubles again after each failed ballot.
 #[test]
 fn the_end_of_a_backoff_does_not_shorten_the_limit() {
     let failed_ballot = (100 * MS, N1, Action::SetTimer);
     let election = (1_000 * MS, N1, Action::Lead);
-    let cluster = Cluster { adapts_timers: true, ..Cluster::doing([failed_ballot, election]) };
-    assert_reported_at(&cluster.run(calm(), 0).0, LIMIT + 6 * ELECTION_TIMEOUT);
+    let cluster = Cluster { adapts_timers: true, ..Cluster::with_schedule([failed_ballot, election]) };
+    assert_reported_at(&cluster.run(no_faults(), 0).0, OUTAGE_LIMIT + 6 * ELECTION_TIMEOUT);
 }
 
-/// Checks that the outage is measured from the last message or timer. Delays are random, so this considers only the
-/// seeds that delay this event well beyond the end of the faults.
+/// Asserts that the outage is measured from the last message or timer. Delays are random, so this only considers the
+/// seeds that delay that event well past the end of the faults.
 #[track_caller]
 fn assert_waits_for_last_event(cluster: &Cluster, conditions: &Conditions) {
     let runs = (0..50).map(|seed| cluster.run(conditions.clone(), seed));
-    let delayed: Vec<_> = runs.filter(|(_, last_event)| FAULTS_END + 10 * TICK < *last_event).collect();
+    let delayed_runs: Vec<_> = runs.filter(|(_, last_event)| *last_event > FAULTS_END + 10 * POLL_INTERVAL).collect();
 
-    assert!(!delayed.is_empty(), "no seed delayed an event for long enough");
-    for (run, last_event) in delayed {
-        assert_reported_at(&run, last_event + LIMIT);
+    assert!(!delayed_runs.is_empty(), "no seed delayed an event for long enough");
+    for (run, last_event) in delayed_runs {
+        assert_reported_at(&run, last_event + OUTAGE_LIMIT);
     }
 }
 
@@ -140,10 +147,14 @@ fn assert_waits_for_last_event(cluster: &Cluster, conditions: &Conditions) {
 fn assert_reported_at(run: &Run<Cluster>, expected: Duration) {
     let violation = run.violation.as_ref().expect("the cluster never decides").to_string();
     assert!(violation.contains("an outage"), "{violation}");
-    assert!(run.time.abs_diff(expected) <= 2 * TICK, "reported at {:?} instead of {expected:?}: {violation}", run.time);
+    assert!(
+        run.time.abs_diff(expected) <= 2 * POLL_INTERVAL,
+        "reported at {:?} instead of {expected:?}: {violation}",
+        run.time
+    );
 }
 
-fn calm() -> Conditions {
+fn no_faults() -> Conditions {
     Conditions { lasting: nanoseconds(FAULTS_END), ..Conditions::calm(2) }
 }
 
@@ -151,7 +162,7 @@ fn nanoseconds(time: Duration) -> u64 {
     time.as_nanos().try_into().expect("a short time")
 }
 
-/// Two [`Puppet`]s, with a schedule of what they do.
+/// A system of two [`Puppet`]s that follow a fixed schedule.
 struct Cluster {
     schedule: Schedule,
     cuts: Vec<(Duration, NodeId, NodeId)>,
@@ -160,7 +171,7 @@ struct Cluster {
 }
 
 impl Cluster {
-    fn doing(actions: impl IntoIterator<Item = (Duration, NodeId, Action)>) -> Self {
+    fn with_schedule(actions: impl IntoIterator<Item = (Duration, NodeId, Action)>) -> Self {
         Self {
             schedule: Schedule(actions.into_iter().collect()),
             cuts: Vec::new(),
@@ -170,12 +181,12 @@ impl Cluster {
     }
 
     fn just_before_faults_end(actions: impl IntoIterator<Item = Action>) -> Self {
-        Self::doing(actions.into_iter().map(|action| (FAULTS_END - TICK, N1, action)))
+        Self::with_schedule(actions.into_iter().map(|action| (FAULTS_END - POLL_INTERVAL, N1, action)))
     }
 
-    /// Also returns the last time at which a message arrived or a timer fired.
+    /// Runs the simulation. Also returns the last time at which a message arrived or a timer fired.
     fn run(&self, conditions: Conditions, seed: u64) -> (Run<Self>, Duration) {
-        let mut watch = LastEvent::default();
+        let mut watch = LastEventWatch::default();
         let run = simulate_under(self, conditions, seed, &mut watch);
         (run, watch.last_event)
     }
@@ -190,7 +201,7 @@ impl System for Cluster {
     }
 
     fn make(&self, _: NodeId) -> Puppet {
-        Puppet { leads: false }
+        Puppet { is_leader: false }
     }
 
     fn clock(&self, (): ()) -> RangeInclusive<Duration> {
@@ -222,14 +233,14 @@ impl System for Cluster {
     }
 }
 
-/// The actions that are still to come, each with its time and its node.
+/// The remaining actions, each with its time and the node that performs it.
 #[derive(Clone)]
 struct Schedule(Vec<(Duration, NodeId, Action)>);
 
 impl Load<Puppet> for Schedule {
     fn ask(&mut self, now: Duration, _: &World<Puppet>, requests: &mut Vec<(NodeId, Action)>) -> Option<Duration> {
         requests.extend(self.0.extract_if(.., |(at, ..)| *at <= now).map(|(_, node, action)| (node, action)));
-        Some(now + TICK)
+        Some(now + POLL_INTERVAL)
     }
 
     fn see(&mut self, _: Duration, _: &Happening<'_, Puppet>) {}
@@ -241,13 +252,14 @@ impl Load<Puppet> for Schedule {
     }
 }
 
+/// Records the last time at which a message arrived or a timer fired.
 #[derive(Default)]
-struct LastEvent {
+struct LastEventWatch {
     now: Duration,
     last_event: Duration,
 }
 
-impl Watch<Puppet> for LastEvent {
+impl Watch<Puppet> for LastEventWatch {
     fn see(&mut self, happening: Happening<'_, Puppet>) {
         if matches!(happening, Happening::Delivered(_) | Happening::Fired(..)) {
             self.last_event = self.now;
@@ -259,10 +271,10 @@ impl Watch<Puppet> for LastEvent {
     }
 }
 
-/// A process that does only what its requests tell it to do. All messages go to n2.
+/// A process that only performs the actions that it is asked to. It sends all its messages to n2.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct Puppet {
-    leads: bool,
+    is_leader: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -295,14 +307,14 @@ impl Process for Puppet {
             Action::SetTimer => out.set_timer(()),
             Action::CancelTimer => out.cancel_timer(()),
             Action::Lead => {
-                self.leads = true;
+                self.is_leader = true;
                 out.set_timer(());
             }
         }
     }
 
     fn wait(&self, (): ()) -> Option<Wait> {
-        Some(if self.leads { Wait::Contact } else { Wait::Ballot })
+        Some(if self.is_leader { Wait::Contact } else { Wait::Ballot })
     }
 
     fn replay(&mut self, _: u8) {}

@@ -1,5 +1,5 @@
-//! Tests of the world: the same seed gives the same bytes, an error says why a script cannot be replayed, fingerprints
-//! that are kept up to date are right, and scripts give their stored lines.
+//! Tests random runs and scripts in a `World`: determinism, partitions, timers, the errors for scripts that can't be
+//! replayed, traces, diagrams and golden scripts.
 
 use std::collections::BTreeSet;
 
@@ -15,62 +15,81 @@ fn quorums() -> Quorums {
     Quorums::majority(NodeSet::first(3)).expect("three nodes")
 }
 
-fn world() -> World<Replica<String>> {
+fn new_world() -> World<Replica<String>> {
     World::new(Setting::new(quorums()), |id| Replica::new(id, quorums()))
 }
 
 fn bounds() -> Bounds<Request<String>> {
     let propose = |id: u8, value: &str| (NodeId(id), Request::Propose(value.to_owned()));
     let requests = vec![propose(1, "a"), propose(2, "b"), (NodeId(3), Request::Learn)];
-    let (fires, duplicates, drops, crashes, cuts) = (9, 9, 9, 3, 30);
-    Bounds { fires, duplicates, drops, crashes, cuts, may_crash: NodeSet::first(3), ..Bounds::requests(requests) }
+    Bounds {
+        fires: 9,
+        duplicates: 9,
+        drops: 9,
+        crashes: 3,
+        cuts: 30,
+        may_crash: NodeSet::first(3),
+        ..Bounds::requests(requests)
+    }
 }
 
-/// The path, the trace and the last world of a run.
-fn run(seed: u64, bounds: &Bounds<Request<String>>) -> (Path, Vec<u8>, World<Replica<String>>) {
-    let (mut world, mut path) = (world(), Vec::new());
+/// Performs a random run, and returns its choices, its trace and the final world.
+fn random_run(seed: u64, bounds: &Bounds<Request<String>>) -> (Path, Vec<u8>, World<Replica<String>>) {
+    let mut world = new_world();
+    let mut path = Vec::new();
     let mut trace = Trace::new(Vec::new(), NodeSet::first(3));
+
     let tally = Random::new(seed).run(&mut world, bounds, &Invariant::ALL, 300, &mut path, &mut trace);
     assert_eq!((tally.violated, tally.steps), (None, path.len()));
     (path, trace.finish().expect("writing to memory"), world)
 }
 
 #[test]
-fn the_same_seed_is_the_same_run_to_the_byte() {
+fn same_seed_produces_an_identical_run() {
     for seed in 0..50 {
-        let (one, two) = (run(seed, &bounds()), run(seed, &bounds()));
-        assert!(one == two && one.2.fingerprint() == two.2.fingerprint(), "seed {seed}");
+        let first = random_run(seed, &bounds());
+        let second = random_run(seed, &bounds());
+        assert!(first == second && first.2.fingerprint() == second.2.fingerprint(), "seed {seed}");
     }
-    assert_ne!(run(1, &bounds()).0, run(2, &bounds()).0, "seeds differ");
+    assert_ne!(random_run(1, &bounds()).0, random_run(2, &bounds()).0, "seeds differ");
 }
 
 #[test]
-fn partitions_have_every_shape_and_end() {
-    let (mut sizes, mut healed) = (BTreeSet::new(), 0);
+fn partitions_vary_in_shape_and_heal() {
+    let mut cut_link_counts = BTreeSet::new();
+    let mut heal_count = 0;
     for seed in 0..200 {
-        let (path, _, world) = run(seed, &bounds());
-        healed += path.iter().filter(|choice| matches!(choice, Choice::Heal(..))).count();
-        sizes.insert(world.cut_links().len());
-        let (path, ..) = run(seed, &Bounds { cuts: 0, ..bounds() });
+        let (path, _, world) = random_run(seed, &bounds());
+        heal_count += path.iter().filter(|choice| matches!(choice, Choice::Heal(..))).count();
+        cut_link_counts.insert(world.cut_links().len());
+
+        let (path, ..) = random_run(seed, &Bounds { cuts: 0, ..bounds() });
         assert!(path.iter().all(|choice| !matches!(choice, Choice::Cut(..))), "no link is cut beyond the bounds");
     }
-    assert!(sizes.is_superset(&BTreeSet::from([0, 1, 2, 4])), "one link, one direction of a node, a node: {sizes:?}");
-    assert!(0 < healed, "links work again: {healed}");
+
+    assert!(
+        cut_link_counts.is_superset(&BTreeSet::from([0, 1, 2, 4])),
+        "one link, one direction of a node, a node: {cut_link_counts:?}"
+    );
+    assert!(heal_count > 0, "links work again: {heal_count}");
 }
 
 #[test]
-fn timers_fire_in_every_run_of_a_protocol_that_needs_them() {
+fn ticking_makes_timers_fire_in_most_runs() {
     let bounds = Bounds { fires: 9, ..Bounds::requests(bounds().requests) };
-    let fires = |mut random: Random| random.run(&mut world(), &bounds, &[], 1_000, &mut Vec::new(), &mut ()).fired;
-    let silent = (0..100).filter(|seed| fires(Random::new(*seed)) == 0).count();
-    assert!((30..70).contains(&silent), "half of the seeds switch it off: {silent}");
-    let quick = (0..100).filter(|seed| fires(Random::new(*seed).ticking()) == 0).count();
-    assert!(quick < 30, "some runs end before a timer fires: {quick}");
+    let count_fired =
+        |mut random: Random| random.run(&mut new_world(), &bounds, &[], 1_000, &mut Vec::new(), &mut ()).fired;
+
+    let runs_without_timers = (0..100).filter(|seed| count_fired(Random::new(*seed)) == 0).count();
+    assert!((30..70).contains(&runs_without_timers), "half of the seeds switch it off: {runs_without_timers}");
+
+    let ticking_runs_without_timers = (0..100).filter(|seed| count_fired(Random::new(*seed).ticking()) == 0).count();
+    assert!(ticking_runs_without_timers < 30, "some runs end before a timer fires: {ticking_runs_without_timers}");
 }
 
 #[test]
-fn a_script_that_cannot_be_replayed_gives_its_reason() {
-    let head = "protocol basic\nnodes 3\n";
+fn replay_errors_explain_what_is_wrong() {
+    let header = "protocol basic\nnodes 3\n";
     for (commands, expected) in [
         ("deliver 0", "there is no message 0: no messages are in flight"),
         ("deliver n1 n2 Prepare", "no message is in flight from n1 to n2"),
@@ -94,14 +113,14 @@ fn a_script_that_cannot_be_replayed_gives_its_reason() {
         ("request n1 propose a\nsync n1\ncrash n2\ndeliver n1 n2 Prepare", "n2 is down"),
         ("expect Agreement\nrequest n1 propose a\nstabilize", "expects a violation of Agreement"),
     ] {
-        let script = Script::parse(&format!("{head}{commands}\n")).expect("the script can be read");
-        let error = script.replay(world(), &mut ()).expect_err(commands).to_string();
+        let script = Script::parse(&format!("{header}{commands}\n")).expect("the script can be read");
+        let error = script.replay(new_world(), &mut ()).expect_err(commands).to_string();
         assert!(error.contains(expected), "{commands:?} says {error:?}, not {expected:?}");
     }
 }
 
 #[test]
-fn a_sync_is_recommended_only_if_it_would_send_the_missing_message() {
+fn sync_is_suggested_only_if_it_would_send_the_missing_message() {
     for (commands, expected) in [
         (
             "deliver n1 n2 Prepare",
@@ -123,29 +142,41 @@ fn a_sync_is_recommended_only_if_it_would_send_the_missing_message() {
         ),
     ] {
         let script = Script::parse(&format!("protocol basic\nnodes 3\nrequest n1 propose a\n{commands}\n"));
-        let error = script.expect("the script can be read").replay(world(), &mut ()).expect_err(commands);
+        let error = script.expect("the script can be read").replay(new_world(), &mut ()).expect_err(commands);
         assert_eq!(error.what, expected);
     }
 }
 
 #[test]
-fn a_trace_says_what_its_quorums_are() {
-    let meta = |quorums: Result<Quorums, _>| {
+fn trace_lists_quorums_unless_they_are_majorities() {
+    let trace_header = |quorums: Result<Quorums, _>| {
         let trace = Trace::with_quorums(Vec::new(), &quorums.expect("quorums that meet"));
         String::from_utf8(trace.finish().expect("writing to memory")).expect("JSON is text")
     };
-    let plain = Trace::new(Vec::new(), NodeSet::first(3)).finish().expect("writing to memory");
-    assert_eq!(meta(Quorums::majority(NodeSet::first(3))).as_bytes(), plain, "majorities are not listed");
-    let flexible = meta(Quorums::flexible(NodeSet::first(3), 3, 1));
-    assert!(flexible.contains(r#""quorums1":[["n1","n2","n3"]],"quorums2":[["n1"],["n2"],["n3"]]"#), "{flexible}");
+
+    let default_header = Trace::new(Vec::new(), NodeSet::first(3)).finish().expect("writing to memory");
+    assert_eq!(
+        trace_header(Quorums::majority(NodeSet::first(3))).as_bytes(),
+        default_header,
+        "majorities are not listed"
+    );
+
+    let flexible_header = trace_header(Quorums::flexible(NodeSet::first(3), 3, 1));
+    assert!(
+        flexible_header.contains(r#""quorums1":[["n1","n2","n3"]],"quorums2":[["n1"],["n2"],["n3"]]"#),
+        "{flexible_header}"
+    );
 }
 
 #[test]
-fn diagrams_draw_what_arrives() {
+fn diagram_shows_only_delivered_messages() {
     let script = "protocol basic\nnodes 3\nrequest n3 learn\nsync n3\ndeliver 0\ncrash n2\nsync n1\n\
                   deliver n3 n3 Prepare\ncrash n3";
     let mut diagram = Diagram::new(NodeSet::first(3), false);
-    Script::parse(script).and_then(|script| script.replay(world(), &mut diagram)).expect("the script can be replayed");
+    Script::parse(script)
+        .and_then(|script| script.replay(new_world(), &mut diagram))
+        .expect("the script can be replayed");
+
     let expected = [
         " n1      n2      n3",
         " │       │       ?            request to n3: learn",
@@ -159,11 +190,12 @@ fn diagrams_draw_what_arrives() {
     assert_eq!(diagram.text(), expected.join("\n") + "\n");
 }
 
-/// Runs with cut links. `UPDATE_GOLDEN=1 cargo test -p paxos-sim` writes the lines again. Check the difference before
-/// you commit it.
+/// Replays the golden scripts, which cover runs with cut links. `UPDATE_GOLDEN=1 cargo test -p paxos-sim` regenerates
+/// their output. Review the diff before you commit it.
 #[test]
-fn scripts_give_their_stored_lines() {
-    let folder = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/scripts");
-    let count = golden(folder, |header| World::new(header.setting(), |id| Replica::<String>::new(id, header.quorums)));
-    assert!(3 <= count, "there are scripts: {count}");
+fn golden_scripts_match_their_stored_output() {
+    let directory = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/scripts");
+    let count =
+        golden(directory, |header| World::new(header.setting(), |id| Replica::<String>::new(id, header.quorums)));
+    assert!(count >= 3, "there are scripts: {count}");
 }

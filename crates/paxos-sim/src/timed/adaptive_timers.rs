@@ -1,0 +1,55 @@
+//! Adapts timers to slow links and disks, using the same rules as a real node.
+
+use std::{ops::RangeInclusive, time::Duration};
+
+use paxos_process::{Delay, Pace, Process};
+
+use super::{System, agenda::Time, engine::Engine};
+
+impl<S: System + ?Sized> Engine<'_, S> {
+    /// The range of durations for a timer that is being set now.
+    pub(super) fn timer_range(
+        &mut self,
+        position: usize,
+        timer: <S::Process as Process>::Timer,
+    ) -> RangeInclusive<Duration> {
+        let id = self.nodes[position].id;
+        let configured = self.system.clock_of(id, timer);
+        if !self.system.measures_delays() {
+            return configured;
+        }
+
+        self.measure_peer_delays(position);
+        let node = &mut self.nodes[position];
+        let process = self.world.process(id);
+        let now = Duration::from_nanos(self.now);
+        let is_quorum = |nodes| process.is_quorum(nodes);
+        let silence_range = process.awaited(timer).map(|awaited| node.silence.length(awaited, now, configured.clone()));
+        let pace_range = process.wait(timer).map(|wait| node.pace.length(id, wait, &is_quorum, configured.clone()));
+        silence_range.into_iter().chain(pace_range).fold(configured, Pace::longer)
+    }
+
+    /// Updates a node's measurements of its peers' delays. Pings aren't simulated as messages. Instead, the node is
+    /// given the minimum delay of each working link, starting at the time when its first two pings would have returned.
+    /// It therefore notices later changes sooner than a real node would.
+    fn measure_peer_delays(&mut self, from: usize) {
+        for to in (0..self.nodes.len()).filter(|to| *to != from) {
+            let peer = self.nodes[to].id;
+            let sync_time = self.nodes[to].pace.sync();
+            let delay = self
+                .replies_to_pings(from, to)
+                .then(|| Delay::new(Duration::from_nanos(self.round_trip(from, to)), sync_time));
+            self.nodes[from].pace.measured(peer, delay);
+        }
+    }
+
+    /// Whether node `to` replies to pings from node `from`.
+    pub(super) fn replies_to_pings(&self, from: usize, to: usize) -> bool {
+        let is_cut = self.links.is_cut(from, to, self.now) || self.links.is_cut(to, from, self.now);
+        self.world.is_up(self.nodes[to].id) && !is_cut && self.round_trip(from, to) <= self.now / 2
+    }
+
+    fn round_trip(&self, from: usize, to: usize) -> Time {
+        self.conditions.latency[from][to].saturating_add(self.conditions.latency[to][from])
+    }
+}
