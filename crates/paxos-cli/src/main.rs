@@ -13,8 +13,8 @@ fn main() -> ExitCode {
         paxos_quick::version::set_commit(commit);
     }
     #[cfg(feature = "etcd")]
-    let etcd = paxos_quick::EtcdCode::Linked(paxos_etcd::run);
+    let etcd = paxos_quick::EtcdLocation::Linked(paxos_etcd::run);
     #[cfg(not(feature = "etcd"))]
-    let etcd = paxos_quick::EtcdCode::OtherProgram;
+    let etcd = paxos_quick::EtcdLocation::SeparateProgram;
     paxos_quick::run_with_labs_and_etcd(&paxos_lenses::LABORATORY, paxos_course::run, etcd)
 }

@@ -1,13 +1,13 @@
-//! Cargo, which builds the other programs of this project when a user needs them for the first time.
+//! Runs cargo, which builds the project's other programs the first time a user needs them.
 
 use std::{env, path::PathBuf, process::Command};
 
 use serde_json::Value;
 
-/// The cargo that has started this program, or else the one that the system finds.
+/// Returns a command that runs the cargo that started this program, or otherwise the one on the `PATH`.
 ///
-/// It does not inherit the variables that describe the package of this program. Otherwise cargo would build ring again,
-/// and all crates that use it, whenever a user also starts cargo directly.
+/// The command doesn't inherit the environment variables that describe this program's package. If it did, `ring` and
+/// every crate that depends on it would be rebuilt whenever the user also ran cargo directly.
 #[must_use]
 pub fn cargo() -> Command {
     let mut cargo = Command::new(env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
@@ -18,11 +18,12 @@ pub fn cargo() -> Command {
     cargo
 }
 
-/// The program that cargo has built, from its messages in JSON. The settings of cargo can change its folder.
+/// Extracts the path of the built executable from cargo's JSON messages. The path can't be hard-coded, because cargo's
+/// configuration can change the target directory.
 #[must_use]
-pub fn executable(messages: &str) -> Option<PathBuf> {
-    let built = |line| Some(serde_json::from_str::<Value>(line).ok()?.get("executable")?.as_str()?.into());
-    messages.lines().rev().find_map(built)
+pub fn built_executable(messages: &str) -> Option<PathBuf> {
+    let executable_in = |line| Some(serde_json::from_str::<Value>(line).ok()?.get("executable")?.as_str()?.into());
+    messages.lines().rev().find_map(executable_in)
 }
 
 #[cfg(test)]
@@ -30,10 +31,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn cargo_names_the_program() {
+    fn finds_the_executable_in_cargo_messages() {
         let messages = "{\"reason\":\"compiler-artifact\",\"executable\":null}\n{\"executable\":\"/labs/target/x/vote\"}\n\
                         {\"reason\":\"build-finished\",\"success\":true}\n";
-        assert_eq!(executable(messages), Some(PathBuf::from("/labs/target/x/vote")));
-        assert_eq!(executable("no JSON"), None);
+
+        assert_eq!(built_executable(messages), Some(PathBuf::from("/labs/target/x/vote")));
+        assert_eq!(built_executable("no JSON"), None);
     }
 }

@@ -1,4 +1,4 @@
-//! The checks at the end of a run with real nodes, and their verdict.
+//! Collects the results of the checks at the end of a run on real nodes, and turns them into a verdict.
 
 use std::fmt::Display;
 
@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use crate::output::UNDECIDED;
 
-/// A number followed by its noun, such as `1 run`, `2 crashes` or `0 retries`.
+/// Formats a count with the singular or plural form of `noun`, such as `1 run`, `2 crashes` or `0 retries`.
 #[must_use]
 pub fn counted(count: impl Display, noun: &str) -> String {
     let count = count.to_string();
@@ -19,87 +19,99 @@ pub fn counted(count: impl Display, noun: &str) -> String {
     }
 }
 
-/// The results of all checks of a run.
+/// The results of all the checks on one run.
 #[derive(Default)]
 pub struct Checks {
-    /// Whether each check has passed, and its text. `None` if the history was too hard to check.
-    answers: Vec<(Option<bool>, String)>,
-    /// The reasons why checks failed. A reason can have several lines.
-    pub why: Vec<String>,
+    /// Each check's outcome and description. The outcome is `None` if the history was too hard to check.
+    results: Vec<(Option<bool>, String)>,
+    /// Explanations of the checks that didn't pass. Each one can span several lines.
+    pub reasons: Vec<String>,
 }
 
 impl Checks {
-    /// Adds the result of a check.
-    pub fn add(&mut self, held: bool, text: impl Into<String>) {
-        self.answers.push((Some(held), text.into()));
+    /// Records the result of a check.
+    pub fn add(&mut self, passed: bool, description: impl Into<String>) {
+        self.results.push((Some(passed), description.into()));
     }
 
-    /// Checks that a client history is linearizable.
+    /// Checks that a client history is linearizable and records the result.
     pub fn check_history(&mut self, history: &[Call]) {
         use paxos_judge::Verdict::{Linearizable, Undecided};
-        let judged = judge(history).map_err(|error| error.to_string());
-        let (held, checked) = match &judged {
+
+        let result = judge(history).map_err(|error| error.to_string());
+        let (passed, details) = match &result {
             Ok(Linearizable { calls, keys }) => {
                 (Some(true), format!(" ({} on {})", counted(calls, "operation"), counted(keys, "key")))
             }
             Ok(Undecided { .. }) => (None, " (undecided: too hard to check)".to_owned()),
             _ => (Some(false), String::new()),
         };
-        if held != Some(true) {
-            self.why.push(judged.map_or_else(|error| error, |verdict| verdict.to_string()));
+
+        if passed != Some(true) {
+            self.reasons.push(result.map_or_else(|error| error, |verdict| verdict.to_string()));
         }
-        self.answers.push((held, format!("the client history is linearizable{checked}")));
+        self.results.push((passed, format!("the client history is linearizable{details}")));
     }
 
-    /// The exit code: 0 if all checks have passed, 1 if one has failed, or 3 if the history was too hard to check.
+    /// Returns the exit code: 0 if all checks passed, 1 if any failed, or 3 if the history was too hard to check.
     #[must_use]
-    pub fn code(&self) -> u8 {
-        let some = |held| self.answers.iter().any(|answer| answer.0 == held);
-        match (some(Some(false)), some(None)) {
+    pub fn exit_code(&self) -> u8 {
+        let any_failed = self.results.iter().any(|(passed, _)| *passed == Some(false));
+        let any_undecided = self.results.iter().any(|(passed, _)| passed.is_none());
+        match (any_failed, any_undecided) {
             (true, _) => 1,
             (false, true) => UNDECIDED,
             (false, false) => 0,
         }
     }
 
-    /// The verdict as a word.
+    /// Returns the overall verdict as a single word.
     #[must_use]
-    pub fn word(&self) -> &'static str {
-        match self.code() {
+    pub fn verdict(&self) -> &'static str {
+        match self.exit_code() {
             0 => "held",
             UNDECIDED => "undecided",
             _ => "VIOLATED",
         }
     }
 
-    /// Each check as a line of text.
+    /// Formats each check as a line of text.
     pub fn lines(&self) -> impl Iterator<Item = String> {
-        let word = |held: Option<bool>| match held {
+        let label = |passed: Option<bool>| match passed {
             Some(true) => "yes",
             Some(false) => "NO",
             None => "?",
         };
-        self.answers.iter().map(move |(held, text)| format!("  {:<3}  {text}", word(*held)))
+        self.results.iter().map(move |(passed, description)| format!("  {:<3}  {description}", label(*passed)))
     }
 
-    /// Each check as a JSON object.
+    /// Formats each check as a JSON object.
     #[must_use]
     pub fn to_json(&self) -> Vec<Value> {
-        self.answers.iter().map(|(held, text)| json!({ "check": text, "held": *held == Some(true) })).collect()
+        self.results
+            .iter()
+            .map(|(passed, description)| json!({ "check": description, "held": *passed == Some(true) }))
+            .collect()
     }
 
-    /// Tests a verdict: exactly the checks with these words in their texts must not have passed.
+    /// Asserts that exactly the expected checks didn't pass. Each item of `expected` is part of one check's
+    /// description, in the order in which the checks were added. Used by tests.
     ///
     /// # Panics
     ///
-    /// If other checks have failed, or one of these has passed.
+    /// If another check didn't pass, or if one of the expected checks did.
     #[track_caller]
-    pub fn must_fail(&self, words: &[&str]) {
-        let failed = self.answers.iter().filter(|(held, _)| *held != Some(true)).map(|(_, text)| text.as_str());
+    pub fn assert_failures(&self, expected: &[&str]) {
+        let failed = self
+            .results
+            .iter()
+            .filter(|(passed, _)| *passed != Some(true))
+            .map(|(_, description)| description.as_str());
         let failed: Vec<&str> = failed.collect();
-        let are_expected = failed.iter().zip(words).all(|(text, words)| text.contains(words));
-        assert!(failed.len() == words.len() && are_expected, "the failed checks are {failed:?}, not {words:?}");
-        assert_eq!(self.code(), u8::from(!words.is_empty()));
+        let all_match = failed.iter().zip(expected).all(|(description, fragment)| description.contains(fragment));
+
+        assert!(failed.len() == expected.len() && all_match, "the failed checks are {failed:?}, not {expected:?}");
+        assert_eq!(self.exit_code(), u8::from(!expected.is_empty()));
     }
 }
 
@@ -115,8 +127,8 @@ mod tests {
 
     #[test]
     fn an_undecided_check_is_not_shown_as_failed() {
-        let answers = [Some(true), Some(false), None].map(|held| (held, "check".to_owned())).to_vec();
-        let lines: Vec<String> = Checks { answers, why: Vec::new() }.lines().collect();
+        let results = [Some(true), Some(false), None].map(|passed| (passed, "check".to_owned())).to_vec();
+        let lines: Vec<String> = Checks { results, reasons: Vec::new() }.lines().collect();
         assert_eq!(lines, ["  yes  check", "  NO   check", "  ?    check"]);
     }
 }

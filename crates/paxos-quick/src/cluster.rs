@@ -1,4 +1,5 @@
-//! `paxos cluster`: runs a cluster of node processes on this machine. The cluster itself is in `paxos_server::cluster`.
+//! `paxos cluster`: runs a cluster of node processes on this machine. This file validates the options and reports what
+//! happens to the nodes, while `paxos_server::cluster` manages the processes.
 
 use std::{net::SocketAddr, path::PathBuf, process::ExitCode};
 
@@ -32,8 +33,8 @@ pub(crate) mod etcd;
 /// With TLS, all nodes share one certificate, which must be valid for 127.0.0.1. The TLS options are saved in
 /// cluster.toml.
 #[derive(Default, clap::Args)]
-// The environment usually has the certificate of a client.
-#[command(after_help = EXAMPLES, mut_args(|option| option.env(None::<&str>)))]
+// Ignore environment variables, because they usually specify a client's certificate.
+#[command(after_help = EXAMPLES_HELP, mut_args(|option| option.env(None::<&str>)))]
 pub(crate) struct Cluster {
     /// Number of nodes in a new cluster [default: 3]
     #[arg(long, value_parser = clap::value_parser!(u8).range(1..=i64::from(MAX_NODES)))]
@@ -73,10 +74,10 @@ pub(crate) struct Cluster {
     tls: NodeFlags,
     /// For the command `etcd`.
     #[arg(skip)]
-    pub(crate) etcd: Option<etcd::Nodes>,
+    pub(crate) etcd: Option<etcd::NodeSettings>,
 }
 
-const EXAMPLES: &str = "Examples:
+const EXAMPLES_HELP: &str = "Examples:
   cargo paxos cluster                                 run three nodes in ./paxos-cluster
   cargo paxos kv put colour blue                      write a value, from another terminal
   kill -9 PID                                         kill a node (the output shows its PID):
@@ -96,87 +97,107 @@ const EXAMPLES: &str = "Examples:
 Exit code: 0 stopped on request; 2 invalid arguments; 4 the command failed.";
 
 impl Cluster {
+    /// Creates or opens the cluster and runs its nodes until the command is interrupted.
     pub(crate) fn run(self) -> anyhow::Result<ExitCode> {
-        // All options are checked before anything is written, so that a refused command leaves nothing behind.
+        // Validate all options before writing anything, so that a rejected command leaves no files behind.
         let existing = LocalCluster::exists(&self.data).then(|| LocalCluster::open(&self.data)).transpose()?;
         existing.iter().try_for_each(LocalCluster::check_data)?;
-        self.check(existing.as_ref()).map_err(invalid)?;
-        let (protocol, nodes) = (self.protocol.unwrap_or_default(), self.nodes.unwrap_or(3));
+        self.check_options(existing.as_ref()).map_err(invalid)?;
+        let protocol = self.protocol.unwrap_or_default();
+        let node_count = self.nodes.unwrap_or(3);
         let rule = self.quorums.unwrap_or(protocol.quorums());
         protocol.entry().allows(rule).map_err(invalid)?;
+
         let is_new = existing.is_none();
         if is_new {
-            rule.of(NodeSet::first(nodes))
+            rule.of(NodeSet::first(node_count))
                 .map_err(|problem| invalid(format_args!("cannot use --quorums '{rule}': {problem}")))?;
-            self.port.map_or(Ok(()), |port| LocalCluster::check_ports(nodes, port))?;
+            if let Some(port) = self.port {
+                LocalCluster::check_ports(node_count, port)?;
+            }
         }
-        let tls = self.certificates(existing.as_ref()).map_err(invalid)?;
-        let program = self.etcd.as_ref().map_or(Ok(None), |etcd| etcd.prepare(existing.as_ref(), nodes))?;
+        let tls = self.tls_settings(existing.as_ref()).map_err(invalid)?;
+        let program = self.etcd.as_ref().map_or(Ok(None), |etcd| etcd.prepare(existing.as_ref(), node_count))?;
+
+        // Open or create the cluster, and save its options.
         let events = Events::with_signals(self.stop_with_stdin)?;
         let _lock = LocalCluster::lock(&self.data)?;
         let mut cluster = match existing {
             Some(cluster) => cluster,
-            None => LocalCluster::create_for(self.machine(), &self.data, protocol, rule, nodes, self.port)?,
+            None => LocalCluster::create_for(self.machine_name(), &self.data, protocol, rule, node_count, self.port)?,
         };
         cluster.find_later_members()?;
-        let options = [(self.metrics, "--metrics=127.0.0.1:0"), (self.thrifty, "--thrifty"), (self.leases, "--leases")];
-        cluster.options = options.into_iter().filter(|(set, _)| *set).map(|(_, option)| option.to_owned()).collect();
-        cluster.options.extend(self.etcd.iter().flat_map(etcd::Nodes::options));
+        let flags = [(self.metrics, "--metrics=127.0.0.1:0"), (self.thrifty, "--thrifty"), (self.leases, "--leases")];
+        cluster.options = flags.into_iter().filter(|(is_set, _)| *is_set).map(|(_, flag)| flag.to_owned()).collect();
+        cluster.options.extend(self.etcd.iter().flat_map(etcd::NodeSettings::node_options));
         cluster.store_options()?;
-        tls.map_or(Ok(()), |tls| cluster.store_tls(tls))?;
+        if let Some(tls) = tls {
+            cluster.store_tls(tls)?;
+        }
         if let Some(directory) = &self.record {
             std::fs::create_dir_all(directory).with_context(|| format!("cannot create {}", directory.display()))?;
         }
         cluster.record.clone_from(&self.record);
-        self.introduce(&cluster, is_new);
+
+        // Run the nodes, restarting any that fail.
+        self.print_introduction(&cluster, is_new);
         let mut supervisor = Supervisor::new(cluster, events)?;
         supervisor.program = program.unwrap_or(supervisor.program);
-        supervisor.subcommand = self.etcd.as_ref().and_then(|etcd| etcd.code.is_linked().then_some("etcd"));
+        supervisor.subcommand = self.etcd.as_ref().and_then(|etcd| etcd.location.is_linked().then_some("etcd"));
         let mut nodes = Restarter::start(supervisor)?;
         loop {
             match nodes.next_event()? {
                 NodeEvent::Interrupted => break,
-                event => self.report(&event, &nodes.supervisor),
+                event => self.report_event(&event, &nodes.supervisor),
             }
         }
-        let unstopped = nodes.stop();
-        for (node, why) in &unstopped.failed {
-            self.tell("failed", json!({ "node": node.to_string(), "why": why }), &format!("{node} has failed: {why}"));
+
+        // Shut down.
+        let shutdown = nodes.stop();
+        for (node, reason) in &shutdown.failed {
+            self.print_event(
+                "failed",
+                json!({ "node": node.to_string(), "why": reason }),
+                &format!("{node} has failed: {reason}"),
+            );
         }
-        let killed: Vec<_> = unstopped.killed.iter().map(NodeId::to_string).collect();
-        let text = if !unstopped.failed.is_empty() {
+        let killed: Vec<_> = shutdown.killed.iter().map(NodeId::to_string).collect();
+        let text = if !shutdown.failed.is_empty() {
             "All nodes have stopped, but some of them failed. Check their logs before you start the cluster again."
         } else if killed.is_empty() {
             "All nodes have stopped."
         } else {
             "All nodes have stopped. Some did not stop in time and were killed, but no data was lost."
         };
-        self.tell("stopped", json!({ "killed": killed }), text);
+        self.print_event("stopped", json!({ "killed": killed }), text);
         Ok(ExitCode::SUCCESS)
     }
 
-    /// The certificates of the flags and of `cluster.toml`. The nodes of `etcd` can be another program, and check their
-    /// own.
-    fn certificates(&self, existing: Option<&LocalCluster>) -> std::io::Result<Option<Tls>> {
+    /// Reads the TLS settings from the flags and from `cluster.toml`. The file is ignored for `paxos etcd`, whose nodes
+    /// may be a separate program and check their own certificates.
+    fn tls_settings(&self, existing: Option<&LocalCluster>) -> std::io::Result<Option<Tls>> {
         let key = existing.filter(|_| self.etcd.is_none()).and_then(|cluster| cluster.config().key);
-        let written = key.as_ref().and_then(Key::tls).map(Tls::options);
-        if written.is_some_and(|options| options.allow_plaintext) {
+        let saved_options = key.as_ref().and_then(Key::tls).map(Tls::options);
+        if saved_options.is_some_and(|options| options.allow_plaintext) {
             crate::output::on_stderr(
                 "warning: the nodes accept connections without TLS until you remove allow-plaintext from cluster.toml",
             );
         }
-        self.tls.read(written)
+        self.tls.read(saved_options)
     }
 
-    /// The name of the state machine, if it is not the key-value store.
-    fn machine(&self) -> Option<&'static str> {
+    /// Returns the name of the state machine, or `None` for the key-value store.
+    fn machine_name(&self) -> Option<&'static str> {
         self.etcd.as_ref().map(|_| paxos_server::etcd::MACHINE)
     }
 
-    /// Checks that all options can be used. `existing` is the cluster in the directory, if there is one. The error is
-    /// for the user.
-    fn check(&self, existing: Option<&LocalCluster>) -> Result<(), String> {
-        existing.map_or(Ok(()), |cluster| self.check_unchanged(cluster))?;
+    /// Checks that the options are compatible with each other and with the `existing` cluster, if there is one. The
+    /// error is a message for the user.
+    fn check_options(&self, existing: Option<&LocalCluster>) -> Result<(), String> {
+        if let Some(cluster) = existing {
+            self.check_unchanged(cluster)?;
+        }
+
         let protocol = existing.map_or(self.protocol.unwrap_or_default(), |cluster| cluster.protocol);
         let conflict = if self.record.as_deref().is_some_and(|directory| directory.exists() && !directory.is_dir()) {
             "--record requires a directory, but this path is a file"
@@ -193,80 +214,95 @@ impl Cluster {
         Err(conflict.to_owned())
     }
 
-    /// Checks that no option would change an existing cluster. The error is for the user.
+    /// Checks that no option would change an existing cluster. The error is a message for the user.
     fn check_unchanged(&self, cluster: &LocalCluster) -> Result<(), String> {
-        let (size, protocol, rule) = (cluster.members.len(), cluster.protocol, cluster.rule);
-        let other = "or use another directory for --cluster";
-        let first = cluster.quorums().map_or(size, |first| first.members().len());
-        let change = if cluster.machine.as_deref() != self.machine() {
-            let start = match cluster.machine.as_deref() {
+        let size = cluster.members.len();
+        let protocol = cluster.protocol;
+        let rule = cluster.rule;
+        let alternative = "or use another directory for --cluster";
+        let initial_size = cluster.quorums().map_or(size, |quorums| quorums.members().len());
+
+        let problem = if cluster.machine.as_deref() != self.machine_name() {
+            let mismatch = match cluster.machine.as_deref() {
                 None => format!("is a key-value store\nhelp: start it with `{} cluster` if it is stopped", called()),
                 Some(paxos_server::etcd::MACHINE) => {
                     format!("serves the etcd API\nhelp: start it with `{} etcd` if it is stopped", called())
                 }
                 Some(machine) => format!("runs the state machine {machine}\nhelp: start it with its own program"),
             };
-            format!("{start}, {other}")
-        } else if self.nodes.is_some_and(|nodes| ![size, first].contains(&usize::from(nodes))) {
-            let members = if protocol.has_leader() {
+            format!("{mismatch}, {alternative}")
+        } else if self.nodes.is_some_and(|nodes| ![size, initial_size].contains(&usize::from(nodes))) {
+            let members_hint = if protocol.has_leader() {
                 format!("\nhelp: to add or remove nodes, use `{} members` while the cluster is running", called())
             } else {
                 format!("\nnote: {} doesn't support membership changes", protocol.title())
             };
-            format!("already has {}\nhelp: omit --nodes, {other}{members}", counted(size, "node"))
-        } else if self.protocol.is_some_and(|wanted| wanted != protocol) {
-            let uses = format!("uses --protocol {}", protocol.name());
-            format!("{uses}, and other protocols can't read its data\nhelp: omit --protocol, {other}")
-        } else if self.quorums.is_some_and(|wanted| wanted != rule) {
-            format!("was created with the quorum rule `{rule}`\nhelp: omit --quorums, {other}")
+            format!("already has {}\nhelp: omit --nodes, {alternative}{members_hint}", counted(size, "node"))
+        } else if self.protocol.is_some_and(|requested| requested != protocol) {
+            let current_protocol = format!("uses --protocol {}", protocol.name());
+            format!("{current_protocol}, and other protocols can't read its data\nhelp: omit --protocol, {alternative}")
+        } else if self.quorums.is_some_and(|requested| requested != rule) {
+            format!("was created with the quorum rule `{rule}`\nhelp: omit --quorums, {alternative}")
         } else if self.port.is_some() {
             "already has its ports\nhelp: omit --port, or change the addresses in cluster.toml".to_owned()
         } else {
             return Ok(());
         };
-        Err(format!("the cluster in {} {change}", self.data.display()))
+        Err(format!("the cluster in {} {problem}", self.data.display()))
     }
 
-    fn introduce(&self, cluster: &LocalCluster, is_new: bool) {
-        // A path that is not UTF-8 cannot be in JSON, so its other bytes are replaced.
-        let (directory, protocol) = (cluster.directory.display().to_string(), cluster.protocol);
+    /// Prints a description of the cluster that is about to start, and a command to try.
+    fn print_introduction(&self, cluster: &LocalCluster, is_new: bool) {
+        // JSON can't represent a path that isn't valid UTF-8, so `display` replaces any invalid bytes.
+        let directory = cluster.directory.display().to_string();
+        let protocol = cluster.protocol;
         let addresses: Vec<_> = cluster.members.values().map(SocketAddr::to_string).collect();
+
         let kind = if is_new { "a new cluster" } else { "the cluster" };
-        let status = || format!("{} kv status --cluster {}", called(), quoted(&directory));
-        let next = self.etcd.as_ref().map_or_else(status, |etcd| etcd.first_command(cluster));
-        let (count, title) = (counted(addresses.len(), "node"), protocol.title());
+        let status_command = || format!("{} kv status --cluster {}", called(), quoted(&directory));
+        let example_command = self.etcd.as_ref().map_or_else(status_command, |etcd| etcd.example_command(cluster));
+        let count = counted(addresses.len(), "node");
+        let title = protocol.title();
         let text = format!(
             "Starting {kind} of {count} in the directory {directory}, using {title}. \
-             Press Ctrl-C to stop it.\nTry: {next}"
+             Press Ctrl-C to stop it.\nTry: {example_command}"
         );
+
         let fields = json!({
             "directory": directory, "new": is_new, "protocol": protocol.name(), "addresses": addresses,
         });
-        self.tell("cluster", fields, &text);
+        self.print_event("cluster", fields, &text);
     }
 
-    fn report(&self, event: &NodeEvent, supervisor: &Supervisor) {
+    /// Tells the user what has happened to a node.
+    fn report_event(&self, event: &NodeEvent, supervisor: &Supervisor) {
         let cluster = &supervisor.cluster;
         match event {
             NodeEvent::Ready { node, records, metrics } => {
-                let (address, pid) = (cluster.members[node], supervisor.pid(*node).unwrap_or(0));
+                let address = cluster.members[node];
+                let pid = supervisor.pid(*node).unwrap_or(0);
                 let replayed = if *records == 0 {
                     "empty write-ahead log".into()
                 } else {
                     counted(records, "record") + " replayed"
                 };
-                let counters = metrics.map(|at| format!(", metrics at http://{at}/metrics")).unwrap_or_default();
+                let metrics_note =
+                    metrics.map(|endpoint| format!(", metrics at http://{endpoint}/metrics")).unwrap_or_default();
+
                 let mut fields = json!({
                     "node": node.to_string(), "address": address, "pid": pid, "records": records, "metrics": metrics,
                 });
-                let clients = self.etcd.as_ref().map(|etcd| etcd.address(*node));
-                clients.iter().for_each(|clients| fields["clients"] = json!(clients));
-                let address = clients.unwrap_or(address);
-                let text = format!("{node} is ready at {address}, process {pid}, {replayed}{counters}");
-                self.tell("ready", fields, &text);
+                let client_address = self.etcd.as_ref().map(|etcd| etcd.client_address(*node));
+                if let Some(client_address) = client_address {
+                    fields["clients"] = json!(client_address);
+                }
+
+                let address = client_address.unwrap_or(address);
+                let text = format!("{node} is ready at {address}, process {pid}, {replayed}{metrics_note}");
+                self.print_event("ready", fields, &text);
             }
             NodeEvent::Stopped(node) if cluster.removed().contains(*node) => {
-                self.tell(
+                self.print_event(
                     "removed",
                     json!({ "node": node.to_string() }),
                     &format!("{node} was removed and has stopped"),
@@ -274,46 +310,49 @@ impl Cluster {
             }
             NodeEvent::Stopped(node) => {
                 let text = format!("{node} was stopped on request and won't be restarted");
-                self.tell("stopped on purpose", json!({ "node": node.to_string() }), &text);
+                self.print_event("stopped on purpose", json!({ "node": node.to_string() }), &text);
             }
-            NodeEvent::MustStayDown { node, why } if cluster.cause(*node) != Cause::NoRecovery => {
-                let text = format!("{node} has stopped and won't be restarted: {why}");
-                self.tell("stays away", json!({ "node": node.to_string(), "why": why }), &text);
+            NodeEvent::MustStayDown { node, why: reason } if cluster.cause(*node) != Cause::NoRecovery => {
+                let text = format!("{node} has stopped and won't be restarted: {reason}");
+                self.print_event("stays away", json!({ "node": node.to_string(), "why": reason }), &text);
             }
-            NodeEvent::MustStayDown { node, why } => {
-                let text = without_recovery(cluster, *node);
-                self.tell("stays away", json!({ "node": node.to_string(), "why": why }), &text);
+            NodeEvent::MustStayDown { node, why: reason } => {
+                let text = data_loss_message(cluster, *node);
+                self.print_event("stays away", json!({ "node": node.to_string(), "why": reason }), &text);
             }
-            NodeEvent::Failed { node, status, why, times } => {
-                // If another program uses the port of the node, only the user can free it.
-                let advice = (HOPELESS <= *times && cluster.cause(*node) == Cause::PortTaken).then(|| {
-                    let (address, file) = (cluster.members[node], cluster.description());
+            NodeEvent::Failed { node, status, why: reason, times: failures } => {
+                // If another program has taken the node's port, only the user can free it.
+                let advice = (*failures >= MAX_REPORTED_FAILURES && cluster.cause(*node) == Cause::PortTaken).then(|| {
+                    let address = cluster.members[node];
+                    let file = cluster.description();
                     format!(
                         "another program is using {address}. Stop that program, or stop this cluster and change the \
                          address of {node} in {}",
                         file.display()
                     )
                 });
-                let colon = if why.is_empty() { "" } else { ": " };
-                let text = if *times < HOPELESS || why.is_empty() {
-                    format!("{node} has died ({status}) and will be restarted{colon}{why}")
-                } else if *times == HOPELESS {
-                    let advice = advice.as_deref().unwrap_or(why);
+
+                let separator = if reason.is_empty() { "" } else { ": " };
+                let text = if *failures < MAX_REPORTED_FAILURES || reason.is_empty() {
+                    format!("{node} has died ({status}) and will be restarted{separator}{reason}")
+                } else if *failures == MAX_REPORTED_FAILURES {
+                    let advice = advice.as_deref().unwrap_or(reason);
                     format!("{node} keeps failing to start, and further attempts won't be reported: {advice}")
                 } else {
                     String::new()
                 };
+
                 let fields = json!({
-                    "node": node.to_string(), "status": status.to_string(), "why": why, "advice": advice,
+                    "node": node.to_string(), "status": status.to_string(), "why": reason, "advice": advice,
                 });
-                self.tell("died", fields, &text);
+                self.print_event("died", fields, &text);
             }
             NodeEvent::Interrupted => {}
         }
     }
 
-    /// Prints an event as JSON or as text. An empty text is not printed.
-    fn tell(&self, event: &str, mut fields: Value, text: &str) {
+    /// Prints an event: its `fields` with `--json`, and otherwise its `text`, unless that is empty.
+    fn print_event(&self, event: &str, mut fields: Value, text: &str) {
         if self.json {
             fields["event"] = event.into();
             on_stdout(fields);
@@ -323,30 +362,31 @@ impl Cluster {
     }
 }
 
-/// The report about a node that has lost its data, if the protocol has no recovery rule.
-fn without_recovery(cluster: &LocalCluster, node: NodeId) -> String {
+/// Returns the message for a node that has lost its data, when its protocol has no way to recover it.
+fn data_loss_message(cluster: &LocalCluster, node: NodeId) -> String {
     let title = cluster.protocol.title();
-    let lost = format!("{node} has lost its data and must stay down permanently, because {title} can't recover it");
-    let available = "note: the cluster remains available as long as the other nodes form a quorum";
+    let problem = format!("{node} has lost its data and must stay down permanently, because {title} can't recover it");
+    let availability_note = "note: the cluster remains available as long as the other nodes form a quorum";
+
     match (cluster.protocol.has_leader(), cluster.members.len()) {
         (true, 1) => format!(
-            "{lost}\nhelp: it was the only member, so restore a backup as a new cluster (see `{} restore --help`)",
+            "{problem}\nhelp: it was the only member, so restore a backup as a new cluster (see `{} restore --help`)",
             called()
         ),
         (true, _) => format!(
-            "{lost}\n\
-             {available}\n\
+            "{problem}\n\
+             {availability_note}\n\
              help: to replace it with a node that has a new ID, run `{} members replace {} NEW --cluster {}`. If too \
              few members remain to form a quorum, restore a backup as a new cluster instead",
             called(),
             node.0,
             quoted(&cluster.directory.display().to_string())
         ),
-        (false, 1) => format!("{lost}\nhelp: it was the only member, so create a new cluster"),
-        (false, _) => format!("{lost}\n{available}"),
+        (false, 1) => format!("{problem}\nhelp: it was the only member, so create a new cluster"),
+        (false, _) => format!("{problem}\n{availability_note}"),
     }
 }
 
-/// After this many failures in a row with the same error message, the user must help. This failure gets a message with
-/// the reason, and later ones get no message, except with --json.
-const HOPELESS: u32 = 4;
+/// The number of consecutive failures with the same error after which a node is assumed to need the user's help. That
+/// failure is reported with its reason, and later ones are reported only with `--json`.
+const MAX_REPORTED_FAILURES: u32 = 4;

@@ -1,7 +1,7 @@
-//! `paxos demo`: shows how clusters of real processes lose nodes but no data.
+//! `paxos demo`: shows that a cluster of real processes can lose nodes without losing data.
 //!
-//! `log.rs` has the replicated store whose leader is killed under load. `basic.rs` has a single decision, message by
-//! message. This file has the code that both demonstrations share: how they end, and what happens if a port is taken.
+//! `log.rs` kills the leader of a replicated store under load, and `basic.rs` follows a single decision message by
+//! message. This file selects the demo and contains the error handling that both share.
 
 use std::process::{ExitCode, ExitStatus};
 
@@ -44,40 +44,41 @@ enum Protocol {
 
 impl Demo {
     pub(crate) fn run(self) -> anyhow::Result<ExitCode> {
-        let told = match self.protocol {
+        let result = match self.protocol {
             Some(Protocol::Basic(basic)) => basic.run(),
             Some(Protocol::Raft(log)) => log.run(paxos_server::Protocol::Raft),
             None => self.log.run(paxos_server::Protocol::Multi),
         };
-        match told {
+
+        match result {
             Err(error) if error.is::<Interrupted>() => {
                 on_stderr(format_args!("{Interrupted}: all nodes have been stopped"));
                 Ok(ExitCode::from(130))
             }
-            told => told,
+            result => result,
         }
     }
 }
 
-/// The error when another program uses the port of a node.
-const PORT_TAKEN: &str = "another program is using one of this cluster's ports";
+/// The error for a node that can't start because another program is using its port.
+const PORT_TAKEN_ERROR: &str = "another program is using one of this cluster's ports";
 
-/// The advice when a node cannot be restarted because its port is taken.
-const RUN_AGAIN: &str = "help: run the demo again (if you used --data, specify a new directory)";
+/// The advice for a node that can't be restarted because its port is taken.
+const RUN_AGAIN_HELP: &str = "help: run the demo again (if you used --data, specify a new directory)";
 
-/// Returns `true` if the nodes are ready, and `false` if another program uses the port of one of them. Any other error
-/// is returned.
-fn is_started(ready: anyhow::Result<()>) -> anyhow::Result<bool> {
-    match ready {
-        Err(error) if error.downcast_ref() == Some(&PORT_TAKEN) => Ok(false),
-        ready => ready.map(|()| true),
+/// Interprets the result of waiting for nodes to start. Returns `true` if they are ready, and `false` if one of their
+/// ports is taken. Any other error is passed on.
+fn has_started(result: anyhow::Result<()>) -> anyhow::Result<bool> {
+    match result {
+        Err(error) if error.downcast_ref() == Some(&PORT_TAKEN_ERROR) => Ok(false),
+        result => result.map(|()| true),
     }
 }
 
-/// The error for a node that has ended by itself. `last_words` is the end of its log.
-fn ended(node: NodeId, status: ExitStatus, cause: Cause, last_words: &str) -> anyhow::Error {
+/// Returns the error for a node that has exited unexpectedly. `log_tail` is the end of its log.
+fn unexpected_exit(node: NodeId, status: ExitStatus, cause: Cause, log_tail: &str) -> anyhow::Error {
     if cause == Cause::PortTaken {
-        return anyhow::Error::msg(PORT_TAKEN);
+        return anyhow::Error::msg(PORT_TAKEN_ERROR);
     }
-    anyhow!("{node} exited unexpectedly ({status}): {}", last_words.trim())
+    anyhow!("{node} exited unexpectedly ({status}): {}", log_tail.trim())
 }

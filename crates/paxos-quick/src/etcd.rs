@@ -1,4 +1,5 @@
-//! `paxos etcd`: a cluster like that of `paxos cluster`, whose nodes are those of the crate `paxos-etcd`.
+//! `paxos etcd`: runs a local cluster of coordination service nodes from the `paxos-etcd` crate. This file translates
+//! the options, and `cluster.rs` runs the cluster just as it does for `paxos cluster`.
 
 use std::{net::Ipv4Addr, path::PathBuf, process::ExitCode};
 
@@ -12,7 +13,7 @@ use paxos_server::{
 use crate::{
     cluster::{
         Cluster,
-        etcd::{EtcdCode, Nodes},
+        etcd::{EtcdLocation, NodeSettings},
     },
     output::invalid,
 };
@@ -23,7 +24,7 @@ use crate::{
 /// etcd's gRPC API. Any node can serve any request, and a node that fails is restarted. Ctrl-C stops all nodes without
 /// losing data.
 #[derive(clap::Args)]
-#[command(after_help = EXAMPLES, args_conflicts_with_subcommands = true)]
+#[command(after_help = EXAMPLES_HELP, args_conflicts_with_subcommands = true)]
 pub(crate) struct Etcd {
     #[command(subcommand)]
     command: Option<Commands>,
@@ -60,7 +61,7 @@ pub(crate) struct Etcd {
     stop_with_stdin: bool,
 }
 
-const EXAMPLES: &str = "Examples:
+const EXAMPLES_HELP: &str = "Examples:
   cargo paxos etcd                          run three nodes. Then, in another terminal:
   etcdctl put colour blue
   etcdctl --endpoints 127.0.0.1:22379 watch colour
@@ -72,7 +73,8 @@ const EXAMPLES: &str = "Examples:
 Exit code: 0 stopped on request; 2 invalid arguments; 4 the command failed.";
 
 impl Etcd {
-    pub(crate) fn run(self, code: EtcdCode) -> anyhow::Result<ExitCode> {
+    /// Runs the subcommand if there is one, and the cluster otherwise.
+    pub(crate) fn run(self, location: EtcdLocation) -> anyhow::Result<ExitCode> {
         let Self {
             command,
             data,
@@ -86,19 +88,27 @@ impl Etcd {
             json,
             stop_with_stdin,
         } = self;
+
         if let Some(command) = command {
-            return code.run(command, 2);
+            // Skip the program's name and `etcd`.
+            return location.run(command, 2);
         }
-        let (clients, has_kept) = stored_options(&data).map_err(invalid)?;
-        let keep_history = keep_history || has_kept;
+
+        // Combine the flags with the options that were saved when the cluster last ran.
+        let (clients, saved_keep_history) = stored_options(&data).map_err(invalid)?;
+        let keep_history = keep_history || saved_keep_history;
         let mut options = compaction.for_nodes(&data, keep_history).map_err(invalid)?;
         options.extend(progress.for_nodes(&data).map_err(invalid)?);
         let clients = port.map_or(clients, |port| Clients::From((Ipv4Addr::LOCALHOST, port).into()));
-        let is_optimised = IS_OPTIMISED || (release && !code.is_linked());
+        let is_optimised = IS_OPTIMISED || (release && !location.is_linked());
+
         let mut cluster = Cluster::default();
-        cluster.etcd = Some(Nodes { clients, keep_history, options, code, is_optimised });
-        (cluster.data, cluster.nodes, cluster.metrics) = (data, nodes, metrics);
-        (cluster.json, cluster.stop_with_stdin) = (json, stop_with_stdin);
+        cluster.etcd = Some(NodeSettings { clients, keep_history, options, location, is_optimised });
+        cluster.data = data;
+        cluster.nodes = nodes;
+        cluster.metrics = metrics;
+        cluster.json = json;
+        cluster.stop_with_stdin = stop_with_stdin;
         cluster.run()
     }
 }

@@ -52,7 +52,7 @@ pub fn command(laboratory: &Laboratory) -> Command {
         sections.concat()
     );
 
-    adapted(command.help_template(template).mut_subcommands(protocol::with_option))
+    adapted(command.help_template(template).mut_subcommands(protocol::add_protocol_option))
 }
 
 /// Formats one section of the help page: the title, followed by a line for each subcommand in `S`.

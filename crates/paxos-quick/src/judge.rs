@@ -1,4 +1,5 @@
-//! `paxos judge`: checks a client history or a trace. It uses only the contents of the file.
+//! `paxos judge`: checks a client history for linearizability, or a trace against the Paxos specification. The verdict
+//! depends only on the contents of the file.
 
 use std::{
     fs::File,
@@ -35,19 +36,23 @@ impl Judge {
         let cannot_read = |error: io::Error| invalid(format_args!("cannot read {name}: {error}"));
         let file = File::open(&self.file).and_then(|file| as_utf8(BufReader::new(file)));
         let mut file = file.map_err(cannot_read)?;
-        let (head, kind) = head(&mut file).map_err(cannot_read)?;
+        let (head, format) = detect_format(&mut file).map_err(cannot_read)?;
+
+        // If the file doesn't look like JSON, it may be a script.
         let help = if head.contains(&b'{') || json_value(&head).is_empty() {
             String::new()
         } else {
             format!("\nhelp: the file must have one JSON object per line. To replay a script, use `{} run`", called())
         };
-        let whole = Cursor::new(head).chain(file);
-        let (kind, judged) = match kind {
-            Kind::Trace => ("paxos-trace/1", trace(judge_trace(whole))),
-            Kind::History => ("paxos-history/1", history(read_history(whole))),
-            Kind::Run => {
+
+        let contents = Cursor::new(head).chain(file);
+        let (format_name, outcome) = match format {
+            Format::Trace => ("paxos-trace/1", trace_outcome(judge_trace(contents))),
+            Format::History => ("paxos-history/1", check_history(read_history(contents))),
+            Format::Run => {
                 let name = name.to_string();
-                let (paxos, file) = (called(), quoted(&name));
+                let paxos = called();
+                let file = quoted(&name);
                 let problem = format!(
                     "{name} is a recorded run (paxos-run/1), not a history or a trace\nhelp: check it with `{paxos} \
                      trace {file}`, or add `--format tla` to that command to convert it to a trace"
@@ -55,63 +60,73 @@ impl Judge {
                 return Err(invalid(problem).into());
             }
         };
-        let (word, text, code) =
-            judged.map_err(|problem| invalid(format_args!("{name} is not a valid {kind} file: {problem}{help}")))?;
-        tell(self.json, &json!({ "verdict": word, "format": kind, "text": text }), &text);
-        Ok(ExitCode::from(code))
+
+        let (verdict, text, exit_code) = outcome
+            .map_err(|problem| invalid(format_args!("{name} is not a valid {format_name} file: {problem}{help}")))?;
+        tell(self.json, &json!({ "verdict": verdict, "format": format_name, "text": text }), &text);
+        Ok(ExitCode::from(exit_code))
     }
 }
 
+/// The file formats that this command recognises.
 #[derive(Debug, PartialEq)]
-enum Kind {
+enum Format {
     History,
     Trace,
     Run,
 }
 
-/// The beginning of a file, up to the end of its first line that is not empty, and the kind of the file. The first line
-/// of a trace or a run names its format, and the first line of a history is a call.
-fn head(file: &mut impl BufRead) -> io::Result<(Vec<u8>, Kind)> {
-    let (mut head, mut first) = (Vec::new(), 0);
-    while json_value(&head[first..]).is_empty() && head.len() <= MAX_LINE {
-        first = head.len();
-        if file.take((MAX_LINE + 1 - first) as u64).read_until(b'\n', &mut head)? == 0 {
+/// Reads up to the end of the first non-empty line, and returns the bytes read and the file's format. The first line of
+/// a trace or a recorded run identifies its format, whereas a history starts directly with a call.
+fn detect_format(file: &mut impl BufRead) -> io::Result<(Vec<u8>, Format)> {
+    let mut head = Vec::new();
+    let mut line_start = 0;
+    while json_value(&head[line_start..]).is_empty() && head.len() <= MAX_LINE {
+        line_start = head.len();
+        if file.take((MAX_LINE + 1 - line_start) as u64).read_until(b'\n', &mut head)? == 0 {
             break;
         }
     }
-    let kind = match serde_json::from_slice::<serde_json::Value>(json_value(&head[first..])) {
-        Ok(line) if line["format"] == "paxos-run/1" => Kind::Run,
-        Ok(line) if !line["ev"].is_null() => Kind::Trace,
-        _ => Kind::History,
+
+    let format = match serde_json::from_slice::<serde_json::Value>(json_value(&head[line_start..])) {
+        Ok(line) if line["format"] == "paxos-run/1" => Format::Run,
+        Ok(line) if !line["ev"].is_null() => Format::Trace,
+        _ => Format::History,
     };
-    Ok((head, kind))
+    Ok((head, format))
 }
 
-/// The verdict as a word and a text, and the exit code. The error is the reason why the file has no verdict.
-type Judged = anyhow::Result<(&'static str, String, u8)>;
+/// The verdict, its explanation and the exit code, or an error that says why the file couldn't be checked.
+type Outcome = anyhow::Result<(&'static str, String, u8)>;
 
-fn trace(judged: Result<TraceVerdict, LineError>) -> Judged {
-    Ok(match judged? {
+/// Converts the result of checking a trace into the command's outcome.
+fn trace_outcome(result: Result<TraceVerdict, LineError>) -> Outcome {
+    Ok(match result? {
         TraceVerdict::Allowed { lines: 0, .. } => bail!("it contains no steps"),
         TraceVerdict::Allowed { lines, runs, chosen } => {
-            let (steps, runs, slots) = (counted(lines, "step"), counted(runs, "run"), counted(chosen, "slot"));
+            let steps = counted(lines, "step");
+            let runs = counted(runs, "run");
+            let slots = counted(chosen, "slot");
             ("allowed", format!("allowed: the trace follows the specification ({steps} in {runs}, {slots} chosen)"), 0)
         }
-        TraceVerdict::Forbidden { line, what } => ("not allowed", format!("not allowed: line {line}: {what}"), 1),
+        TraceVerdict::Forbidden { line, what: reason } => {
+            ("not allowed", format!("not allowed: line {line}: {reason}"), 1)
+        }
     })
 }
 
-/// Checks a client history.
-fn history(read: Result<Vec<paxos_judge::Call>, LineError>) -> Judged {
-    let history = read?;
+/// Checks a client history for linearizability.
+fn check_history(parsed: Result<Vec<paxos_judge::Call>, LineError>) -> Outcome {
+    let history = parsed?;
     ensure!(!history.is_empty(), "it contains no operations");
+
     let verdict = judge(&history)?;
-    let (word, code) = match verdict {
+    let (label, exit_code) = match verdict {
         Verdict::Linearizable { .. } => ("linearizable", 0),
         Verdict::NotLinearizable(_) => ("not linearizable", 1),
         Verdict::Undecided { .. } => ("undecided", UNDECIDED),
     };
-    Ok((word, verdict.to_string(), code))
+    Ok((label, verdict.to_string(), exit_code))
 }
 
 #[cfg(test)]
@@ -119,24 +134,27 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_first_line_shows_the_format_of_a_file() {
-        let kind = |text: &str| {
+    fn the_format_is_detected_from_the_first_line() {
+        let format_of = |text: &str| {
             let mut file = BufReader::with_capacity(5, text.as_bytes());
-            let (head, kind) = head(&mut file).unwrap();
-            let mut whole = Vec::new();
-            Cursor::new(head).chain(file).read_to_end(&mut whole).unwrap();
-            assert!(whole == text.as_bytes(), "nothing is lost");
-            kind
+            let (head, format) = detect_format(&mut file).unwrap();
+            let mut contents = Vec::new();
+            Cursor::new(head).chain(file).read_to_end(&mut contents).unwrap();
+            assert!(contents == text.as_bytes(), "nothing is lost");
+            format
         };
-        assert_eq!(kind(""), Kind::History);
-        assert_eq!(kind("\n \n"), Kind::History);
-        assert_eq!(kind(r#"{"client":1}"#), Kind::History);
-        assert_eq!(kind("\n\n{\"ev\":\"meta\"}\n{\"ev\":\"1a\"}\n"), Kind::Trace);
-        assert_eq!(kind("\u{feff}\r\n {\"ev\":\"meta\"},\r\n{\"ev\":\"1a\"},\r\n"), Kind::Trace);
+
+        assert_eq!(format_of(""), Format::History);
+        assert_eq!(format_of("\n \n"), Format::History);
+        assert_eq!(format_of(r#"{"client":1}"#), Format::History);
+        assert_eq!(format_of("\n\n{\"ev\":\"meta\"}\n{\"ev\":\"1a\"}\n"), Format::Trace);
+        assert_eq!(format_of("\u{feff}\r\n {\"ev\":\"meta\"},\r\n{\"ev\":\"1a\"},\r\n"), Format::Trace);
+
         let quorums = vec![["n1", "n2", "n3"]; 1_000];
         let meta = json!({"ev": "meta", "format": "paxos-trace/1", "quorums": quorums}).to_string();
-        assert_eq!(kind(&meta), Kind::Trace);
-        assert_eq!(kind("{\"ev\":\"meta\",\"format\":\"paxos-run/1\"}\n"), Kind::Run);
-        assert_eq!(kind(&" ".repeat(MAX_LINE + 9)), Kind::History);
+        assert_eq!(format_of(&meta), Format::Trace);
+
+        assert_eq!(format_of("{\"ev\":\"meta\",\"format\":\"paxos-run/1\"}\n"), Format::Run);
+        assert_eq!(format_of(&" ".repeat(MAX_LINE + 9)), Format::History);
     }
 }

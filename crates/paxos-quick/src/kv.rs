@@ -215,7 +215,7 @@ fn run_request(
     request: impl AsyncFnOnce(Client) -> Result<Response, Error>,
 ) -> anyhow::Result<ExitCode> {
     let client = client(target.unbound_config()?);
-    let result = crate::load::runtime()?.block_on(request(client.clone()));
+    let result = crate::load::client_runtime()?.block_on(request(client.clone()));
     let response = result.map_err(|error| target.unanswered_for(purpose, &error, client.mismatch()))?;
     Ok(response.print(target.json()))
 }
@@ -224,7 +224,7 @@ fn run_request(
 fn read_stale(key: &str, raw: bool, target: &Target) -> anyhow::Result<ExitCode> {
     let (config, readiness) = stale::pick_node(target)?;
     let client = client(config);
-    let result = crate::load::runtime()?.block_on(client.read_stale(Query::Get { key: to_bytes(key) }));
+    let result = crate::load::client_runtime()?.block_on(client.read_stale(Query::Get { key: to_bytes(key) }));
     let found = result.map_err(|error| target.unanswered_at(&client, &error))?;
     let value = if let Found::Value(value) = found { value } else { None };
 

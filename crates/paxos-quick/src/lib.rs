@@ -46,19 +46,19 @@ pub mod flags;
 mod help;
 mod judge;
 mod kv;
+pub mod launcher;
 pub mod load;
 mod members;
+mod membership;
 pub mod output;
 pub mod progress;
 mod protocol;
 pub mod replay;
 pub mod version;
-mod voters;
-pub mod whole;
 pub mod workspace;
 pub mod worlds;
 
-pub use cluster::etcd::EtcdCode;
+pub use cluster::etcd::EtcdLocation;
 pub use flags::LaboratoryCommand;
 pub use help::command;
 
@@ -133,12 +133,12 @@ pub fn run(laboratory: &Laboratory) -> ExitCode {
 /// Like [`run`], but for a program that includes the labs. `run_lab` implements `paxos lab`.
 #[must_use]
 pub fn run_with_labs(laboratory: &Laboratory, run_lab: LabRunner) -> ExitCode {
-    run_with_labs_and_etcd(laboratory, run_lab, EtcdCode::OtherProgram)
+    run_with_labs_and_etcd(laboratory, run_lab, EtcdLocation::SeparateProgram)
 }
 
 /// Like [`run_with_labs`], but for a program that may also include the nodes that the `etcd` command runs.
 #[must_use]
-pub fn run_with_labs_and_etcd(laboratory: &Laboratory, run_lab: LabRunner, etcd: EtcdCode) -> ExitCode {
+pub fn run_with_labs_and_etcd(laboratory: &Laboratory, run_lab: LabRunner, etcd: EtcdLocation) -> ExitCode {
     ending::not_with_the_terminal();
 
     let parse_args = |mut program| parse(&mut program, env::args_os().collect());
@@ -160,9 +160,9 @@ pub fn run_with_labs_and_etcd(laboratory: &Laboratory, run_lab: LabRunner, etcd:
 ///
 /// Returns an error if the command line is invalid or requests help.
 pub fn parse(program: &mut clap::Command, mut args: Vec<OsString>) -> Result<clap::ArgMatches, clap::Error> {
-    if !protocol::is_demo_of_file(&args) {
+    if !protocol::is_demo_with_file(&args) {
         lower_subcommands(program, &mut args);
-        protocol::rearrange(program, &mut args);
+        protocol::rewrite_args(program, &mut args);
     }
     program.try_get_matches_from_mut(args)
 }
@@ -171,7 +171,12 @@ pub fn parse(program: &mut clap::Command, mut args: Vec<OsString>) -> Result<cla
 pub type LabRunner = fn(&flags::lab::Lab) -> anyhow::Result<ExitCode>;
 
 /// Dispatches a parsed command to its implementation.
-fn execute(command: Command, laboratory: &Laboratory, run_lab: LabRunner, etcd: EtcdCode) -> anyhow::Result<ExitCode> {
+fn execute(
+    command: Command,
+    laboratory: &Laboratory,
+    run_lab: LabRunner,
+    etcd: EtcdLocation,
+) -> anyhow::Result<ExitCode> {
     match command {
         Command::First(IntroCommand::Demo(command)) => command.run(),
         Command::First(IntroCommand::Play(flags)) => {

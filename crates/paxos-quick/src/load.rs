@@ -1,9 +1,9 @@
-//! Runs many clients at the same time and records their history.
+//! A load generator for the key-value store, which runs many clients concurrently and records their history.
 //!
-//! Each client runs one operation after the other. Several clients can share connections and a session, like the tasks
-//! of one program. Each operation is recorded as a call in a history, with its request, its answer and their times.
-//! `paxos-judge` checks such histories. After an operation with an unknown outcome, the client ends and a new one takes
-//! its place, because the format of a history requires this.
+//! Each client executes one operation at a time. Several clients can share connections and a session, like the tasks of
+//! one program. Each operation is recorded in the history as a call, with its request, its response and the time of
+//! each, so that `paxos-judge` can check it. After an operation with an unknown outcome, a client continues under a new
+//! ID, because the history format requires this.
 
 use std::{
     io, mem,
@@ -23,281 +23,301 @@ use paxos_kv::client::{Client, Config, Error};
 use paxos_server::tools::target;
 use tokio::sync::{Notify, futures::Notified};
 
-mod work;
+mod workload;
 
-pub use work::{EVERY_KIND, Mix, Step, Work, reads};
+pub use workload::{ALL_WRITE_KINDS, Mix, Step, Workload, final_reads};
 
-/// The settings of a load.
+/// The configuration of a [`Load`].
 pub struct Plan {
-    /// The cluster that the clients use.
+    /// The cluster to connect to.
     pub config: Config,
-    /// Number of clients that run at the same time.
+    /// The number of concurrent clients.
     pub clients: u64,
-    /// Number of connections to each node. The clients share them, like the tasks of one program.
+    /// The number of connections to each node. The clients share them, like the tasks of one program.
     pub connections: u64,
-    /// The operations of the clients.
-    pub work: Work,
-    /// Whether to record every call.
-    pub history: bool,
-    /// The start time of the history, and the number of clients that it already has.
-    pub begins: (Instant, u64),
+    /// The operations for the clients to execute.
+    pub workload: Workload,
+    /// Whether to record every call in [`LoadResults::history`].
+    pub record_history: bool,
+    /// The time at which the history starts, and the number of clients that it already contains. Together they let a
+    /// load continue the history of an earlier one.
+    pub history_start: (Instant, u64),
 }
 
-/// Running clients, on their own thread.
+/// A handle to a group of clients that run on a background thread.
 pub struct Load {
-    shared: Arc<Shared>,
-    running: JoinHandle<anyhow::Result<Seen>>,
+    shared: Arc<SharedState>,
+    thread: JoinHandle<anyhow::Result<LoadResults>>,
 }
 
-struct Shared {
+/// The state that the clients share with each other and with the [`Load`] handle.
+struct SharedState {
     plan: Plan,
-    started: Instant,
-    stop: AtomicBool,
-    /// Ends the wait of all clients for their current answers.
+    start_time: Instant,
+    should_stop: AtomicBool,
+    /// Wakes all clients that are waiting for a response, so that they give up.
     cancelled: Notify,
-    done: AtomicU64,
+    finished_operations: AtomicU64,
     /// The number of clients in the history so far.
-    clients: AtomicU64,
-    /// The time of the last acknowledged write, in nanoseconds since the start.
-    acknowledged: AtomicU64,
-    seen: Mutex<Seen>,
+    client_count: AtomicU64,
+    /// When the last write was acknowledged, in nanoseconds since the start of the history.
+    last_write_time: AtomicU64,
+    results: Mutex<LoadResults>,
 }
 
-/// An operation that has ended. Times are nanoseconds since the start of the history.
-struct Done {
-    /// The number of the client in the history.
-    name: u64,
+/// An operation that has finished, successfully or not. Times are in nanoseconds since the start of the history.
+struct FinishedOperation {
+    /// The client's ID in the history.
+    client_id: u64,
     step: Step,
     result: Result<Action, Error>,
-    invoke: u64,
-    returned: u64,
+    invoked_at: u64,
+    returned_at: u64,
 }
 
-/// The results of the clients.
-pub struct Seen {
-    /// Latency of all operations, in microseconds. Operations that failed or have an unknown outcome count too.
+/// The statistics and history that the clients have collected.
+pub struct LoadResults {
+    /// The latencies of all operations in microseconds, including those that failed or have an unknown outcome.
     pub latency: Histogram<u64>,
-    /// Number of operations that were answered.
-    pub answered: u64,
-    /// Number of writes among the answered operations. A swap that found another value is not a write.
-    pub acknowledged: u64,
-    /// Number of operations that were certainly not executed.
+    /// The number of operations that completed successfully.
+    pub completed: u64,
+    /// How many of the completed operations were writes. A compare-and-swap that found a different value doesn't count.
+    pub acknowledged_writes: u64,
+    /// The number of operations that were definitely not executed.
     pub failed: u64,
-    /// Number of operations with an unknown outcome.
+    /// The number of operations with an unknown outcome.
     pub unknown: u64,
-    /// The error of one of the operations that failed or have an unknown outcome, if there are any.
-    pub trouble: Option<String>,
-    /// The total time.
-    pub took: Duration,
-    /// All calls, if the plan asked for them, with times since the start.
+    /// The most recent error, if any operation failed or has an unknown outcome.
+    pub last_error: Option<String>,
+    /// How long the clients ran.
+    pub elapsed: Duration,
+    /// All calls, if [`Plan::record_history`] is set. Their times are relative to the start of the history.
     pub history: Vec<Call>,
 }
 
 impl Load {
-    /// Starts the clients. They end when they have no more operations, or when they are [stopped](Self::stop).
+    /// Starts the clients. They run until the workload is exhausted or they are [stopped](Self::stop).
     ///
     /// # Errors
     ///
-    /// If their thread cannot be started.
+    /// If the clients' thread can't be started.
     pub fn start(plan: Plan) -> io::Result<Self> {
-        let shared = Arc::new(Shared {
-            clients: AtomicU64::new(plan.begins.1),
-            started: plan.begins.0,
+        let shared = Arc::new(SharedState {
+            client_count: AtomicU64::new(plan.history_start.1),
+            start_time: plan.history_start.0,
             plan,
-            stop: AtomicBool::new(false),
+            should_stop: AtomicBool::new(false),
             cancelled: Notify::new(),
-            done: AtomicU64::new(0),
-            acknowledged: AtomicU64::new(0),
-            seen: Mutex::default(),
+            finished_operations: AtomicU64::new(0),
+            last_write_time: AtomicU64::new(0),
+            results: Mutex::default(),
         });
-        let clients = Arc::clone(&shared);
-        let running = thread::Builder::new().name("clients".into()).spawn(move || {
-            runtime()?.block_on(async {
-                let started = Instant::now();
-                let plan = &clients.plan;
-                let shared: Vec<_> =
+
+        let state = Arc::clone(&shared);
+        let thread = thread::Builder::new().name("clients".into()).spawn(move || {
+            client_runtime()?.block_on(async {
+                let start_time = Instant::now();
+                let plan = &state.plan;
+                let connections: Vec<_> =
                     (0..plan.connections.max(1)).map(|_| target::client(plan.config.clone())).collect();
-                let handles = shared.iter().cycle().take(usize::try_from(plan.clients)?).cloned();
-                let all: Vec<_> = handles.map(|client| tokio::spawn(Arc::clone(&clients).run(client))).collect();
-                for client in all {
-                    client.await.context("a client panicked")?;
+                let clients = connections.iter().cycle().take(usize::try_from(plan.clients)?).cloned();
+                let tasks: Vec<_> = clients.map(|client| tokio::spawn(Arc::clone(&state).run_client(client))).collect();
+
+                for task in tasks {
+                    task.await.context("a client panicked")?;
                 }
-                Ok(Seen { took: started.elapsed(), ..mem::take(&mut clients.seen()) })
+                Ok(LoadResults { elapsed: start_time.elapsed(), ..mem::take(&mut state.lock_results()) })
             })
         })?;
-        Ok(Self { shared, running })
+
+        Ok(Self { shared, thread })
     }
 
-    /// Number of operations that have ended.
-    pub fn done(&self) -> u64 {
-        self.shared.done.load(Relaxed)
+    /// Returns the number of operations that have finished, successfully or not.
+    pub fn finished_operations(&self) -> u64 {
+        self.shared.finished_operations.load(Relaxed)
     }
 
-    /// The time since the start of the history, in nanoseconds.
+    /// Returns the time since the start of the history, in nanoseconds.
     pub fn now(&self) -> u64 {
         self.shared.now()
     }
 
-    /// The time at which the last write was acknowledged, in nanoseconds since the start of the history.
-    pub fn acknowledged(&self) -> u64 {
-        self.shared.acknowledged.load(Relaxed)
+    /// Returns the time at which the last write was acknowledged, in nanoseconds since the start of the history.
+    pub fn last_write_time(&self) -> u64 {
+        self.shared.last_write_time.load(Relaxed)
     }
 
-    /// Number of clients so far, including those of earlier plans with the same history.
-    pub fn clients(&self) -> u64 {
-        self.shared.clients.load(Relaxed)
+    /// Returns the number of clients in the history so far, including those of earlier loads.
+    pub fn client_count(&self) -> u64 {
+        self.shared.client_count.load(Relaxed)
     }
 
-    /// Whether all clients have ended.
-    pub fn is_over(&self) -> bool {
-        self.running.is_finished()
+    /// Returns whether all clients have finished.
+    pub fn is_finished(&self) -> bool {
+        self.thread.is_finished()
     }
 
     /// Stops every client after its current operation.
     pub fn stop(&self) {
-        self.shared.stop.store(true, Relaxed);
+        self.shared.should_stop.store(true, Relaxed);
     }
 
-    /// Stops every client immediately. The outcome of its current operation is then unknown.
+    /// Stops every client immediately, which leaves the outcome of its current operation unknown.
     pub fn cancel(&self) {
         self.stop();
         self.shared.cancelled.notify_waiters();
     }
 
-    /// Waits for the clients, and returns their results.
+    /// Waits for the clients to finish and returns their results.
     ///
     /// # Errors
     ///
-    /// If the clients could not run.
-    pub fn join(self) -> anyhow::Result<Seen> {
-        self.running.join().map_err(|_| anyhow::anyhow!("the clients' thread panicked"))?
+    /// If the clients couldn't be started, or if one of them panicked.
+    pub fn join(self) -> anyhow::Result<LoadResults> {
+        self.thread.join().map_err(|_| anyhow::anyhow!("the clients' thread panicked"))?
     }
 }
 
-impl Shared {
+impl SharedState {
     fn now(&self) -> u64 {
-        u64::try_from(self.started.elapsed().as_nanos()).unwrap_or(u64::MAX)
+        u64::try_from(self.start_time.elapsed().as_nanos()).unwrap_or(u64::MAX)
     }
 
-    /// Runs a client as long as there are operations. After an unknown outcome, the next operation has a new client in
-    /// the history.
-    async fn run(self: Arc<Self>, client: Client) {
-        // Create this before the first check of `stop`. Otherwise, a cancellation between the check and the wait would
-        // have no effect.
-        let (mut cancelled, mut name) = (pin!(self.cancelled.notified()), self.next_name());
-        while let Some(done) = self.execute(&client, name, cancelled.as_mut()).await {
-            if matches!(done.result, Err(Error::Unknown(_))) {
-                name = self.next_name();
+    /// Runs one client until there are no more operations. After an unknown outcome, it continues under a new ID.
+    async fn run_client(self: Arc<Self>, client: Client) {
+        // Create this future before first checking `should_stop`. Otherwise a cancellation between the check and the
+        // wait would be missed.
+        let mut cancelled = pin!(self.cancelled.notified());
+        let mut client_id = self.next_client_id();
+
+        while let Some(operation) = self.execute_next(&client, client_id, cancelled.as_mut()).await {
+            if matches!(operation.result, Err(Error::Unknown(_))) {
+                client_id = self.next_client_id();
             }
-            self.seen().count(done, self.plan.history);
+            self.lock_results().record(operation, self.plan.record_history);
         }
     }
 
-    fn seen(&self) -> MutexGuard<'_, Seen> {
-        self.seen.lock().expect("the lock is never poisoned")
+    fn lock_results(&self) -> MutexGuard<'_, LoadResults> {
+        self.results.lock().expect("the lock is never poisoned")
     }
 
-    /// Executes the next operation. Returns `None` if there are no more operations, or if the clients were stopped.
-    async fn execute(&self, client: &Client, name: u64, cancelled: Pin<&mut Notified<'_>>) -> Option<Done> {
-        if self.stop.load(Relaxed) {
+    /// Executes the next operation. Returns `None` if there are none left or the clients have been stopped.
+    async fn execute_next(
+        &self,
+        client: &Client,
+        client_id: u64,
+        cancelled: Pin<&mut Notified<'_>>,
+    ) -> Option<FinishedOperation> {
+        if self.should_stop.load(Relaxed) {
             return None;
         }
-        let step = self.plan.work.next()?;
-        let invoke = self.now();
+        let step = self.plan.workload.next_step()?;
+
+        let invoked_at = self.now();
         let result = tokio::select! {
             biased;
             result = step.execute(client) => result,
             () = cancelled => Err(Error::Unknown("interrupted".into())),
         };
-        let returned = self.now();
-        self.done.fetch_add(1, Relaxed);
+        let returned_at = self.now();
+
+        self.finished_operations.fetch_add(1, Relaxed);
         if result.as_ref().is_ok_and(is_write) {
-            self.acknowledged.fetch_max(returned, Relaxed);
+            self.last_write_time.fetch_max(returned_at, Relaxed);
         }
         if matches!(result, Err(Error::Unknown(_))) {
-            self.plan.work.is_unknown();
+            self.plan.workload.record_unknown_outcome();
         }
-        Some(Done { name, step, result, invoke, returned })
+        Some(FinishedOperation { client_id, step, result, invoked_at, returned_at })
     }
 
-    fn next_name(&self) -> u64 {
-        self.clients.fetch_add(1, Relaxed) + 1
+    fn next_client_id(&self) -> u64 {
+        self.client_count.fetch_add(1, Relaxed) + 1
     }
 }
 
-impl Default for Seen {
+impl Default for LoadResults {
     fn default() -> Self {
         Self {
-            latency: Histogram::new_with_bounds(1, LONGEST, 3).expect("the bounds and the precision are valid"),
-            answered: 0,
-            acknowledged: 0,
+            latency: Histogram::new_with_bounds(1, MAX_LATENCY_MICROS, 3)
+                .expect("the bounds and the precision are valid"),
+            completed: 0,
+            acknowledged_writes: 0,
             failed: 0,
             unknown: 0,
-            trouble: None,
-            took: Duration::ZERO,
+            last_error: None,
+            elapsed: Duration::ZERO,
             history: Vec::new(),
         }
     }
 }
 
-impl Seen {
-    fn count(&mut self, done: Done, history: bool) {
-        self.latency.saturating_record((done.returned - done.invoke) / 1_000);
-        match &done.result {
+impl LoadResults {
+    fn record(&mut self, operation: FinishedOperation, record_history: bool) {
+        self.latency.saturating_record((operation.returned_at - operation.invoked_at) / 1_000);
+        match &operation.result {
             Ok(action) => {
-                self.answered += 1;
-                self.acknowledged += u64::from(is_write(action));
+                self.completed += 1;
+                self.acknowledged_writes += u64::from(is_write(action));
             }
             Err(error) => {
-                self.trouble = Some(error.to_string());
+                self.last_error = Some(error.to_string());
                 match error {
                     Error::Unknown(_) => self.unknown += 1,
                     Error::NotDone(_) | Error::Failed(_) => self.failed += 1,
                 }
             }
         }
-        if history {
-            self.history.push(done.step.call(done.name, done.result, done.invoke, done.returned));
+
+        if record_history {
+            self.history.push(operation.step.into_call(
+                operation.client_id,
+                operation.result,
+                operation.invoked_at,
+                operation.returned_at,
+            ));
         }
     }
 
-    /// Adds the results of other clients, or later results of the same clients.
-    pub fn add(&mut self, other: Self) {
+    /// Merges in the results of other clients, or later results of the same clients.
+    pub fn merge(&mut self, other: Self) {
         self.latency.add(&other.latency).expect("both histograms have the same bounds");
-        self.answered += other.answered;
-        self.acknowledged += other.acknowledged;
+        self.completed += other.completed;
+        self.acknowledged_writes += other.acknowledged_writes;
         self.failed += other.failed;
         self.unknown += other.unknown;
-        self.trouble = other.trouble.or(self.trouble.take());
-        self.took += other.took;
+        self.last_error = other.last_error.or(self.last_error.take());
+        self.elapsed += other.elapsed;
         self.history.extend(other.history);
     }
 
-    /// Number of answered operations per second.
-    pub fn rate(&self) -> f64 {
-        self.answered as f64 / self.took.as_secs_f64().max(1e-9)
+    /// Returns the number of completed operations per second.
+    pub fn throughput(&self) -> f64 {
+        self.completed as f64 / self.elapsed.as_secs_f64().max(1e-9)
     }
 
-    /// The latency that `percent` of 100 operations did not exceed, or zero if there were no operations.
+    /// Returns the latency at the given percentile (0 to 100), or zero if there were no operations.
     pub fn percentile(&self, percent: f64) -> Duration {
         Duration::from_micros(self.latency.value_at_quantile(percent / 100.0))
     }
 }
 
-/// Whether this answered operation is a write. A swap that found another value has not written anything.
+/// Returns whether a completed operation wrote anything. A compare-and-swap that found a different value didn't.
 const fn is_write(action: &Action) -> bool {
     !matches!(action, Action::Get { .. } | Action::CompareAndSwap { swapped: false, .. })
 }
 
-/// One hour, in microseconds. Longer latencies are recorded as one hour.
-const LONGEST: u64 = 3_600_000_000;
+/// The histogram's upper bound, one hour. Longer latencies are recorded as one hour.
+const MAX_LATENCY_MICROS: u64 = 3_600_000_000;
 
-/// A runtime for clients, on the current thread.
+/// Creates a single-threaded runtime for clients.
 ///
 /// # Errors
 ///
-/// If the system has no resources for a runtime.
-pub(crate) fn runtime() -> anyhow::Result<tokio::runtime::Runtime> {
+/// If the operating system lacks the resources for a runtime.
+pub(crate) fn client_runtime() -> anyhow::Result<tokio::runtime::Runtime> {
     tokio::runtime::Builder::new_current_thread().enable_all().build().context("cannot start the clients")
 }
 
@@ -308,24 +328,32 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_operation_has_a_latency_and_only_a_written_value_counts_as_a_write() {
-        let mut seen = Seen::default();
-        assert_eq!(seen.percentile(50.0), Duration::ZERO);
-        let mut count = |result, seconds: u64| {
+    fn results_count_every_latency_but_only_successful_writes() {
+        let mut results = LoadResults::default();
+        assert_eq!(results.percentile(50.0), Duration::ZERO);
+
+        let mut record = |result, seconds: u64| {
             let step = Step { key: "k".to_owned(), action: Action::get() };
-            seen.count(Done { name: 1, step, result, invoke: 0, returned: seconds * 1_000_000_000 }, false);
+            results.record(
+                FinishedOperation { client_id: 1, step, result, invoked_at: 0, returned_at: seconds * 1_000_000_000 },
+                false,
+            );
         };
         let swap = |swapped| {
-            let (expect, value, before) = (None, "v".to_owned(), Before::default());
+            let expect = None;
+            let value = "v".to_owned();
+            let before = Before::default();
             Action::CompareAndSwap { expect, value, swapped, before }
         };
+
         for action in [Action::get(), swap(false), swap(true), Action::put("v")] {
-            count(Ok(action), 1);
+            record(Ok(action), 1);
         }
-        count(Err(Error::Unknown("no node has answered".into())), 10);
-        count(Err(Error::NotDone("there is no leader".into())), 20);
-        assert_eq!((seen.answered, seen.acknowledged), (4, 2));
-        assert_eq!((seen.latency.len(), seen.failed, seen.unknown), (6, 1, 1));
-        assert!(seen.latency.max() >= 20_000_000 && seen.percentile(80.0) >= Duration::from_secs(10));
+        record(Err(Error::Unknown("no node has answered".into())), 10);
+        record(Err(Error::NotDone("there is no leader".into())), 20);
+
+        assert_eq!((results.completed, results.acknowledged_writes), (4, 2));
+        assert_eq!((results.latency.len(), results.failed, results.unknown), (6, 1, 1));
+        assert!(results.latency.max() >= 20_000_000 && results.percentile(80.0) >= Duration::from_secs(10));
     }
 }

@@ -3,21 +3,21 @@
 
 use std::process::ExitCode;
 
-use paxos_quick::{Laboratory, LaboratoryCommand, whole};
+use paxos_quick::{Laboratory, LaboratoryCommand, launcher};
 
 fn main() -> ExitCode {
     let laboratory = Laboratory {
         title: "The laboratory (built when you first use it, which takes several minutes)",
         run_command: |command| match command {
             // Testing a single mutant doesn't need an optimised build.
-            LaboratoryCommand::Mutants(flags) if flags.mutant.is_some() => whole::run(&whole::SMALL),
-            LaboratoryCommand::Bench(flags) if !flags.runs_on_threads() => whole::run(&whole::COMPARISON),
-            LaboratoryCommand::Problems(_) => whole::run(&whole::PROBLEMS),
-            _ => whole::run(&whole::WHOLE),
+            LaboratoryCommand::Mutants(flags) if flags.mutant.is_some() => launcher::run(&launcher::PLAY),
+            LaboratoryCommand::Bench(flags) if !flags.runs_on_threads() => launcher::run(&launcher::BENCH),
+            LaboratoryCommand::Problems(_) => launcher::run(&launcher::PROBLEMS),
+            _ => launcher::run(&launcher::FULL),
         },
-        play: |_| whole::run(&whole::SMALL),
-        replay: whole::replay,
+        play: |_| launcher::run(&launcher::PLAY),
+        replay: launcher::replay,
     };
 
-    paxos_quick::run_with_labs(&laboratory, |_| whole::run(&whole::LABS))
+    paxos_quick::run_with_labs(&laboratory, |_| launcher::run(&launcher::LABS))
 }

@@ -1,5 +1,7 @@
-//! `paxos members`: shows the members of a store, and changes them. `show.rs` describes them, and `change.rs` reports
-//! the steps of a change. The client of `paxos-kv` carries it out.
+//! `paxos members`: shows and changes the membership of a store.
+//!
+//! This file defines the options. `show.rs` prints the members, `change.rs` adds, promotes, replaces and removes nodes,
+//! and `moving.rs` changes their addresses. The `paxos-kv` client performs the changes themselves.
 
 use std::{process::ExitCode, time::Duration};
 
@@ -29,22 +31,22 @@ mod show;
 /// any new nodes that belong on this machine. After the first membership change, versions 0.2.0 and earlier can no
 /// longer open the data.
 #[derive(clap::Args)]
-#[command(after_help = format!("{}.\n\n{EXAMPLES}", needs_leader("Membership changes require a leader")), args_conflicts_with_subcommands = true)]
+#[command(after_help = format!("{}.\n\n{EXAMPLES_HELP}", needs_leader("Membership changes require a leader")), args_conflicts_with_subcommands = true)]
 pub(crate) struct Members {
     #[command(subcommand)]
-    what: Option<What>,
+    what: Option<MembersCommand>,
     #[command(flatten)]
     how: How,
 }
 
 #[derive(clap::Subcommand)]
-enum What {
+enum MembersCommand {
     /// Add a node. It joins as a learner and becomes a voter once it has caught up
-    #[command(after_help = EXAMPLES)]
+    #[command(after_help = EXAMPLES_HELP)]
     Add {
         /// The new node. Without --to, a node on this machine needs no address
-        #[arg(value_name = "ID[=HOST:PORT]", value_parser = new_node)]
-        new: New,
+        #[arg(value_name = "ID[=HOST:PORT]", value_parser = parse_new_node)]
+        new: NewNode,
         /// Keep the node as a learner, which receives the log but whose votes don't count
         #[arg(long)]
         learner: bool,
@@ -52,7 +54,7 @@ enum What {
         how: How,
     },
     /// Promote a learner to a voter once it has caught up
-    #[command(after_help = EXAMPLES)]
+    #[command(after_help = EXAMPLES_HELP)]
     Promote {
         /// The learner
         #[arg(value_name = "ID", value_parser = args::node_id)]
@@ -61,28 +63,28 @@ enum What {
         how: How,
     },
     /// Replace a node, such as one that has failed. A single change removes it and makes the new node a voter
-    #[command(after_help = EXAMPLES)]
+    #[command(after_help = EXAMPLES_HELP)]
     Replace {
         /// The node to replace
         #[arg(value_name = "ID", value_parser = args::node_id)]
         old: NodeId,
         /// The new node. Without --to, a node on this machine needs no address
-        #[arg(value_name = "ID[=HOST:PORT]", value_parser = new_node)]
-        new: New,
+        #[arg(value_name = "ID[=HOST:PORT]", value_parser = parse_new_node)]
+        new: NewNode,
         #[command(flatten)]
         how: How,
     },
     /// Change a member's address. First start the node at its new address, or stop it
-    #[command(after_help = EXAMPLES)]
+    #[command(after_help = EXAMPLES_HELP)]
     Move {
         /// The member and its new address. If you list several, they move in a single change
-        #[arg(value_name = "ID=HOST:PORT", required = true, value_parser = reachable)]
+        #[arg(value_name = "ID=HOST:PORT", required = true, value_parser = parse_member)]
         members: Vec<Member>,
         #[command(flatten)]
         how: How,
     },
     /// Remove a node. It shuts itself down once the log no longer needs it
-    #[command(after_help = EXAMPLES)]
+    #[command(after_help = EXAMPLES_HELP)]
     Remove {
         /// The node to remove
         #[arg(value_name = "ID", value_parser = args::node_id)]
@@ -107,10 +109,10 @@ struct How {
     target: Target,
 }
 
-/// A node that should be a member, and its address if the user has given it.
-type New = (NodeId, Option<Address>);
+/// A node that should become a member, and its address if the user specified one.
+type NewNode = (NodeId, Option<Address>);
 
-const EXAMPLES: &str = "Examples:
+const EXAMPLES_HELP: &str = "Examples:
   cargo paxos members                                 show the members
   cargo paxos members add 4                           `cargo paxos cluster` starts the new node
   cargo paxos members add 5 --learner
@@ -131,27 +133,37 @@ impl Members {
         if self.what.is_none() && self.how.quorums.is_none() {
             return show::run(&self.how.target);
         }
+
         output::may_change_cluster();
-        let (how, new, leaves, only_learns) = match self.what {
+        let (options, new_node, leaving_node, stays_learner) = match self.what {
             None => (self.how, None, None, false),
-            Some(What::Add { new, learner, how }) => (how, Some(new), None, learner),
-            Some(What::Promote { node, how }) => return change::run(&how, Goal::default(), Some((node, None)), true),
-            Some(What::Replace { old, new, how }) => (how, Some(new), Some(old), false),
-            Some(What::Move { members, how }) => return moving::run(&how, &members),
-            Some(What::Remove { node, how }) => (how, None, Some(node), false),
+            Some(MembersCommand::Add { new, learner, how }) => (how, Some(new), None, learner),
+            Some(MembersCommand::Promote { node, how }) => {
+                return change::run(&how, Goal::default(), Some((node, None)), true);
+            }
+            Some(MembersCommand::Replace { old, new, how }) => (how, Some(new), Some(old), false),
+            Some(MembersCommand::Move { members, how }) => return moving::run(&how, &members),
+            Some(MembersCommand::Remove { node, how }) => (how, None, Some(node), false),
         };
-        change::run(&how, Goal { only_learns, leaves, ..Goal::default() }, new, false)
+        change::run(
+            &options,
+            Goal { only_learns: stays_learner, leaves: leaving_node, ..Goal::default() },
+            new_node,
+            false,
+        )
     }
 }
 
-fn new_node(text: &str) -> Result<New, String> {
+/// Parses `ID` or `ID=HOST:PORT`.
+fn parse_new_node(text: &str) -> Result<NewNode, String> {
     if !text.contains('=') {
         return Ok((args::node_id(text)?, None));
     }
-    reachable(text).map(|member| (member.id, Some(member.address)))
+    parse_member(text).map(|member| (member.id, Some(member.address)))
 }
 
-fn reachable(text: &str) -> Result<Member, String> {
+/// Parses `ID=HOST:PORT`, and rejects port 0.
+fn parse_member(text: &str) -> Result<Member, String> {
     let member: Member = text.parse()?;
     if member.address.port() == 0 { Err("the other nodes cannot connect to port 0".into()) } else { Ok(member) }
 }

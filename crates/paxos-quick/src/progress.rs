@@ -1,4 +1,5 @@
-//! Long commands: a progress bar, and Ctrl-C, which stops the command but keeps its results.
+//! Support for long-running commands: progress bars, and a Ctrl-C handler that lets a command stop early and keep its
+//! results.
 
 use std::{
     io,
@@ -13,52 +14,53 @@ use anyhow::Context as _;
 use indicatif::{ProgressBar, ProgressStyle};
 use paxos_server::logging::is_screen;
 
-/// The exit code of a program that SIGINT has ended, as shells report it.
-const INTERRUPTED: i32 = 128 + 2;
+/// The exit code that shells report for a program terminated by SIGINT.
+const SIGINT_EXIT_CODE: i32 = 128 + 2;
 
-/// Creates a progress bar for `many` steps. It is hidden if `quiet` is set, or if stderr is not a screen.
+/// Creates a progress bar for `total` steps, labelled with an `activity` such as "sweeping" and a `unit` such as
+/// "seeds". The bar is hidden if `quiet` is set or stderr isn't a terminal.
 ///
 /// # Panics
 ///
-/// If `doing` or `things` contains a brace.
+/// If `activity` or `unit` contains a brace.
 #[must_use]
-pub fn bar(doing: &str, things: &str, many: u64, quiet: bool) -> ProgressBar {
-    let style = format!("{doing} {{bar:30}} {{pos}}/{{len}} {things}, {{per_sec}}, {{eta}} remaining{{msg}}");
-    styled_bar(&style, many, quiet)
+pub fn bar(activity: &str, unit: &str, total: u64, quiet: bool) -> ProgressBar {
+    let template = format!("{activity} {{bar:30}} {{pos}}/{{len}} {unit}, {{per_sec}}, {{eta}} remaining{{msg}}");
+    styled_bar(&template, total, quiet)
 }
 
-/// Creates a progress bar like [`bar`], with a template of `indicatif`.
+/// Creates a progress bar like [`bar`], but from a custom `indicatif` template.
 ///
 /// # Panics
 ///
 /// If the template is invalid.
 #[must_use]
-pub fn styled_bar(template: &str, many: u64, quiet: bool) -> ProgressBar {
+pub fn styled_bar(template: &str, total: u64, quiet: bool) -> ProgressBar {
     if quiet || !is_screen(&io::stderr()) {
         return ProgressBar::hidden();
     }
-    ProgressBar::new(many).with_style(style(template))
+    ProgressBar::new(total).with_style(style(template))
 }
 
-/// The style with this template.
+/// Creates a style from an `indicatif` template.
 pub(crate) fn style(template: &str) -> ProgressStyle {
     ProgressStyle::with_template(template).expect("a valid template")
 }
 
-/// Returns a flag that Ctrl-C sets. Searches and loads check this flag, stop, and report their results so far. A second
-/// Ctrl-C ends the program immediately.
+/// Installs a Ctrl-C handler and returns the flag that it sets. Searches and load generators poll this flag so that
+/// they can stop and report their results so far. A second Ctrl-C exits immediately.
 ///
 /// # Errors
-///
+/// If the process already has a Ctrl-C handler.
 /// If the process already has a handler for Ctrl-C.
 pub fn stop_on_interrupt() -> anyhow::Result<Arc<AtomicBool>> {
     let stop = Arc::new(AtomicBool::new(false));
     let flag = Arc::clone(&stop);
-    let interrupted = move || {
+    let handler = move || {
         if flag.swap(true, Ordering::Relaxed) {
-            exit(INTERRUPTED);
+            exit(SIGINT_EXIT_CODE);
         }
     };
-    ctrlc::set_handler(interrupted).context("cannot install a handler for Ctrl-C")?;
+    ctrlc::set_handler(handler).context("cannot install a handler for Ctrl-C")?;
     Ok(stop)
 }

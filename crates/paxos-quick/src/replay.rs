@@ -1,4 +1,4 @@
-//! `paxos run`: replays a script and draws the run.
+//! `paxos run`: replays a script in a simulated cluster and draws the run as a space-time diagram.
 
 use std::{hash::Hash, io, path::PathBuf, process::ExitCode};
 
@@ -15,7 +15,7 @@ use serde_json::json;
 use crate::{
     Laboratory,
     output::{called, invalid, on_stderr, quoted, say},
-    worlds::{InWorld, Kind, enter},
+    worlds::{ProcessSpec, WorldTask, run_in_world},
 };
 
 /// Replay a script and draw the run as a space-time diagram
@@ -38,6 +38,7 @@ pub struct Run {
 }
 
 impl Run {
+    /// Replays the script, or hands it to the `laboratory` if this crate doesn't contain the code that it needs.
     pub(crate) fn run(self, laboratory: &Laboratory) -> anyhow::Result<ExitCode> {
         let name = self.file.display();
         let text =
@@ -47,47 +48,52 @@ impl Run {
             let help = format!("help: replay it with `{} trace {}`", called(), quoted(&name));
             return Err(invalid(format_args!("{name} is a recorded run, not a script\n{help}")).into());
         }
-        if is_about_a_disk(&text) {
+
+        if is_disk_script(&text) {
             if self.correct {
-                let why = "it describes a single disk (`protocol store`), and --correct only applies to a cluster";
-                return Err(invalid(format_args!("cannot use --correct with {name}: {why}")).into());
+                let reason = "it describes a single disk (`protocol store`), and --correct only applies to a cluster";
+                return Err(invalid(format_args!("cannot use --correct with {name}: {reason}")).into());
             }
             return (laboratory.replay)(&self, &text);
         }
+
         let script =
             Script::parse(&text).map_err(|error| invalid(format_args!("{name} is not a valid script: {error}")))?;
-        // The laboratory runs the scripts of mutants. With `--correct`, this program can run most of them, because it
-        // has the correct protocols. But the scripts for mutants of the store (`kv`) have another type of requests, so
-        // the laboratory always runs them. Only the laboratory has the log of the labs.
-        let is_of_labs = script.header.protocol == "lab";
-        if is_of_labs || (script.header.mutant.is_some() && (!self.correct || script.header.protocol == "kv")) {
+
+        // Mutants are part of the laboratory. With `--correct`, most of their scripts can run here, because they then
+        // need only the correct protocols. The exceptions are the mutants of the store (`kv`), whose scripts use a
+        // different request type. The log that the labs use (`lab`) also exists only in the laboratory.
+        let is_lab_script = script.header.protocol == "lab";
+        if is_lab_script || (script.header.mutant.is_some() && (!self.correct || script.header.protocol == "kv")) {
             return (laboratory.replay)(&self, &text);
         }
+
         let header = Header { mutant: None, ..script.header.clone() };
         let replay = Replay { command: &self, script: &script };
-        let replayed =
-            enter(&header, WithoutStores(replay)).map_err(|problem| invalid(format_args!("{name}: {problem}")))?;
+        let replayed = run_in_world(&header, WithoutStores(replay))
+            .map_err(|problem| invalid(format_args!("{name}: {problem}")))?;
         replayed.unwrap_or_else(|| (laboratory.replay)(&self, &text))
     }
 
-    /// Replays `script` in `world`, and prints the script with its diagram.
+    /// Replays `script` in `world`, checking the given `invariants`, and prints the script with its diagram.
     ///
     /// # Errors
     ///
-    /// If the script has no commands, or if one of them cannot be executed.
+    /// If the script has no commands, or if one of them can't be executed.
     pub fn replay<P: Scriptable>(
         &self,
         script: &Script,
         world: World<P>,
-        judged: &[Invariant],
+        invariants: &[Invariant],
     ) -> anyhow::Result<ExitCode> {
-        self.print(script, world.setting().quorums.members(), &|script, diagram| {
-            let replayed = script.replay_judged(world.clone(), judged, diagram)?;
+        self.replay_and_print(script, world.setting().quorums.members(), &|script, diagram| {
+            let replayed = script.replay_judged(world.clone(), invariants, diagram)?;
             Ok(Replayed { text: replayed.text, violated: replayed.violated })
         })
     }
 
-    fn print(
+    /// Runs `replay` on the script, prints the outcome and returns the exit code.
+    fn replay_and_print(
         &self,
         script: &Script,
         nodes: NodeSet,
@@ -98,57 +104,59 @@ impl Run {
             let problem = format!("{name} has no commands\nhelp: add a line such as `request n1 propose a`");
             return Err(invalid(problem).into());
         }
+
         let coloured = colours(&io::stdout()) && !self.json;
         let mut diagram = Diagram::new(nodes, coloured);
         let replayed = match replay(script, &mut diagram) {
             Ok(replayed) => replayed,
             Err(error) => {
-                // To repair the script, the user must see the run up to the command that cannot be executed.
-                if let Ok(before) = replay(&script.before(error.line), &mut Diagram::new(nodes, false))
+                // To fix the script, the user needs to see the run up to the command that failed.
+                if let Ok(partial_run) = replay(&script.before(error.line), &mut Diagram::new(nodes, false))
                     && !self.json
                 {
-                    say(before.text);
+                    say(partial_run.text);
                     say(diagram.text());
                 }
                 if error.line == 0 {
-                    // This is not the error of a command: the run did not have the result that the head of the script
-                    // expects.
+                    // No command failed, but the run didn't have the result that the script's header expects.
                     on_stderr(format_args!("{}: {error}", self.file.display()));
                     return Ok(ExitCode::from(1));
                 }
-                return Err(naming_the_command(script, error)).with_context(|| format!("{}", self.file.display()));
+                return Err(with_failed_command(script, error)).with_context(|| format!("{}", self.file.display()));
             }
         };
-        let code = ExitCode::from(u8::from(!replayed.violated.is_empty()));
+
+        let exit_code = ExitCode::from(u8::from(!replayed.violated.is_empty()));
         if self.json {
             let as_json = |(invariant, line): &(Invariant, _)| json!({"invariant": invariant.name(), "line": line});
             let violated: Vec<_> = replayed.violated.iter().map(as_json).collect();
             say(json!({"script": replayed.text, "diagram": diagram.text(), "violated": violated}));
-            return Ok(code);
+            return Ok(exit_code);
         }
+
         say(replayed.text);
         if !self.no_diagram {
             say(diagram.text());
             if replayed.violated.is_empty() {
-                say(HELD);
+                say(HELD_MESSAGE);
             }
         }
         for (invariant, line) in &replayed.violated {
-            on_stderr(format_args!("violated: {invariant}, starting at line {line}\n{}", note_on(*invariant)));
+            on_stderr(format_args!("violated: {invariant}, starting at line {line}\n{}", invariant_note(*invariant)));
         }
-        Ok(code)
+        Ok(exit_code)
     }
 }
 
-/// The verdict for a script that violates no invariant. The output of `paxos run` is itself a script, whose parser
-/// skips this line because it starts with `held:`.
-pub const HELD: &str = "held: every invariant was satisfied after every command";
+/// The verdict for a script that violates no invariant. The output of `paxos run` is itself a valid script, because the
+/// parser skips a line that starts with `held:`.
+pub const HELD_MESSAGE: &str = "held: every invariant was satisfied after every command";
 
 /// Adds the command that couldn't be executed to the error from replaying `script`.
 #[must_use]
-pub fn naming_the_command(script: &Script, error: ScriptError) -> ScriptError {
-    let replayed = script.before(error.line + 1);
-    let (_, commands) = replayed.texts();
+pub fn with_failed_command(script: &Script, error: ScriptError) -> ScriptError {
+    let prefix = script.before(error.line + 1);
+    let (_, commands) = prefix.texts();
     let Some(command) = commands.last() else { return error };
     ScriptError {
         line: error.line,
@@ -156,9 +164,9 @@ pub fn naming_the_command(script: &Script, error: ScriptError) -> ScriptError {
     }
 }
 
-/// A line that tells the reader of a violation what the invariant means.
+/// Returns a note that explains what a violated invariant requires.
 #[must_use]
-pub fn note_on(invariant: Invariant) -> String {
+pub fn invariant_note(invariant: Invariant) -> String {
     let rule = match invariant {
         Invariant::Agreement => "at most one value is chosen (in a log, one per slot)",
         Invariant::Validity => "every chosen value is one that a client asked for, or a no-op",
@@ -181,49 +189,49 @@ struct Replayed {
     violated: Vec<(Invariant, usize)>,
 }
 
-/// Whether a script is about one node and its disk, and not about a cluster.
+/// Returns whether a script describes a single node's disk rather than a cluster.
 #[must_use]
-pub fn is_about_a_disk(script: &str) -> bool {
+pub fn is_disk_script(script: &str) -> bool {
     lines(script).any(|(_, line)| line.split_whitespace().eq(["protocol", "store"]))
 }
 
-/// Replays a script in the simulated cluster of its protocol.
+/// The task of replaying a script in a simulated cluster of its protocol.
 pub struct Replay<'a> {
-    /// The options of the command.
+    /// The command-line options.
     pub command: &'a Run,
     /// The script to replay.
     pub script: &'a Script,
 }
 
-impl InWorld for Replay<'_> {
+impl WorldTask for Replay<'_> {
     type Output = anyhow::Result<ExitCode>;
 
-    fn run<P>(self, fresh: impl Fn() -> World<P>, kind: &Kind) -> Self::Output
+    fn run<P>(self, new_world: impl Fn() -> World<P>, spec: &ProcessSpec) -> Self::Output
     where
         P: Scriptable<Message: Serialize + DeserializeOwned> + Hash,
     {
         if self.command.correct {
-            return self.command.replay(&self.script.corrected(fresh()), fresh(), &kind.judged);
+            return self.command.replay(&self.script.corrected(new_world()), new_world(), &spec.invariants);
         }
-        self.command.replay(self.script, fresh(), &kind.judged)
+        self.command.replay(self.script, new_world(), &spec.invariants)
     }
 }
 
-/// Leaves the scripts of stores to the laboratory, whose tools write them. So the first build of `cargo paxos` compiles
-/// no simulated cluster of stores.
+/// Wraps [`Replay`] and returns `None` for the scripts of stores, which are left to the laboratory whose tools write
+/// them. This saves the first build of `cargo paxos` from compiling a simulated cluster of stores.
 struct WithoutStores<'a>(Replay<'a>);
 
-impl InWorld for WithoutStores<'_> {
+impl WorldTask for WithoutStores<'_> {
     type Output = Option<anyhow::Result<ExitCode>>;
 
-    fn run<P>(self, fresh: impl Fn() -> World<P>, kind: &Kind) -> Self::Output
+    fn run<P>(self, new_world: impl Fn() -> World<P>, spec: &ProcessSpec) -> Self::Output
     where
         P: Scriptable<Message: Serialize + DeserializeOwned> + Hash,
     {
-        Some(self.0.run(fresh, kind))
+        Some(self.0.run(new_world, spec))
     }
 
-    fn run_stores<P: StoreNode>(self, _: impl Fn() -> World<P>, _: &Kind) -> Self::Output {
+    fn run_stores<P: StoreNode>(self, _: impl Fn() -> World<P>, _: &ProcessSpec) -> Self::Output {
         None
     }
 }
@@ -234,15 +242,16 @@ mod tests {
 
     #[test]
     fn the_verdict_can_be_read_back_as_part_of_a_script() {
-        let script = Script::parse(&format!("protocol basic\nnodes 3\n{HELD}\n")).unwrap();
+        let script = Script::parse(&format!("protocol basic\nnodes 3\n{HELD_MESSAGE}\n")).unwrap();
         assert!(!script.has_commands());
     }
 
     #[test]
-    fn an_error_names_its_command() {
+    fn an_error_quotes_the_failed_command() {
         let script = Script::parse("protocol basic\nnodes 3\nsync\nrestart n1 # too early\nstabilize\n").unwrap();
-        let named = |line| naming_the_command(&script, ScriptError { line, what: "why".to_owned() }).to_string();
-        assert_eq!(named(4), "line 4: cannot execute `restart n1`: why");
-        assert_eq!(named(0), "why");
+        let message_at = |line| with_failed_command(&script, ScriptError { line, what: "why".to_owned() }).to_string();
+
+        assert_eq!(message_at(4), "line 4: cannot execute `restart n1`: why");
+        assert_eq!(message_at(0), "why");
     }
 }

@@ -1,37 +1,38 @@
-//! The version and the commit of this program, for `--version` and for reports.
+//! This program's version and git commit, for `--version` and for reports.
 //!
-//! A program that users install contains its commit. The programs of `cargo paxos` do not, because cargo would then
-//! build them again after each commit. They ask git when they need it.
+//! An installed program has its commit compiled in. The programs that `cargo paxos` runs don't, because cargo would
+//! then rebuild them after every commit. They ask git at run time instead.
 
 use std::{env, sync::OnceLock};
 
 mod git;
 
-/// Sets the commit that the build script has found.
+/// Records the commit that the build script found.
 pub fn set_commit(commit: &'static str) {
-    BUILT_FROM.get_or_init(|| commit);
+    BUILD_COMMIT.get_or_init(|| commit);
 }
 
-/// The commit from which this program was built, if it is known. It ends with `-dirty` if the sources had further
-/// changes.
+/// Returns the commit that this program was built from, if it is known. The commit ends in `-dirty` if the sources had
+/// uncommitted changes.
 #[must_use]
 pub fn commit() -> Option<String> {
-    if let Some(&commit) = BUILT_FROM.get() {
+    if let Some(&commit) = BUILD_COMMIT.get() {
         return Some(commit.to_owned());
     }
+
     // Only a program that cargo has just built and started is known to match the checkout.
     env::var_os("CARGO")?;
     git::commit(&crate::workspace::root()?, &git::SOURCES)
 }
 
-/// The version, with the commit if it is known.
+/// Returns the version, followed by the commit if it is known.
 pub(crate) fn with_commit() -> String {
     commit().map_or(VERSION.to_owned(), |commit| format!("{VERSION} ({commit})"))
 }
 
 pub(crate) const VERSION: &str = env!("CARGO_PKG_VERSION");
 
-static BUILT_FROM: OnceLock<&str> = OnceLock::new();
+static BUILD_COMMIT: OnceLock<&str> = OnceLock::new();
 
 #[cfg(test)]
 mod tests {
@@ -41,25 +42,31 @@ mod tests {
 
     #[paxos_testbed::needs("git")]
     #[test]
-    fn a_checkout_has_a_commit_and_a_copy_inside_it_has_none() {
-        let place = tempfile::tempdir().unwrap();
-        let root = place.path();
+    fn the_commit_is_found_only_at_the_root_and_marked_if_sources_change() {
+        let directory = tempfile::tempdir().unwrap();
+        let root = directory.path();
         let write = |path: &str, text: &str| {
             fs::create_dir_all(root.join(path).parent().unwrap()).unwrap();
             fs::write(root.join(path), text).unwrap();
         };
+
         let files = ["README.md", "crates/a/tests/a.rs", "crates/a/tests/scripts/a.script"];
-        files.iter().for_each(|path| write(path, "old"));
+        for path in files {
+            write(path, "old");
+        }
         assert_eq!(commit(root, &SOURCES), None);
 
-        let save = "-c user.name=a -c user.email=a -c commit.gpgsign=false commit --no-verify --message=first";
-        for command in ["init", "add --force .", save] {
+        let commit_command =
+            "-c user.name=a -c user.email=a -c commit.gpgsign=false commit --no-verify --message=first";
+        for command in ["init", "add --force .", commit_command] {
             git(root, &command.split(' ').collect::<Vec<_>>()).expect(command);
         }
         let hash = git(root, &["rev-parse", "HEAD"]).unwrap();
-        let clean = &hash[..8];
+        let short_hash = &hash[..8];
         assert_eq!(commit(&root.join("crates"), &SOURCES), None);
-        for (path, expected) in files.iter().zip([clean, clean, &format!("{clean}-dirty")]) {
+
+        // Only the last file is compiled into the programs, so only it makes the commit dirty.
+        for (path, expected) in files.iter().zip([short_hash, short_hash, &format!("{short_hash}-dirty")]) {
             write(path, "changed");
             assert_eq!(commit(root, &SOURCES).as_deref(), Some(expected), "{path}");
         }

@@ -1,19 +1,21 @@
-//! Finds the workspace of this program. `xtask`, the prover and the benchmarks include this file too.
+//! Locates the cargo workspace that this program was built from. `xtask`, the prover and the benchmarks include this
+//! file too.
 
 use std::{
     env,
     path::{Path, PathBuf},
 };
 
-/// The root of the workspace. `None` if this program was installed, and its sources are gone.
+/// Returns the root of the workspace, or `None` if this program was installed and its sources are gone.
 ///
-/// Cargo does not build a program again after its workspace was moved or copied. So the path from the time of the build
-/// comes last, after the package that cargo has just started, and after the place of this program.
+/// Cargo doesn't rebuild a program after its workspace has been moved or copied, so the path recorded at build time may
+/// be out of date. It is therefore tried last, after the directory of the package that cargo is running and the
+/// location of this executable.
 #[must_use]
 pub fn root() -> Option<PathBuf> {
-    let started = env::var_os("CARGO_MANIFEST_DIR").map(PathBuf::from);
-    let built = PathBuf::from(env!("CARGO_MANIFEST_DIR"));
-    let is_root = |folder: &&Path| folder.join("crates/paxos-quick/Cargo.toml").is_file();
-    let mut places = [started, env::current_exe().ok(), Some(built)].into_iter().flatten();
-    places.find_map(|place| place.ancestors().find(is_root).map(Path::to_owned))
+    let run_time_dir = env::var_os("CARGO_MANIFEST_DIR").map(PathBuf::from);
+    let build_time_dir = PathBuf::from(env!("CARGO_MANIFEST_DIR"));
+    let is_root = |directory: &&Path| directory.join("crates/paxos-quick/Cargo.toml").is_file();
+    let mut candidates = [run_time_dir, env::current_exe().ok(), Some(build_time_dir)].into_iter().flatten();
+    candidates.find_map(|candidate| candidate.ancestors().find(is_root).map(Path::to_owned))
 }

@@ -1,4 +1,7 @@
-//! Creates the simulated cluster (`World`) of a script or a recorded run from the name of its protocol.
+//! Creates the simulated cluster (`World`) that the header of a script or recorded run describes.
+//!
+//! The cluster's type depends on a protocol name that is known only at run time, so callers pass in a generic
+//! [`WorldTask`] to run on it.
 
 use std::hash::Hash;
 
@@ -11,51 +14,59 @@ use paxos_quorums::{Quorums, Rule};
 use paxos_sim::{Header, Invariant, Scriptable, Setting, World};
 use serde::{Serialize, de::DeserializeOwned};
 
-/// An operation on a simulated cluster of any protocol.
-pub trait InWorld: Sized {
-    /// The result of the operation.
+/// A task that can run on a simulated cluster of any protocol.
+pub trait WorldTask: Sized {
+    /// The result of the task.
     type Output;
 
-    /// Runs the operation. Each call of `fresh` returns a new cluster in its initial state.
-    fn run<P>(self, fresh: impl Fn() -> World<P>, kind: &Kind) -> Self::Output
+    /// Runs the task. Each call to `new_world` returns a new cluster in its initial state.
+    fn run<P>(self, new_world: impl Fn() -> World<P>, spec: &ProcessSpec) -> Self::Output
     where
         P: Scriptable<Message: Serialize + DeserializeOwned> + Hash;
 
-    /// Runs the operation in a cluster of stores. By default, this is [`run`](Self::run).
-    fn run_stores<P: StoreNode>(self, fresh: impl Fn() -> World<P>, kind: &Kind) -> Self::Output {
-        self.run(fresh, kind)
+    /// Runs the task on a cluster of key-value stores. The default implementation calls [`run`](Self::run).
+    fn run_stores<P: StoreNode>(self, new_world: impl Fn() -> World<P>, spec: &ProcessSpec) -> Self::Output {
+        self.run(new_world, spec)
     }
 }
 
-/// The Rust code for the processes of a simulated cluster, and the invariants that they must keep.
-pub struct Kind {
-    /// The paths for `use` declarations.
-    pub uses: Vec<&'static str>,
-    /// The type of a process.
-    pub process: &'static str,
+/// Describes the processes of a simulated cluster: the invariants that they must satisfy, and the Rust source code that
+/// creates them, from which a run can be exported as a test.
+pub struct ProcessSpec {
+    /// The paths that the code has to import.
+    pub imports: Vec<&'static str>,
+    /// The type of a process, as Rust code.
+    pub process_type: &'static str,
     /// The expression that creates a process.
-    pub make: String,
-    /// The expression for the invariants in `judged`.
-    pub judged_by: &'static str,
-    /// The invariants that are checked.
-    pub judged: Vec<Invariant>,
+    pub constructor: String,
+    /// The expression that evaluates to `invariants`.
+    pub invariants_expression: &'static str,
+    /// The invariants to check.
+    pub invariants: Vec<Invariant>,
 }
 
-impl Kind {
-    /// Describes a process for which all invariants are checked.
+impl ProcessSpec {
+    /// Describes a process that must satisfy all invariants.
     #[must_use]
-    pub fn new(uses: Vec<&'static str>, process: &'static str, make: String) -> Self {
-        Self { uses, process, make, judged_by: "Invariant::ALL", judged: Invariant::ALL.to_vec() }
+    pub fn new(imports: Vec<&'static str>, process_type: &'static str, constructor: String) -> Self {
+        Self {
+            imports,
+            process_type,
+            constructor,
+            invariants_expression: "Invariant::ALL",
+            invariants: Invariant::ALL.to_vec(),
+        }
     }
 }
 
-/// Runs the operation `what` in the simulated cluster that `header` describes.
+/// Runs `task` on the simulated cluster that `header` describes.
 ///
 /// # Errors
 ///
-/// If `header` has a mutant, an unknown protocol or option, or quorums or acceptors that do not fit the protocol.
-pub fn enter<W: InWorld>(header: &Header, what: W) -> Result<W::Output, String> {
-    let (setting, name) = (header.setting(), header.protocol.as_str());
+/// If `header` specifies a mutant, an unknown protocol or option, or quorums or acceptors that don't suit the protocol.
+pub fn run_in_world<W: WorldTask>(header: &Header, task: W) -> Result<W::Output, String> {
+    let setting = header.setting();
+    let name = header.protocol.as_str();
     if let Some(mutant) = &header.mutant {
         return Err(format!("{mutant} is a mutant, which only the laboratory can run"));
     }
@@ -64,50 +75,54 @@ pub fn enter<W: InWorld>(header: &Header, what: W) -> Result<W::Output, String> 
         return Err("Fast Paxos needs larger quorums\nhelp: add `quorums fast` to the script's header".to_owned());
     }
     let Some((entry, is_store)) = find(name) else {
-        return Err(format!("invalid protocol {name:?}: expected {}", protocols()));
+        return Err(format!("invalid protocol {name:?}: expected {}", protocol_list()));
     };
     let quorums = acceptors(header)?;
-    let (rule, first) = (quorums.rule(), quorums.members().len());
-    let acceptors = match rule {
+
+    // Generate the Rust code that creates the same processes.
+    let rule = quorums.rule();
+    let acceptor_count = quorums.members().len();
+    let quorums_expression = match rule {
         _ if quorums == header.quorums => "quorums".to_owned(),
-        Rule::Majority => format!("Quorums::majority(NodeSet::first({first})).expect(\"a majority\")"),
-        _ => format!("quorums.rule().of(NodeSet::first({first})).expect(\"quorums\")"),
+        Rule::Majority => format!("Quorums::majority(NodeSet::first({acceptor_count})).expect(\"a majority\")"),
+        _ => format!("quorums.rule().of(NodeSet::first({acceptor_count})).expect(\"quorums\")"),
     };
     let changeable = match (header.options.contains_key("members"), is_store) {
         (false, _) => "",
         (true, false) => ".changeable(paxos_members::Commands::text())",
         (true, true) => ".changeable(Batch::CHANGES)",
     };
-    let replica = replica(entry, &options, &acceptors) + changeable;
-    let kind = if is_store { of_store(entry, &replica, &options) } else { of_replica(entry, replica) };
-    let inside = Inside::new(header, what, quorums, kind);
-    Ok(paxos_catalogue::enter(name, &options, Correct(inside)).expect("the protocol is in the catalogue"))
+    let replica = replica_constructor(entry, &options, &quorums_expression) + changeable;
+    let spec = if is_store { store_spec(entry, &replica, &options) } else { replica_spec(entry, replica) };
+
+    let runner = TaskRunner::new(header, task, quorums, spec);
+    Ok(paxos_catalogue::enter(name, &options, CorrectRunner(runner)).expect("the protocol is in the catalogue"))
 }
 
-/// Runs an operation in a simulated cluster, with the processes of any protocol.
-pub struct Inside<W> {
-    what: W,
+/// A catalogue visitor that builds a simulated cluster from the processes of any protocol and runs a task on it.
+pub struct TaskRunner<W> {
+    task: W,
     setting: Setting,
     quorums: Quorums,
-    kind: Kind,
+    spec: ProcessSpec,
     tuning: Tuning,
 }
 
-impl<W> Inside<W> {
-    /// Will run `what` in the cluster of `header`. Its processes use `quorums`. `kind` describes them, except for their
-    /// tuning.
-    pub fn new(header: &Header, what: W, quorums: Quorums, mut kind: Kind) -> Self {
+impl<W> TaskRunner<W> {
+    /// Prepares to run `task` on the cluster that `header` describes, with processes that use `quorums`. `spec`
+    /// describes those processes without their tuning, which is added here.
+    pub fn new(header: &Header, task: W, quorums: Quorums, mut spec: ProcessSpec) -> Self {
         let tuning = tuning(header);
         if tuning != Tuning::NONE {
-            kind.make += &format!(".tuned(Tuning::named(&{:?}))", tuning.names().collect::<Vec<_>>());
-            kind.uses.push("paxos_sim::{Tunable, Tuning}");
-            kind.uses.sort_unstable();
+            spec.constructor += &format!(".tuned(Tuning::named(&{:?}))", tuning.names().collect::<Vec<_>>());
+            spec.imports.push("paxos_sim::{Tunable, Tuning}");
+            spec.imports.sort_unstable();
         }
-        Self { what, setting: header.setting(), quorums, kind, tuning }
+        Self { task, setting: header.setting(), quorums, spec, tuning }
     }
 }
 
-impl<W: InWorld> Visitor<String> for Inside<W> {
+impl<W: WorldTask> Visitor<String> for TaskRunner<W> {
     type Output = W::Output;
 
     fn tuning(&self) -> Tuning {
@@ -115,22 +130,23 @@ impl<W: InWorld> Visitor<String> for Inside<W> {
     }
 
     fn any<P: Subject>(self, make: impl Make<P>) -> W::Output {
-        let Self { what, setting, quorums, kind, .. } = self;
-        what.run(|| World::new(setting, |id| make(id, quorums).with_changes()), &kind)
+        let Self { task, setting, quorums, spec, .. } = self;
+        task.run(|| World::new(setting, |id| make(id, quorums).with_changes()), &spec)
     }
 }
 
-/// Runs an operation with a protocol of the catalogue, and not with a mutant.
-struct Correct<W>(Inside<W>);
+/// Runs a task on one of the catalogue's correct protocols, as opposed to a mutant.
+struct CorrectRunner<W>(TaskRunner<W>);
 
-impl<W: InWorld> Visitor<String> for Correct<W> {
+impl<W: WorldTask> Visitor<String> for CorrectRunner<W> {
     type Output = W::Output;
 
     fn tuning(&self) -> Tuning {
         self.0.tuning
     }
 
-    /// A script can have any length. The runs of the catalogue and of the page are short, and list all changes.
+    /// A script can be arbitrarily long, so its registers list only their recent changes. The catalogue's own runs and
+    /// those on the web page are short, and list every change.
     fn registers<P: Registered>(self, make: impl Make<P>) -> W::Output {
         if cfg!(target_family = "wasm") {
             self.0.any(make)
@@ -140,8 +156,8 @@ impl<W: InWorld> Visitor<String> for Correct<W> {
     }
 
     fn store<P: StoreNode>(self, make: impl Make<P>) -> W::Output {
-        let Inside { what, setting, quorums, kind, .. } = self.0;
-        what.run_stores(|| World::new(setting, |id| make(id, quorums).with_changes()), &kind)
+        let TaskRunner { task, setting, quorums, spec, .. } = self.0;
+        task.run_stores(|| World::new(setting, |id| make(id, quorums).with_changes()), &spec)
     }
 
     fn any<P: Subject>(self, make: impl Make<P>) -> W::Output {
@@ -149,74 +165,83 @@ impl<W: InWorld> Visitor<String> for Correct<W> {
     }
 }
 
-/// The names of all protocols, for an error message.
-fn protocols() -> String {
-    let listed = |names: Vec<&str>| names.iter().map(|name| format!("`{name}`")).collect::<Vec<_>>().join(", ");
-    let alone = listed(ENTRIES.iter().map(|entry| entry.name).collect());
+/// Lists the names of all protocols, for an error message.
+fn protocol_list() -> String {
+    let quote_all = |names: Vec<&str>| names.iter().map(|name| format!("`{name}`")).collect::<Vec<_>>().join(", ");
+    let protocols = quote_all(ENTRIES.iter().map(|entry| entry.name).collect());
     format!(
-        "{alone}, or one of the key-value stores built on them: {}",
-        listed(Protocol::ALL.map(Protocol::world).to_vec())
+        "{protocols}, or one of the key-value stores built on them: {}",
+        quote_all(Protocol::ALL.map(Protocol::world).to_vec())
     )
 }
 
-/// The Rust expression that creates a replica. `acceptors` is the expression for its quorums.
-fn replica(entry: &Entry, options: &Options, acceptors: &str) -> String {
+/// Returns the Rust expression that creates a replica, given the expression for its `quorums`.
+fn replica_constructor(entry: &Entry, options: &Options, quorums: &str) -> String {
     if entry.purpose == Purpose::Graph {
-        return format!("Replica::new(id, {acceptors}).retaining({})", options.log.retain);
+        return format!("Replica::new(id, {quorums}).retaining({})", options.log.retain);
     }
     if !entry.is_log() {
-        return format!("Replica::new(id, {acceptors})");
+        return format!("Replica::new(id, {quorums})");
     }
     if entry.name == "small" {
-        return format!("Reads::new(Replica::new(id, {acceptors}))");
+        return format!("Reads::new(Replica::new(id, {quorums}))");
     }
-    // The other logs have the same options, and each crate exports them.
-    let (home, _) = entry.replica.split_once("::").expect("a path begins with its crate");
+
+    // The remaining logs share the same `Options` type, which each of their crates exports.
+    let (crate_name, _) = entry.replica.split_once("::").expect("a path begins with its crate");
     let paxos_multi::Options { window, retain } = options.log;
     let thrifty = if options.thrifty { ".thrifty(true)" } else { "" };
     let leased = if options.leases { ".leased(true)" } else { "" };
-    format!("Replica::new(id, {acceptors}, {home}::Options {{ window: {window}, retain: {retain} }}){thrifty}{leased}")
+    format!(
+        "Replica::new(id, {quorums}, {crate_name}::Options {{ window: {window}, retain: {retain} }}){thrifty}{leased}"
+    )
 }
 
-/// The Rust code for this replica, without a store.
-fn of_replica(entry: &Entry, replica: String) -> Kind {
-    let process = match entry.purpose {
+/// Describes a bare replica, without a store. `replica` is the expression that creates it.
+fn replica_spec(entry: &Entry, replica: String) -> ProcessSpec {
+    let process_type = match entry.purpose {
         Purpose::Registers => "Replica<char, Edit, Vec<Edit>>",
         Purpose::Graph => "Replica<Note>",
         Purpose::Log if entry.name == "small" => "Reads<Replica<String>>",
         Purpose::Decision | Purpose::Log | Purpose::LogWithoutLeader => "Replica<String>",
     };
-    Kind::new(vec![entry.replica], process, replica)
+    ProcessSpec::new(vec![entry.replica], process_type, replica)
 }
 
-/// The Rust code for a store on this replica, and its invariants.
-fn of_store(entry: &Entry, replica: &str, options: &Options) -> Kind {
+/// Describes a store that is built on a replica. `replica` is the expression that creates the replica.
+fn store_spec(entry: &Entry, replica: &str, options: &Options) -> ProcessSpec {
     if entry.purpose == Purpose::Registers {
-        return Kind::new(vec!["paxos_registers::Registers"], "Registers", "Registers::new(id, quorums)".to_owned());
+        return ProcessSpec::new(
+            vec!["paxos_registers::Registers"],
+            "Registers",
+            "Registers::new(id, quorums)".to_owned(),
+        );
     }
-    let mut uses = vec!["paxos_kv::{Batch, Options, Service}", entry.replica];
-    uses.sort_unstable();
+
+    let mut imports = vec!["paxos_kv::{Batch, Options, Service}", entry.replica];
+    imports.sort_unstable();
     let changeable = if replica.contains(".changeable(") { ".changeable()" } else { "" };
-    let kind = match entry.purpose {
+    let spec = match entry.purpose {
         Purpose::Graph => {
             let limits = match (options.store.pipeline, options.store.batch_commands) {
                 (0, _) => String::new(),
                 (pipeline, batch) => format!(".pipelining({pipeline}, {batch}).sending_once(Egalitarian::LONG)"),
             };
             let store = replica.replace("Replica", "Egalitarian") + &limits;
-            Kind::new(vec!["paxos_registers::Egalitarian"], "Egalitarian", store)
+            ProcessSpec::new(vec!["paxos_registers::Egalitarian"], "Egalitarian", store)
         }
-        _ => Kind::new(
-            uses,
+        _ => ProcessSpec::new(
+            imports,
             "Service<Replica<Batch>>",
             format!("Service::new({replica}.with_equal_snapshots(true), {:?}){changeable}", options.store),
         ),
     };
-    Kind {
-        // A chosen value can be a batch of several commands, and no client has proposed this batch. So validity is not
-        // checked.
-        judged_by: "Invariant::ALL.map(|all| if all == Invariant::Validity { Invariant::Agreement } else { all })",
-        judged: Invariant::ALL.into_iter().filter(|invariant| *invariant != Invariant::Validity).collect(),
-        ..kind
+
+    ProcessSpec {
+        // Validity isn't checked, because a chosen value can be a batch of several commands that no client proposed as
+        // a whole.
+        invariants_expression: "Invariant::ALL.map(|all| if all == Invariant::Validity { Invariant::Agreement } else { all })",
+        invariants: Invariant::ALL.into_iter().filter(|invariant| *invariant != Invariant::Validity).collect(),
+        ..spec
     }
 }

@@ -1,14 +1,15 @@
-//! Runs `cargo paxos demo` with real processes. `laboratory/paxos-cluster-tests` has all other tests with a real
-//! cluster.
+//! Runs `cargo paxos demo` with real processes. All other tests of a real cluster are in
+//! `laboratory/paxos-cluster-tests`.
 
 use std::process::Command;
 
 #[test]
-fn the_leader_is_killed_and_no_write_is_lost() {
-    let demo = Command::new(env!("CARGO_BIN_EXE_paxos-quick")).arg("demo").env_remove("RUST_LOG").output().unwrap();
-    let shown = String::from_utf8_lossy(&demo.stdout);
-    assert!(demo.status.success(), "{shown}{}", String::from_utf8_lossy(&demo.stderr));
-    for words in ["is killed under load", "linearizable", "Verdict: held (all checks passed)"] {
-        assert!(shown.contains(words), "{words:?} in {shown}");
+fn no_write_is_lost_when_the_leader_is_killed() {
+    let output = Command::new(env!("CARGO_BIN_EXE_paxos-quick")).arg("demo").env_remove("RUST_LOG").output().unwrap();
+
+    let stdout = String::from_utf8_lossy(&output.stdout);
+    assert!(output.status.success(), "{stdout}{}", String::from_utf8_lossy(&output.stderr));
+    for expected in ["is killed under load", "linearizable", "Verdict: held (all checks passed)"] {
+        assert!(stdout.contains(expected), "{expected:?} in {stdout}");
     }
 }

@@ -15,7 +15,7 @@ use paxos_quick::{
     flags::sim::{Basic, Epaxos, Kv, Log, Sim, SimCommand, SimOptions},
     output::{UNDECIDED, say},
     progress,
-    replay::note_on,
+    replay::invariant_note,
 };
 use paxos_quorums::{Quorums, Rule};
 use paxos_sim::{Bounds, Happening, Header, Invariant, Random, Scriptable, Setting, Tally, Trace, Watch, World};
@@ -194,7 +194,7 @@ impl<Q: Value + Display + FromStr<Err: Display>> Simulation<'_, Q> {
         let SimOptions { seed, runs: wanted, json, .. } = *self.options;
         let (verdict, code, text) = match failed {
             Some((seed, invariant, _)) => {
-                ("violated", 1, format!("violated: {invariant}, with seed {seed}\n{}", note_on(*invariant)))
+                ("violated", 1, format!("violated: {invariant}, with seed {seed}\n{}", invariant_note(*invariant)))
             }
             None if (*runs as u64) < wanted => {
                 ("stopped", UNDECIDED, format!("stopped after {runs} of {wanted} runs: no violation was found"))

@@ -13,8 +13,8 @@ use paxos_quick::{
     checks::counted,
     flags::trace::{NO_TRACES_ERROR, OutputFormat, TraceCommand, supports_traces},
     output::{self, invalid, on_stderr},
-    replay::{HELD, is_about_a_disk, naming_the_command, note_on},
-    worlds::{InWorld, Kind},
+    replay::{HELD_MESSAGE, invariant_note, is_disk_script, with_failed_command},
+    worlds::{ProcessSpec, WorldTask},
 };
 use paxos_quorums::Quorums;
 use paxos_sim::{
@@ -73,11 +73,11 @@ pub(crate) fn run(flags: &TraceCommand) -> anyhow::Result<ExitCode> {
                 let steps = counted(choices, "step");
                 on_stderr(format_args!("held: every invariant was satisfied in a run of {steps}"));
             }
-            None => on_stderr(HELD),
+            None => on_stderr(HELD_MESSAGE),
         }
     }
     for invariant in &made.violated {
-        on_stderr(format_args!("violated: {invariant}\n{}", note_on(*invariant)));
+        on_stderr(format_args!("violated: {invariant}\n{}", invariant_note(*invariant)));
     }
     Ok(ExitCode::from(u8::from(!made.violated.is_empty())))
 }
@@ -133,7 +133,7 @@ fn source(flags: &TraceCommand) -> Result<Source, String> {
         if is_script(path).map_err(cannot_read)? {
             let text = read_file(path, MAX_TEXT).map_err(cannot_read)?;
             let mistake = |error: ScriptError| {
-                if is_about_a_disk(&text) {
+                if is_disk_script(&text) {
                     let help = format!("help: replay it with `{} run`", output::called());
                     said(&format!("cannot convert a script that describes a single disk (`protocol store`)\n{help}"))
                 } else {
@@ -194,10 +194,10 @@ struct Made {
     violated: Vec<Invariant>,
 }
 
-impl InWorld for Make<'_> {
+impl WorldTask for Make<'_> {
     type Output = anyhow::Result<Made>;
 
-    fn run<P>(self, fresh: impl Fn() -> World<P>, kind: &Kind) -> anyhow::Result<Made>
+    fn run<P>(self, fresh: impl Fn() -> World<P>, kind: &ProcessSpec) -> anyhow::Result<Made>
     where
         P: Scriptable<Message: Serialize + DeserializeOwned>,
     {
@@ -243,7 +243,14 @@ impl InWorld for Make<'_> {
                 let made = self.replay(&fresh, kind, &mut ())?;
                 let about = format!("{}\n\nWritten by `paxos trace --format test`.", self.about);
                 let script = str::from_utf8(&made.text)?;
-                let text = rust_test(&about, script, &kind.uses, kind.process, &kind.make, kind.judged_by);
+                let text = rust_test(
+                    &about,
+                    script,
+                    &kind.imports,
+                    kind.process_type,
+                    &kind.constructor,
+                    kind.invariants_expression,
+                );
                 (made, text.into())
             }
         };
@@ -253,7 +260,12 @@ impl InWorld for Make<'_> {
 
 impl Make<'_> {
     /// Replays the input. The result contains a script with the effects of each command, if the format needs it.
-    fn replay<P>(&self, fresh: &impl Fn() -> World<P>, kind: &Kind, watch: &mut dyn Watch<P>) -> anyhow::Result<Made>
+    fn replay<P>(
+        &self,
+        fresh: &impl Fn() -> World<P>,
+        kind: &ProcessSpec,
+        watch: &mut dyn Watch<P>,
+    ) -> anyhow::Result<Made>
     where
         P: Scriptable<Message: Serialize + DeserializeOwned>,
     {
@@ -261,8 +273,8 @@ impl Make<'_> {
             Source::Script(script) => {
                 let corrected = self.correct.then(|| script.corrected(fresh()));
                 let script = corrected.as_ref().unwrap_or(script);
-                let replayed = script.replay_judged(fresh(), &kind.judged, watch);
-                let replayed = replayed.map_err(|error| naming_the_command(script, error))?;
+                let replayed = script.replay_judged(fresh(), &kind.invariants, watch);
+                let replayed = replayed.map_err(|error| with_failed_command(script, error))?;
                 let violated = replayed.violated.iter().map(|(invariant, _)| *invariant).collect();
                 return Ok(Made { text: replayed.text.into(), choices: None, violated });
             }
@@ -270,14 +282,14 @@ impl Make<'_> {
         };
         let replayed = replay_first(self.first, runs, fresh(), watch)?;
         let is_violated = |invariant: &Invariant| replayed.world.violated(&[*invariant]).is_some();
-        let violated: Vec<Invariant> = kind.judged.iter().copied().filter(is_violated).collect();
+        let violated: Vec<Invariant> = kind.invariants.iter().copied().filter(is_violated).collect();
         let mut text = String::new();
         if matches!(self.form, OutputFormat::Script | OutputFormat::Test) {
             let header = Header { expect: violated.first().copied(), ..self.header.clone() };
             let bare = write_path(&header, &self.about, fresh(), &replayed.choices);
             let script = Script::parse(&bare)
                 .context("cannot convert the run to a script (if it is too long, use --steps to shorten it)")?;
-            let told = script.replay_judged(fresh(), &kind.judged, &mut ())?;
+            let told = script.replay_judged(fresh(), &kind.invariants, &mut ())?;
             if told.world != replayed.world {
                 bail!("the generated script doesn't reproduce the run\nnote: this is a bug, so please report it");
             }

@@ -9,7 +9,7 @@ use paxos_lab_log::PROTOCOL;
 use paxos_mutants::{History, Home, Mutant, WrongService, play, store_world};
 use paxos_quick::{
     output::{on_stderr, say},
-    replay::{Replay, Run, is_about_a_disk},
+    replay::{Replay, Run, is_disk_script},
 };
 use paxos_server::args::usage;
 use paxos_sim::{Happening, Invariant, Script};
@@ -26,7 +26,7 @@ use crate::worlds::enter;
 /// If the script is not valid, or one of its commands is not possible.
 pub fn replay(run: &Run, text: &str) -> anyhow::Result<ExitCode> {
     let name = run.file.display();
-    if is_about_a_disk(text) {
+    if is_disk_script(text) {
         return disk(run, text);
     }
     let script = Script::parse(text).with_context(|| format!("{name}"))?;

@@ -6,7 +6,7 @@ pub use paxos_mutants::visit;
 use paxos_mutants::{Mutant, store_world};
 use paxos_quick::{
     output::called,
-    worlds::{self, InWorld, Inside, Kind},
+    worlds::{self, ProcessSpec, TaskRunner, WorldTask},
 };
 use paxos_sim::{Header, World};
 
@@ -19,7 +19,7 @@ use crate::lab;
 ///
 /// If there is no such protocol or mutant, if it does not have one of the options, or if the mutant cannot run in a
 /// simulated cluster.
-pub fn enter<W: InWorld>(header: &Header, correct: bool, what: W) -> Result<W::Output, String> {
+pub fn enter<W: WorldTask>(header: &Header, correct: bool, what: W) -> Result<W::Output, String> {
     if header.protocol == PROTOCOL {
         let (cluster, (named, _)) = (Cluster::of(header)?, lab::rules(header)?);
         let rules = if correct { Rules::correct() } else { named };
@@ -27,7 +27,7 @@ pub fn enter<W: InWorld>(header: &Header, correct: bool, what: W) -> Result<W::O
         return Ok(what.run(|| world.clone(), &of_lab(header, correct)?));
     }
     let Some(mutant) = header.mutant.as_deref().map(str::parse::<Mutant>).transpose()? else {
-        return worlds::enter(header, what);
+        return worlds::run_in_world(header, what);
     };
     let (protocol, setting) = (header.protocol.as_str(), header.setting());
     if mutant.protocol() != protocol {
@@ -43,16 +43,16 @@ pub fn enter<W: InWorld>(header: &Header, correct: bool, what: W) -> Result<W::O
         let uses = vec!["paxos_multi::Options", "paxos_mutants::{Mutant, Subject, WrongLog}"];
         let kind = if protocol == "raft" {
             let make = format!("WrongRaft::new({rule}, id, {first}).with_changes()");
-            Kind::new(vec!["paxos_mutants::{Mutant, Subject, WrongRaft}"], "WrongRaft<String>", make)
+            ProcessSpec::new(vec!["paxos_mutants::{Mutant, Subject, WrongRaft}"], "WrongRaft<String>", make)
         } else {
-            Kind::new(uses, "WrongLog<String>", make)
+            ProcessSpec::new(uses, "WrongLog<String>", make)
         };
-        return Ok(visit(protocol, wrong, &options, Inside::new(header, what, quorums, kind)));
+        return Ok(visit(protocol, wrong, &options, TaskRunner::new(header, what, quorums, kind)));
     }
     if let Some((uses, process)) = paxos_mutants::in_rust(protocol) {
         let make = format!("{}::new({rule}, id, quorums)", process.trim_end_matches("<String>"));
-        let kind = Kind::new(uses.to_vec(), process, make);
-        return Ok(paxos_mutants::enter_wrong(protocol, wrong, Inside::new(header, what, setting.quorums, kind)));
+        let kind = ProcessSpec::new(uses.to_vec(), process, make);
+        return Ok(paxos_mutants::enter_wrong(protocol, wrong, TaskRunner::new(header, what, setting.quorums, kind)));
     }
     if protocol != "kv" {
         return Err(format!("cannot run {mutant} in a simulated cluster\nhelp: see `{} mutants {mutant}`", called()));
@@ -60,11 +60,11 @@ pub fn enter<W: InWorld>(header: &Header, correct: bool, what: W) -> Result<W::O
     let options = "Options { pipeline: 2, batch_commands: 1, compact_after: 60, ..Options::default() }";
     let make = format!("WrongService::new({rule}, id, quorums, {options})");
     let uses = vec!["paxos_kv::Options", "paxos_mutants::{Mutant, WrongService}"];
-    Ok(what.run(|| store_world(wrong, setting, true), &Kind::new(uses, "WrongService", make)))
+    Ok(what.run(|| store_world(wrong, setting, true), &ProcessSpec::new(uses, "WrongService", make)))
 }
 
 /// The Rust code for a node of the log of the labs.
-fn of_lab(header: &Header, correct: bool) -> Result<Kind, String> {
+fn of_lab(header: &Header, correct: bool) -> Result<ProcessSpec, String> {
     let Cluster { first, alpha, .. } = Cluster::of(header)?;
     let first = format!("NodeSet::first({})", first.len());
     let rules = match &header.mutant {
@@ -73,5 +73,5 @@ fn of_lab(header: &Header, correct: bool) -> Result<Kind, String> {
     };
     let make =
         format!("Node::new(id, Cluster {{ nodes: quorums.members(), first: {first}, alpha: {alpha:?} }}, {rules})");
-    Ok(Kind::new(vec!["paxos_lab_log::{Cluster, Node, Rules}"], "Node", make))
+    Ok(ProcessSpec::new(vec!["paxos_lab_log::{Cluster, Node, Rules}"], "Node", make))
 }

@@ -16,7 +16,7 @@ use paxos_process::NodeId;
 use paxos_quick::{
     checks::counted,
     flags::torture::Fault,
-    load::{self, Load, Mix, Seen, Work, reads},
+    load::{self, Load, LoadResults, Mix, Workload, final_reads},
 };
 use paxos_server::{
     cluster::{Events, Interrupted, LocalCluster, Supervisor},
@@ -91,10 +91,10 @@ impl Run {
         self.wait("a leader", |_| !has_leader || watcher.leader().is_some())?
             .context("timed out waiting for a leader to be elected")?;
 
-        let mix = Mix { retire: Some(RETIRE), ..Mix::of_every_kind(KEYS, VALUE) };
-        let load = self.load(0, Work::generated(mix), DEADLINE)?;
+        let mix = Mix { retire_after: Some(RETIRE), ..Mix::with_all_write_kinds(KEYS, VALUE) };
+        let load = self.load(0, Workload::generated(mix), DEADLINE)?;
         let began = load.now();
-        self.wait("the first operations", |_| FIRST <= load.done())?; // so that there is data to lose
+        self.wait("the first operations", |_| FIRST <= load.finished_operations())?; // so that there is data to lose
         let witness = Witness::start(self.config(), has_leader, self.combination.snapshots)?;
         self.inject_faults(&load, &watcher, &witness)?;
         let direct = witness.end();
@@ -107,14 +107,14 @@ impl Run {
         }
         self.wait("the nodes to be ready again", |run| run.nemesis.is_whole())?;
         let whole = load.now();
-        let decided = self.wait("a write to be acknowledged", |_| whole < load.acknowledged())?;
-        let available = decided.map(|()| Duration::from_nanos(load.acknowledged().saturating_sub(whole)));
+        let decided = self.wait("a write to be acknowledged", |_| whole < load.last_write_time())?;
+        let available = decided.map(|()| Duration::from_nanos(load.last_write_time().saturating_sub(whole)));
 
         load.stop();
-        if self.wait("the clients to finish", |_| load.is_over())?.is_none() {
+        if self.wait("the clients to finish", |_| load.is_finished())?.is_none() {
             load.cancel();
         }
-        let clients = load.clients();
+        let clients = load.client_count();
         let seen = load.join()?;
         self.check(seen, direct, clients, began..healed, available)
     }
@@ -151,7 +151,11 @@ impl Run {
             }
             self.tick()?;
             self.bar.set_position(begin.elapsed().as_secs());
-            self.bar.set_message(format!("{}; {}", counted(load.done(), "operation"), self.nemesis.state()));
+            self.bar.set_message(format!(
+                "{}; {}",
+                counted(load.finished_operations(), "operation"),
+                self.nemesis.state()
+            ));
         }
         Ok(())
     }
@@ -169,14 +173,14 @@ impl Run {
     /// Reads every key, compares the nodes, and stops them.
     fn check(
         &mut self,
-        mut seen: Seen,
+        mut seen: LoadResults,
         direct: DirectReads,
         clients: u64,
         faults: std::ops::Range<u64>,
         available: Option<Duration>,
     ) -> anyhow::Result<Facts> {
-        let reading = self.load(clients, Work::given(reads(&seen.history)), STEP_TIMEOUT / 2)?;
-        if self.wait("the final reads", |_| reading.is_over())?.is_none() {
+        let reading = self.load(clients, Workload::fixed(final_reads(&seen.history)), STEP_TIMEOUT / 2)?;
+        if self.wait("the final reads", |_| reading.is_finished())?.is_none() {
             reading.cancel();
         }
         let last = reading.join()?;
@@ -211,11 +215,18 @@ impl Run {
     }
 
     /// Starts new clients. The history already has `before` clients. Each operation has this deadline.
-    fn load(&self, before: u64, work: Work, deadline: Duration) -> anyhow::Result<Load> {
+    fn load(&self, before: u64, work: Workload, deadline: Duration) -> anyhow::Result<Load> {
         let (clients, begins) = (self.clients, (self.clock, before));
         let config = Config { deadline, ..self.config() };
         let connections = if self.combination.joined { 1 } else { clients };
-        Ok(Load::start(load::Plan { config, clients, connections, work, history: true, begins })?)
+        Ok(Load::start(load::Plan {
+            config,
+            clients,
+            connections,
+            workload: work,
+            record_history: true,
+            history_start: begins,
+        })?)
     }
 
     /// Waits until `enough` returns true. Returns `None` after a timeout.

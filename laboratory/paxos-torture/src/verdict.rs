@@ -5,7 +5,7 @@ use std::{ops::Range, time::Duration};
 use paxos_judge::{Action, Call, End, check_appends};
 use paxos_quick::{
     checks::{Checks, counted},
-    load::Seen,
+    load::LoadResults,
     output::UNDECIDED,
 };
 use serde_json::{Value, json};
@@ -15,7 +15,7 @@ use crate::{nemesis::Record, witness::DirectReads, words::label};
 /// The facts about a run. Times are nanoseconds since the start of the history.
 pub struct Facts {
     /// The results of the clients. The history also has the reads at the end.
-    pub seen: Seen,
+    pub seen: LoadResults,
     /// The reads that were sent directly to each node. They are not in the history.
     pub direct: DirectReads,
     /// The number of keys that could not be read at the end.
@@ -49,7 +49,7 @@ impl Verdict {
         let Record { wrong, memory, damaged, refused, .. } = &facts.record;
         let mut checks = Checks::default();
         checks.check_history(&facts.seen.history);
-        checks.why.extend(wrong.iter().cloned());
+        checks.reasons.extend(wrong.iter().cloned());
         let appends = check_appends(&facts.seen.history);
         let (checked, lost) = (appends.checked, appends.wrong.len());
         let took = facts.available.map_or("none was".to_owned(), |took| format!("took {} ms", took.as_millis()));
@@ -58,7 +58,7 @@ impl Verdict {
             format!("no acknowledged append was lost or applied twice ({checked} checked, {lost} wrong)"),
         );
         if let DirectReads { answered: answered @ 1.., stale } = &facts.direct {
-            checks.why.extend(stale.iter().take(MOST_REASONS / 4).cloned());
+            checks.reasons.extend(stale.iter().take(MOST_REASONS / 4).cloned());
             let text =
                 format!("no node served a stale value to a direct read ({answered} checked, {} stale)", stale.len());
             checks.add(stale.is_empty(), text);
@@ -89,7 +89,7 @@ impl Verdict {
         }
         if let Some(replayed) = &facts.replayed {
             let all = "the nodes' recorded runs can be replayed, and all invariants hold";
-            checks.why.extend(replayed.as_ref().err().cloned());
+            checks.reasons.extend(replayed.as_ref().err().cloned());
             let text = replayed.as_ref().map_or_else(|_| all.to_owned(), |told| format!("{all} ({told})"));
             checks.add(replayed.is_ok(), text);
         }
@@ -104,7 +104,7 @@ impl Verdict {
 
     /// The exit code: 0 if all checks have passed, 1 if one has failed, or 3 if the history was too hard to check.
     pub fn code(&self) -> u8 {
-        self.0.code()
+        self.0.exit_code()
     }
 
     /// The verdict as lines of text.
@@ -114,14 +114,15 @@ impl Verdict {
             UNDECIDED => "the client history was too hard to check",
             _ => "at least one check failed",
         };
-        let mut lines = vec![format!("Verdict: {} ({meaning})", self.0.word())];
+        let mut lines = vec![format!("Verdict: {} ({meaning})", self.0.verdict())];
         lines.extend(self.0.lines());
-        lines.extend(self.0.why.iter().take(MOST_REASONS).map(|why| format!("       {why}")));
+        lines.extend(self.0.reasons.iter().take(MOST_REASONS).map(|why| format!("       {why}")));
         let mut counts: Vec<String> =
             facts.record.counts.iter().map(|(what, times)| format!("{} ({times})", label(what))).collect();
         counts.sort_unstable();
         lines.push(format!("  Faults and events: {}", counts.join(", ")));
-        let Seen { acknowledged, answered, unknown, failed, history, .. } = &facts.seen;
+        let LoadResults { acknowledged_writes: acknowledged, completed: answered, unknown, failed, history, .. } =
+            &facts.seen;
         let (without, longest) = without_writes(history, &facts.faults);
         let faulty = Duration::from_nanos(facts.faults.end - facts.faults.start);
         let reads = answered - acknowledged;
@@ -145,11 +146,12 @@ impl Verdict {
 
     /// The verdict and the facts as one JSON object.
     pub fn to_json(&self, facts: &Facts) -> Value {
-        let Seen { acknowledged, answered, unknown, failed, history, .. } = &facts.seen;
+        let LoadResults { acknowledged_writes: acknowledged, completed: answered, unknown, failed, history, .. } =
+            &facts.seen;
         let (without, longest) = without_writes(history, &facts.faults);
         let memory = facts.record.memory.iter().map(|(node, bytes)| (node.to_string(), json!(bytes)));
         json!({
-            "verdict": self.0.word(), "checks": self.0.to_json(), "why": self.0.why, "counts": facts.record.counts,
+            "verdict": self.0.verdict(), "checks": self.0.to_json(), "why": self.0.reasons, "counts": facts.record.counts,
             "events": facts.record.events, "acknowledged_writes": acknowledged, "answered": answered,
             "unknown": unknown, "not_done": failed,
             "without_writes_seconds": without.as_secs_f64(), "longest_without_writes_seconds": longest.as_secs_f64(),
@@ -207,7 +209,7 @@ mod tests {
     fn check(change: impl FnOnce(&mut Facts), failed: &[&str]) {
         let history = vec![append("1;", 1, End::Returned(2)), append("2;", 3, End::Returned(4)), get("1;2;", 10)];
         let mut facts = Facts {
-            seen: Seen { history, acknowledged: 2, answered: 3, ..Seen::default() },
+            seen: LoadResults { history, acknowledged_writes: 2, completed: 3, ..LoadResults::default() },
             direct: DirectReads::default(),
             unread: 0,
             state: Some((7, 2)),
@@ -226,7 +228,7 @@ mod tests {
             verdict.lines(&facts)[0],
             format!("Verdict: {} ({meaning})", verdict.to_json(&facts)["verdict"].as_str().unwrap())
         );
-        verdict.0.must_fail(failed);
+        verdict.0.assert_failures(failed);
     }
 
     #[test]

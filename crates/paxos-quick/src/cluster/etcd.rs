@@ -1,4 +1,5 @@
-//! What a cluster of `paxos etcd` needs besides that of `paxos cluster`.
+//! The parts of running a local cluster that are specific to `paxos etcd`: client ports, node options, and finding the
+//! program that contains the coordination service.
 
 use std::{
     env,
@@ -18,84 +19,93 @@ use paxos_server::{
     tools::backup::PASSED_ON,
 };
 
-use crate::{output::called, whole};
+use crate::{launcher, output::called};
 
-/// How the nodes of the cluster differ from those of the key-value store.
-pub(crate) struct Nodes {
+/// The extra settings that coordination service nodes need, compared with key-value store nodes.
+pub(crate) struct NodeSettings {
+    /// The addresses at which the nodes serve clients.
     pub(crate) clients: Clients,
     pub(crate) keep_history: bool,
-    /// The options for compaction and for the reports of progress, with their names.
+    /// The command-line options for compaction and progress notifications, including the flag names.
     pub(crate) options: Vec<String>,
-    pub(crate) code: EtcdCode,
+    pub(crate) location: EtcdLocation,
     pub(crate) is_optimised: bool,
 }
 
-impl Nodes {
-    /// Checks that the ports for clients are free, and returns the program of the nodes, unless it is this one.
-    /// A new cluster has `count` nodes.
-    pub(crate) fn prepare(&self, existing: Option<&LocalCluster>, count: u8) -> anyhow::Result<Option<PathBuf>> {
-        let nodes = existing.map_or(NodeSet::first(count), |cluster| cluster.members.keys().copied().collect());
-        // If the cluster runs, its lock gives the better message.
-        for address in
-            nodes.iter().map(|node| self.address(node)).filter(|_| !existing.is_some_and(LocalCluster::is_running))
-        {
+impl NodeSettings {
+    /// Checks that the client ports are free, and returns the path of the nodes' program, or `None` if it is this
+    /// program. `node_count` is the size of the cluster if it is new.
+    pub(crate) fn prepare(&self, existing: Option<&LocalCluster>, node_count: u8) -> anyhow::Result<Option<PathBuf>> {
+        let nodes = existing.map_or(NodeSet::first(node_count), |cluster| cluster.members.keys().copied().collect());
+
+        // A running cluster occupies its own ports, but the error about its lock is more helpful.
+        for node in nodes {
+            let address = self.client_address(node);
+            if existing.is_some_and(LocalCluster::is_running) {
+                continue;
+            }
             let advice = "if etcd is running there, stop it, or choose other ports with --port";
             TcpListener::bind(address)
                 .map_err(|error| anyhow!("cannot serve clients at {address}: {error}\nhelp: {advice}"))?;
         }
-        if self.code.is_linked() { Ok(None) } else { program(self.is_optimised).map(Some) }
+
+        if self.location.is_linked() { Ok(None) } else { find_or_build_program(self.is_optimised).map(Some) }
     }
 
-    /// The options of each node. Their names are also the keys in `options.toml`.
-    pub(crate) fn options(&self) -> impl Iterator<Item = String> {
+    /// Returns the command-line options for every node. Their names are also the keys in `options.toml`.
+    pub(crate) fn node_options(&self) -> impl Iterator<Item = String> {
         let clients = (!matches!(self.clients, Clients::Examples)).then(|| format!("--clients={}", self.clients));
         clients.into_iter().chain(self.keep_history.then(|| "--keep-history".into())).chain(self.options.clone())
     }
 
-    /// The address at which a node serves clients.
-    pub(crate) fn address(&self, node: NodeId) -> SocketAddr {
+    /// Returns the address at which `node` serves clients.
+    pub(crate) fn client_address(&self, node: NodeId) -> SocketAddr {
         self.clients.of(node)
     }
 
-    /// A command for the user to try.
-    pub(crate) fn first_command(&self, cluster: &LocalCluster) -> String {
-        let first = self.address(cluster.members.keys().next().copied().unwrap_or(NodeId(1)));
-        let note = match self.code {
+    /// Returns an `etcdctl` command for the user to try, followed by a note if the nodes aren't optimised.
+    pub(crate) fn example_command(&self, cluster: &LocalCluster) -> String {
+        let endpoint = self.client_address(cluster.members.keys().next().copied().unwrap_or(NodeId(1)));
+        let note = match self.location {
             _ if self.is_optimised => "",
-            EtcdCode::Linked(_) => "\nThese nodes are not optimised. For measurements, use a release build.",
-            EtcdCode::OtherProgram => "\nThese nodes are not optimised. For measurements, add --release.",
+            EtcdLocation::Linked(_) => "\nThese nodes are not optimised. For measurements, use a release build.",
+            EtcdLocation::SeparateProgram => "\nThese nodes are not optimised. For measurements, add --release.",
         };
-        format!("etcdctl --endpoints {first} put colour blue{note}")
+        format!("etcdctl --endpoints {endpoint} put colour blue{note}")
     }
 }
 
-/// Where a program finds the code of the crate `paxos-etcd`.
+/// Where to find the implementation of the coordination service, the `paxos-etcd` crate.
 #[derive(Clone, Copy)]
-pub enum EtcdCode {
-    /// In this program. The function runs a subcommand of `etcd`.
+pub enum EtcdLocation {
+    /// It is linked into this program. The function runs an `etcd` subcommand.
     Linked(fn(Commands) -> anyhow::Result<ExitCode>),
-    /// In the program `paxos-etcd`, which cargo builds at its first use.
-    OtherProgram,
+    /// It is in the separate `paxos-etcd` program, which cargo builds on first use.
+    SeparateProgram,
 }
 
-impl EtcdCode {
-    /// Runs `command`. Another program reads it again from the command line, in which its name follows `words_before`
-    /// words.
-    pub(crate) fn run(self, command: Commands, words_before: usize) -> anyhow::Result<ExitCode> {
-        let consumed = match (self, command) {
+impl EtcdLocation {
+    /// Runs `command`. A separate program parses the command again, so it is given this process's arguments without the
+    /// first `skipped_arguments`, which come before the command's name.
+    pub(crate) fn run(self, command: Commands, skipped_arguments: usize) -> anyhow::Result<ExitCode> {
+        // If the backup has already been read from a pipe, the separate program can't read it again.
+        let consumed_backup = match (self, command) {
             (Self::Linked(run), command) => return run(command),
-            (Self::OtherProgram, Commands::Backup(mut command)) => command.consumed(),
-            (Self::OtherProgram, Commands::Restore(mut command)) => command.consumed(),
-            (Self::OtherProgram, _) => None,
+            (Self::SeparateProgram, Commands::Backup(mut command)) => command.consumed(),
+            (Self::SeparateProgram, Commands::Restore(mut command)) => command.consumed(),
+            (Self::SeparateProgram, _) => None,
         };
-        let (program, arguments) = (program(IS_OPTIMISED)?, env::args_os().skip(words_before));
-        let Some(backup) = consumed else { return whole::replace_with(&program, arguments) };
-        // A temporary file would leave the unencrypted backup on a disk.
+
+        let program = find_or_build_program(IS_OPTIMISED)?;
+        let arguments = env::args_os().skip(skipped_arguments);
+        let Some(backup) = consumed_backup else { return launcher::replace_with(&program, arguments) };
+
+        // Pass the backup through a pipe, because a temporary file would leave it on disk unencrypted.
         let (reader, mut writer) = io::pipe().context("cannot pass the backup to paxos-etcd")?;
-        thread::spawn(move || writer.write_all(&backup)); // after an error, the reader finds a wrong checksum
+        thread::spawn(move || writer.write_all(&backup)); // if this fails, the reader finds an incorrect checksum
         let mut command = Command::new(program);
         command.args(arguments).env(PASSED_ON, "1").stdin(reader);
-        whole::wait_for(command)
+        launcher::run_to_completion(command)
     }
 
     pub(crate) const fn is_linked(self) -> bool {
@@ -103,17 +113,20 @@ impl EtcdCode {
     }
 }
 
-/// The program `paxos-etcd`. A program that was started without cargo uses the one beside it. Otherwise, cargo builds
-/// it.
-fn program(is_optimised: bool) -> anyhow::Result<PathBuf> {
-    let beside = env::current_exe().map(|this| this.with_file_name(format!("paxos-etcd{}", env::consts::EXE_SUFFIX)));
-    if let Some(beside) =
-        beside.ok().filter(|beside| called() == "paxos" && is_optimised == IS_OPTIMISED && beside.exists())
+/// Returns the path of the `paxos-etcd` program. If this program was started without cargo, it prefers the one in its
+/// own directory. Otherwise cargo builds it.
+fn find_or_build_program(is_optimised: bool) -> anyhow::Result<PathBuf> {
+    let file_name = format!("paxos-etcd{}", env::consts::EXE_SUFFIX);
+    if let Ok(sibling) = env::current_exe().map(|path| path.with_file_name(file_name))
+        && called() == "paxos"
+        && is_optimised == IS_OPTIMISED
+        && sibling.exists()
     {
-        return Ok(beside);
+        return Ok(sibling);
     }
-    let built = whole::build(if is_optimised { &whole::FAST_ETCD } else { &whole::ETCD });
-    built.context(
+
+    let build_result = launcher::build(if is_optimised { &launcher::OPTIMISED_ETCD } else { &launcher::ETCD });
+    build_result.context(
         "this command needs the paxos-etcd program, which you can install with `cargo install --path \
          crates/paxos-etcd`",
     )

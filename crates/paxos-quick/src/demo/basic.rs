@@ -1,8 +1,8 @@
-//! `paxos demo basic`: a cluster of real processes chooses a value, loses a node, and still knows the value after a
-//! restart.
+//! `paxos demo basic`: a cluster of real processes chooses a value with Basic Paxos, loses a node, and still knows the
+//! value after a restart.
 //!
-//! This file has the steps of the demonstration. `cluster.rs` has the nodes and the clients, and `tally.rs` checks the
-//! run. `screen.rs` prints it, and other demonstrations use that file too.
+//! This file contains the steps of the demo. `cluster.rs` starts the nodes and clients, `tally.rs` checks the run, and
+//! `screen.rs`, which is shared with the other demos, prints it.
 
 use std::{
     collections::BTreeMap,
@@ -23,13 +23,13 @@ use paxos_server::{
 use paxos_text::{lines, read};
 use serde_json::Value;
 
-use super::{Interrupted, OutputDirectory, RUN_AGAIN, ended, is_started, screen::Screen};
+use super::{Interrupted, OutputDirectory, RUN_AGAIN_HELP, has_started, screen::Screen, unexpected_exit};
 use crate::{checks::counted, output::invalid};
 
 mod cluster;
 mod tally;
 
-use cluster::{Answer, Cluster, STEP_TIMEOUT, asked_by, deadline};
+use cluster::{ClientResponse, Cluster, STEP_TIMEOUT, proposer_for, step_deadline};
 use tally::{Progress, Tally, Verdict};
 
 /// Show how three nodes choose one value even though one of them is killed
@@ -65,226 +65,244 @@ pub(crate) struct Basic {
 impl Basic {
     pub(crate) fn run(self) -> anyhow::Result<ExitCode> {
         let values = self.proposals().map_err(invalid)?;
-        if SLOWEST < self.delay {
-            return Err(invalid(format_args!("--delay must be at most {SLOWEST:?}")).into());
+        if self.delay > MAX_MESSAGE_DELAY {
+            return Err(invalid(format_args!("--delay must be at most {MAX_MESSAGE_DELAY:?}")).into());
         }
+
         let events = Events::with_signals(false)?;
         let directory = OutputDirectory::new(self.data.as_deref(), "--data", "paxos-demo-", self.keep)?;
-        let (answers, received) = channel();
+        let (sender, receiver) = channel();
         let cluster = Cluster {
             directory: directory.path().to_owned(),
             name: format!("demo-{}", std::process::id()),
             delay: self.delay,
             addresses: BTreeMap::new(),
-            answers,
+            responses: sender,
         };
-        let mut run = Run {
-            nodes: Supervisor::new(cluster, events)?,
-            answers: received,
-            errors: BTreeMap::new(),
+        let mut demo = BasicDemo {
+            supervisor: Supervisor::new(cluster, events)?,
+            responses: receiver,
+            error_logs: BTreeMap::new(),
             tally: Tally::new(),
             screen: Screen::new(self.quiet || self.json),
         };
-        let verdict = run.all_steps(&values);
-        drop(run); // all processes must have ended before their directory is removed
+
+        let verdict = demo.run_steps(&values);
+        drop(demo); // the processes must exit before their directory is removed
         let verdict = verdict?;
+
         let mut screen = Screen::new(false);
         if self.json {
-            screen.line(&verdict.to_json().to_string())?;
+            screen.print_line(&verdict.to_json().to_string())?;
         } else {
             verdict.show(&mut screen)?;
         }
-        if let Some(kept) = directory.path_if_kept()
+        if let Some(path) = directory.path_if_kept()
             && !self.json
         {
-            screen.line(&format!("The nodes' data is kept in {}", kept.display()))?;
+            screen.print_line(&format!("The nodes' data is kept in {}", path.display()))?;
         }
-        Ok(ExitCode::from(verdict.checks.code()))
+        Ok(ExitCode::from(verdict.checks.exit_code()))
     }
 
-    /// The values that the clients propose.
+    /// Returns the values for the clients to propose: the arguments, the lines of stdin, or the defaults.
     fn proposals(&self) -> Result<Vec<Decree>, String> {
-        let stdin;
-        let words: Vec<&str> = match &self.values[..] {
+        let stdin_text;
+        let proposals: Vec<&str> = match &self.values[..] {
             [] => vec!["blue", "green"],
             [dash] if dash == "-" => {
-                let text = read(io::stdin().lock(), STDIN);
-                stdin = text.map_err(|error| format!("cannot read values from stdin: {error}"))?;
-                lines(&stdin).map(|(_, line)| line).filter(|line| !line.is_empty()).collect()
+                let text = read(io::stdin().lock(), MAX_STDIN_BYTES);
+                stdin_text = text.map_err(|error| format!("cannot read values from stdin: {error}"))?;
+                lines(&stdin_text).map(|(_, line)| line).filter(|line| !line.is_empty()).collect()
             }
             values => values.iter().map(String::as_str).collect(),
         };
-        if words.is_empty() || CLIENTS < words.len() {
-            return Err(format!("expected 1 to {CLIENTS} values to propose, but got {}", words.len()));
+
+        if proposals.is_empty() || proposals.len() > MAX_CLIENTS {
+            return Err(format!("expected 1 to {MAX_CLIENTS} values to propose, but got {}", proposals.len()));
         }
-        words.into_iter().map(str::parse).collect()
+        proposals.into_iter().map(str::parse).collect()
     }
 }
 
-/// The running demonstration.
-struct Run {
-    nodes: Supervisor<Cluster>,
-    answers: Receiver<Answer>,
-    /// The lines of each node's log that are not events. If the node ends by itself, they contain the reason.
-    errors: BTreeMap<NodeId, (Cause, String)>,
+/// The state of a running demo.
+struct BasicDemo {
+    supervisor: Supervisor<Cluster>,
+    responses: Receiver<ClientResponse>,
+    /// For each node, the cause of its failure and the log lines that aren't events. They explain an unexpected exit.
+    error_logs: BTreeMap<NodeId, (Cause, String)>,
     tally: Tally,
     screen: Screen,
 }
 
-impl Run {
-    fn all_steps(&mut self, values: &[Decree]) -> anyhow::Result<Verdict> {
+impl BasicDemo {
+    /// Runs the demo from start to finish, with one client for each of the `values`.
+    fn run_steps(&mut self, values: &[Decree]) -> anyhow::Result<Verdict> {
         let clients = values.len();
-        self.screen.heading(
+        self.screen.print_heading(
             "Three nodes start",
             "Each node is a separate process with its own data directory. None of them has a special role.",
         )?;
-        self.start(&NODES)?;
+        self.start_nodes(&NODES)?;
 
-        let all_at_once =
-            if clients == 1 { "A client proposes a value" } else { "Clients propose values at the same time" };
-        self.screen.heading(
-            all_at_once,
+        let title = if clients == 1 { "A client proposes a value" } else { "Clients propose values at the same time" };
+        self.screen.print_heading(
+            title,
             "A proposer first asks for promises, and retries with a higher ballot if it is refused. If the\n   \
              promises report votes, it must propose the value of the highest-ballot vote instead of its own.\n   \
              Each message is shown with its phase, sender and receiver. b1.2 is n2's ballot in round 1.",
         )?;
         for (client, value) in values.iter().enumerate() {
-            let (name, node) = (client + 1, asked_by(client));
-            self.screen.line(&format!("  client {name} asks {node} to propose {:?}", value.to_string()))?;
+            let number = client + 1;
+            let node = proposer_for(client);
+            self.screen.print_line(&format!("  client {number} asks {node} to propose {:?}", value.to_string()))?;
         }
-        self.nodes.cluster.propose(values);
-        // After this, another node has received the promise of n3, and can count it in its quorum. So n3 must keep this
-        // promise, although it is killed now.
-        self.watch("a promise from n3", |progress| progress.promised_by.contains(&N3))?;
+        self.supervisor.cluster.propose(values);
 
-        self.screen.heading(
+        // Wait until another node has received n3's promise and may count it towards a quorum. From then on, n3 must
+        // keep the promise, even though it is about to be killed.
+        self.wait_for("a promise from n3", |progress| progress.promised_by.contains(&N3))?;
+
+        self.screen.print_heading(
             "n3 is killed after making a promise",
             "The demo sends it SIGKILL. The other two nodes are a majority, so they can still choose a value.",
         )?;
-        self.nodes.kill(N3);
-        self.watch("the clients to get their responses", |progress| progress.answers.len() == clients)?;
-        self.watch("n1 and n2 to learn the chosen value", |progress| {
-            [N1, N2].iter().all(|node| progress.reports.contains_key(node))
+        self.supervisor.kill(N3);
+        self.wait_for("the clients to get their responses", |progress| progress.responses.len() == clients)?;
+        self.wait_for("n1 and n2 to learn the chosen value", |progress| {
+            [N1, N2].iter().all(|node| progress.learn_counts.contains_key(node))
         })?;
-        for (client, output) in &self.tally.progress.answers {
-            let (name, node) = (client + 1, asked_by(*client));
-            self.screen.line(&format!("  client {name} gets a response from {node}: {output}"))?;
+        for (client, output) in &self.tally.progress.responses {
+            let number = client + 1;
+            let node = proposer_for(*client);
+            self.screen.print_line(&format!("  client {number} gets a response from {node}: {output}"))?;
         }
 
-        self.screen.heading(
+        self.screen.print_heading(
             "n3 is restarted from its disk",
             "n3 wrote its promise to disk before sending it, so it still keeps that promise. A client now\n   \
              asks each node which value is chosen.",
         )?;
-        self.start(&[N3])?;
-        let learned = self.learn([N1, N2, N3])?;
+        self.start_nodes(&[N3])?;
+        let learned = self.learn_from([N1, N2, N3])?;
 
-        self.screen.heading(
+        self.screen.print_heading(
             "All nodes are stopped and restarted from disk",
             "No node has stored which value was chosen, but a majority of them have stored their votes. Any\n   \
              node can therefore recover the value by asking a majority. n3 goes first.",
         )?;
-        if let Some(node) = self.nodes.stop().first() {
+        if let Some(node) = self.supervisor.stop().first() {
             bail!("timed out waiting for {node} to stop");
         }
-        self.start(&NODES)?;
-        let relearned = self.learn([N3, N1, N2])?;
-        Ok(self.tally.judge(values, &learned, &relearned))
+        self.start_nodes(&NODES)?;
+        let relearned = self.learn_from([N3, N1, N2])?;
+        Ok(self.tally.check(values, &learned, &relearned))
     }
 
-    /// Starts these nodes, and waits until they are ready. If another program uses one of their ports, tries again. All
-    /// nodes together can use other ports, but a single node must keep its address, because the others expect it there.
-    fn start(&mut self, nodes: &[NodeId]) -> anyhow::Result<()> {
-        for _ in 0..ATTEMPTS {
+    /// Starts `nodes` and waits until they are ready, retrying if one of their ports is taken. If all nodes are
+    /// starting, each attempt uses new ports. A single node must keep its address, because the others expect it there.
+    fn start_nodes(&mut self, nodes: &[NodeId]) -> anyhow::Result<()> {
+        for _ in 0..MAX_START_ATTEMPTS {
             if nodes == NODES {
-                self.nodes.cluster.addresses = free_addresses(NODES.into_iter().collect())?;
+                self.supervisor.cluster.addresses = free_addresses(NODES.into_iter().collect())?;
             }
             for &node in nodes {
-                let process = self.nodes.start(node)?;
-                self.errors.remove(&node);
-                self.tally.started(node, process);
+                let process = self.supervisor.start(node)?;
+                self.error_logs.remove(&node);
+                self.tally.record_start(node, process);
             }
-            if is_started(self.ready(nodes))? {
+
+            if has_started(self.wait_until_ready(nodes))? {
                 return Ok(());
             }
-            nodes.iter().for_each(|node| self.nodes.kill(*node));
+            for &node in nodes {
+                self.supervisor.kill(node);
+            }
         }
+
         match nodes {
-            [node] => bail!("cannot restart {node}: another program is using its port\n{RUN_AGAIN}"),
-            _ => bail!("cannot start the nodes: a port on 127.0.0.1 was already in use in all {ATTEMPTS} attempts"),
+            [node] => bail!("cannot restart {node}: another program is using its port\n{RUN_AGAIN_HELP}"),
+            _ => bail!(
+                "cannot start the nodes: a port on 127.0.0.1 was already in use in all {MAX_START_ATTEMPTS} attempts"
+            ),
         }
     }
 
-    /// Waits until `nodes` have read their disks, and all nodes are connected with each other.
-    fn ready(&mut self, nodes: &[NodeId]) -> anyhow::Result<()> {
+    /// Waits until `nodes` have replayed their records from disk and all nodes are connected to each other.
+    fn wait_until_ready(&mut self, nodes: &[NodeId]) -> anyhow::Result<()> {
         for &node in nodes {
-            self.watch(&format!("{node} to be ready"), |progress| progress.ready.contains_key(&node))?;
-            let address = self.nodes.cluster.addresses[&node];
-            let memory = match self.tally.progress.ready[&node] {
+            self.wait_for(&format!("{node} to be ready"), |progress| progress.ready.contains_key(&node))?;
+            let address = self.supervisor.cluster.addresses[&node];
+            let recovery_note = match self.tally.progress.ready[&node] {
                 0 => "no records on disk yet".into(),
                 records => format!("{} replayed from disk", counted(records, "record")),
             };
-            self.screen.line(&format!("  {node} at {address}, {memory}"))?;
+            self.screen.print_line(&format!("  {node} at {address}, {recovery_note}"))?;
         }
-        let links = NODES.len() * (NODES.len() - 1);
-        self.watch("the nodes to connect to each other", |progress| progress.links.len() == links)
+
+        let expected_links = NODES.len() * (NODES.len() - 1);
+        self.wait_for("the nodes to connect to each other", |progress| progress.links.len() == expected_links)
     }
 
-    /// Asks the nodes what is chosen, one after the other.
-    fn learn(&mut self, nodes: [NodeId; 3]) -> anyhow::Result<Vec<Decree>> {
+    /// Asks each node in turn which value is chosen, and returns their responses.
+    fn learn_from(&mut self, nodes: [NodeId; 3]) -> anyhow::Result<Vec<Decree>> {
         let mut learned = Vec::new();
         for node in nodes {
-            let reports = |progress: &Progress| progress.reports.get(&node).copied().unwrap_or(0);
-            let before = reports(&self.tally.progress);
-            self.nodes.cluster.learn(node);
-            // The answer of the node and its log message arrive separately. Wait for both, so that the screen shows the
-            // log message, which is the cause, before the answer.
-            self.watch(&format!("{node} to report the chosen value"), |progress| {
-                progress.learned.is_some() && before < reports(progress)
+            let report_count = |progress: &Progress| progress.learn_counts.get(&node).copied().unwrap_or(0);
+            let earlier_reports = report_count(&self.tally.progress);
+            self.supervisor.cluster.learn(node);
+
+            // The node's response and its log message arrive separately. Wait for both, so that the log message, which
+            // is the cause, appears on screen before the response.
+            self.wait_for(&format!("{node} to report the chosen value"), |progress| {
+                progress.learned.is_some() && report_count(progress) > earlier_reports
             })?;
+
             let value = self.tally.progress.learned.take().context("the node's response is missing")?;
-            self.screen.line(&format!("  {node} reports that {:?} is chosen", value.to_string()))?;
+            self.screen.print_line(&format!("  {node} reports that {:?} is chosen", value.to_string()))?;
             learned.push(value);
         }
         Ok(learned)
     }
 
-    /// Prints and counts all events until `enough` returns true. If the demonstration cannot continue, this is an
-    /// error: a timeout, Ctrl-C, a node that ends by itself, or a client without an answer.
-    fn watch(&mut self, what: &str, enough: impl Fn(&Progress) -> bool) -> anyhow::Result<()> {
-        let deadline = deadline();
-        while !enough(&self.tally.progress) {
-            if deadline <= Instant::now() {
-                bail!("timed out after {STEP_TIMEOUT:?} waiting for {what}");
+    /// Prints and tallies events until `is_done` returns true. Fails on a timeout, on Ctrl-C, if a node exits
+    /// unexpectedly, or if a client's request fails.
+    fn wait_for(&mut self, description: &str, is_done: impl Fn(&Progress) -> bool) -> anyhow::Result<()> {
+        let deadline = step_deadline();
+        while !is_done(&self.tally.progress) {
+            if Instant::now() >= deadline {
+                bail!("timed out after {STEP_TIMEOUT:?} waiting for {description}");
             }
-            self.next_event().with_context(|| format!("the demo stopped while waiting for {what}"))?;
+            self.poll().with_context(|| format!("the demo stopped while waiting for {description}"))?;
         }
         Ok(())
     }
 
-    /// Handles the answers to clients, and at most one event of the nodes.
-    fn next_event(&mut self) -> anyhow::Result<()> {
-        for (client, answer) in self.answers.try_iter() {
-            self.tally.answered(client, answer.context("a client's request failed")?);
+    /// Handles all pending client responses and at most one node event.
+    fn poll(&mut self) -> anyhow::Result<()> {
+        for (client, response) in self.responses.try_iter() {
+            self.tally.record_response(client, response.context("a client's request failed")?);
         }
-        match self.nodes.next_event(Instant::now() + BETWEEN_LOOKS)? {
+
+        match self.supervisor.next_event(Instant::now() + POLL_INTERVAL)? {
             None | Some(Event::Ready { .. }) => {}
             Some(Event::Interrupted) => return Err(Interrupted.into()),
             Some(Event::Printed { node, line: Value::String(line), .. }) => {
-                self.errors.entry(node).or_default().1 += &(line + "\n");
+                let (_, log) = self.error_logs.entry(node).or_default();
+                *log += &(line + "\n");
             }
             Some(Event::Printed { node, line, .. }) if line.get("cause").is_some() => {
-                let (cause, words) = self.errors.entry(node).or_default();
+                let (cause, log) = self.error_logs.entry(node).or_default();
                 *cause = Cause::in_line(&line);
-                words.extend([line["message"].as_str().unwrap_or_default(), "\n"]);
+                log.extend([line["message"].as_str().unwrap_or_default(), "\n"]);
             }
             Some(Event::Printed { node, process, line }) => {
-                self.screen.event(node, &line)?;
-                self.tally.logged(node, process, &line);
+                self.screen.print_event(node, &line)?;
+                self.tally.record_log_line(node, process, &line);
             }
             Some(Event::Ended { node, status }) => {
-                let (cause, words) = self.errors.remove(&node).unwrap_or_default();
-                return Err(ended(node, status, cause, &words));
+                let (cause, log) = self.error_logs.remove(&node).unwrap_or_default();
+                return Err(unexpected_exit(node, status, cause, &log));
             }
         }
         Ok(())
@@ -294,15 +312,14 @@ impl Run {
 const N1: NodeId = NodeId(1);
 const N2: NodeId = NodeId(2);
 const N3: NodeId = NodeId(3);
-/// The nodes of the demonstration.
 const NODES: [NodeId; 3] = [N1, N2, N3];
-/// The maximum number of clients.
-const CLIENTS: usize = 16;
-/// The maximum number of bytes that are read from stdin.
-const STDIN: u64 = (CLIENTS * (Decree::LIMIT + 1)) as u64;
-/// The longest message delay with which every step can meet its deadline.
-const SLOWEST: Duration = Duration::from_secs(2);
-/// How many times to try a start if ports are taken.
-const ATTEMPTS: usize = 10;
-/// The longest pause between two checks for answers to clients.
-const BETWEEN_LOOKS: Duration = Duration::from_millis(20);
+
+const MAX_CLIENTS: usize = 16;
+/// Enough input for one value of the maximum size, and a newline, for each client.
+const MAX_STDIN_BYTES: u64 = (MAX_CLIENTS * (Decree::LIMIT + 1)) as u64;
+/// The longest message delay that still lets every step meet its deadline.
+const MAX_MESSAGE_DELAY: Duration = Duration::from_secs(2);
+/// How many times to try starting nodes whose ports are taken.
+const MAX_START_ATTEMPTS: usize = 10;
+/// How often to check for client responses while no node events arrive.
+const POLL_INTERVAL: Duration = Duration::from_millis(20);

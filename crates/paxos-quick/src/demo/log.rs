@@ -1,9 +1,9 @@
-//! `paxos demo` and `paxos demo raft`: the leader of a replicated store is killed under load. This file has the options
-//! and the output.
+//! `paxos demo` and `paxos demo raft`: kills the leader of a replicated store under load. This file handles the options
+//! and prints the result.
 //!
-//! `story.rs` has the steps of the demonstration, and `verdict.rs` checks its result. The processes are those of `paxos
-//! cluster` with its settings, so users get the fail-over time that is measured here. The clients are those of `paxos
-//! kv load`.
+//! `scenario.rs` contains the steps of the demo, and `verdict.rs` checks the outcome. The demo uses the same processes
+//! and settings as `paxos cluster`, so the failover time that it measures is the one that users get. It uses the same
+//! clients as `paxos kv load`.
 
 use std::{
     fmt::Display,
@@ -25,17 +25,18 @@ use crate::{
     output::{called, invalid, quoted, save_history},
 };
 
-mod story;
+mod scenario;
 
 mod verdict;
 
-use story::Story;
+use scenario::Scenario;
 use verdict::Verdict;
 
-/// Parses a number within these limits. The error of clap's own parser would show them in Rust syntax.
-fn between<T: Copy + Display + FromStr + PartialOrd>(text: &str, least: T, most: T) -> Result<T, String> {
-    let number = text.parse::<T>().ok().filter(|number| (least..=most).contains(number));
-    number.ok_or_else(|| format!("expected a number from {least} to {most}"))
+/// Parses a number from `min` to `max` inclusive. This replaces clap's own parser, whose error would show the range in
+/// Rust syntax.
+fn parse_in_range<T: Copy + Display + FromStr + PartialOrd>(text: &str, min: T, max: T) -> Result<T, String> {
+    let number = text.parse::<T>().ok().filter(|number| (min..=max).contains(number));
+    number.ok_or_else(|| format!("expected a number from {min} to {max}"))
 }
 
 /// The options of the demonstration.
@@ -47,13 +48,13 @@ pub(super) struct Log {
     #[arg(value_name = "FILE")]
     commands: Option<PathBuf>,
     /// Number of nodes
-    #[arg(long, default_value_t = 3, value_parser = |text: &str| between(text, 3_u8, 9))]
+    #[arg(long, default_value_t = 3, value_parser = |text: &str| parse_in_range(text, 3_u8, 9))]
     nodes: u8,
     /// Number of times to kill the leader
-    #[arg(long, default_value_t = 1, value_parser = |text: &str| between(text, 0_u8, 20))]
+    #[arg(long, default_value_t = 1, value_parser = |text: &str| parse_in_range(text, 0_u8, 20))]
     kills: u8,
     /// Number of clients that read and write concurrently
-    #[arg(long, default_value_t = 8, value_parser = |text: &str| between(text, 1_u64, 64))]
+    #[arg(long, default_value_t = 8, value_parser = |text: &str| parse_in_range(text, 1_u64, 64))]
     clients: u64,
     /// Keep the nodes' data and the client history afterwards and print their location
     #[arg(long)]
@@ -71,57 +72,67 @@ pub(super) struct Log {
 
 impl Log {
     pub(super) fn run(self, protocol: Protocol) -> anyhow::Result<ExitCode> {
-        let given = self.given().map_err(invalid)?;
+        let user_commands = self.read_commands().map_err(invalid)?;
         let events = Events::with_signals(false)?;
         let directory = OutputDirectory::new(self.data.as_deref(), "--data", "paxos-demo-", self.keep)?;
         let quiet = self.quiet || self.json;
         let cluster = LocalCluster::create(directory.path(), protocol, protocol.quorums(), self.nodes, None)?;
-        let mut story = Story::new(Supervisor::new(cluster, events)?, quiet);
-        let facts = story.tell(self.clients, self.kills, given)?;
-        drop(story); // all processes must have ended before their directory is removed
-        let verdict = Verdict::on(&facts);
+
+        let mut scenario = Scenario::new(Supervisor::new(cluster, events)?, quiet);
+        let report = scenario.run(self.clients, self.kills, user_commands)?;
+        drop(scenario); // the processes must exit before their directory is removed
+
+        let verdict = Verdict::check(&report);
         let mut screen = Screen::new(false);
-        if let Some(kept) = directory.path_if_kept() {
-            save_history(&facts.history, &kept.join("history.ndjson"))?;
+        if let Some(path) = directory.path_if_kept() {
+            save_history(&report.history, &path.join("history.ndjson"))?;
         }
+
         if self.json {
-            screen.line(&verdict.to_json(&facts).to_string())?;
+            screen.print_line(&verdict.to_json(&report).to_string())?;
         } else {
-            verdict.show(&facts, &mut screen)?;
-            if let Some(kept) = directory.path_if_kept() {
-                let (kept, paxos) = (kept.display().to_string(), called());
-                screen.line(&format!("The nodes' data and logs, and the client history, are kept in {kept}"))?;
-                screen.line(&format!("To run this cluster again: {paxos} cluster --cluster {}", quoted(&kept)))?;
+            verdict.show(&report, &mut screen)?;
+            if let Some(path) = directory.path_if_kept() {
+                let location = path.display().to_string();
+                let paxos = called();
+                screen
+                    .print_line(&format!("The nodes' data and logs, and the client history, are kept in {location}"))?;
+                screen.print_line(&format!(
+                    "To run this cluster again: {paxos} cluster --cluster {}",
+                    quoted(&location)
+                ))?;
             }
         }
-        Ok(ExitCode::from(verdict.checks.code()))
+        Ok(ExitCode::from(verdict.checks.exit_code()))
     }
 
-    /// The commands of the user.
-    fn given(&self) -> Result<Vec<Step>, String> {
+    /// Reads and parses the user's command file. Returns no commands if no file was specified.
+    fn read_commands(&self) -> Result<Vec<Step>, String> {
         let Some(file) = &self.commands else { return Ok(Vec::new()) };
         let (name, text) = if file.as_os_str() == "-" {
-            ("stdin".to_owned(), text_of(io::stdin().lock()))
+            ("stdin".to_owned(), read_stdin(io::stdin().lock()))
         } else {
             (file.display().to_string(), read_file(file, u64::MAX))
         };
         let text = text.map_err(|error| format!("cannot read {name}: {error}"))?;
-        let mut given = Vec::new();
-        for (number, line) in lines(&text).filter(|(_, line)| !line.is_empty() && !line.starts_with('#')) {
-            given.push(line.parse().map_err(|error| format!("{name}: line {number}: {error}"))?);
+
+        let mut commands = Vec::new();
+        for (line_number, line) in lines(&text).filter(|(_, line)| !line.is_empty() && !line.starts_with('#')) {
+            commands.push(line.parse().map_err(|error| format!("{name}: line {line_number}: {error}"))?);
         }
-        if given.is_empty() {
+
+        if commands.is_empty() {
             return Err(format!(
                 "{name} contains no commands\nhelp: write one command per line, such as `put colour blue`"
             ));
         }
-        Ok(given)
+        Ok(commands)
     }
 }
 
-/// Reads all of stdin, or fails if it is too long. If the text were cut off, its last command could be a different one.
-fn text_of(stdin: impl Read) -> io::Result<String> {
-    read(stdin, LONGEST).map_err(|error| match error.kind() {
+/// Reads all of stdin, and fails if it is too long. Truncating the input instead could change its last command.
+fn read_stdin(stdin: impl Read) -> io::Result<String> {
+    read(stdin, MAX_STDIN_BYTES).map_err(|error| match error.kind() {
         io::ErrorKind::FileTooLarge => {
             io::Error::other(format!("{error}\nhelp: put the commands in a file and pass its name instead of -"))
         }
@@ -129,5 +140,4 @@ fn text_of(stdin: impl Read) -> io::Result<String> {
     })
 }
 
-/// The maximum number of bytes that are read from stdin.
-const LONGEST: u64 = 16 << 20;
+const MAX_STDIN_BYTES: u64 = 16 << 20;

@@ -16,7 +16,7 @@ use serde_json::json;
 use super::Target;
 use crate::{
     checks::counted,
-    load::{EVERY_KIND, Load, Mix, Plan, Seen, Work},
+    load::{ALL_WRITE_KINDS, Load, LoadResults, Mix, Plan, Workload},
     output::{on_stderr, save_history, say},
     progress::{stop_on_interrupt, styled_bar},
 };
@@ -61,9 +61,9 @@ impl LoadCommand {
             config: self.target.unbound_config()?,
             clients: self.clients,
             connections: self.connection_count(),
-            work: Work::generated(self.operation_mix()),
-            history: self.history.is_some(),
-            begins: (Instant::now(), 0),
+            workload: Workload::generated(self.operation_mix()),
+            record_history: self.history.is_some(),
+            history_start: (Instant::now(), 0),
         };
         let interrupted = stop_on_interrupt()?;
 
@@ -80,7 +80,7 @@ impl LoadCommand {
 
         // When the time is up, the clients still wait for their outstanding responses. That can take a long time if the
         // cluster is unavailable, so Ctrl-C also cancels this wait.
-        while !load.is_over() {
+        while !load.is_finished() {
             let remaining = end_time.saturating_duration_since(Instant::now());
             if interrupted.load(Ordering::Relaxed) {
                 load.cancel();
@@ -88,7 +88,7 @@ impl LoadCommand {
                 load.stop();
             }
             progress_bar.set_position(load.now() / 1_000_000_000);
-            progress_bar.set_message(counted(load.done(), "operation"));
+            progress_bar.set_message(counted(load.finished_operations(), "operation"));
             thread::sleep(if remaining.is_zero() { DRAIN_POLL_INTERVAL } else { POLL_INTERVAL.min(remaining) });
         }
 
@@ -111,7 +111,7 @@ impl LoadCommand {
     /// Builds the workload's mix of operations from the flags.
     fn operation_mix(&self) -> Mix {
         let Self { keys, reads, puts, .. } = *self;
-        let kinds = if puts { &[Kind::Put] } else { EVERY_KIND };
+        let kinds = if puts { &[Kind::Put] } else { ALL_WRITE_KINDS };
 
         // The linearizability checker assumes that keys start without values, so a run with a history needs fresh keys.
         let prefix = if self.history.is_some() {
@@ -120,14 +120,21 @@ impl LoadCommand {
             String::new()
         };
 
-        Mix { prefix, keys, value_size: self.value_size as usize, writes: 100 - reads, kinds, retire: None }
+        Mix {
+            key_prefix: prefix,
+            keys,
+            value_size: self.value_size as usize,
+            write_percent: 100 - reads,
+            write_kinds: kinds,
+            retire_after: None,
+        }
     }
 
     fn connection_count(&self) -> u64 {
         self.connections.unwrap_or(self.clients.div_ceil(DEFAULT_CLIENTS_PER_CONNECTION))
     }
 
-    fn print_results(&self, results: &Seen) {
+    fn print_results(&self, results: &LoadResults) {
         // Latencies in milliseconds, or `None` if none were recorded.
         let [median, p99, p999, max] = [50.0, 99.0, 99.9, 100.0]
             .map(|percent| (!results.latency.is_empty()).then(|| results.percentile(percent).as_secs_f64() * 1e3));
@@ -136,21 +143,21 @@ impl LoadCommand {
             return say(json!({
                 "clients": self.clients, "connections": self.connection_count(), "value_size": self.value_size,
                 "keys": self.keys, "reads_percent": self.reads, "puts": self.puts,
-                "seconds": results.took.as_secs_f64(), "answered": results.answered, "writes": results.acknowledged,
-                "not_done": results.failed, "unknown": results.unknown, "operations_per_second": results.rate(),
+                "seconds": results.elapsed.as_secs_f64(), "answered": results.completed, "writes": results.acknowledged_writes,
+                "not_done": results.failed, "unknown": results.unknown, "operations_per_second": results.throughput(),
                 "p50_ms": median, "p99_ms": p99, "p99.9_ms": p999, "max_ms": max,
-                "trouble": results.trouble, "optimised": IS_OPTIMISED,
+                "trouble": results.last_error, "optimised": IS_OPTIMISED,
             }));
         }
 
-        if results.answered == 0 {
-            let seconds = results.took.as_secs_f64();
-            let Seen { failed, unknown, .. } = results;
+        if results.completed == 0 {
+            let seconds = results.elapsed.as_secs_f64();
+            let LoadResults { failed, unknown, .. } = results;
             say(format_args!(
                 "No operation completed in {seconds:.1} s. Failed operations: {failed} not executed, {unknown} with \
                  unknown outcome"
             ));
-            if let Some(last_error) = &results.trouble {
+            if let Some(last_error) = &results.last_error {
                 say(format_args!("last error: {last_error}"));
             }
             return;
@@ -158,10 +165,10 @@ impl LoadCommand {
 
         say(format_args!(
             "{} completed in {:.1} s ({:.0} per second), including {}; {} not executed, {} with unknown outcome",
-            counted(results.answered, "operation"),
-            results.took.as_secs_f64(),
-            results.rate(),
-            counted(results.acknowledged, "write"),
+            counted(results.completed, "operation"),
+            results.elapsed.as_secs_f64(),
+            results.throughput(),
+            counted(results.acknowledged_writes, "write"),
             results.failed,
             results.unknown
         ));
@@ -169,7 +176,7 @@ impl LoadCommand {
             [median, p99, p999, max].map(|latency| latency.map_or("-".into(), |ms| format!("{ms:.2}")));
         say(format_args!("latency of all operations in ms: p50 {median}, p99 {p99}, p99.9 {p999}, max {max}"));
 
-        if let Some(last_error) = &results.trouble {
+        if let Some(last_error) = &results.last_error {
             say(format_args!("last error: {last_error}"));
         }
         if !IS_OPTIMISED {

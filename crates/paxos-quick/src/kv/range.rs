@@ -17,7 +17,7 @@ use paxos_messages::Bytes;
 use serde_json::json;
 
 use super::{Purpose, Target, client, insert_bytes, stale, to_bytes};
-use crate::{knowledge, load::runtime, output::on_stderr};
+use crate::{knowledge, load::client_runtime, output::on_stderr};
 
 /// Print keys and their values in key order
 ///
@@ -59,7 +59,7 @@ impl RangeCommand {
             (self.target.config()?, None)
         };
         let client = client(config).stay();
-        let runtime = runtime()?;
+        let runtime = client_runtime()?;
         let purpose = if self.stale { Purpose::Other } else { Purpose::Read };
 
         let mut next_start = Some(to_bytes(&self.start));

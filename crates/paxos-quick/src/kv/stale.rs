@@ -9,7 +9,7 @@ use paxos_process::NodeSet;
 use paxos_server::{overview::readiness, readiness::Readiness, survey::bind, tools::target::each_node};
 
 use super::{Purpose, Target};
-use crate::{knowledge::backup, output::Reported, voters::names};
+use crate::{knowledge::backup, membership::names, output::Reported};
 
 /// Picks the first node that responds. Returns a client configuration that contains only that node, together with the
 /// node's readiness report. If no node responds, this keeps retrying until the deadline.

@@ -21,8 +21,8 @@ use serde_json::{Value, json};
 
 use super::{Named, Purpose, Target};
 use crate::{
+    membership::{self, in_parallel},
     output::{Reported, invalid, on_stderr, say, tell},
-    voters::{self, both},
 };
 
 mod catch_up;
@@ -94,16 +94,16 @@ impl StatusCommand {
         // Run the follow-up queries in parallel. Each round of queries gets a fresh deadline, because an unresponsive
         // node can use up the previous one, which would make the other nodes look unresponsive too.
         let deadline = self.target.deadline();
-        let ((overview, mut warnings), (comparison, versions)) = both(
+        let ((overview, mut warnings), (comparison, versions)) = in_parallel(
             || {
-                both(
+                in_parallel(
                     || Overview::of(config, &inspections),
                     || data_loss_warnings(&cluster, &inspections, members.as_ref(), deadline),
                 )
             },
-            || both(|| compare(config, &inspections, deadline), || versions(config, running_nodes, deadline)),
+            || in_parallel(|| compare(config, &inspections, deadline), || versions(config, running_nodes, deadline)),
         );
-        let members = members.map(|chosen| voters::in_use(chosen, &overview));
+        let members = members.map(|chosen| membership::effective_membership(chosen, &overview));
         let lagging_nodes = find_lagging_nodes(config, &mut inspections, &overview, self.target.deadline());
         let leader = leader(&inspections);
         warnings.splice(..0, divergence_alarm(&inspections, &comparison));
@@ -111,7 +111,8 @@ impl StatusCommand {
         if self.target.json() {
             let silent_node_json = |(address, reason)| json!({ "node": null, "address": address, "error": reason });
             let known_nodes = inspections.iter().map(|(node, result)| {
-                let mut fields = voters::with_vote(node_to_json(*node, config, result, &comparison), *node, &overview);
+                let mut fields =
+                    membership::with_voting_status(node_to_json(*node, config, result, &comparison), *node, &overview);
                 if let Some(version) = versions.get(node) {
                     fields["version"] = json!({ "program": version.program, "in_effect": version.in_effect });
                 }
@@ -120,7 +121,7 @@ impl StatusCommand {
             let nodes: Vec<_> = known_nodes.chain(cluster.silent.iter().map(silent_node_json)).collect();
             say(json!({
                 "cluster": config.cluster, "leader": leader.map(|leader| leader.to_string()), "nodes": nodes,
-                "members": members.as_ref().map(|current| voters::to_json(current, &overview)),
+                "members": members.as_ref().map(|current| membership::to_json(current, &overview)),
                 "behind": lagging_nodes.iter().map(LaggingNode::to_json).collect::<Vec<_>>(),
                 "warnings": warnings.iter().map(Warning::to_json).collect::<Vec<_>>(),
             }));
@@ -129,7 +130,7 @@ impl StatusCommand {
             if let Some(current) = &members {
                 // Mention the members only if they have ever changed, or if some of them can't vote.
                 if current.members.number > 0 || overview.can_vote(current.nodes()) != current.nodes() {
-                    say(voters::summary(current, &overview));
+                    say(membership::summary(current, &overview));
                 }
             }
             print_nodes_unable_to_vote(&overview, &warnings);

@@ -1,4 +1,5 @@
-//! What the user can do about a refusal, a wrong address, or the end of the IDs.
+//! Warnings and hints for `paxos members`: what to do about a rejected change, an outdated address or a shortage of
+//! node IDs.
 
 use std::collections::BTreeMap;
 
@@ -7,11 +8,17 @@ use paxos_process::NodeId;
 
 use crate::{kv::Target, output::on_stderr};
 
-/// Warns about members that answer at another address than their own, and if few IDs are left.
-pub(super) fn advise(now: &Configuration, strays: &BTreeMap<NodeId, String>, has_leader: bool, target: &Target) {
+/// Warns if any members have been found at an address other than their stored one, or if few node IDs are left.
+pub(super) fn print_warnings(
+    membership: &Configuration,
+    moved_nodes: &BTreeMap<NodeId, String>,
+    has_leader: bool,
+    target: &Target,
+) {
     let warn = |text: String| on_stderr(format_args!("warning: {}", target.advice(text)));
-    let strays = strays.iter().filter(|(node, _)| now.members.nodes().contains(**node));
-    let moves = strays.map(|(node, address)| format!("{}={address}", node.0)).collect::<Vec<_>>().join(" ");
+
+    let moved_members = moved_nodes.iter().filter(|(node, _)| membership.members.nodes().contains(**node));
+    let moves = moved_members.map(|(node, address)| format!("{}={address}", node.0)).collect::<Vec<_>>().join(" ");
     match (moves.is_empty(), has_leader) {
         (true, _) => {}
         (false, true) => {
@@ -24,11 +31,12 @@ pub(super) fn advise(now: &Configuration, strays: &BTreeMap<NodeId, String>, has
             warn(format!("some members have moved\nhelp: restart the other nodes with {moves} in their --peers"));
         }
     }
-    match now.unused().len() {
+
+    match membership.unused().len() {
         0 => warn(Objection::NoIdLeft.to_string()),
-        left @ ..=FEW => {
+        remaining @ ..=LOW_ID_THRESHOLD => {
             warn(format!(
-                "node IDs are running out ({left} left)\n\
+                "node IDs are running out ({remaining} left)\n\
                  note: after the last one is used, you will have to restore a backup as a new cluster"
             ));
         }
@@ -36,9 +44,9 @@ pub(super) fn advise(now: &Configuration, strays: &BTreeMap<NodeId, String>, has
     }
 }
 
-/// The next step after an objection to `goal`, if the text of the objection cannot name it.
-pub(super) fn remedy(objection: &Objection, goal: &Goal, now: &Configuration) -> Option<String> {
-    Some(match (objection, &goal.joins) {
+/// Suggests what to do after `goal` has been rejected, in the cases where the rejection's own message can't.
+pub(super) fn suggest_remedy(rejection: &Objection, goal: &Goal, membership: &Configuration) -> Option<String> {
+    Some(match (rejection, &goal.joins) {
         (Objection::Address(member, _), Some((node, address))) if member == node => {
             format!("if {node}'s stored address is wrong, run `paxos members move {}={address}`", node.0)
         }
@@ -48,18 +56,18 @@ pub(super) fn remedy(objection: &Objection, goal: &Goal, now: &Configuration) ->
             member.0, node.0
         ),
         (Objection::InvalidAddress(address), _) => {
-            let (node, _) = now.members.addresses.iter().find(|(_, at)| *at == address)?;
+            let (node, _) = membership.members.addresses.iter().find(|(_, stored)| *stored == address)?;
             format!(
                 "{address} is {node}'s address in --peers, but belongs in --listen; first store its real address with \
                  `paxos members move {}=HOST:PORT`",
                 node.0
             )
         }
-        (Objection::Replaced { .. }, Some((node, address))) if !now.nodes().contains(*node) => {
+        (Objection::Replaced { .. }, Some((node, address))) if !membership.nodes().contains(*node) => {
             format!("if you want another voter, run `paxos members add {}={address}`", node.0)
         }
         (Objection::Used(_), _) => {
-            let unused = now.unused().iter().min_by_key(|node| node.0.wrapping_sub(1))?; // 0 comes last
+            let unused = membership.unused().iter().min_by_key(|node| node.0.wrapping_sub(1))?; // sort ID 0 last
             format!("ID {} has never been used", unused.0)
         }
         (Objection::Unreachable { .. }, Some(_)) => "then run this command again, with the correct address".into(),
@@ -67,5 +75,5 @@ pub(super) fn remedy(objection: &Objection, goal: &Goal, now: &Configuration) ->
     })
 }
 
-/// There is a warning if only this many IDs are left.
-const FEW: usize = 5;
+/// Warn if no more than this many node IDs are left.
+const LOW_ID_THRESHOLD: usize = 5;

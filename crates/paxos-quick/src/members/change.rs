@@ -1,4 +1,4 @@
-//! Changes the members, and tells the user what happens.
+//! Performs a membership change for `paxos members`, and reports its progress and errors to the user.
 
 use std::{
     collections::BTreeMap,
@@ -25,23 +25,34 @@ use paxos_server::{
 use serde_json::json;
 
 use super::{
-    How, New,
-    advice::{advise, remedy},
-    show::REFUSES,
+    How, NewNode,
+    advice::{print_warnings, suggest_remedy},
+    show::HANDSHAKE_FAILS_MESSAGE,
 };
 use crate::{
     kv::{Purpose, Target, client},
+    membership::{format_slots, names, overview_after_change, summary, to_json},
     output::{Reported, invalid, on_stderr, quoted, say},
-    voters::{after_change, names, slots, summary, to_json},
 };
 
-/// Reaches `goal`, with the node `new` as a member. With `is_member`, this node must be a member already.
-pub(super) fn run(how: &How, goal: Goal, new: Option<New>, is_member: bool) -> anyhow::Result<ExitCode> {
-    let (target, config, runtime) = (&how.target, how.target.config()?, crate::load::runtime()?);
+/// Changes the membership to reach `goal`, adding `new_node` if there is one. If `must_be_member` is set, that node
+/// must already be a member, as it is for a promotion.
+pub(super) fn run(
+    options: &How,
+    goal: Goal,
+    new_node: Option<NewNode>,
+    must_be_member: bool,
+) -> anyhow::Result<ExitCode> {
+    let target = &options.target;
+    let config = options.target.config()?;
+    let runtime = crate::load::client_runtime()?;
     let client = client(config.clone()).stay();
-    let asked = runtime.block_on(async { Ok((client.founding().await?, client.members().await?.configuration)) });
-    let ((first, protocol), before) = asked.map_err(|error| unreached(&error, &client, target))?;
-    if let (Some(old), Some((node, _))) = (goal.leaves, &new)
+    let response = runtime.block_on(async { Ok((client.founding().await?, client.members().await?.configuration)) });
+    let ((initial_members, protocol), before) =
+        response.map_err(|error| report_first_request_error(&error, &client, target))?;
+
+    // Reject requests that can't succeed.
+    if let (Some(old), Some((node, _))) = (goal.leaves, &new_node)
         && before.members.nodes().contains(old)
         && (old == *node || before.members.voters().contains(*node))
     {
@@ -54,105 +65,144 @@ pub(super) fn run(how: &How, goal: Goal, new: Option<New>, is_member: bool) -> a
         ))
         .into());
     }
-    if let Some((node, Some(address))) = &new
+    if let Some((node, Some(address))) = &new_node
         && let Some(other) = member_at(address, &before, target).filter(|other| other != node)
     {
-        let (objection, joins) = (Objection::Address(other, address.to_string()), Some((*node, address.to_string())));
-        return Err(failed_at(&ChangeError::Refused(objection), &Goal { joins, ..goal }, &before, target).into());
+        let rejection = Objection::Address(other, address.to_string());
+        let joins = Some((*node, address.to_string()));
+        return Err(
+            report_failed_change(&ChangeError::Refused(rejection), &Goal { joins, ..goal }, &before, target).into()
+        );
     }
-    let joins = match new {
-        Some((node, _)) if is_member && !before.members.nodes().contains(node) => {
-            return Err(failed(&ChangeError::Refused(Objection::Unknown(node)), target).into());
+
+    // Complete the goal with the new node's address.
+    let joins = match new_node {
+        Some((node, _)) if must_be_member && !before.members.nodes().contains(node) => {
+            return Err(report_error(&ChangeError::Refused(Objection::Unknown(node)), target).into());
         }
         Some((node, Some(address))) => Some((node, address.to_string())),
-        Some((node, None)) => Some((node, address_of(node, &before, target)?)),
+        Some((node, None)) => Some((node, stored_or_free_address(node, &before, target)?)),
         None => None,
     };
-    let goal = Goal { joins, rule: how.quorums, ..goal };
-    let moved = moved_learner(&goal, &before, &config, target);
-    if let Some(addresses) = &moved {
-        runtime.block_on(client.move_members(addresses, how.wait)).map_err(|error| failed(&error, target))?;
+    let goal = Goal { joins, rule: options.quorums, ..goal };
+
+    // If the user has corrected a learner's address, store the new address first.
+    let moved_learner = corrected_learner_address(&goal, &before, &config, target);
+    if let Some(addresses) = &moved_learner {
+        runtime.block_on(client.move_members(addresses, options.wait)).map_err(|error| report_error(&error, target))?;
         if let Some(Err(error)) = target.description().map(|file| update_addresses(&file, addresses)) {
             on_stderr(format_args!("warning: {error:#}\nhelp: correct the learner's address in that file"));
         }
     }
-    let (first, last, told) = (first.quorums, before.clone(), None);
-    let mut steps = Steps { target, config: config.clone(), protocol, first, last, told };
-    let reached = runtime.block_on(client.change_members(&goal, how.wait, |report, waits| steps.see(report, waits)));
-    let now = &steps.last;
-    let is_stale = target.description().is_some_and(|file| {
-        let updated = update_members(&file, &first, now);
-        updated
-            .map_err(|error| {
-                on_stderr(format_args!(
-                    "warning: {error:#}\nhelp: run {} to retry the update",
-                    target.advice("`paxos members`")
-                ));
-            })
-            .is_err()
-    });
-    if let Err(error) = reached {
+
+    let mut reporter = ProgressReporter {
+        target,
+        config: config.clone(),
+        protocol,
+        initial_quorums: initial_members.quorums,
+        membership: before.clone(),
+        last_reminder: None,
+    };
+    let result = runtime.block_on(
+        client.change_members(&goal, options.wait, |report, waiting_for| reporter.on_report(report, waiting_for)),
+    );
+
+    // Update `cluster.toml` even after an error, because part of the change may have taken effect.
+    let membership = &reporter.membership;
+    let mut is_file_stale = false;
+    if let Some(file) = target.description()
+        && let Err(error) = update_members(&file, &initial_members.quorums, membership)
+    {
+        on_stderr(format_args!(
+            "warning: {error:#}\nhelp: run {} to retry the update",
+            target.advice("`paxos members`")
+        ));
+        is_file_stale = true;
+    }
+
+    if let Err(error) = result {
         let error = match error {
-            ChangeError::Unanswered(Error::NotDone(why)) if moved.is_some() => Error::Unknown(why).into(),
+            // The learner has already been moved, so it would be wrong to report that nothing has changed.
+            ChangeError::Unanswered(Error::NotDone(reason)) if moved_learner.is_some() => Error::Unknown(reason).into(),
             error => error,
         };
-        return Err(failed_at(&error, &goal, now, target).into());
+        return Err(report_failed_change(&error, &goal, membership, target).into());
     }
-    advise(now, &[].into(), true, target);
-    let (is_changed, overview) = (*now != before, after_change(config, now));
-    steps.conclude(&goal, is_changed, is_stale, &overview);
+
+    print_warnings(membership, &[].into(), true, target);
+    let has_changed = *membership != before;
+    let overview = overview_after_change(config, membership);
+    reporter.print_result(&goal, has_changed, is_file_stale, &overview);
     Ok(ExitCode::SUCCESS)
 }
 
-/// The new address of a learner, if the user repeats the command with the right one. The leader checks that the learner
-/// itself answers there.
-fn moved_learner(
+/// Returns the new address of a learner if the user has rerun the command with a corrected one. The address is returned
+/// only if the learner itself responds there, which the leader also checks.
+fn corrected_learner_address(
     goal: &Goal,
-    now: &Configuration,
+    membership: &Configuration,
     config: &Config,
     target: &Target,
 ) -> Option<BTreeMap<NodeId, String>> {
-    let (node, address) = goal.joins.clone().filter(|_| goal.check(now).is_ok())?;
-    let differs = now.members.learners.contains(node) && now.members.addresses.get(&node) != Some(&address);
-    (differs && answers_at(node, &address, config, target)).then(|| [(node, address)].into())
+    let (node, address) = goal.joins.clone().filter(|_| goal.check(membership).is_ok())?;
+    let has_moved =
+        membership.members.learners.contains(node) && membership.members.addresses.get(&node) != Some(&address);
+    (has_moved && responds_at(node, &address, config, target)).then(|| [(node, address)].into())
 }
 
-fn answers_at(node: NodeId, address: &str, config: &Config, target: &Target) -> bool {
-    let connect = |at, until| Operator::operate(at, &config.cluster, config.key.as_ref(), until);
-    address.parse::<Address>().is_ok_and(|at| at.reach(target.deadline(), connect).is_ok_and(|it| it.node() == node))
+/// Returns whether `node` completes a handshake at `address`.
+fn responds_at(node: NodeId, address: &str, config: &Config, target: &Target) -> bool {
+    let connect = |socket, deadline| Operator::operate(socket, &config.cluster, config.key.as_ref(), deadline);
+    let Ok(address) = address.parse::<Address>() else { return false };
+    address.reach(target.deadline(), connect).is_ok_and(|operator| operator.node() == node)
 }
 
-/// The member that has `address`, also under another name. The leader compares only the texts.
-fn member_at(address: &Address, now: &Configuration, target: &Target) -> Option<NodeId> {
-    let (found, others) = (address.resolve(target.deadline()).ok()?, now.nodes().difference(now.members.nodes()));
-    resolved(now, others, target.deadline()).into_iter().find(|(_, at)| found.contains(at)).map(|(node, _)| node)
+/// Returns the member whose address resolves to the same socket address as `address`. The leader only compares
+/// addresses as text, so it would miss another name for the same host.
+fn member_at(address: &Address, membership: &Configuration, target: &Target) -> Option<NodeId> {
+    let candidates = address.resolve(target.deadline()).ok()?;
+    let leaving_nodes = membership.nodes().difference(membership.members.nodes());
+    resolved(membership, leaving_nodes, target.deadline())
+        .into_iter()
+        .find(|(_, member_address)| candidates.contains(member_address))
+        .map(|(node, _)| node)
 }
 
-/// The address of a member, or a free one for a new node of a cluster on this machine.
-fn address_of(node: NodeId, now: &Configuration, target: &Target) -> anyhow::Result<String> {
-    if let Some(address) = now.members.addresses.get(&node) {
+/// Returns the stored address of `node`, or picks a free port if it is a new node in a cluster on this machine.
+fn stored_or_free_address(node: NodeId, membership: &Configuration, target: &Target) -> anyhow::Result<String> {
+    if let Some(address) = membership.members.addresses.get(&node) {
         return Ok(address.clone());
     }
-    let local = target.directory().and_then(|directory| LocalCluster::open(directory).ok());
-    if !local.is_some_and(|local| local.members.values().all(|address| address.ip().is_loopback())) {
+
+    let local_cluster = target.directory().and_then(|directory| LocalCluster::open(directory).ok());
+    if !local_cluster.is_some_and(|cluster| cluster.members.values().all(|address| address.ip().is_loopback())) {
         return Err(invalid(format_args!("{node} needs an address\nhelp: specify it as {}=HOST:PORT", node.0)).into());
     }
-    // The port of a member is free while it is down. So there is one more candidate than there are members.
-    let free = free_addresses(now.nodes().with(node))?.into_values().map(|address| address.to_string());
-    let free = free.into_iter().find(|free| !now.members.addresses.values().any(|used| used == free));
-    free.ok_or_else(|| anyhow::anyhow!("cannot find a free port for {node}"))
+
+    // A member's port is free while that member is down, so request one more candidate than there are members.
+    let mut candidates =
+        free_addresses(membership.nodes().with(node))?.into_values().map(|address| address.to_string());
+    let unused = candidates.find(|candidate| !membership.members.addresses.values().any(|used| used == candidate));
+    unused.ok_or_else(|| anyhow::anyhow!("cannot find a free port for {node}"))
 }
 
-/// Reports an error on the way to `goal`, and how the user can continue or give up.
-pub(super) fn failed_at(error: &ChangeError, goal: &Goal, now: &Configuration, target: &Target) -> Reported {
-    let reported = failed(error, target);
-    if let ChangeError::Refused(objection) = error {
-        remedy(objection, goal, now)
-            .into_iter()
-            .for_each(|text| on_stderr(format_args!("help: {}", target.advice(text))));
+/// Reports an error that occurred on the way to `goal`, and tells the user how to continue or abandon the change.
+pub(super) fn report_failed_change(
+    error: &ChangeError,
+    goal: &Goal,
+    membership: &Configuration,
+    target: &Target,
+) -> Reported {
+    let reported = report_error(error, target);
+    if let ChangeError::Refused(rejection) = error
+        && let Some(remedy) = suggest_remedy(rejection, goal, membership)
+    {
+        on_stderr(format_args!("help: {}", target.advice(remedy)));
     }
-    let stays = |node| now.members.learners.contains(node) && *error != ChangeError::Refused(Objection::Votes(node));
-    if let Some((node, address)) = goal.joins.as_ref().filter(|(node, _)| stays(*node)) {
+
+    let remains_learner =
+        |node| membership.members.learners.contains(node) && *error != ChangeError::Refused(Objection::Votes(node));
+    if let Some((node, address)) = goal.joins.as_ref().filter(|(node, _)| remains_learner(*node)) {
         let id = node.0;
         if matches!(error, ChangeError::Unanswered(_)) {
             on_stderr(
@@ -168,128 +218,165 @@ pub(super) fn failed_at(error: &ChangeError, goal: &Goal, now: &Configuration, t
     reported
 }
 
-/// Reports an error of the first request, at which the nodes may have refused the client.
-pub(super) fn unreached(error: &ChangeError, client: &paxos_kv::client::Client, target: &Target) -> Reported {
+/// Reports an error from the command's first request, which can also fail because the nodes reject the client.
+pub(super) fn report_first_request_error(
+    error: &ChangeError,
+    client: &paxos_kv::client::Client,
+    target: &Target,
+) -> Reported {
     match error {
         ChangeError::Unanswered(error) => target.unanswered_for(Purpose::Change, error, client.mismatch()),
-        ChangeError::Refused(_) => failed(error, target),
+        ChangeError::Refused(_) => report_error(error, target),
     }
 }
 
-/// Reports an error, and what the user can do.
-fn failed(error: &ChangeError, target: &Target) -> Reported {
+/// Reports an error, with advice on what to do about it.
+fn report_error(error: &ChangeError, target: &Target) -> Reported {
     match error {
-        ChangeError::Refused(objection) => {
-            let advice = if matches!(objection, Objection::Quorums(_)) {
+        ChangeError::Refused(rejection) => {
+            let advice = if matches!(rejection, Objection::Quorums(_)) {
                 "\nhelp: specify a different quorum system with --quorums"
             } else {
                 ""
             };
-            refused(&target.advice(objection), advice, target)
+            report_rejection(&target.advice(rejection), advice, target)
         }
         ChangeError::Unanswered(error) => target.unanswered_for(Purpose::Change, error, None),
     }
 }
 
-pub(super) fn refused(why: &str, advice: &str, target: &Target) -> Reported {
-    on_stderr(format_args!("error: the change was rejected: {why}{advice}"));
+/// Reports that the change was rejected, which gives exit code 1.
+pub(super) fn report_rejection(reason: &str, advice: &str, target: &Target) -> Reported {
+    on_stderr(format_args!("error: the change was rejected: {reason}{advice}"));
     if target.json() {
-        say(json!({ "error": why, "outcome": "refused" }));
+        say(json!({ "error": reason, "outcome": "refused" }));
     }
     Reported(ExitCode::from(1))
 }
 
-/// Tells the user about the steps of a change.
-struct Steps<'a> {
+/// Tells the user how a membership change is progressing.
+struct ProgressReporter<'a> {
     target: &'a Target,
     config: Config,
-    /// The protocol in the identity of the nodes.
+    /// The protocol's version as it appears in the nodes' identity, followed by the name of the state machine unless
+    /// that is the key-value store.
     protocol: String,
-    first: Quorums,
-    /// The configuration that the user knows.
-    last: Configuration,
-    /// When the user was last told that a learner must catch up.
-    told: Option<Instant>,
+    /// The quorums of the cluster's initial members.
+    initial_quorums: Quorums,
+    /// The latest membership that has been reported to the user.
+    membership: Configuration,
+    /// When the user was last told that a learner has to catch up.
+    last_reminder: Option<Instant>,
 }
 
-impl Steps<'_> {
-    fn see(&mut self, report: &Report, waits: Option<&Objection>) {
-        let now = &report.configuration;
-        let before = std::mem::replace(&mut self.last, now.clone());
-        if before.members.number == 0 && 0 < now.members.number {
-            self.tell(FIRST_CHANGE);
+impl ProgressReporter<'_> {
+    /// Handles a `report` from the leader, and prints what has changed since the previous one. `waiting_for` is the
+    /// reason why the next step has to wait.
+    fn on_report(&mut self, report: &Report, waiting_for: Option<&Objection>) {
+        let membership = &report.configuration;
+        let before = std::mem::replace(&mut self.membership, membership.clone());
+
+        if before.members.number == 0 && membership.members.number > 0 {
+            self.print_progress(NO_DOWNGRADE_NOTE);
         }
-        if let Some(file) = self.target.description().filter(|_| *now != before) {
-            let _ = update_members(&file, &self.first, now); // the last call reports errors
+        if let Some(file) = self.target.description()
+            && *membership != before
+        {
+            let _ = update_members(&file, &self.initial_quorums, membership); // `run` reports errors at the end
         }
-        for node in now.members.learners.difference(before.members.nodes()) {
-            self.tell(&format!("{node} has been added as a learner. {}", self.start(node, now)));
-            self.told = Some(Instant::now());
+
+        for node in membership.members.learners.difference(before.members.nodes()) {
+            self.print_progress(&format!(
+                "{node} has been added as a learner. {}",
+                self.start_instructions(node, membership)
+            ));
+            self.last_reminder = Some(Instant::now());
         }
-        if let Some(old) = now.old.filter(|_| before.members.number != now.members.number) {
-            let leaving = old.members().difference(now.members.voters());
-            let needed = if leaving.is_empty() {
+
+        if let Some(old_quorums) = membership.old
+            && before.members.number != membership.members.number
+        {
+            let leaving = old_quorums.members().difference(membership.members.voters());
+            let warning = if leaving.is_empty() {
                 String::new()
             } else {
                 format!(" Don't stop {} until the change is complete.", names(leaving))
             };
-            self.tell(&format!("Changing the voters to {}.{needed}", names(now.members.voters())));
+            self.print_progress(&format!("Changing the voters to {}.{warning}", names(membership.members.voters())));
         }
-        if let Some(&Objection::Behind(node)) = waits.filter(|_| self.told.is_none_or(|told| AGAIN <= told.elapsed())) {
-            let is_first = self.told.replace(Instant::now()).is_none();
-            if let Some(why) = self.refusal(node, now) {
-                return self.tell(&format!("Waiting for {node}, which {REFUSES}: {why}."));
+
+        if let Some(&Objection::Behind(node)) = waiting_for
+            && self.last_reminder.is_none_or(|time| time.elapsed() >= REMINDER_INTERVAL)
+        {
+            let is_first_reminder = self.last_reminder.replace(Instant::now()).is_none();
+            if let Some(reason) = self.handshake_error(node, membership) {
+                return self.print_progress(&format!("Waiting for {node}, which {HANDSHAKE_FAILS_MESSAGE}: {reason}."));
             }
-            self.tell(&match report.progress.get(&node).filter(|slot| 0 < slot.0) {
-                Some(_) => format!("Waiting for {node}, which is {} behind.", slots(report.lag(node))),
-                None if is_first => format!("Waiting for {node}. {}", self.start(node, now)),
+            self.print_progress(&match report.progress.get(&node).filter(|slot| slot.0 > 0) {
+                Some(_) => format!("Waiting for {node}, which is {} behind.", format_slots(report.lag(node))),
+                None if is_first_reminder => {
+                    format!("Waiting for {node}. {}", self.start_instructions(node, membership))
+                }
                 None => format!(
                     "Waiting for {node}, which has not started, is receiving a snapshot, or cannot be reached at {}.",
-                    now.members.addresses.get(&node).map_or("?", String::as_str)
+                    membership.members.addresses.get(&node).map_or("?", String::as_str)
                 ),
             });
         }
     }
 
-    /// Reports the members after `goal` has been reached. `is_stale` says that `cluster.toml` could not be updated.
-    fn conclude(&self, goal: &Goal, is_changed: bool, is_stale: bool, overview: &Overview) {
-        let now = &self.last;
-        // An interrupted command may have added the learner without saying how it is started.
-        if let Some((node, _)) =
-            goal.joins.as_ref().filter(|(node, _)| !is_changed && !overview.nodes.contains_key(node))
-            && now.members.learners.contains(*node)
+    /// Prints the membership once `goal` has been reached. `is_file_stale` means that `cluster.toml` couldn't be
+    /// updated.
+    fn print_result(&self, goal: &Goal, has_changed: bool, is_file_stale: bool, overview: &Overview) {
+        let membership = &self.membership;
+
+        // An interrupted command may have added the learner without explaining how to start it.
+        if let Some((node, _)) = &goal.joins
+            && !has_changed
+            && !overview.nodes.contains_key(node)
+            && membership.members.learners.contains(*node)
         {
-            self.tell(&format!("{node} is a learner, but isn't responding. {}", self.start(*node, now)));
+            self.print_progress(&format!(
+                "{node} is a learner, but isn't responding. {}",
+                self.start_instructions(*node, membership)
+            ));
         }
+
         if self.target.json() {
-            let mut fields = to_json(now, overview);
-            (fields["changed"], fields["file_is_stale"]) = (is_changed.into(), is_stale.into());
+            let mut fields = to_json(membership, overview);
+            fields["changed"] = has_changed.into();
+            fields["file_is_stale"] = is_file_stale.into();
             return say(fields);
         }
-        let outcome = if is_changed { "Done." } else { "Nothing to do: the membership is already as requested." };
-        say(format_args!("{outcome} {}", summary(now, overview)));
+
+        let outcome = if has_changed { "Done." } else { "Nothing to do: the membership is already as requested." };
+        say(format_args!("{outcome} {}", summary(membership, overview)));
         if let Some(node) = goal.leaves {
             say(format_args!("{node} is no longer needed. If it is running, it will stop by itself."));
         }
     }
 
-    /// Why the handshake with `node` fails, if a node runs at its address.
-    fn refusal(&self, node: NodeId, now: &Configuration) -> Option<String> {
-        let address: Address = now.members.addresses.get(&node)?.parse().ok()?;
-        let connect = |at, until| Operator::operate(at, &self.config.cluster, self.config.key.as_ref(), until);
+    /// Returns the reason why the handshake with `node` fails, if a node is running at its address.
+    fn handshake_error(&self, node: NodeId, membership: &Configuration) -> Option<String> {
+        let address: Address = membership.members.addresses.get(&node)?.parse().ok()?;
+        let connect =
+            |socket, deadline| Operator::operate(socket, &self.config.cluster, self.config.key.as_ref(), deadline);
         match address.reach(Instant::now() + self.config.attempt, connect) {
-            Err(ClientError::Refused(why)) => Some(why),
+            Err(ClientError::Refused(reason)) => Some(reason),
             _ => None,
         }
     }
 
-    /// Says how a new node is started.
-    fn start(&self, node: NodeId, now: &Configuration) -> String {
-        let (words, machine) = self.protocol.split_once(' ').unwrap_or((&self.protocol, ""));
+    /// Returns instructions for starting the new node.
+    fn start_instructions(&self, node: NodeId, membership: &Configuration) -> String {
+        let (protocol_version, machine) = self.protocol.split_once(' ').unwrap_or((&self.protocol, ""));
         let program = program_of(Some(machine).filter(|name| !name.is_empty()));
         let mut command = format!("{program} node --id {}", node.0);
+
+        // With a cluster directory, the node can read its settings from the configuration file.
         if let Some((directory, file)) = self.target.directory().zip(self.target.description()) {
-            if LocalCluster::open(directory).is_ok_and(|local| local.members.contains_key(&node) && local.is_running())
+            if LocalCluster::open(directory)
+                .is_ok_and(|cluster| cluster.members.contains_key(&node) && cluster.is_running())
             {
                 return "The running cluster will start it.".into();
             }
@@ -299,8 +386,10 @@ impl Steps<'_> {
                  --config {file}"
             );
         }
-        let nodes: NodeSet = now.members.nodes();
-        let peers = now.members.addresses.iter().filter(|(node, _)| nodes.contains(**node));
+
+        // Otherwise every setting has to be on the command line.
+        let nodes: NodeSet = membership.members.nodes();
+        let peers = membership.members.addresses.iter().filter(|(node, _)| nodes.contains(**node));
         let peers: Vec<_> = peers.map(|(node, address)| format!("{}={address}", node.0)).collect();
         _ = write!(
             command,
@@ -308,26 +397,33 @@ impl Steps<'_> {
             quoted(&self.config.cluster),
             quoted(&peers.join(","))
         );
-        let protocol = Protocol::ALL.into_iter().find(|protocol| protocol.words() == words);
-        protocol.iter().for_each(|protocol| _ = write!(command, " --protocol {}", protocol.name()));
-        self.target.key().iter().for_each(|key| _ = write!(command, " --key {}", quoted(&key.display().to_string())));
+        if let Some(protocol) = Protocol::ALL.into_iter().find(|protocol| protocol.words() == protocol_version) {
+            _ = write!(command, " --protocol {}", protocol.name());
+        }
+        if let Some(key) = self.target.key() {
+            _ = write!(command, " --key {}", quoted(&key.display().to_string()));
+        }
+
         if !self.target.tls_flags().is_empty() {
-            let peer = if machine == paxos_server::etcd::MACHINE { "peer-" } else { "" };
+            let prefix = if machine == paxos_server::etcd::MACHINE { "peer-" } else { "" };
             return format!(
                 "Start it on its machine, in a directory that contains its own certificate, and add any options that \
-                 the other nodes use, such as --leases:\n  {command} --{peer}cert-file node.pem --{peer}key-file \
-                 node.key --{peer}trusted-ca-file ca.pem"
+                 the other nodes use, such as --leases:\n  {command} --{prefix}cert-file node.pem --{prefix}key-file \
+                 node.key --{prefix}trusted-ca-file ca.pem"
             );
         }
         format!("Start it on its machine, and add any options that the other nodes use, such as --leases:\n  {command}")
     }
 
-    fn tell(&self, text: &str) {
+    /// Prints a progress message. With `--json` it goes to stderr, because stdout is reserved for the result.
+    fn print_progress(&self, text: &str) {
         if self.target.json() { on_stderr(text) } else { say(text) }
     }
 }
 
-pub(super) const FIRST_CHANGE: &str = "note: now that the membership has changed, you can't downgrade the nodes to \
-                                       version 0.2.0 or earlier";
-/// The time between two lines about a learner that must catch up.
-const AGAIN: Duration = Duration::from_secs(5);
+/// The note that is printed on a cluster's first membership change.
+pub(super) const NO_DOWNGRADE_NOTE: &str =
+    "note: now that the membership has changed, you can't downgrade the nodes to version 0.2.0 or earlier";
+
+/// How often to remind the user that a learner still has to catch up.
+const REMINDER_INTERVAL: Duration = Duration::from_secs(5);

@@ -1,4 +1,4 @@
-//! `paxos members move`: stores other addresses for members.
+//! `paxos members move`: changes the addresses that the cluster has stored for its members.
 
 use std::{collections::BTreeMap, process::ExitCode};
 
@@ -11,64 +11,77 @@ use serde_json::json;
 
 use super::{
     How,
-    change::{FIRST_CHANGE, failed_at, refused, unreached},
+    change::{NO_DOWNGRADE_NOTE, report_failed_change, report_first_request_error, report_rejection},
 };
 use crate::{
     kv::client,
+    membership::discover,
     output::{invalid, on_stderr, say},
-    voters::find,
 };
 
-pub(super) fn run(how: &How, members: &[Member]) -> anyhow::Result<ExitCode> {
+/// Moves each of the `members` to its new address in a single change, and updates `cluster.toml`.
+pub(super) fn run(options: &How, members: &[Member]) -> anyhow::Result<ExitCode> {
     let addresses: BTreeMap<_, _> = members.iter().map(|member| (member.id, member.address.to_string())).collect();
     if addresses.len() < members.len() {
         return Err(invalid("a member is listed more than once").into());
-    } else if how.quorums.is_some() {
+    } else if options.quorums.is_some() {
         return Err(
             invalid("--quorums cannot be used with `move`\nhelp: change the quorums in a separate command").into()
         );
     }
-    let (target, runtime) = (&how.target, crate::load::runtime()?);
+
+    let target = &options.target;
+    let runtime = crate::load::client_runtime()?;
     let mut config = target.config()?;
-    find(&mut config); // the leader can be one of the nodes that have moved
+    discover(&mut config); // the leader may be one of the nodes that have moved
     let client = client(config).stay();
-    let asked = runtime.block_on(async { Ok((client.founding().await?.0, client.members().await?.configuration)) });
-    let (first, before) = asked.map_err(|error| unreached(&error, &client, target))?;
-    let moved = runtime.block_on(client.move_members(&addresses, how.wait));
-    let now = moved
+    let response = runtime.block_on(async { Ok((client.founding().await?.0, client.members().await?.configuration)) });
+    let (initial_members, before) = response.map_err(|error| report_first_request_error(&error, &client, target))?;
+
+    let result = runtime.block_on(client.move_members(&addresses, options.wait));
+    let membership = result
         .map_err(|error| match error {
-            ChangeError::Refused(Objection::Address(other, address)) => refused(
+            ChangeError::Refused(Objection::Address(other, address)) => report_rejection(
                 &format!("{other} already has the address {address}"),
                 "\nhelp: choose another address, or move both nodes in one command",
                 target,
             ),
-            error => failed_at(&error, &Goal::default(), &before, target),
+            error => report_failed_change(&error, &Goal::default(), &before, target),
         })?
         .configuration;
-    let is_stale = target.description().is_some_and(|file| {
-        let updated = update_members(&file, &first.quorums, &now).and_then(|()| update_addresses(&file, &addresses));
-        updated.map_err(|error| on_stderr(format_args!("warning: {error:#}\nhelp: run this command again"))).is_err()
-    });
-    let tell = |text: &str| if target.json() { on_stderr(text) } else { say(text) };
+
+    let mut is_file_stale = false;
+    if let Some(file) = target.description()
+        && let Err(error) = update_members(&file, &initial_members.quorums, &membership)
+            .and_then(|()| update_addresses(&file, &addresses))
+    {
+        on_stderr(format_args!("warning: {error:#}\nhelp: run this command again"));
+        is_file_stale = true;
+    }
+
+    let print_progress = |text: &str| if target.json() { on_stderr(text) } else { say(text) };
     if before.members.number == 0 {
-        tell(FIRST_CHANGE);
+        print_progress(NO_DOWNGRADE_NOTE);
     }
     for (node, address) in &addresses {
-        let runs = runtime.block_on(client.status(*node)).is_ok();
-        let start = if runs { "" } else { " It isn't responding, so start it with this address in its --peers." };
-        tell(&format!("Done. {node}'s address is now {address}.{start}"));
-        if now.members.learners.contains(*node) {
-            tell(&format!(
+        let is_running = runtime.block_on(client.status(*node)).is_ok();
+        let hint = if is_running { "" } else { " It isn't responding, so start it with this address in its --peers." };
+        print_progress(&format!("Done. {node}'s address is now {address}.{hint}"));
+        if membership.members.learners.contains(*node) {
+            print_progress(&format!(
                 "{node} is still a learner. To make it a voter, run your `add` or `replace` command again with \
                  {}={address}.",
                 node.0
             ));
         }
     }
+
     if target.json() {
-        let all = now.members.addresses.iter().filter(|(node, _)| now.nodes().contains(**node));
-        let all: BTreeMap<_, _> = all.map(|(node, at)| (node.to_string(), at)).collect();
-        say(json!({ "changes": now.members.number, "addresses": all, "file_is_stale": is_stale }));
+        let current = membership.members.addresses.iter().filter(|(node, _)| membership.nodes().contains(**node));
+        let all_addresses: BTreeMap<_, _> = current.map(|(node, address)| (node.to_string(), address)).collect();
+        say(
+            json!({ "changes": membership.members.number, "addresses": all_addresses, "file_is_stale": is_file_stale }),
+        );
     }
     Ok(ExitCode::SUCCESS)
 }

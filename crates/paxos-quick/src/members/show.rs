@@ -1,4 +1,5 @@
-//! Describes the members: their roles, and how far each of them is.
+//! `paxos members` without a subcommand: prints each member's address, role and state, with advice about any that can't
+//! vote.
 
 use std::process::ExitCode;
 
@@ -17,129 +18,168 @@ use paxos_server::{
 };
 use serde_json::json;
 
-use super::advice::advise;
+use super::advice::print_warnings;
 use crate::{
     knowledge,
     kv::{Purpose, Target},
+    membership::{discover, effective_membership, format_slots, names, summary, to_json, with_voting_status},
     output::{on_stderr, say},
-    voters::{find, in_use, names, slots, summary, to_json, with_vote},
 };
 
-/// Shows the members. This needs no leader, because the user needs it most when there is none.
+/// Shows the members. This works without a leader, because that is when the user needs it most.
 pub(super) fn run(target: &Target) -> anyhow::Result<ExitCode> {
     let mut config = target.config()?;
-    let ((inspected, now, strays, overview), deadline) = (find(&mut config), target.deadline());
-    let running: NodeSet = inspected.iter().filter(|(_, found)| found.is_ok()).map(|(node, _)| *node).collect();
-    let Some(now) = now else {
-        let objection = match inspected.values().flatten().next() {
+    let (inspected, membership, moved_nodes, overview) = discover(&mut config);
+    let deadline = target.deadline();
+    let running: NodeSet = inspected.iter().filter(|(_, reply)| reply.is_ok()).map(|(node, _)| *node).collect();
+
+    let Some(membership) = membership else {
+        let rejection = match inspected.values().flatten().next() {
             None => {
                 let problem = format!("cannot get the members from any node: {}", each_inspected(&inspected));
-                let mismatch = inspected.values().find_map(|found| found.as_ref().err()?.mismatch());
+                let mismatch = inspected.values().find_map(|reply| reply.as_ref().err()?.mismatch());
                 return Err(target.unavailable(Purpose::Members, problem, mismatch).into());
             }
-            Some(found) if found.status.leaderless => Objection::Fixed,
+            Some(reply) if reply.status.leaderless => Objection::Fixed,
             Some(_) => Objection::Version(running),
         };
-        return Err(target.failed(objection, false).into());
+        return Err(target.failed(rejection, false).into());
     };
-    // A command that was interrupted, or that had no --cluster, has not updated the file.
-    if let Some(file) = target.description().filter(|_| 0 < now.members.number)
+
+    // Bring `cluster.toml` up to date, in case an earlier command was interrupted or ran without `--cluster`.
+    if let Some(file) = target.description()
+        && membership.members.number > 0
         && let Some(node) = running.iter().next()
         && let Ok(Reply::Founding { members, .. }) = ask(&config, node, &Ask::Founding, deadline)
-        && let Err(error) = update_members(&file, &members.quorums, &now)
+        && let Err(error) = update_members(&file, &members.quorums, &membership)
     {
         on_stderr(format_args!("warning: {error:#}"));
     }
-    let now = in_use(now, &overview);
-    print(&now, &overview, &inspected, target);
-    advise(&now, &strays, overview.leader.is_some(), target);
+
+    let membership = effective_membership(membership, &overview);
+    print_members(&membership, &overview, &inspected, target);
+    print_warnings(&membership, &moved_nodes, overview.leader.is_some(), target);
     if overview.leader.is_none() && !target.json() {
-        target.remedies(Purpose::Members, &config, &inspected, Some(&now)).into_iter().for_each(on_stderr);
+        for remedy in target.remedies(Purpose::Members, &config, &inspected, Some(&membership)) {
+            on_stderr(remedy);
+        }
     }
     Ok(ExitCode::from(u8::from(overview.leader.is_none())))
 }
 
-fn print(now: &Configuration, overview: &Overview, inspected: &Inspected, target: &Target) {
+/// Prints the members as JSON, or as a table followed by a summary and advice.
+fn print_members(membership: &Configuration, overview: &Overview, inspected: &Inspected, target: &Target) {
     let applied = |node| Some(overview.nodes.get(&node)?.applied.0);
-    let (leader, most) = (overview.leader, now.nodes().iter().filter_map(applied).max().unwrap_or(0));
-    let address = |node| now.members.addresses.get(&node).map_or("?", String::as_str);
-    let behind = |node| applied(node).map(|applied| most - applied);
+    let leader = overview.leader;
+    let max_applied = membership.nodes().iter().filter_map(applied).max().unwrap_or(0);
+    let address = |node| membership.members.addresses.get(&node).map_or("?", String::as_str);
+    let lag = |node| applied(node).map(|applied| max_applied - applied);
+
     if target.json() {
-        let node = |node: NodeId| json!({ "node": node.to_string(), "address": address(node), "role": role(node, now), "behind": behind(node) });
-        let mut fields = to_json(now, overview);
-        fields["advice"] = advice(now, overview, inspected, target).into();
+        let node_json = |node: NodeId| {
+            json!({
+                "node": node.to_string(), "address": address(node), "role": role(node, membership), "behind": lag(node),
+            })
+        };
+        let mut fields = to_json(membership, overview);
+        fields["advice"] = recovery_advice(membership, overview, inspected, target).into();
         fields["leader"] = leader.map(|leader| leader.to_string()).into();
-        fields["nodes"] = now.nodes().iter().map(|id| with_vote(node(id), id, overview)).collect();
+        fields["nodes"] = membership.nodes().iter().map(|id| with_voting_status(node_json(id), id, overview)).collect();
         return say(fields);
     }
-    let width = now.nodes().iter().map(|node| address(node).len()).fold("address".len(), usize::max);
+
+    let width = membership.nodes().iter().map(|node| address(node).len()).fold("address".len(), usize::max);
     say(format_args!("node  {:width$}  role     state", "address"));
-    for node in now.nodes() {
-        let state = match (overview.obstacle(node), behind(node)) {
+    for node in membership.nodes() {
+        let state = match (overview.obstacle(node), lag(node)) {
             (Some(Obstacle::Behind), Some(count)) => {
-                format!("can't vote yet: catching up, {} behind", slots(count))
+                format!("can't vote yet: catching up, {} behind", format_slots(count))
             }
             (Some(Obstacle::Silent), Some(_)) => "running, but not responding to the leader".into(),
-            (Some(Obstacle::Silent), None) if refusal(node, inspected).is_some() => REFUSES.into(),
+            (Some(Obstacle::Silent), None) if handshake_error(node, inspected).is_some() => {
+                HANDSHAKE_FAILS_MESSAGE.into()
+            }
             (Some(obstacle), _) => obstacle.to_string(),
             (None, _) if leader == Some(node) => "leader".into(),
             (None, None) => "responds to the leader, but not to this command".into(),
             (None, Some(_)) => "up to date".into(),
         };
-        say(format_args!("{:4}  {:width$}  {:7}  {state}", node.to_string(), address(node), role(node, now)));
+        say(format_args!("{:4}  {:width$}  {:7}  {state}", node.to_string(), address(node), role(node, membership)));
     }
-    say(summary(now, overview));
-    if !now.may_stop().is_empty() {
-        say(format_args!("Removed and safe to stop: {}.", names(now.may_stop())));
+
+    say(summary(membership, overview));
+    if !membership.may_stop().is_empty() {
+        say(format_args!("Removed and safe to stop: {}.", names(membership.may_stop())));
     }
-    overview.nodes.values().filter(|_| leader.is_none()).for_each(say);
-    advice(now, overview, inspected, target).into_iter().for_each(say);
+    if leader.is_none() {
+        for readiness in overview.nodes.values() {
+            say(readiness);
+        }
+    }
+    for line in recovery_advice(membership, overview, inspected, target) {
+        say(line);
+    }
 }
 
-/// What to do about the voters that cannot vote.
-fn advice(now: &Configuration, overview: &Overview, inspected: &Inspected, target: &Target) -> Vec<String> {
-    let (voters, mut lines) = (now.all_voters(), Vec::new());
-    let able = overview.can_vote(voters);
+/// Returns advice on what to do about the voters that can't vote, one line per problem.
+fn recovery_advice(
+    membership: &Configuration,
+    overview: &Overview,
+    inspected: &Inspected,
+    target: &Target,
+) -> Vec<String> {
+    let voters = membership.all_voters();
+    let mut lines = Vec::new();
+    let able_to_vote = overview.can_vote(voters);
     let is_down =
         |node: &NodeId| !overview.nodes.contains_key(node) && overview.obstacle(*node) == Some(Obstacle::Silent);
     let down: NodeSet = voters.iter().filter(is_down).collect();
+
     lines.extend(
-        now.nodes().iter().filter_map(|node| Some(format!("{node} {REFUSES}: {}.", refusal(node, inspected)?))),
+        membership.nodes().iter().filter_map(|node| {
+            Some(format!("{node} {HANDSHAKE_FAILS_MESSAGE}: {}.", handshake_error(node, inspected)?))
+        }),
     );
-    // Another refusal can come from a node of another cluster, at the address of a dead member.
-    let has_failed = |node: &NodeId| refusal(*node, inspected).is_none_or(|why| !why.starts_with("TLS: "));
+
+    // A handshake error counts as a failed node unless it is a TLS error, because it can come from a node of another
+    // cluster that has taken over a dead member's address.
+    let has_failed =
+        |node: &NodeId| handshake_error(*node, inspected).is_none_or(|reason| !reason.starts_with("TLS: "));
     let failed: NodeSet = down.iter().filter(has_failed).collect();
     if let Some(node) = failed.iter().next() {
-        let learner = now.members.learners.iter().find(|learner| overview.obstacle(*learner).is_none());
-        let new = learner.map_or_else(|| "NEW=HOST:PORT".into(), |learner| learner.0.to_string());
-        let can_change = overview.leader.is_some() && now.old.is_none() && tolerated(now, able).is_some();
-        let replace = format!("Restart {node}, or replace it with `paxos members replace {} {new}`", node.0);
+        let learner = membership.members.learners.iter().find(|learner| overview.obstacle(*learner).is_none());
+        let replacement = learner.map_or_else(|| "NEW=HOST:PORT".into(), |learner| learner.0.to_string());
+        let can_change =
+            overview.leader.is_some() && membership.old.is_none() && tolerated(membership, able_to_vote).is_some();
+        let suggestion = format!("Restart {node}, or replace it with `paxos members replace {} {replacement}`", node.0);
         let advice = if can_change {
-            target.advice(replace)
+            target.advice(suggestion)
         } else {
             "Restart the failed nodes before you change the membership".into()
         };
         lines.push(format!("Not responding: {}. {advice}.", names(failed)));
     }
-    let unable = voters.difference(able).difference(failed);
+
+    let unable_to_vote = voters.difference(able_to_vote).difference(failed);
     let with_data = voters.difference(down).iter().filter(|node| overview.obstacle(*node) != Some(Obstacle::Recovers));
-    let stored = |node: &Readiness| node.applied.0 + node.unconfirmed;
-    // Of two nodes with equal logs, one that recovers may lack more than it knows.
-    let rank = |node: &&Readiness| (stored(node), node.obstacle != Some(Obstacle::Recovers));
+    let stored_entries = |node: &Readiness| node.applied.0 + node.unconfirmed;
+    // Of two nodes with equally long logs, prefer the one that isn't recovering from data loss, because a recovering
+    // node may be missing more than it knows.
+    let rank = |node: &&Readiness| (stored_entries(node), node.obstacle != Some(Obstacle::Recovers));
+
     if overview.leader.is_some() {
-        lines.extend(
-            (!unable.is_empty())
-                .then(|| format!("Cannot vote now: {}. Each such node counts as a failure.", names(unable))),
-        );
-    } else if let Some(silent) = silent_leader(inspected) {
-        lines.push(format!("{silent}."));
-    } else if tolerated(now, with_data.collect()).is_some() {
+        if !unable_to_vote.is_empty() {
+            lines.push(format!("Cannot vote now: {}. Each such node counts as a failure.", names(unable_to_vote)));
+        }
+    } else if let Some(message) = silent_leader(inspected) {
+        lines.push(format!("{message}."));
+    } else if tolerated(membership, with_data.collect()).is_some() {
         lines.push(
             "There is no leader, although enough voters are running. Try again, and check that they can reach each \
              other."
                 .into(),
         );
-    } else if let Some(best) = overview.nodes.values().filter(|node| 0 < stored(node)).max_by_key(rank) {
+    } else if let Some(best) = overview.nodes.values().filter(|node| stored_entries(node) > 0).max_by_key(rank) {
         lines.push(format!(
             "There is no leader. Restart enough voters for a quorum, at new addresses if necessary. Only if too few \
              voters still have their data to form a quorum, save what {} knows with {}, and restore that backup as a \
@@ -153,17 +193,18 @@ fn advice(now: &Configuration, overview: &Overview, inspected: &Inspected, targe
     lines
 }
 
-fn refusal(node: NodeId, inspected: &Inspected) -> Option<&str> {
-    if let Err(ClientError::Refused(why)) = inspected.get(&node)? { Some(why) } else { None }
+/// Returns the reason why the handshake with `node` failed, if it did.
+fn handshake_error(node: NodeId, inspected: &Inspected) -> Option<&str> {
+    if let Err(ClientError::Refused(reason)) = inspected.get(&node)? { Some(reason) } else { None }
 }
 
-fn role(node: NodeId, now: &Configuration) -> &'static str {
-    match (now.members.voters().contains(node), now.members.learners.contains(node)) {
+fn role(node: NodeId, membership: &Configuration) -> &'static str {
+    match (membership.members.voters().contains(node), membership.members.learners.contains(node)) {
         (true, _) => "voter",
         (false, true) => "learner",
         (false, false) => "leaving",
     }
 }
 
-/// The state of a node that refuses this command, or is refused by it.
-pub(super) const REFUSES: &str = "responds, but the handshake fails";
+/// Describes a node that rejects this command's connection, or that this command rejects.
+pub(super) const HANDSHAKE_FAILS_MESSAGE: &str = "responds, but the handshake fails";

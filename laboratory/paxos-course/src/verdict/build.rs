@@ -11,7 +11,7 @@ use std::{
 
 use anyhow::{Context as _, bail};
 use paxos_quick::{
-    cargo::{cargo, executable},
+    cargo::{built_executable, cargo},
     output::on_stderr,
 };
 use serde_json::Value;
@@ -75,7 +75,7 @@ pub(crate) fn build(program: &Program) -> anyhow::Result<Result<PathBuf, Verdict
         }
         return Ok(Err(Verdict::NotCompiled(error)));
     }
-    executable(&messages).map(Ok).context("cargo did not report the path of the program that it built")
+    built_executable(&messages).map(Ok).context("cargo did not report the path of the program that it built")
 }
 
 /// The first error of the compiler in the messages of cargo, with its line. An error of the linker or the disk has no

@@ -12,7 +12,7 @@ use paxos_quick::{
     flags::check::{SearchOptions, SelfDelivery},
     output::{UNDECIDED, grouped, invalid, say},
     progress,
-    replay::note_on,
+    replay::invariant_note,
 };
 use paxos_sim::{Bounds, Header, Invariant, Loopback, Script, Setting, World, write_path};
 use serde_json::json;
@@ -119,7 +119,7 @@ impl<Q: Value + Display + FromStr<Err: Display> + Send + Sync> Searching<'_, Q> 
         let (verdict, invariant, length, text) = match &report.verdict {
             Verdict::Violated { invariant, path } => {
                 let steps = counted(path.len(), "step");
-                let text = format!("violated: {invariant}, after {steps}\n{}", note_on(*invariant));
+                let text = format!("violated: {invariant}, after {steps}\n{}", invariant_note(*invariant));
                 ("violated", Some(invariant.name()), Some(path.len()), text)
             }
             Verdict::Holds => {

@@ -7,7 +7,7 @@ use paxos_quick::{
     checks::counted,
     flags::sweep::Merge,
     output::{UNDECIDED, called, invalid, quoted, say},
-    replay::note_on,
+    replay::invariant_note,
 };
 use paxos_sim::{Invariant, timed::Violation};
 use paxos_text::{MAX_TEXT, json_value, read_file};
@@ -217,7 +217,7 @@ impl Report {
 fn violated(violation: &str, seed: u64) -> String {
     let (name, details) = violation.split_once(": ").unwrap_or((violation, ""));
     let explanation = match name.parse() {
-        Ok(invariant) => format!("\n{}", note_on(invariant)),
+        Ok(invariant) => format!("\n{}", invariant_note(invariant)),
         Err(_) if name == Violation::DoesNotRecover.to_string() => {
             "\nnote: DoesNotRecover means that the cluster failed to recover after all faults had ended".to_owned()
         }

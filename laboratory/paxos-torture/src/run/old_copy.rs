@@ -35,7 +35,7 @@ impl Run {
         // The second round makes sure that the peers have had time for a write that began after the copy.
         for _ in 0..2 {
             let old = load.now() + OldCopy::AGE.as_nanos() as u64;
-            let has_written = self.wait_for(CALM, "more writes", |_| old < load.acknowledged())?.is_some();
+            let has_written = self.wait_for(CALM, "more writes", |_| old < load.last_write_time())?.is_some();
             if !has_written || victim(self) != Some(node) {
                 return Ok(Err(format!("{node} did not keep acknowledging writes as the leader of a settled cluster")));
             }

@@ -1,4 +1,4 @@
-//! The nodes of the demonstration, and its clients.
+//! Starts the node processes and the client threads of `paxos demo basic`.
 
 use std::{
     collections::BTreeMap,
@@ -18,32 +18,35 @@ use paxos_server::{Decree, cluster::Nodes};
 use super::NODES;
 use crate::client::DecreeClient;
 
-/// Three nodes of `paxos node basic` on this machine.
+/// A cluster of three `paxos node basic` processes on this machine.
 pub(super) struct Cluster {
-    /// The directory of all data.
+    /// The parent of the nodes' data directories.
     pub(super) directory: PathBuf,
     pub(super) name: String,
-    /// The delay of each message between nodes.
+    /// The artificial delay of each message between nodes.
     pub(super) delay: Duration,
     pub(super) addresses: BTreeMap<NodeId, SocketAddr>,
-    /// Each client sends the answer that it has received into this channel.
-    pub(super) answers: Sender<Answer>,
+    /// The channel on which each client passes on its response.
+    pub(super) responses: Sender<ClientResponse>,
 }
 
-/// The number of a client that proposes, or `None` for a client that asks for the chosen value, and its answer.
-pub(super) type Answer = (Option<usize>, Result<Output<Decree>, ClientError>);
+/// A client's index and the response that it received. The index is `None` if the client only asked for the chosen
+/// value.
+pub(super) type ClientResponse = (Option<usize>, Result<Output<Decree>, ClientError>);
 
 impl Nodes for Cluster {
-    /// A node logs one JSON object per line on stderr, and the supervisor reads them.
+    /// Builds the command line for `node`. The node logs one JSON object per line to stderr, which the supervisor
+    /// reads.
     fn prepare(&self, node: NodeId, command: &mut Command) -> anyhow::Result<()> {
         let peers: Vec<_> = self.addresses.iter().map(|(id, address)| format!("{id}={address}")).collect();
         let delay = self.delay.as_millis();
-        // If only one node proposes, a decision takes four message delays. An earlier retry would interrupt it without
-        // need.
-        let retry = format!("{}..{}", 100 + 5 * delay, 200 + 10 * delay);
+        // A single proposer needs four message delays to reach a decision. Retrying any sooner would interrupt it
+        // needlessly.
+        let retry_range = format!("{}..{}", 100 + 5 * delay, 200 + 10 * delay);
+
         command
             .args(["node", "basic", "--id", &node.to_string(), "--peers", &peers.join(","), "--name", &self.name])
-            .args(["--retry", &retry, "--delay", &format!("{delay}ms"), "--json", "--stop-with-stdin", "--data"])
+            .args(["--retry", &retry_range, "--delay", &format!("{delay}ms"), "--json", "--stop-with-stdin", "--data"])
             .arg(self.directory.join(node.to_string()))
             .env("RUST_LOG", "info,paxos::received=debug")
             .stdout(Stdio::null())
@@ -53,40 +56,43 @@ impl Nodes for Cluster {
 }
 
 impl Cluster {
-    /// Starts one client for each value. All clients connect first, and then send their proposals at the same time.
+    /// Starts one client for each value. The clients connect first and then all send their proposals at the same time.
     pub(super) fn propose(&self, values: &[Decree]) {
-        let together = Arc::new(Barrier::new(values.len()));
+        let barrier = Arc::new(Barrier::new(values.len()));
         for (client, value) in values.iter().cloned().enumerate() {
-            self.client(Some(client), asked_by(client), Request::Propose(value), Arc::clone(&together));
+            self.spawn_client(Some(client), proposer_for(client), Request::Propose(value), Arc::clone(&barrier));
         }
     }
 
-    /// Asks `node` for the chosen value.
+    /// Starts a client that asks `node` for the chosen value.
     pub(super) fn learn(&self, node: NodeId) {
-        self.client(None, node, Request::Learn, Arc::new(Barrier::new(1)));
+        self.spawn_client(None, node, Request::Learn, Arc::new(Barrier::new(1)));
     }
 
-    /// Starts a client that connects, waits until the other clients are `together` with it, and sends its request.
-    fn client(&self, client: Option<usize>, node: NodeId, request: Request<Decree>, together: Arc<Barrier>) {
-        let (address, cluster, answers) = (self.addresses[&node], self.name.clone(), self.answers.clone());
+    /// Starts a thread that connects to `node`, waits for the other clients at `barrier`, and sends `request`.
+    fn spawn_client(&self, client: Option<usize>, node: NodeId, request: Request<Decree>, barrier: Arc<Barrier>) {
+        let address = self.addresses[&node];
+        let cluster_name = self.name.clone();
+        let responses = self.responses.clone();
+
         thread::spawn(move || {
-            let connected = DecreeClient::connect(address, &cluster, None, deadline());
-            together.wait(); // also without a connection, because the other clients wait
-            let answer = connected.and_then(|mut asker| asker.ask(&request, deadline()));
-            let _ = answers.send((client, answer)); // the demonstration may have ended
+            let connection = DecreeClient::connect(address, &cluster_name, None, step_deadline());
+            barrier.wait(); // even if the connection failed, because the other clients are waiting
+            let response = connection.and_then(|mut decree_client| decree_client.ask(&request, step_deadline()));
+            let _ = responses.send((client, response)); // the demo may already have finished
         });
     }
 }
 
-/// The node to which a client sends its proposal. It is never n3, which will be killed.
-pub(super) const fn asked_by(client: usize) -> NodeId {
+/// Returns the node to which `client` sends its proposal. This is never n3, which the demo kills.
+pub(super) const fn proposer_for(client: usize) -> NodeId {
     NODES[client % 2]
 }
 
-/// The deadline for the next step of the demonstration.
-pub(super) fn deadline() -> Instant {
+/// Returns the deadline for a step that starts now.
+pub(super) fn step_deadline() -> Instant {
     Instant::now() + STEP_TIMEOUT
 }
 
-/// Much longer than any step takes, also on a busy machine.
+/// The time limit for one step of the demo. It is much longer than any step takes, even on a busy machine.
 pub(super) const STEP_TIMEOUT: Duration = Duration::from_secs(20);

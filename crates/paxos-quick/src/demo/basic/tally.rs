@@ -1,7 +1,7 @@
-//! Counts the events of the nodes, and checks the run.
+//! Tallies the events that the nodes of `paxos demo basic` log, and checks the run at the end.
 //!
-//! The check does not trust a node that reports a chosen value. It counts the votes that the nodes have sent, and
-//! compares the values that clients and nodes have received.
+//! The checks don't trust a node's claim that a value is chosen. They count the votes that the nodes actually sent, and
+//! compare the values that the clients and nodes received.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -16,37 +16,37 @@ use serde_json::{Value, json};
 use super::{NODES, Screen};
 use crate::checks::Checks;
 
-/// The events for which the demonstration waits.
+/// What has happened so far. Each step of the demo waits for a condition on this state.
 #[derive(Default)]
 pub(super) struct Progress {
-    /// The started nodes, each with the number of its process.
-    running: BTreeMap<NodeId, u32>,
-    /// The nodes that are ready, each with the number of records that it has replayed.
+    /// The process number of each node's latest incarnation.
+    processes: BTreeMap<NodeId, u32>,
+    /// The nodes that are ready, with the number of records that each one replayed.
     pub(super) ready: BTreeMap<NodeId, u64>,
-    /// The connections between nodes, each as its sender and its receiver.
+    /// The open connections between nodes, as the sender and the name of the receiver.
     pub(super) links: BTreeSet<(NodeId, String)>,
     /// The nodes whose promises have reached another node.
     pub(super) promised_by: BTreeSet<NodeId>,
-    /// How many times each node has logged the chosen value.
-    pub(super) reports: BTreeMap<NodeId, u32>,
-    /// The answers to the clients that propose, by client.
-    pub(super) answers: BTreeMap<usize, Output<Decree>>,
-    /// The last answer to a client that asked for the chosen value.
+    /// How many times each node has logged that it learned the chosen value.
+    pub(super) learn_counts: BTreeMap<NodeId, u32>,
+    /// The response to each proposal, by client index.
+    pub(super) responses: BTreeMap<usize, Output<Decree>>,
+    /// The latest response to a client that asked for the chosen value.
     pub(super) learned: Option<Decree>,
 }
 
-/// The counted events, for the output and for the check at the end.
+/// The events that the demo has observed, for its output and its final checks.
 pub(super) struct Tally {
     pub(super) progress: Progress,
-    started: Instant,
+    start_time: Instant,
     /// The number of messages in each phase.
-    messages: BTreeMap<String, u64>,
-    /// The ballots in the order in which they were opened, each with the process number of its proposer.
-    opened: Vec<(String, u32)>,
-    /// The proposed values of each ballot. They are complete, and not shortened as in the output, because two values
-    /// can have the same beginning.
+    message_counts: BTreeMap<String, u64>,
+    /// The ballots in the order in which they were opened, each with its proposer's process number.
+    opened_ballots: Vec<(String, u32)>,
+    /// The values proposed in each ballot. Unlike on screen, they aren't truncated, because two values can share a
+    /// prefix.
     proposed: BTreeMap<String, BTreeSet<String>>,
-    /// The nodes that have voted, by ballot and value.
+    /// The nodes that have voted for each pair of a ballot and a value.
     votes: BTreeMap<(String, String), BTreeSet<NodeId>>,
 }
 
@@ -54,61 +54,64 @@ impl Tally {
     pub(super) fn new() -> Self {
         Self {
             progress: Progress::default(),
-            started: Instant::now(),
-            messages: Phase::ALL.iter().map(|phase| (phase.to_string(), 0)).collect(),
-            opened: Vec::new(),
+            start_time: Instant::now(),
+            message_counts: Phase::ALL.iter().map(|phase| (phase.to_string(), 0)).collect(),
+            opened_ballots: Vec::new(),
             proposed: BTreeMap::new(),
             votes: BTreeMap::new(),
         }
     }
 
-    /// Counts the answer to a client that proposes, or with `None` to a client that asks for the chosen value.
-    pub(super) fn answered(&mut self, client: Option<usize>, output: Output<Decree>) {
+    /// Records a client's response. `client` is `None` if the client only asked for the chosen value.
+    pub(super) fn record_response(&mut self, client: Option<usize>, output: Output<Decree>) {
         match (client, output) {
-            (Some(client), output) => drop(self.progress.answers.insert(client, output)),
+            (Some(client), output) => drop(self.progress.responses.insert(client, output)),
             (None, Output::Learned(value)) => self.progress.learned = Some(value),
             (None, Output::NothingChosen { .. }) => {}
         }
     }
 
-    /// Records that a node was started. It is neither ready nor connected yet, even if its earlier process was.
-    pub(super) fn started(&mut self, node: NodeId, process: u32) {
-        self.progress.running.insert(node, process);
+    /// Records that `node` has started as a new process, which is neither ready nor connected yet.
+    pub(super) fn record_start(&mut self, node: NodeId, process: u32) {
+        self.progress.processes.insert(node, process);
         self.progress.ready.remove(&node);
         let name = node.to_string();
         self.progress.links.retain(|(from, to)| *from != node && *to != name);
     }
 
-    /// Counts an event that a process of `node` has logged.
-    pub(super) fn logged(&mut self, node: NodeId, process: u32, line: &Value) {
+    /// Records an event from the log of one of `node`'s processes.
+    pub(super) fn record_log_line(&mut self, node: NodeId, process: u32, line: &Value) {
         let text = |field: &str| line[field].as_str().unwrap_or_default();
         let progress = &mut self.progress;
-        let is_current = progress.running.get(&node) == Some(&process);
+        let is_current = progress.processes.get(&node) == Some(&process);
+
         match (text("target"), text("message")) {
+            // Ignore late status lines from an earlier process. The messages that it sent still count.
             ("paxos::node" | "paxos::link" | "paxos::output", _) if !is_current => {}
             ("paxos::node", "ready") => drop(progress.ready.insert(node, line["records"].as_u64().unwrap_or(0))),
             ("paxos::link", "connected to a peer") => drop(progress.links.insert((node, text("to").to_owned()))),
             ("paxos::link", "disconnected from a peer") => drop(progress.links.remove(&(node, text("to").to_owned()))),
             ("paxos::output", output) if output.starts_with("learned ") => {
-                *progress.reports.entry(node).or_default() += 1;
+                *progress.learn_counts.entry(node).or_default() += 1;
             }
             ("paxos::received", message) if message.starts_with("Promise ") => {
                 progress.promised_by.extend(node_id(text("from")).ok().filter(|from| *from != node));
             }
             ("paxos::message", _) => {
-                *self.messages.entry(text("phase").to_owned()).or_default() += 1;
-                self.sent(node, process, text("kind"), text("ballot").to_owned(), text("value").to_owned());
+                *self.message_counts.entry(text("phase").to_owned()).or_default() += 1;
+                self.record_message(node, process, text("kind"), text("ballot").to_owned(), text("value").to_owned());
             }
             _ => {}
         }
     }
 
-    fn sent(&mut self, node: NodeId, process: u32, kind: &str, ballot: String, value: String) {
+    /// Records a protocol message that `node` has sent.
+    fn record_message(&mut self, node: NodeId, process: u32, kind: &str, ballot: String, value: String) {
         match kind {
             "Prepare" => {
                 let opened = (ballot, process);
-                if !self.opened.contains(&opened) {
-                    self.opened.push(opened);
+                if !self.opened_ballots.contains(&opened) {
+                    self.opened_ballots.push(opened);
                 }
             }
             "Accept" => drop(self.proposed.entry(ballot).or_default().insert(value)),
@@ -117,92 +120,99 @@ impl Tally {
         }
     }
 
-    /// Checks the run. The clients have proposed the values `proposed`. The nodes have reported the chosen value before
-    /// the restart (`learned`) and after it (`relearned`).
-    pub(super) fn judge(&self, proposed: &[Decree], learned: &[Decree], relearned: &[Decree]) -> Verdict {
+    /// Checks the run. `proposed` holds the clients' values, and `learned` and `relearned` hold the values that the
+    /// nodes reported as chosen before and after the restart.
+    pub(super) fn check(&self, proposed: &[Decree], learned: &[Decree], relearned: &[Decree]) -> Verdict {
         let chosen = learned.first().cloned();
-        let told = |values: &[Decree]| values.len() == NODES.len() && values.iter().all(|v| Some(v) == chosen.as_ref());
-        let answers = &self.progress.answers;
-        let agreed =
+        let all_nodes_agree = |values: &[Decree]| {
+            values.len() == NODES.len() && values.iter().all(|value| Some(value) == chosen.as_ref())
+        };
+        let responses = &self.progress.responses;
+        let reports_chosen =
             |output: &Output<Decree>| matches!(output, Output::Learned(value) if Some(value) == chosen.as_ref());
-        let elections: Vec<_> = self.votes.iter().filter(|(_, voters)| NODES.len() / 2 < voters.len()).collect();
-        let decided: BTreeSet<_> = elections.iter().map(|((_, value), _)| value.as_str()).collect();
-        let first = elections.first().map(|((ballot, _), voters)| {
+
+        // Work out from the votes which values were really chosen.
+        let majorities: Vec<_> = self.votes.iter().filter(|(_, voters)| voters.len() > NODES.len() / 2).collect();
+        let majority_values: BTreeSet<_> = majorities.iter().map(|((_, value), _)| value.as_str()).collect();
+        let first_majority = majorities.first().map(|((ballot, _), voters)| {
             let mut voters: Vec<_> = voters.iter().map(NodeId::to_string).collect();
             let last = voters.pop().unwrap_or_default(); // a majority has at least two nodes
             format!(" ({} and {last} in {ballot})", voters.join(", "))
         });
-        let ballots: BTreeSet<_> = self.opened.iter().map(|(ballot, _)| ballot).collect();
+        let distinct_ballots: BTreeSet<_> = self.opened_ballots.iter().map(|(ballot, _)| ballot).collect();
+
         let mut checks = Checks::default();
         checks.add(
             chosen.as_ref().is_some_and(|chosen| proposed.contains(chosen)),
             "the chosen value was proposed by a client (Validity)",
         );
         checks.add(
-            decided.len() == 1 && decided.first().copied() == chosen.as_ref().map(Decree::as_str),
+            majority_values.len() == 1 && majority_values.first().copied() == chosen.as_ref().map(Decree::as_str),
             format!(
                 "a majority voted for this value in one ballot{}, and for no other value (Agreement)",
-                first.unwrap_or_default()
+                first_majority.unwrap_or_default()
             ),
         );
         checks.add(
             self.proposed.values().all(|values| values.len() == 1),
             "no ballot had two values (OneValuePerBallot)",
         );
-        checks.add(ballots.len() == self.opened.len(), "no node reused a ballot after a restart");
+        checks.add(distinct_ballots.len() == self.opened_ballots.len(), "no node reused a ballot after a restart");
         checks.add(
-            answers.len() == proposed.len() && answers.values().all(agreed),
-            format!("every client received this value ({} of {})", answers.len(), proposed.len()),
+            responses.len() == proposed.len() && responses.values().all(reports_chosen),
+            format!("every client received this value ({} of {})", responses.len(), proposed.len()),
         );
-        checks.add(told(learned), "all three nodes know this value, including the one that was killed");
+        checks.add(all_nodes_agree(learned), "all three nodes know this value, including the one that was killed");
         checks.add(
-            told(relearned),
+            all_nodes_agree(relearned),
             "all three nodes report the same value after restarting from disk (ChosenStaysChosen)",
         );
+
         Verdict {
             chosen,
             proposed: proposed.to_vec(),
             checks,
-            messages: self.messages.clone(),
-            ballots: self.opened.iter().map(|(ballot, _)| ballot.clone()).collect(),
-            took: self.started.elapsed(),
+            message_counts: self.message_counts.clone(),
+            ballots: self.opened_ballots.iter().map(|(ballot, _)| ballot.clone()).collect(),
+            elapsed: self.start_time.elapsed(),
         }
     }
 }
 
-/// The results of the checks, and the numbers for the output.
+/// The results of the checks, and statistics about the run.
 pub(super) struct Verdict {
     chosen: Option<Decree>,
     proposed: Vec<Decree>,
     pub(super) checks: Checks,
-    messages: BTreeMap<String, u64>,
+    message_counts: BTreeMap<String, u64>,
     ballots: Vec<String>,
-    took: Duration,
+    elapsed: Duration,
 }
 
 impl Verdict {
     pub(super) fn show(&self, screen: &mut Screen) -> anyhow::Result<()> {
         let chosen = self.chosen.as_ref().map(Decree::to_string);
-        screen.verdict(&self.checks, &format!(". Chosen value: {:?}", chosen.unwrap_or_default()))?;
+        screen.print_verdict(&self.checks, &format!(". Chosen value: {:?}", chosen.unwrap_or_default()))?;
+
         let phases: Vec<_> =
-            Phase::ALL.iter().map(|phase| format!("{phase} {}", self.messages[phase.name()])).collect();
-        screen.line(&format!(
+            Phase::ALL.iter().map(|phase| format!("{phase} {}", self.message_counts[phase.name()])).collect();
+        screen.print_line(&format!(
             "  Messages by phase: {}. Ballots started: {}.",
             phases.join(", "),
             self.ballots.join(", ")
         ))?;
-        screen.line(&format!("  Total time: {:.1} s.", self.took.as_secs_f64()))
+        screen.print_line(&format!("  Total time: {:.1} s.", self.elapsed.as_secs_f64()))
     }
 
     pub(super) fn to_json(&self) -> Value {
         json!({
-            "verdict": self.checks.word(),
+            "verdict": self.checks.verdict(),
             "chosen": self.chosen,
             "proposed": self.proposed,
             "checks": self.checks.to_json(),
-            "messages": self.messages,
+            "messages": self.message_counts,
             "ballots": self.ballots,
-            "seconds": self.took.as_secs_f64(),
+            "seconds": self.elapsed.as_secs_f64(),
         })
     }
 }
@@ -211,36 +221,44 @@ impl Verdict {
 mod tests {
     use super::*;
 
-    /// Counts a message that `node` has sent.
-    fn sent(tally: &mut Tally, node: NodeId, kind: &str, value: &str) {
+    /// Records that `node` has sent a message in ballot b1.1.
+    fn record_sent(tally: &mut Tally, node: NodeId, kind: &str, value: &str) {
         let line = json!({
             "target": "paxos::message", "message": "", "phase": "decide", "kind": kind, "ballot": "b1.1", "value": value,
         });
-        tally.logged(node, 1, &line);
+        tally.record_log_line(node, 1, &line);
     }
 
-    /// Returns which of the first three checks fail. In the run, n1 proposes the values `asked`, and n1 and n2 vote for
-    /// the values `voted`.
-    fn failed(asked: [&str; 2], voted: [&str; 2], chosen: &str) -> Vec<String> {
+    /// Returns the invariants that fail, out of the first three checks, if n1 proposes both values in `proposals`, n1
+    /// and n2 cast one of the `votes` each, and all nodes report `chosen`.
+    fn violated_invariants(proposals: [&str; 2], votes: [&str; 2], chosen: &str) -> Vec<String> {
         let mut tally = Tally::new();
-        asked.iter().for_each(|value| sent(&mut tally, NODES[0], "Accept", value));
-        voted.iter().zip(NODES).for_each(|(value, node)| sent(&mut tally, node, "Accepted", value));
+        for value in proposals {
+            record_sent(&mut tally, NODES[0], "Accept", value);
+        }
+        for (value, node) in votes.iter().zip(NODES) {
+            record_sent(&mut tally, node, "Accepted", value);
+        }
+
         let chosen: Decree = chosen.parse().unwrap();
         let learned = vec![chosen.clone(); NODES.len()];
-        let verdict = tally.judge(&[chosen], &learned, &learned);
+        let verdict = tally.check(&[chosen], &learned, &learned);
+
+        // Each description ends with the invariant's name in parentheses.
         let failed = verdict.checks.to_json().into_iter().take(3).filter(|check| check["held"] == false);
         failed.map(|check| check["check"].as_str().unwrap().rsplit('(').next().unwrap().replace(')', "")).collect()
     }
 
     #[test]
-    fn the_check_compares_whole_values() {
-        let [a, b] = ["a", "b"].map(|end| "x".repeat(40) + end);
+    fn values_that_look_the_same_on_screen_are_told_apart() {
+        let [a, b] = ["a", "b"].map(|suffix| "x".repeat(40) + suffix);
         let [a, b] = [a.as_str(), b.as_str()];
-        let shown = |value: &str| value.parse::<Decree>().unwrap().to_string();
-        assert_eq!(shown(a), shown(b), "both are shown in the same way");
-        assert_eq!(failed([a, a], [a, a], a), Vec::<String>::new());
-        assert_eq!(failed([a, b], [a, a], a), ["OneValuePerBallot"]);
-        assert_eq!(failed([a, a], [a, b], a), ["Agreement"], "neither value has a majority");
-        assert_eq!(failed([b, b], [b, b], a), ["Agreement"], "the majority voted for the other value");
+        let display = |value: &str| value.parse::<Decree>().unwrap().to_string();
+        assert_eq!(display(a), display(b), "both are shown in the same way");
+
+        assert_eq!(violated_invariants([a, a], [a, a], a), Vec::<String>::new());
+        assert_eq!(violated_invariants([a, b], [a, a], a), ["OneValuePerBallot"]);
+        assert_eq!(violated_invariants([a, a], [a, b], a), ["Agreement"], "neither value has a majority");
+        assert_eq!(violated_invariants([b, b], [b, b], a), ["Agreement"], "the majority voted for the other value");
     }
 }

@@ -139,7 +139,7 @@ impl LaggingNode {
 impl fmt::Display for LaggingNode {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { node, missing_slots, .. } = self;
-        write!(f, "{node} is catching up: it is {} behind", crate::voters::slots(*missing_slots))?;
+        write!(f, "{node} is catching up: it is {} behind", crate::membership::format_slots(*missing_slots))?;
         if let Some((received, total)) = self.snapshot {
             let [received, total] = [received, total].map(|bytes| bytes as f64 / 1e6);
             write!(f, " and has received {received:.1} of {total:.1} MB of a snapshot")?;

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use paxos_process::{NodeId, NodeSet};
 use paxos_server::versions::Versions;
 
-use crate::voters::names;
+use crate::membership::names;
 
 /// Describes which version is in effect, and which of `nodes` must be upgraded before a newer one can take effect.
 /// Returns `None` if no node reported a version.

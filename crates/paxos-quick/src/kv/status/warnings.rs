@@ -19,8 +19,8 @@ use serde_json::{Value, json};
 
 use crate::{
     kv::Named,
+    membership,
     output::{called, quoted},
-    voters,
 };
 
 /// A problem that affects one or more nodes.
@@ -231,7 +231,7 @@ fn stopped_node_warning(cluster: &LocalCluster, node: NodeId) -> Option<Warning>
 }
 
 fn join_names(nodes: &BTreeSet<NodeId>) -> String {
-    voters::names(nodes.iter().copied().collect())
+    membership::names(nodes.iter().copied().collect())
 }
 
 #[cfg(test)]
