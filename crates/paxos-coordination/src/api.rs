@@ -1,29 +1,29 @@
-//! The messages of version 3 of etcd's API that the state machine reads and writes. They have the names and the numbers
-//! of `rpc.proto` and `kv.proto` in etcd 3.5, whose documentation explains each field. A field has the number after
-//! that of the field before it, unless it has a `tag`.
+//! The etcd v3 API messages that the state machine reads and writes.
+//!
+//! Their names and field numbers follow `rpc.proto` and `kv.proto` in etcd 3.5, whose documentation explains each
+//! field. Fields are numbered consecutively, except where a `tag` sets the number.
 
 use alloc::{string::String, vec::Vec};
 
 use prost::bytes::Bytes;
 
-/// Declares messages of Protocol Buffers, with one line for each field: its name, its type, and its options for
-/// `prost`.
+/// Declares Protocol Buffers messages. Each field takes one line, in the form `name: Type = [prost options]`.
 #[macro_export]
 #[doc(hidden)]
 macro_rules! messages {
-    ($($(#[$doc:meta])+ $name:ident { $($(#[$about:meta])* $field:ident: $type:ty = [$($option:tt)+]),* $(,)? })+) => {$(
+    ($($(#[$doc:meta])+ $name:ident { $($(#[$field_attribute:meta])* $field:ident: $type:ty = [$($option:tt)+]),* $(,)? })+) => {$(
         $(#[$doc])+
         #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, prost::Message)]
         #[allow(missing_docs, unreachable_pub, reason = "most fields are those of etcd")]
-        pub struct $name { $($(#[$about])* #[prost($($option)+)] pub $field: $type),* }
+        pub struct $name { $($(#[$field_attribute])* #[prost($($option)+)] pub $field: $type),* }
     )+};
 }
 
-/// The header of a response. It is never missing.
+/// A response header. It is always present, although Protocol Buffers make it optional.
 pub type Header = Option<ResponseHeader>;
 
 messages! {
-    /// Which node has answered, and from which revision. `raft_term` is the round of the leader's ballot.
+    /// Identifies the responding node and the store's revision. `raft_term` is the round of the leader's ballot.
     ResponseHeader {
         cluster_id: u64 = [uint64],
         member_id: u64 = [uint64],
@@ -32,10 +32,10 @@ messages! {
     }
     /// A request without fields.
     Empty {}
-    /// A response that has only a header. Every response begins like this one.
+    /// A response that contains only a header. Every response starts with the same field.
     Done { header: Header = [message] }
 
-    /// A version of a key. The version that a deletion leaves has only `key` and `mod_revision`.
+    /// A version of a key. A deletion leaves a tombstone, in which only `key` and `mod_revision` are set.
     KeyValue {
         key: Bytes = [bytes = "bytes"],
         create_revision: i64 = [int64],
@@ -44,7 +44,7 @@ messages! {
         value: Bytes = [bytes = "bytes"],
         lease: i64 = [int64],
     }
-    /// Reads the keys from `key` on and before `range_end`. See [`sort`] for the order.
+    /// Reads the keys from `key` up to, but not including, `range_end`. See [`sort`] for the sort options.
     RangeRequest {
         key: Bytes = [bytes = "bytes"],
         range_end: Bytes = [bytes = "bytes"],
@@ -60,13 +60,13 @@ messages! {
         min_create_revision: i64 = [int64],
         max_create_revision: i64 = [int64],
     }
-    /// The keys of a range.
+    /// The response to a [`RangeRequest`].
     RangeResponse {
         header: Header = [message],
         kvs: Vec<KeyValue> = [message, repeated],
         more: bool = [bool],
         count: i64 = [int64],
-        /// Not in etcd: if this is only a page of a long range, the key with which the next page begins.
+        /// The first key of the next page, if this response is one page of a large range. This field is not in etcd.
         next: Bytes = [bytes = "bytes", tag = "100"],
     }
     /// Sets the value of a key.
@@ -78,18 +78,18 @@ messages! {
         ignore_value: bool = [bool],
         ignore_lease: bool = [bool],
     }
-    /// The answer to a [`PutRequest`].
+    /// The response to a [`PutRequest`].
     PutResponse { header: Header = [message], prev_kv: Option<KeyValue> = [message] }
-    /// Deletes the keys of a range.
+    /// Deletes the keys in a range.
     DeleteRangeRequest { key: Bytes = [bytes = "bytes"], range_end: Bytes = [bytes = "bytes"], prev_kv: bool = [bool] }
-    /// The answer to a [`DeleteRangeRequest`].
+    /// The response to a [`DeleteRangeRequest`].
     DeleteRangeResponse {
         header: Header = [message],
         deleted: i64 = [int64],
         prev_kvs: Vec<KeyValue> = [message, repeated],
     }
 
-    /// A condition for all keys of a range. See [`compare`] for `result` and `target`.
+    /// A transaction condition that must hold for every key in a range. See [`compare`] for `result` and `target`.
     Compare {
         result: i32 = [int32],
         target: i32 = [int32],
@@ -101,24 +101,24 @@ messages! {
         lease: i64 = [int64],
         range_end: Bytes = [bytes = "bytes", tag = "64"],
     }
-    /// An operation of a transaction.
+    /// One operation in a transaction.
     RequestOp { request: Option<Operation> = [oneof = "Operation", tags = "1, 2, 3, 4"] }
     /// The result of an operation.
     ResponseOp { response: Option<Outcome> = [oneof = "Outcome", tags = "1, 2, 3, 4"] }
-    /// Runs the operations of `success` if all conditions hold, and otherwise those of `failure`.
+    /// Runs the `success` operations if all the conditions hold, and the `failure` operations otherwise.
     TxnRequest {
         compare: Vec<Compare> = [message, repeated],
         success: Vec<RequestOp> = [message, repeated],
         failure: Vec<RequestOp> = [message, repeated],
     }
-    /// The answer to a [`TxnRequest`].
+    /// The response to a [`TxnRequest`].
     TxnResponse { header: Header = [message], succeeded: bool = [bool], responses: Vec<ResponseOp> = [message, repeated] }
-    /// Gives up the history before a revision.
+    /// Discards the history before a revision.
     CompactionRequest { revision: i64 = [int64], physical: bool = [bool] }
 
-    /// A request in a stream of watches.
+    /// A request on a watch stream.
     WatchRequest { request: Option<Watch> = [oneof = "Watch", tags = "1, 2, 3"] }
-    /// Begins a watch. `filters` has the kinds of [`event`]s to leave out.
+    /// Creates a watch. `filters` lists the kinds of [`event`] to leave out.
     WatchCreateRequest {
         key: Bytes = [bytes = "bytes"],
         range_end: Bytes = [bytes = "bytes"],
@@ -129,9 +129,9 @@ messages! {
         watch_id: i64 = [int64],
         fragment: bool = [bool],
     }
-    /// A change of a key. See [`event`] for `kind`.
+    /// A change to a key. See [`event`] for the values of `kind`.
     Event { kind: i32 = [int32], kv: Option<KeyValue> = [message], prev_kv: Option<KeyValue> = [message] }
-    /// A response in a stream of watches.
+    /// A response on a watch stream.
     WatchResponse {
         header: Header = [message],
         watch_id: i64 = [int64],
@@ -143,15 +143,15 @@ messages! {
         events: Vec<Event> = [message, repeated, tag = "11"],
     }
 
-    /// A request that has only the ID of a lease, of a watch or of a member.
+    /// A request that contains only the ID of a lease, a watch or a member.
     Id { id: i64 = [int64] }
-    /// Begins a client lease of `ttl` seconds. With the ID 0, the node chooses one.
+    /// Grants a client lease that lasts `ttl` seconds. If `id` is 0, the node chooses an ID.
     LeaseGrantRequest { ttl: i64 = [int64], id: i64 = [int64] }
-    /// The answer to a grant or a renewal.
+    /// The response to a lease grant or renewal.
     LeaseResponse { header: Header = [message], id: i64 = [int64], ttl: i64 = [int64] }
-    /// Asks how long a lease still lasts.
+    /// Requests the remaining time to live (TTL) of a lease.
     LeaseTimeToLiveRequest { id: i64 = [int64], keys: bool = [bool] }
-    /// The answer to a [`LeaseTimeToLiveRequest`].
+    /// The response to a [`LeaseTimeToLiveRequest`].
     LeaseTimeToLiveResponse {
         header: Header = [message],
         id: i64 = [int64],
@@ -159,16 +159,16 @@ messages! {
         granted_ttl: i64 = [int64],
         keys: Vec<Bytes> = [bytes = "bytes", repeated],
     }
-    /// A lease in a list.
+    /// One entry in a list of leases.
     LeaseStatus {
         id: i64 = [int64],
-        /// Not in etcd: the granted seconds.
+        /// The granted TTL in seconds. This field is not in etcd.
         ttl: i64 = [int64, tag = "100"],
     }
-    /// All leases.
+    /// The list of all leases.
     LeaseLeasesResponse { header: Header = [message], leases: Vec<LeaseStatus> = [message, repeated] }
 
-    /// The state of a node. The two indexes are slots of the log.
+    /// The status of a node. `raft_index` and `raft_applied_index` are log slots.
     StatusResponse {
         header: Header = [message],
         version: String = [string],
@@ -180,18 +180,18 @@ messages! {
         errors: Vec<String> = [string, repeated],
         db_size_in_use: i64 = [int64],
         is_learner: bool = [bool],
-        /// Not in etcd: the memory of the changes before this revision is free.
+        /// The revision below which the history's memory has been freed. This field is not in etcd.
         freed: i64 = [int64, tag = "100"],
     }
-    /// Asks for the hash of all changes up to a revision.
+    /// Requests the hash of all changes up to a revision.
     HashKvRequest { revision: i64 = [int64] }
-    /// The answer to a [`HashKvRequest`].
+    /// The response to a [`HashKvRequest`].
     HashKvResponse { header: Header = [message], hash: u32 = [uint32], compact_revision: i64 = [int64] }
-    /// Lists, raises or ends alarms. See [`alarm`] for `action` and `alarm`.
+    /// Lists, activates or deactivates alarms. See [`alarm`] for the values of `action` and `alarm`.
     AlarmRequest { action: i32 = [int32], member_id: u64 = [uint64], alarm: i32 = [int32] }
-    /// An alarm of a member.
+    /// An alarm that was raised for a member.
     AlarmMember { member_id: u64 = [uint64], alarm: i32 = [int32] }
-    /// The alarms that a request has listed, raised or ended.
+    /// The alarms that an [`AlarmRequest`] listed, activated or deactivated.
     AlarmResponse { header: Header = [message], alarms: Vec<AlarmMember> = [message, repeated] }
     /// A member of the cluster.
     Member {
@@ -201,30 +201,30 @@ messages! {
         client_urls: Vec<String> = [string, repeated],
         is_learner: bool = [bool],
     }
-    /// All members.
+    /// The list of all members.
     MemberListResponse { header: Header = [message], members: Vec<Member> = [message, repeated] }
 }
 
-/// Declares a choice between messages, with one line for each: its name, its type and its number.
-macro_rules! choice {
-    ($(#[$doc:meta])+ $name:ident { $($(#[$about:meta])* $variant:ident($type:ty) = $tag:tt),+ $(,)? }) => {
+/// Declares a Protocol Buffers `oneof`. Each variant has the form `Name(Message) = "field number"`.
+macro_rules! oneof {
+    ($(#[$doc:meta])+ $name:ident { $($(#[$variant_attribute:meta])* $variant:ident($type:ty) = $tag:tt),+ $(,)? }) => {
         $(#[$doc])+
         #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, prost::Oneof)]
         #[allow(missing_docs, reason = "most variants are those of etcd")]
-        pub enum $name { $($(#[$about])* #[prost(message, tag = $tag)] $variant($type)),+ }
+        pub enum $name { $($(#[$variant_attribute])* #[prost(message, tag = $tag)] $variant($type)),+ }
     };
 }
-pub(crate) use choice;
+pub(crate) use oneof;
 
-choice! {
+oneof! {
     /// The kinds of [`RequestOp`].
     Operation { Range(RangeRequest) = "1", Put(PutRequest) = "2", Delete(DeleteRangeRequest) = "3", Txn(TxnRequest) = "4" }
 }
-choice! {
+oneof! {
     /// The kinds of [`ResponseOp`].
     Outcome { Range(RangeResponse) = "1", Put(PutResponse) = "2", Delete(DeleteRangeResponse) = "3", Txn(TxnResponse) = "4" }
 }
-choice! {
+oneof! {
     /// The kinds of [`WatchRequest`].
     Watch { Create(WatchCreateRequest) = "1", Cancel(Id) = "2", Progress(Empty) = "3" }
 }
@@ -235,8 +235,8 @@ impl From<Operation> for RequestOp {
     }
 }
 
-/// Declares a module with the numbers of some enumerations.
-macro_rules! numbers {
+/// Declares a module with the numeric values of one or more Protocol Buffers enums.
+macro_rules! enum_values {
     ($(#[$doc:meta])+ $module:ident { $($name:ident = $number:literal),+ }) => {
         $(#[$doc])+
         #[expect(missing_docs, reason = "the names are those of etcd")]
@@ -244,25 +244,26 @@ macro_rules! numbers {
     };
 }
 
-numbers! {
-    /// The values of `sort_order`, and of `sort_target`, in a [`RangeRequest`].
+enum_values! {
+    /// The values of `sort_order` and `sort_target` in a [`RangeRequest`].
     sort { ASCEND = 1, DESCEND = 2, KEY = 0, VERSION = 1, CREATE = 2, MOD = 3, VALUE = 4 }
 }
-numbers! {
-    /// The values of `result`, and of `target`, in a [`Compare`].
+enum_values! {
+    /// The values of `result` and `target` in a [`Compare`].
     compare { EQUAL = 0, GREATER = 1, LESS = 2, NOT_EQUAL = 3, VERSION = 0, CREATE = 1, MOD = 2, VALUE = 3, LEASE = 4 }
 }
-numbers! {
-    /// The values of `action`, and of `alarm`, in an [`AlarmRequest`].
+enum_values! {
+    /// The values of `action` and `alarm` in an [`AlarmRequest`].
     alarm { GET = 0, ACTIVATE = 1, DEACTIVATE = 2, NONE = 0, NO_SPACE = 1 }
 }
-numbers! {
-    /// The kinds of an [`Event`].
+enum_values! {
+    /// The values of `kind` in an [`Event`].
     event { PUT = 0, DELETE = 1 }
 }
 
-/// Whether the range from `start` to `end` contains `key`. Without an end, a range is the one key `start`. The end `\0`
-/// means all keys from `start` on.
+/// Returns whether `key` is in the range from `start` up to, but not including, `end`.
+///
+/// If `end` is empty, the range is the single key `start`. If `end` is `\0`, it contains all keys from `start` on.
 #[must_use]
 pub fn contains(start: &[u8], end: &[u8], key: &[u8]) -> bool {
     match end {
@@ -272,9 +273,9 @@ pub fn contains(start: &[u8], end: &[u8], key: &[u8]) -> bool {
     }
 }
 
-/// The end of the range of all keys that begin with `prefix`.
+/// Returns the `range_end` that selects all keys starting with `prefix`.
 #[must_use]
 pub fn end_of_prefix(prefix: &[u8]) -> Bytes {
-    let Some(last) = prefix.iter().rposition(|byte| *byte < u8::MAX) else { return Bytes::from_static(&[0]) };
-    [&prefix[..last], &[prefix[last] + 1]].concat().into()
+    let Some(last_index) = prefix.iter().rposition(|byte| *byte < u8::MAX) else { return Bytes::from_static(&[0]) };
+    [&prefix[..last_index], &[prefix[last_index] + 1]].concat().into()
 }

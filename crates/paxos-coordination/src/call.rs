@@ -1,4 +1,5 @@
-//! The requests to a node, and their answers. A request that changes the store is also the command in the log.
+//! The requests that a node accepts, and the checks that they must pass. A request that changes the store also serves
+//! as the command in the log.
 
 use alloc::{vec, vec::Vec};
 
@@ -9,7 +10,7 @@ use crate::{
     api::{
         AlarmRequest, CompactionRequest, DeleteRangeRequest, Empty, HashKvRequest, Id, KeyValue, LeaseGrantRequest,
         LeaseStatus, LeaseTimeToLiveRequest, Member, Operation, PutRequest, RangeRequest, TxnRequest, WatchRequest,
-        WatchResponse, choice, contains,
+        WatchResponse, contains, oneof,
     },
     messages,
 };
@@ -18,39 +19,42 @@ messages! {
     /// A request to a node.
     Request {
         call: Option<Call> = [oneof = "Call", tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19, 20, 21, 22"],
-        /// A number that no other request to any node has, also after a restart. Count from a random number.
+        /// An ID that must be unique across all requests to all nodes, even after a restart. To generate IDs, count up
+        /// from a random number.
         id: u64 = [fixed64, tag = "100"],
-        /// Refuse the request if the node has not had a leader for a second.
+        /// Whether to reject the request if the node has been without a leader for a second.
         needs_leader: bool = [bool],
     }
-    /// A request in the stream of watches with this number. Streams whose numbers have the same upper 32 bits belong to
-    /// one connection, which cannot take all room for watches.
+    /// A request on the watch stream with the ID `stream`.
+    ///
+    /// Streams whose IDs have the same upper 32 bits belong to one connection. No single connection may use all of the
+    /// node's capacity for watches.
     Stream { stream: u64 = [uint64], request: Option<WatchRequest> = [message] }
-    /// The next responses of a stream of watches. There may be none.
+    /// The next responses on a watch stream. The list may be empty.
     Events { responses: Vec<WatchResponse> = [message, repeated, tag = "2"] }
-    /// A part of a backup, for a new store. All parts have the revision of the backup.
+    /// A part of a backup, to be loaded into a new store. Every part carries the backup's revision.
     Load {
         revision: i64 = [int64],
         leases: Vec<LeaseStatus> = [message, repeated],
         kvs: Vec<KeyValue> = [message, repeated],
     }
-    /// The ballot of a leader.
+    /// A leader's ballot.
     Lead { round: u64 = [uint64], node: u32 = [uint32] }
-    /// The decision of a leader that a lease has ended.
+    /// A leader's decision that a lease has expired.
     Expire {
         leader: Option<Lead> = [message],
         id: i64 = [int64],
         /// See [`Lease::number`](crate::Lease::number).
         number: u64 = [uint64],
     }
-    /// Frees a part of the memory of the changes before this revision.
+    /// Frees some of the memory used by the changes before `revision`.
     Free { revision: i64 = [int64] }
 }
 
-choice! {
-    /// What a request asks for. Most answers are the responses of etcd with the same name.
+oneof! {
+    /// The operation that a request asks for. Most calls return the etcd response with the same name.
     Call {
-        /// The answer can be the first page of a long range: see [`RangeRequest::join`].
+        /// Reads a range. The response may be only the first page of a large range: see [`RangeRequest::join`].
         Range(RangeRequest) = "1",
         Put(PutRequest) = "2",
         Delete(DeleteRangeRequest) = "3",
@@ -60,54 +64,56 @@ choice! {
         Revoke(Id) = "7",
         KeepAlive(Id) = "8",
         TimeToLive(LeaseTimeToLiveRequest) = "9",
-        /// The leases that this node knows. It asks no other node.
+        /// Lists the leases in this node's store, without contacting other nodes.
         Leases(Empty) = "10",
-        /// Creates or cancels a watch, or asks for progress. The first request opens the stream.
+        /// Creates or cancels a watch, or requests a progress notification. The first such request opens the stream.
         Watch(Stream) = "11",
-        /// Waits for the next [`Events`] of an open stream. A stream has one such request at a time.
+        /// Waits for the next [`Events`] on an open stream. A stream can have only one pending poll.
         Poll(Stream) = "12",
-        /// Ends a stream and its watches.
+        /// Closes a stream and cancels its watches.
         Close(Stream) = "13",
         Status(Empty) = "14",
         Hash(HashKvRequest) = "15",
-        /// Stores the addresses at which a member serves clients. Without addresses, it stores whether the member
-        /// should stay a learner.
+        /// Stores a member's client URLs. If the call has no URLs, it stores whether the member should remain a
+        /// learner.
         Publish(Member) = "16",
-        /// Lists what was published.
+        /// Lists the published members.
         Published(Empty) = "17",
         Load(Load) = "18",
-        /// Only from a leader: it measures the time of the leases from now on.
+        /// Announces that a leader times the leases from now on. Only a leader may propose this.
         Lead(Lead) = "19",
-        /// Only from a leader.
+        /// Ends a lease that has expired. Only a leader may propose this.
         Expire(Expire) = "20",
-        /// Only from a leader.
+        /// Frees compacted history. Only a leader may propose this.
         Free(Free) = "21",
-        /// While a client has raised the alarm `NO_SPACE`, the store counts as full.
+        /// Lists, activates or deactivates alarms. The store counts as full while a `NO_SPACE` alarm is active.
         Alarm(AlarmRequest) = "22",
     }
 }
 
-/// An encoded response, or the reason why there is none.
+/// The result of a call: an encoded response or an error.
 pub type Answer = Result<Vec<u8>, Error>;
 
 impl Call {
-    /// A write that changes nothing, and that all versions execute.
+    /// Returns a no-op write that every version of the program can execute.
     #[must_use]
     pub fn without_effect() -> Self {
-        let never = Operation::Delete(DeleteRangeRequest { key: vec![0].into(), ..Default::default() });
-        Self::Txn(TxnRequest { failure: vec![never.into()], ..Default::default() })
+        // A transaction without conditions always succeeds, so its failure branch never runs.
+        let unused_delete = Operation::Delete(DeleteRangeRequest { key: vec![0].into(), ..Default::default() });
+        Self::Txn(TxnRequest { failure: vec![unused_delete.into()], ..Default::default() })
     }
 
-    /// Whether the client accepts the state of this node, which can be old.
-    pub(crate) fn is_local(&self) -> bool {
+    /// Whether this node may serve the call from its own store, which may be stale.
+    pub(crate) fn is_local_read(&self) -> bool {
         match self {
             Self::Range(range) => range.serializable,
+            // The second check excludes transactions that don't contain any range.
             Self::Txn(txn) => txn.only_reads(|range| range.serializable) && !txn.only_reads(|_| false),
             _ => matches!(self, Self::Hash(_) | Self::Published(_) | Self::Leases(_)),
         }
     }
 
-    /// Whether this is a read or a renewal, which the leader confirms without a slot of the log.
+    /// Returns whether this is a read or a lease renewal. The leader confirms these calls without using a log slot.
     #[must_use]
     pub fn is_read(&self) -> bool {
         match self {
@@ -118,16 +124,17 @@ impl Call {
 }
 
 impl Request {
-    /// Creates a request. See [`id`](Self::id).
+    /// Creates a request. See [`id`](Self::id) for how to choose the ID.
     #[must_use]
     pub const fn new(id: u64, call: Call) -> Self {
         Self { call: Some(call), id, needs_leader: false }
     }
 
-    /// Decodes a request, and checks everything that does not depend on the store.
-    pub(crate) fn checked(bytes: &[u8]) -> Result<Self, Error> {
+    /// Decodes a request and performs all the checks that don't depend on the store.
+    pub(crate) fn decode_and_validate(bytes: &[u8]) -> Result<Self, Error> {
         let request = Self::decode(bytes).map_err(|_| Error::Unreadable)?;
         let call = request.call.as_ref().ok_or(Error::Unreadable)?;
+
         request.check_length(bytes.len())?;
         match call {
             Call::Range(RangeRequest { key, .. }) | Call::Delete(DeleteRangeRequest { key, .. }) => check_key(key)?,
@@ -138,11 +145,11 @@ impl Request {
         Ok(request)
     }
 
-    /// Checks the length of an encoded form of this request.
-    pub(crate) const fn check_length(&self, bytes: usize) -> Result<(), Error> {
-        // A version in a backup is a few bytes longer than the request that has written it.
-        let around = if matches!(self.call, Some(Call::Load(_))) { 1_024 } else { AROUND_CALL };
-        if MAX_CALL + around < bytes { Err(Error::TooLarge) } else { Ok(()) }
+    /// Checks that `len` bytes are not too long for an encoding of this request.
+    pub(crate) const fn check_length(&self, len: usize) -> Result<(), Error> {
+        // A key's version in a backup is a few bytes longer than the request that wrote it.
+        let max_overhead = if matches!(self.call, Some(Call::Load(_))) { 1_024 } else { MAX_REQUEST_OVERHEAD_BYTES };
+        if len > MAX_CALL + max_overhead { Err(Error::TooLarge) } else { Ok(()) }
     }
 }
 
@@ -158,69 +165,79 @@ fn check_put(put: &PutRequest) -> Result<(), Error> {
     if put.ignore_lease && put.lease != 0 { Err(Error::LeaseProvided) } else { Ok(()) }
 }
 
-/// Checks a transaction whose lists may have `room` elements each. Returns the puts and deletions that it may run.
+/// Validates a transaction whose lists may each have up to `max_operations` elements. Returns all the puts and
+/// deletions that it might run.
 ///
-/// A revision has one version of each key. So a key may be put only once, and not also be deleted. This does not
-/// concern the two branches of a transaction, because only one of them runs.
-fn check_txn(txn: &TxnRequest, room: usize) -> Result<Vec<&Operation>, Error> {
-    let longest = txn.compare.len().max(txn.success.len()).max(txn.failure.len());
-    let room = room.checked_sub(longest).ok_or(Error::TooManyOperations)?;
+/// A key has at most one version per revision, so it may be put only once and may not be both put and deleted. The two
+/// branches of a transaction can't conflict with each other, because only one of them runs.
+fn check_txn(txn: &TxnRequest, max_operations: usize) -> Result<Vec<&Operation>, Error> {
+    let longest_list = txn.compare.len().max(txn.success.len()).max(txn.failure.len());
+    let max_nested_operations = max_operations.checked_sub(longest_list).ok_or(Error::TooManyOperations)?;
     txn.compare.iter().try_for_each(|compare| check_key(&compare.key))?;
-    let mut all: Vec<&Operation> = Vec::new();
+
+    let mut all_writes: Vec<&Operation> = Vec::new();
     for branch in [&txn.success, &txn.failure] {
-        let (before, mut origins) = (all.len(), Vec::new());
+        let branch_start = all_writes.len();
+        let mut origins = Vec::new();
         for (origin, operation) in branch.iter().enumerate() {
             let operation = operation.request.as_ref().ok_or(Error::KeyNotFound)?;
             let writes = match operation {
                 Operation::Range(range) => check_key(&range.key).map(|()| Vec::new()),
                 Operation::Put(put) => check_put(put).map(|()| vec![operation]),
                 Operation::Delete(delete) => check_key(&delete.key).map(|()| vec![operation]),
-                Operation::Txn(inner) => check_txn(inner, room),
+                Operation::Txn(nested) => check_txn(nested, max_nested_operations),
             }?;
-            if MAX_WRITES < all.len() + writes.len() {
+
+            if all_writes.len() + writes.len() > MAX_TXN_WRITES {
                 return Err(Error::TooManyOperations);
             }
             origins.resize(origins.len() + writes.len(), origin);
-            all.extend(writes);
+            all_writes.extend(writes);
         }
-        if 1 < branch.len() && conflict(&all[before..], &origins) {
+
+        if branch.len() > 1 && has_conflict(&all_writes[branch_start..], &origins) {
             return Err(Error::DuplicateKey);
         }
     }
-    Ok(all)
+    Ok(all_writes)
 }
 
-/// Whether a key is put by one operation of a branch, and written by another one. `origins` has the operation of each
-/// write.
-fn conflict(writes: &[&Operation], origins: &[usize]) -> bool {
+/// Whether one operation in a branch puts a key that another operation puts or deletes. For each write, `origins` gives
+/// the index of the operation that it came from.
+fn has_conflict(writes: &[&Operation], origins: &[usize]) -> bool {
     let writes = || writes.iter().zip(origins);
     let mut puts: Vec<_> = writes()
         .filter_map(|(write, origin)| if let Operation::Put(put) = write { Some((&put.key, origin)) } else { None })
         .collect();
     puts.sort_unstable();
-    // A range has puts of two origins only if it contains one of these places.
-    let borders: Vec<_> = (1..puts.len()).filter(|at| puts[at - 1].1 != puts[*at].1).collect();
-    borders.iter().any(|at| puts[at - 1].0 == puts[*at].0)
-        || writes().any(|(write, origin)| {
-            let Operation::Delete(delete) = write else { return false };
-            let first = puts.partition_point(|(key, _)| **key < delete.key);
-            let border = borders.get(borders.partition_point(|at| *at <= first));
-            let mut nearest = [first].into_iter().chain(border.copied()).filter_map(|at| puts.get(at));
-            nearest.any(|(key, other)| *other != origin && contains(&delete.key, &delete.range_end, key))
-        })
+
+    // A run of sorted puts comes from more than one operation only if it spans one of these indexes.
+    let boundaries: Vec<_> = (1..puts.len()).filter(|index| puts[index - 1].1 != puts[*index].1).collect();
+    if boundaries.iter().any(|index| puts[index - 1].0 == puts[*index].0) {
+        return true;
+    }
+
+    // For each deletion, it is enough to check the first put from its start key on and the put at the next boundary.
+    writes().any(|(write, origin)| {
+        let Operation::Delete(delete) = write else { return false };
+        let first = puts.partition_point(|(key, _)| **key < delete.key);
+        let boundary = boundaries.get(boundaries.partition_point(|index| *index <= first));
+        let mut candidates = [first].into_iter().chain(boundary.copied()).filter_map(|index| puts.get(index));
+        candidates.any(|(key, put_origin)| *put_origin != origin && contains(&delete.key, &delete.range_end, key))
+    })
 }
 
-/// The maximum length of the message in a [`Call`]: 1.5 MiB, as in etcd.
+/// The maximum length of the message inside a [`Call`]: 1.5 MiB, as in etcd.
 pub const MAX_CALL: usize = 3 << 19;
-/// The most bytes that a [`Request`] adds to this message.
-const AROUND_CALL: usize = 18;
-/// The maximum length of a request that is one command. Nodes exchange frames of 1 MiB, which also contain ballots and
-/// slots. A longer write is two [commands](Request::commands).
+/// The maximum number of bytes that a [`Request`] adds to the message inside its call.
+const MAX_REQUEST_OVERHEAD_BYTES: usize = 18;
+/// The maximum length of a request that fits in one command. Nodes exchange frames of up to 1 MiB, which must also hold
+/// ballots and slots. A larger write is split into two [commands](Request::commands).
 pub const MAX_REQUEST: usize = (1 << 20) - 4_096;
 /// The maximum length of a command in the log.
-pub(crate) const MAX_COMMAND: usize = MAX_REQUEST + 1_024;
-/// The maximum number of conditions in a transaction, and of operations in each branch. The transactions inside it have
-/// the rest of this number.
+pub(crate) const MAX_COMMAND_BYTES: usize = MAX_REQUEST + 1_024;
+/// The maximum number of conditions in a transaction, and of operations in each of its branches. A nested transaction
+/// gets what remains of this limit after its parent's longest list.
 pub const MAX_OPERATIONS: usize = 128;
-/// The maximum number of puts and deletions in a transaction, with all transactions inside it.
-const MAX_WRITES: usize = 2_048;
+/// The maximum number of puts and deletions in a transaction, including its nested transactions.
+const MAX_TXN_WRITES: usize = 2_048;

@@ -1,52 +1,58 @@
-//! What the leader decides by its clock: that a client lease has ended, and that old history is freed.
+//! The leader's time-based decisions: expiring client leases and freeing old history.
 //!
-//! Clocks differ, so time is not a part of the store. The leader alone counts ticks, and writes its decisions to the
-//! log. Renewals are not logged. So a new leader does not know the deadlines, and gives each lease its whole time
-//! again.
+//! Clocks differ between nodes, so time can't be part of the replicated store. Instead, only the leader counts ticks,
+//! and it writes its decisions to the log. Lease renewals aren't logged, so a new leader doesn't know the deadlines and
+//! restarts every lease with its full TTL.
 
-use alloc::{collections::BTreeMap, vec::Vec};
+use alloc::{collections::BTreeMap, vec, vec::Vec};
 
 use paxos_kv::MAX_STORE;
 use paxos_messages::{Ballot, Bytes};
 
 use crate::{Answer, Call, Deadlines, Expire, Free, Lead, Store, api::CompactionRequest};
 
-/// The part of a node that is not replicated.
+/// A node's local, unreplicated state next to the store: the leader's timers and the writes in progress.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Clerk {
-    /// The ballot in which this node leads.
-    leads: Option<Lead>,
-    /// The deadlines of all leases, from the moment when this leader has applied its own `Lead`.
+    /// This node's ballot, while it is the leader.
+    ballot: Option<Lead>,
+    /// The deadlines of all leases. `None` until this node is the leader and has applied its own `Lead` command.
     pub deadlines: Option<Deadlines>,
-    /// A compaction whose memory is not free yet, and the ticks since the leader has seen it or freed a part of it.
-    freeing: Option<(i64, u8)>,
-    /// Whether only clients compact the history.
+    /// The revision of a compaction whose memory hasn't been freed yet, and the ticks since the leader noticed that
+    /// compaction or last freed a part of it.
+    pending_free: Option<(i64, u8)>,
+    /// Whether automatic compaction is disabled, so that only clients compact the history.
     pub(crate) keeps_history: bool,
-    /// For how many ticks this leader has seen each waiting half of a long write.
-    halves: BTreeMap<u64, u8>,
-    /// The second halves from clients of the service that have not met their first: their tokens and IDs.
-    pub(crate) lone: BTreeMap<u64, u64>,
-    /// The writes that this node has decoded and not applied yet, by their IDs.
-    pub(crate) decoded: BTreeMap<u64, Decoded>,
-    /// The answers to the applied writes of this node's clients.
-    pub(crate) answers: Vec<(u64, Answer)>,
+    /// How many ticks this leader has seen each half of a large write waiting in the store, by request ID.
+    half_ages: BTreeMap<u64, u8>,
+    /// The second halves, sent directly to the service by its clients, that haven't been joined with a first half. Maps
+    /// each one's token to its request ID.
+    pub(crate) unmatched_halves: BTreeMap<u64, u64>,
+    /// The writes that this node has decoded but not yet applied, by request ID.
+    pub(crate) decoded_writes: BTreeMap<u64, DecodedWrite>,
+    /// The responses to applied writes from this node's clients, with their request IDs.
+    pub(crate) responses: Vec<(u64, Answer)>,
 }
 
-/// A write that the node has decoded to check it. The node applies this call when the log has these bytes.
+/// A write that this node has already decoded in order to validate it. When the same `bytes` appear in the log, the
+/// node applies `call` without decoding them again.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub(crate) struct Decoded {
+pub(crate) struct DecodedWrite {
     pub(crate) bytes: Bytes,
     pub(crate) call: Call,
-    /// Whether a client waits for it at this node.
-    pub(crate) is_wanted: bool,
+    /// Whether a client of this node is waiting for the response.
+    pub(crate) needs_response: bool,
 }
 
 impl Clerk {
-    /// This node begins to lead, or stops. Returns the command that it must propose.
-    pub(crate) fn leads(&mut self, ballot: Option<Ballot>) -> Option<Call> {
-        self.leads = ballot.map(|ballot| Lead { round: ballot.round, node: ballot.node.0.into() });
-        (self.deadlines, self.freeing, self.halves) = Default::default();
-        self.leads.clone().map(Call::Lead)
+    /// Called when this node becomes the leader in `ballot`, or stops leading. Returns the `Lead` command that a new
+    /// leader must propose.
+    pub(crate) fn on_leadership_change(&mut self, ballot: Option<Ballot>) -> Option<Call> {
+        self.ballot = ballot.map(|ballot| Lead { round: ballot.round, node: ballot.node.0.into() });
+        self.deadlines = None;
+        self.pending_free = None;
+        self.half_ages = BTreeMap::new();
+        self.ballot.clone().map(Call::Lead)
     }
 
     // ANCHOR: renew
@@ -60,128 +66,150 @@ impl Clerk {
         let deadlines = self.deadlines.as_mut()?;
         let Some(lease) = store.lease(id) else { return Some(0) };
         // Once the deadline has passed, this leader has proposed ending the lease and can't withdraw that proposal.
-        (0 < deadlines.ticks_left(id)?).then(|| {
-            deadlines.begin(id, lease.ttl);
-            lease.ttl
-        })
+        if deadlines.ticks_left(id)? <= 0 {
+            return None;
+        }
+        deadlines.restart(id, lease.ttl);
+        Some(lease.ttl)
     }
     // ANCHOR_END: renew
 
-    /// The whole seconds for which a lease still lasts, or -1 if it has ended. `None` if the client must ask again.
+    /// Returns a lease's remaining TTL in whole seconds, -1 if it has ended, or `None` if the client must retry.
     pub(crate) fn time_to_live(&self, id: i64) -> Option<i64> {
         Some(self.deadlines.as_ref()?.seconds_left(id).unwrap_or(-1))
     }
 
-    /// The clock of the driver shows these milliseconds.
-    pub(crate) fn on_clock(&mut self, now: u64, store: &Store) {
-        self.deadlines.iter_mut().for_each(|deadlines| deadlines.on_clock(now, |id| Some(store.lease(id)?.ttl)));
-    }
-
-    /// A command was applied that may have begun or ended this lease.
-    pub(crate) fn follow_lease(&mut self, id: i64, store: &Store) {
-        let Some(deadlines) = &mut self.deadlines else { return };
-        // Clients cannot renew a lease during a restore, so its time begins afterwards.
-        match store.lease(id).filter(|_| store.why_closed().is_none()) {
-            Some(lease) if deadlines.ticks_left(id).is_none() => deadlines.begin(id, lease.ttl),
-            Some(_) => {}
-            None => deadlines.end(id),
+    /// Handles a reading of the driver's clock.
+    pub(crate) fn on_clock(&mut self, now_ms: u64, store: &Store) {
+        if let Some(deadlines) = &mut self.deadlines {
+            deadlines.on_clock(now_ms, |id| Some(store.lease(id)?.ttl));
         }
     }
 
-    /// A `Lead` was applied, or many leases may have changed.
-    pub(crate) fn follow_all(&mut self, store: &Store) {
-        if self.leads.as_ref() != Some(store.leader()) {
+    /// Starts or stops timing a lease, after a command that may have granted or ended it.
+    pub(crate) fn update_deadline(&mut self, id: i64, store: &Store) {
+        let Some(deadlines) = &mut self.deadlines else { return };
+        // Clients can't renew leases during a restore, so timing starts only once the restore has finished.
+        match store.lease(id).filter(|_| store.closed_reason().is_none()) {
+            Some(lease) if deadlines.ticks_left(id).is_none() => deadlines.restart(id, lease.ttl),
+            Some(_) => {}
+            None => deadlines.remove(id),
+        }
+    }
+
+    /// Brings all the deadlines in line with the store, after a `Lead` command or a change that may affect many leases.
+    pub(crate) fn update_all_deadlines(&mut self, store: &Store) {
+        if self.ballot.as_ref() != Some(store.leader()) {
             self.deadlines = None;
             return;
         }
-        let known = self.deadlines.get_or_insert_default().leases();
-        let all: Vec<_> = known.chain(store.leases().map(|(id, _)| id)).collect();
-        all.into_iter().for_each(|id| self.follow_lease(id, store));
+
+        let timed_leases = self.deadlines.get_or_insert_default().leases();
+        let lease_ids: Vec<_> = timed_leases.chain(store.leases().map(|(id, _)| id)).collect();
+        for id in lease_ids {
+            self.update_deadline(id, store);
+        }
     }
 
-    /// A `Free` was applied. Returns the next one, if there is more to free.
-    pub(crate) fn follow_free(&mut self, store: &Store) -> Option<Call> {
-        let (revision, _) = self.freeing.take().filter(|(revision, _)| store.history.freed < *revision)?;
-        self.freeing = Some((revision, 0));
+    /// Called after a `Free` command is applied. Returns the next one if there is more memory to free.
+    pub(crate) fn next_free_command(&mut self, store: &Store) -> Option<Call> {
+        let (revision, _) = self.pending_free.take().filter(|(revision, _)| store.history.freed_below < *revision)?;
+        self.pending_free = Some((revision, 0));
         Some(Call::Free(Free { revision }))
     }
 
-    /// Returns the commands that this leader must propose now. A proposal can get lost, so the leader repeats it at
-    /// each tick until the store shows its effect.
+    /// Advances the timers by one tick and returns the commands that the leader must propose. Proposals can be lost, so
+    /// a command is returned again until the store shows its effect.
     pub(crate) fn tick(&mut self, store: &Store) -> Vec<Call> {
         let Some(deadlines) = &mut self.deadlines else {
-            return self.leads.clone().map(Call::Lead).into_iter().collect();
+            return self.ballot.clone().map(Call::Lead).into_iter().collect();
         };
-        let mut keys = 0;
-        let ended = deadlines.tick().take(ENDED_AT_ONCE).take_while(|id| {
-            let before = keys;
-            keys += store.history.count_of(*id);
-            before < DELETED_AT_ONCE
+
+        let mut expired_keys = 0;
+        let expired_leases = deadlines.tick().take(MAX_EXPIRIES_PER_TICK).take_while(|id| {
+            let keys_before = expired_keys;
+            expired_keys += store.history.lease_key_count(*id);
+            keys_before < MAX_EXPIRED_KEYS_PER_TICK
         });
-        let expire = |id| Some(Expire { leader: self.leads.clone(), id, number: store.lease(id)?.number });
-        let mut commands: Vec<_> = ended.filter_map(expire).map(Call::Expire).collect();
-        commands.extend(self.tidy(store));
+
+        let expiry = |id| Some(Expire { leader: self.ballot.clone(), id, number: store.lease(id)?.number });
+        let mut commands: Vec<_> = expired_leases.filter_map(expiry).map(Call::Expire).collect();
+        commands.extend(self.maintain_history(store));
         commands
     }
 
-    /// Counts a tick for the waiting halves. Returns the IDs of those that this leader must remove.
-    pub(crate) fn abandoned(&mut self, store: &Store) -> impl Iterator<Item = u64> {
-        let older = |id: &u64| (*id, self.halves.get(id).map_or(0, |ticks| ticks.saturating_add(1)));
-        self.halves = store.halves.keys().filter(|_| self.leads.is_some()).map(older).collect();
-        self.halves.iter().filter(|(_, ticks)| ABANDONED <= **ticks).map(|(id, _)| *id)
+    /// Ages the waiting halves by one tick and returns the request IDs of those that the leader must remove.
+    pub(crate) fn tick_halves(&mut self, store: &Store) -> impl Iterator<Item = u64> {
+        let with_next_age = |id: &u64| (*id, self.half_ages.get(id).map_or(0, |ticks| ticks.saturating_add(1)));
+        self.half_ages = store.waiting_halves.keys().filter(|_| self.ballot.is_some()).map(with_next_age).collect();
+        self.half_ages.iter().filter(|(_, ticks)| **ticks >= HALF_TIMEOUT_TICKS).map(|(id, _)| *id)
     }
 
-    fn tidy(&mut self, store: &Store) -> Vec<Call> {
-        let (history, compacted) = (&store.history, store.compacted());
-        let lacks_room = MAX_STORE.saturating_sub(history.current_bytes) / 2 < history.past_bytes;
-        if history.freed < compacted {
-            let grace = if lacks_room { SHORT_GRACE } else { GRACE };
-            let (revision, ticks) = self.freeing.get_or_insert((compacted, 0));
-            *ticks = if *ticks + 1 < grace { *ticks + 1 } else { 0 };
-            return Vec::from_iter((*ticks == 0).then_some(Call::Free(Free { revision: *revision })));
+    /// Returns this tick's commands for compacting the history and freeing its memory.
+    fn maintain_history(&mut self, store: &Store) -> Vec<Call> {
+        let history = &store.history;
+        let compacted = store.compacted();
+        let is_low_on_space = history.past_bytes > MAX_STORE.saturating_sub(history.current_bytes) / 2;
+
+        // Free the memory of the last compaction once the grace period is over.
+        if history.freed_below < compacted {
+            let grace_ticks = if is_low_on_space { SHORT_GRACE_TICKS } else { GRACE_TICKS };
+            let (revision, ticks) = self.pending_free.get_or_insert((compacted, 0));
+            *ticks = if *ticks + 1 < grace_ticks { *ticks + 1 } else { 0 };
+            return if *ticks == 0 { vec![Call::Free(Free { revision: *revision })] } else { Vec::new() };
         }
-        let may_be_lost = self.freeing.take().is_some_and(|(revision, _)| compacted.max(0) < revision);
-        let trimming = if may_be_lost { self.trim(store) } else { Vec::new() };
-        if self.keeps_history || !trimming.is_empty() {
-            return trimming;
+
+        // If the compaction that `trim_history` proposed hasn't taken effect, it may have been lost.
+        let may_be_lost = self.pending_free.take().is_some_and(|(revision, _)| revision > compacted.max(0));
+        let trim_commands = if may_be_lost { self.trim_history(store) } else { Vec::new() };
+        if self.keeps_history || !trim_commands.is_empty() {
+            return trim_commands;
         }
-        let half = compacted.midpoint(store.revision() + 1);
-        Vec::from_iter((lacks_room && compacted < store.revision()).then(|| compact(half)))
+
+        // If the store is running out of space, compact the older half of the remaining revisions.
+        let midpoint = compacted.midpoint(store.revision() + 1);
+        if is_low_on_space && compacted < store.revision() { vec![compact_command(midpoint)] } else { Vec::new() }
     }
 
-    /// Returns the commands that cut the history to [`KEPT`]. Call this after each command, because fast writes would
-    /// add a third to the history between two ticks.
-    pub(crate) fn trim(&mut self, store: &Store) -> Vec<Call> {
-        let (history, compacted) = (&store.history, store.compacted());
-        let is_due = self.deadlines.is_some() && self.freeing.is_none() && compacted <= history.freed;
-        if self.keeps_history || !is_due || !history.is_longer_than(KEPT + KEPT / 32) {
+    /// Returns the commands that cut the history down to [`RETAINED_HISTORY_BYTES`]. Call this after every command,
+    /// because rapid writes could grow the history by a third between two ticks.
+    pub(crate) fn trim_history(&mut self, store: &Store) -> Vec<Call> {
+        let history = &store.history;
+        let compacted = store.compacted();
+        let may_trim = self.deadlines.is_some() && self.pending_free.is_none() && compacted <= history.freed_below;
+        let threshold = RETAINED_HISTORY_BYTES + RETAINED_HISTORY_BYTES / 32;
+        if self.keeps_history || !may_trim || !history.is_longer_than(threshold) {
             return Vec::new();
         }
-        let revision = history.start_of_last(KEPT);
-        // Even if the search has found nothing, the next one waits for a tick.
-        self.freeing = Some((revision, 0));
+
+        let revision = history.revision_retaining(RETAINED_HISTORY_BYTES);
+        // Set this even if the search found nothing to compact, so that the next search waits for a tick.
+        self.pending_free = Some((revision, 0));
         if revision <= compacted.max(0) {
             return Vec::new();
         }
-        // A watch that is so far behind needs no grace, during which fast writes would double the history.
-        [compact(revision), Call::Free(Free { revision })].into()
+
+        // Skip the grace period. A watch that is this far behind doesn't need it, and rapid writes could double the
+        // history in that time.
+        [compact_command(revision), Call::Free(Free { revision })].into()
     }
 }
 
-const fn compact(revision: i64) -> Call {
+const fn compact_command(revision: i64) -> Call {
     Call::Compact(CompactionRequest { revision, physical: false })
 }
 
-/// The bytes of the last changes that a leader does not compact, unless the store lacks room. They include the overhead
-/// of each version, so they are a little more than the promised 64 MiB.
-const KEPT: usize = 65 << 20;
-/// The ticks after which a half is removed. Its node has stopped repeating the other half by then.
-const ABANDONED: u8 = 60;
-/// How many leases the leader ends at one tick.
-const ENDED_AT_ONCE: usize = 1_000;
-/// After leases with this many keys, the next lease waits for the next tick.
-const DELETED_AT_ONCE: usize = 50_000;
-/// The ticks between a compaction and freeing its memory. A watch that is only a moment behind still gets its events.
-const GRACE: u8 = 10;
-/// The same if the store lacks room, because its writers then matter more.
-const SHORT_GRACE: u8 = 2;
+/// How many bytes of recent changes automatic compaction keeps, unless the store is low on space. This includes each
+/// version's overhead, so it is slightly more than the promised 64 MiB.
+const RETAINED_HISTORY_BYTES: usize = 65 << 20;
+/// How long a half may wait before the leader removes it. By then, its node has stopped retrying the other half.
+const HALF_TIMEOUT_TICKS: u8 = 60;
+/// The maximum number of leases that the leader expires in one tick.
+const MAX_EXPIRIES_PER_TICK: usize = 1_000;
+/// Once the leases expired in one tick have this many keys in total, the others wait for the next tick.
+const MAX_EXPIRED_KEYS_PER_TICK: usize = 50_000;
+/// The delay between a compaction and freeing its memory. It lets a watch that is only slightly behind receive its
+/// events.
+const GRACE_TICKS: u8 = 10;
+/// The grace period when the store is low on space, in which case writers take priority over watches.
+const SHORT_GRACE_TICKS: u8 = 2;

@@ -1,17 +1,18 @@
-//! How much work a call needs that runs in one step, and the limits for it.
+//! Estimates the cost of a call that runs in a single step, and defines the limits on that cost.
 //!
-//! The node of the client checks the limits with its own store, before it passes the call on. A command in the log is
-//! always executed, so nodes with other limits reach the same state.
+//! The client's node checks the limits against its own store before it forwards the call. Once a command is in the log,
+//! it is always executed, so nodes with different limits still reach the same state.
 //!
-//! Clients take turns: after each batch, a member does a limited amount of work for watches and long calls.
+//! The estimates also let clients take turns: after each batch of events, a member does only a limited amount of work
+//! for watches and expensive calls.
 
 use crate::{
     Call, Store,
     api::{DeleteRangeRequest, KeyValue, Operation, PutRequest, RangeRequest, TxnRequest, compare},
-    history::{MAX_KEYS, OVERHEAD},
+    history::{MAX_KEYS_PER_CALL, OVERHEAD_BYTES},
 };
 
-/// The keys that a call visits, and the bytes of the store that it copies or compares.
+/// The number of keys that a call visits, and the number of stored bytes that it copies or compares.
 #[derive(Clone, Copy, Default)]
 pub(crate) struct Cost {
     keys: usize,
@@ -19,122 +20,145 @@ pub(crate) struct Cost {
 }
 
 impl Cost {
-    /// A call that needs no more does not wait for a turn.
-    pub(crate) const SHORT: Self = Self { keys: 128, bytes: 32 << 10 };
-    /// A call that needs more is refused. It would take about as long as an election timeout.
-    pub(crate) const MAX: Self = Self { keys: MAX_KEYS, bytes: 128 << 20 };
+    /// The limit for a cheap call, which runs without waiting for its turn.
+    pub(crate) const CHEAP: Self = Self { keys: 128, bytes: 32 << 10 };
+    /// The limit for any call. A more expensive one would take about as long as an election timeout, and is rejected.
+    pub(crate) const MAX: Self = Self { keys: MAX_KEYS_PER_CALL, bytes: 128 << 20 };
 
+    /// Converts the cost into a single amount of work, measured in bytes.
     pub(crate) const fn work(self) -> usize {
-        self.keys * OVERHEAD + self.bytes
+        self.keys * OVERHEAD_BYTES + self.bytes
     }
 }
 
 impl Store {
-    /// The cost of a call, unless it exceeds `limit`. A range has none, because it is read in pages.
+    /// Returns the cost of a call, or `None` if it exceeds `limit`. A range request counts as free, because it is read
+    /// in pages.
     pub(crate) fn cost(&self, call: &Call, limit: Cost) -> Option<Cost> {
-        let mut meter = Meter { store: self, limit, sum: Cost::default(), put: 0 };
-        // A lease can always end, and the leases can always be listed.
-        let of_lease = |id| self.history.count_of(id).min(Cost::MAX.keys);
+        let mut meter = Meter { store: self, limit, total: Cost::default(), put_bytes: 0 };
+
+        // These costs are scaled or capped so that it is always possible to revoke a lease and to list the leases.
+        let lease_key_count = |id| self.history.lease_key_count(id).min(Cost::MAX.keys);
         match call {
-            Call::Put(put) => meter.put(put),
-            Call::Delete(delete) => meter.delete(delete),
-            Call::Txn(txn) => meter.txn(txn),
-            Call::Revoke(lease) => meter.add(of_lease(lease.id), 0),
+            Call::Put(put) => meter.add_put(put),
+            Call::Delete(delete) => meter.add_delete(delete),
+            Call::Txn(txn) => meter.add_txn(txn),
+            Call::Revoke(lease) => meter.add(lease_key_count(lease.id), 0),
             Call::TimeToLive(lease) if lease.keys => {
-                self.history.keys_of(lease.id).take(Cost::MAX.keys).try_for_each(|key| meter.add(1, key.len()))
+                self.history.lease_keys(lease.id).take(Cost::MAX.keys).try_for_each(|key| meter.add(1, key.len()))
             }
             Call::Leases(_) => meter.add(self.lease_count() / 8, 0),
             _ => Some(()),
         }?;
-        Some(meter.sum)
+        Some(meter.total)
     }
 }
 
-/// Adds up a cost. Its methods return `None` as soon as the sum exceeds the limit.
+/// Adds up the cost of a call. Each method returns `None` as soon as the total exceeds the limit.
 #[derive(Clone, Copy)]
 struct Meter<'a> {
     store: &'a Store,
     limit: Cost,
-    sum: Cost,
-    /// The bytes of the puts so far. A later range of the same transaction may contain them.
-    put: usize,
+    total: Cost,
+    /// The bytes written by the puts so far, which a later range in the same transaction may read.
+    put_bytes: usize,
 }
 
 impl Meter<'_> {
     fn add(&mut self, keys: usize, bytes: usize) -> Option<()> {
-        self.sum = Cost { keys: self.sum.keys + keys, bytes: self.sum.bytes + bytes };
-        (self.sum.keys <= self.limit.keys && self.sum.bytes <= self.limit.bytes).then_some(())
+        self.total = Cost { keys: self.total.keys + keys, bytes: self.total.bytes + bytes };
+        (self.total.keys <= self.limit.keys && self.total.bytes <= self.limit.bytes).then_some(())
     }
 
-    fn put(&mut self, put: &PutRequest) -> Option<()> {
-        let (history, old) = (&self.store.history, || self.store.history.now(&put.key));
-        // The end of a lease deletes all its keys in one step.
-        if Cost::MAX.keys <= history.count_of(put.lease) && old().is_none_or(|old| old.lease != put.lease) {
+    fn add_put(&mut self, put: &PutRequest) -> Option<()> {
+        let history = &self.store.history;
+        let current = || history.current(&put.key);
+
+        // Ending a lease deletes all its keys in one step, so a lease must not have too many.
+        let is_lease_full = history.lease_key_count(put.lease) >= Cost::MAX.keys;
+        if is_lease_full && current().is_none_or(|version| version.lease != put.lease) {
             return None;
         }
-        let bytes = (put.prev_kv || put.ignore_value).then(old).flatten().map_or(0, |old| old.value.len());
-        self.put += put.key.len() + put.value.len();
+
+        let reads_old_value = put.prev_kv || put.ignore_value;
+        let bytes = if reads_old_value { current().map_or(0, |version| version.value.len()) } else { 0 };
+        self.put_bytes += put.key.len() + put.value.len();
         self.add(1, bytes)
     }
 
-    fn delete(&mut self, delete: &DeleteRangeRequest) -> Option<()> {
-        let bytes = |kv: &KeyValue| kv.key.len() + if delete.prev_kv { kv.value.len() } else { 0 };
-        self.visit(&delete.key, &delete.range_end, 0, bytes)
+    fn add_delete(&mut self, delete: &DeleteRangeRequest) -> Option<()> {
+        let copied_bytes = |kv: &KeyValue| kv.key.len() + if delete.prev_kv { kv.value.len() } else { 0 };
+        self.add_keys(&delete.key, &delete.range_end, 0, copied_bytes)
     }
 
-    fn range(&mut self, range: &RangeRequest) -> Option<()> {
-        // With a limit, any of the keys can be in the answer.
-        let (mut all, mut longest) = (0, 0);
-        self.visit(&range.key, &range.range_end, range.revision, |kv| {
+    fn add_range(&mut self, range: &RangeRequest) -> Option<()> {
+        let mut range_bytes = 0;
+        let mut max_kv_bytes = 0;
+        self.add_keys(&range.key, &range.range_end, range.revision, |kv| {
             let bytes = kv.key.len() + if range.needs_values() { kv.value.len() } else { 0 };
-            (all, longest) = (all + bytes, bytes.max(longest));
+            range_bytes += bytes;
+            max_kv_bytes = bytes.max(max_kv_bytes);
             0
         })?;
-        self.add(0, if range.count_only { 0 } else { all.min(range.limit().saturating_mul(longest)) + self.put })
+
+        // If the request has a limit, any of the keys could be in the response, so assume the largest size.
+        let response_bytes = range_bytes.min(range.limit().saturating_mul(max_kv_bytes));
+        self.add(0, if range.count_only { 0 } else { response_bytes + self.put_bytes })
     }
 
-    /// The conditions may have another result when the transaction runs, so the more expensive branch counts.
-    fn txn(&mut self, txn: &TxnRequest) -> Option<()> {
+    /// Adds a transaction's conditions and its more expensive branch, because the conditions may evaluate differently
+    /// by the time it runs.
+    fn add_txn(&mut self, txn: &TxnRequest) -> Option<()> {
         for condition in &txn.compare {
             let bytes = if condition.target == compare::VALUE { condition.value.len() } else { 0 };
-            match condition.range_end.is_empty() {
-                true => self.add(1, 0),
-                false => self.visit(&condition.key, &condition.range_end, 0, |kv| bytes.min(kv.value.len())),
-            }?;
+            if condition.range_end.is_empty() {
+                self.add(1, 0)?;
+            } else {
+                self.add_keys(&condition.key, &condition.range_end, 0, |kv| bytes.min(kv.value.len()))?;
+            }
         }
-        let before = *self;
+
+        let before_branches = *self;
         for branch in [&txn.success, &txn.failure] {
-            let mut meter = before;
-            branch.iter().filter_map(|operation| operation.request.as_ref()).try_for_each(|it| match it {
-                Operation::Range(range) => meter.range(range),
-                Operation::Put(put) => meter.put(put),
-                Operation::Delete(delete) => meter.delete(delete),
-                Operation::Txn(inner) => meter.txn(inner),
-            })?;
-            self.sum = Cost { keys: self.sum.keys.max(meter.sum.keys), bytes: self.sum.bytes.max(meter.sum.bytes) };
-            self.put = self.put.max(meter.put);
+            let mut meter = before_branches;
+            for operation in branch.iter().filter_map(|operation| operation.request.as_ref()) {
+                match operation {
+                    Operation::Range(range) => meter.add_range(range)?,
+                    Operation::Put(put) => meter.add_put(put)?,
+                    Operation::Delete(delete) => meter.add_delete(delete)?,
+                    Operation::Txn(nested) => meter.add_txn(nested)?,
+                }
+            }
+            self.total =
+                Cost { keys: self.total.keys.max(meter.total.keys), bytes: self.total.bytes.max(meter.total.bytes) };
+            self.put_bytes = self.put_bytes.max(meter.put_bytes);
         }
         Some(())
     }
 
-    /// Adds the keys of a range. At a given revision, deleted keys count too. Otherwise, a whole run of them counts as
-    /// one.
-    fn visit(
+    /// Adds the keys in a range, and the bytes that `bytes_of` returns for each of them.
+    ///
+    /// If a revision is given, deleted keys count too. Otherwise, a chunk with only deleted keys counts as one key.
+    fn add_keys(
         &mut self,
         start: &[u8],
         end: &[u8],
         revision: i64,
-        mut bytes: impl FnMut(&KeyValue) -> usize,
+        mut bytes_of: impl FnMut(&KeyValue) -> usize,
     ) -> Option<()> {
-        let before = self.sum.keys;
-        for run in self.store.history.keys.runs(start, end) {
-            let (keys, revision) = if revision <= 0 { (run.existing, i64::MAX) } else { (run.entries.len(), revision) };
-            let versions = run.entries.iter().filter_map(|entry| entry.at(revision)).take(keys);
-            self.add(keys.max(1), versions.map(|version| bytes(version)).sum())?;
+        let keys_before = self.total.keys;
+        for slice in self.store.history.keys.slices(start, end) {
+            let (key_count, revision) =
+                if revision <= 0 { (slice.live_count, i64::MAX) } else { (slice.entries.len(), revision) };
+            let versions = slice.entries.iter().filter_map(|entry| entry.at_revision(revision)).take(key_count);
+            self.add(key_count.max(1), versions.map(|version| bytes_of(version)).sum())?;
         }
-        self.add(usize::from(before == self.sum.keys), 0)
+
+        // Even an empty range counts as one key.
+        self.add(usize::from(keys_before == self.total.keys), 0)
     }
 }
 
-/// The work for watches after a batch of events, and also that for long calls. It takes about a millisecond.
-pub(crate) const ROUND: usize = 1 << 20;
+/// The work that the watches may do after each batch of events, which takes about a millisecond. Expensive calls get a
+/// budget of the same size.
+pub(crate) const ROUND_BUDGET: usize = 1 << 20;

@@ -1,11 +1,12 @@
-//! When the client leases end. Only the leader has these deadlines.
+//! Tracks when client leases expire. Only the leader keeps these deadlines.
 //!
-//! There are two measures of time. Neither is ever early, so a lease ends as soon as one of them says so:
+//! Time is measured in two ways. Neither ever runs ahead, so a lease expires as soon as either reaches its deadline:
 //!
-//! - **Ticks.** A driver sets the next tick after the step of the last one, so the count falls behind on a busy node.
-//! - **Readings of the clock**, if the driver sends some. A reading can wait in a queue, so it can be older than a
-//!   renewal that arrives before it. But the next reading is taken after the reply to this one. The lease counts from
-//!   that reading.
+//! - **Ticks.** The driver schedules each tick after it has handled the previous one, so the count falls behind on a
+//!   busy node.
+//! - **Clock readings**, if the driver sends any. A reading can be delayed in a queue, so it may be older than a
+//!   renewal that arrived before it. However, the driver takes the following reading only after it gets the reply to
+//!   that one, so a lease is timed from the second reading after its renewal.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use core::{
@@ -13,44 +14,51 @@ use core::{
     time::Duration,
 };
 
-/// The time at which each lease ends.
+/// The expiry time of each lease.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Deadlines {
     ticks: Schedule,
-    /// `None` before the first reading.
+    /// `None` until the first clock reading arrives.
     clock: Option<Clock>,
 }
 
+/// The deadlines according to the clock readings.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 struct Clock {
     milliseconds: Schedule,
-    /// The leases that have begun since the last reading, and between the last two readings.
-    newer: BTreeSet<i64>,
-    older: BTreeSet<i64>,
+    /// The leases that were granted or renewed since the last reading.
+    started_this_interval: BTreeSet<i64>,
+    /// The leases that were granted or renewed between the last two readings. They are timed from the next one.
+    started_last_interval: BTreeSet<i64>,
 }
 
-/// Deadlines in one unit of time.
+/// Deadlines in a single unit of time, either ticks or milliseconds.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 struct Schedule {
     now: i64,
+    /// Maps each lease ID to its deadline.
     by_lease: BTreeMap<i64, i64>,
+    /// The same entries as `(deadline, lease ID)`, earliest first.
     by_time: BTreeSet<(i64, i64)>,
 }
 
 impl Deadlines {
-    /// A lease can begin just before a tick, so that tick does not count.
-    pub(crate) fn begin(&mut self, id: i64, ttl: i64) {
-        self.end(id);
+    /// Gives a lease its full `ttl` seconds from now. The next tick may be about to arrive, so it doesn't count.
+    pub(crate) fn restart(&mut self, id: i64, ttl: i64) {
+        self.remove(id);
         self.ticks.set(id, ttl * TICKS_PER_SECOND + 1);
-        self.clock.iter_mut().for_each(|clock| _ = clock.newer.insert(id));
+        if let Some(clock) = &mut self.clock {
+            clock.started_this_interval.insert(id);
+        }
     }
 
-    pub(crate) fn end(&mut self, id: i64) {
+    /// Stops timing a lease.
+    pub(crate) fn remove(&mut self, id: i64) {
         self.ticks.remove(id);
         if let Some(clock) = &mut self.clock {
             clock.milliseconds.remove(id);
-            clock.newer.remove(&id);
-            clock.older.remove(&id);
+            clock.started_this_interval.remove(&id);
+            clock.started_last_interval.remove(&id);
         }
     }
 
@@ -58,33 +66,41 @@ impl Deadlines {
         self.ticks.by_lease.keys().copied()
     }
 
-    /// The ticks until the deadline of a lease, if it has one.
+    /// Returns the number of ticks until a lease's deadline, if it has one.
     pub(crate) fn ticks_left(&self, id: i64) -> Option<i64> {
-        self.ticks.left(id)
+        self.ticks.time_left(id)
     }
 
-    /// The whole seconds for which a lease certainly lasts.
+    /// Returns the number of whole seconds for which a lease is guaranteed to last.
     pub(crate) fn seconds_left(&self, id: i64) -> Option<i64> {
-        let by_ticks = (self.ticks.left(id)? - 2).max(0) / TICKS_PER_SECOND;
-        let by_clock = self.clock.as_ref().and_then(|clock| clock.milliseconds.left(id));
-        Some(by_clock.map_or(by_ticks, |left| by_ticks.min(left / 1_000)))
+        let by_ticks = (self.ticks.time_left(id)? - 2).max(0) / TICKS_PER_SECOND;
+        let by_clock = self.clock.as_ref().and_then(|clock| clock.milliseconds.time_left(id));
+        Some(by_clock.map_or(by_ticks, |remaining_ms| by_ticks.min(remaining_ms / 1_000)))
     }
 
-    /// Counts a tick. Returns the leases whose deadlines have passed.
+    /// Advances by one tick and returns the leases whose deadlines have passed.
     pub(crate) fn tick(&mut self) -> impl Iterator<Item = i64> {
         self.ticks.now = if self.ticks.by_lease.is_empty() { 0 } else { self.ticks.now + 1 };
-        self.ticks.passed()
+        self.ticks.expired()
     }
 
-    /// Handles a reading of the clock. `ttl` returns the seconds of a lease.
-    pub(crate) fn on_clock(&mut self, now: u64, ttl: impl Fn(i64) -> Option<i64>) {
-        let first = || Clock { newer: self.ticks.by_lease.keys().copied().collect(), ..Clock::default() };
-        let Clock { milliseconds, newer, older } = self.clock.get_or_insert_with(first);
-        milliseconds.now = now.min(u64::MAX / 4).cast_signed();
-        for id in replace(older, take(newer)) {
-            ttl(id).into_iter().for_each(|ttl| milliseconds.set(id, 1_000 * ttl + 1)); // readings are rounded down
+    /// Handles a clock reading. `ttl_of` returns a lease's TTL in seconds.
+    pub(crate) fn on_clock(&mut self, now_ms: u64, ttl_of: impl Fn(i64) -> Option<i64>) {
+        let clock = self.clock.get_or_insert_with(|| Clock {
+            started_this_interval: self.ticks.by_lease.keys().copied().collect(),
+            ..Clock::default()
+        });
+        let Clock { milliseconds, started_this_interval, started_last_interval } = clock;
+        milliseconds.now = now_ms.min(u64::MAX / 4).cast_signed();
+
+        for id in replace(started_last_interval, take(started_this_interval)) {
+            if let Some(ttl) = ttl_of(id) {
+                milliseconds.set(id, 1_000 * ttl + 1); // readings are rounded down
+            }
         }
-        for id in milliseconds.passed().collect::<BTreeSet<_>>() {
+
+        // Make the leases that have expired by the clock expire at the next tick.
+        for id in milliseconds.expired().collect::<BTreeSet<_>>() {
             milliseconds.remove(id);
             self.ticks.remove(id);
             self.ticks.set(id, 0);
@@ -93,25 +109,27 @@ impl Deadlines {
 }
 
 impl Schedule {
-    /// The lease must have no deadline.
-    fn set(&mut self, id: i64, left: i64) {
-        self.by_lease.insert(id, self.now + left);
-        self.by_time.insert((self.now + left, id));
+    /// Sets a lease's deadline to `duration` from now. The lease must not already have a deadline.
+    fn set(&mut self, id: i64, duration: i64) {
+        self.by_lease.insert(id, self.now + duration);
+        self.by_time.insert((self.now + duration, id));
     }
 
     fn remove(&mut self, id: i64) {
-        self.by_lease.remove(&id).map(|deadline| self.by_time.remove(&(deadline, id)));
+        if let Some(deadline) = self.by_lease.remove(&id) {
+            self.by_time.remove(&(deadline, id));
+        }
     }
 
-    fn left(&self, id: i64) -> Option<i64> {
+    fn time_left(&self, id: i64) -> Option<i64> {
         Some(self.by_lease.get(&id)? - self.now)
     }
 
-    fn passed(&self) -> impl Iterator<Item = i64> {
+    fn expired(&self) -> impl Iterator<Item = i64> {
         self.by_time.range(..=(self.now, i64::MAX)).map(|(_, id)| *id)
     }
 }
 
-/// The time between two ticks of a node.
+/// The interval between a node's ticks.
 pub const TICK: Duration = Duration::from_millis(100);
 const TICKS_PER_SECOND: i64 = 10;

@@ -1,19 +1,19 @@
-//! How calls travel inside the types of `paxos-kv`.
+//! Wraps calls and their responses in the `paxos-kv` request and reply types.
 //!
-//! A member runs on the host of the key-value store, whose enums are released and get no new variants. Logs and older
-//! nodes also expect these forms. So some variants are only an envelope here, and their names say nothing about the
-//! call:
+//! A member runs on the key-value store's host, whose enums are released and can't gain new variants. Existing logs and
+//! older nodes also expect these encodings. Some variants therefore serve only as envelopes here, and their names say
+//! nothing about the call inside:
 //!
-//! | way | content | envelope |
+//! | direction | content | envelope |
 //! |---|---|---|
-//! | to a member | any [`Request`], also a write | `Ask::ReadStale` with `Query::Custom`, the only request with free bytes that needs no leader |
-//! | to a member | a reading of the clock | the same, with a [`Label`] and no call |
-//! | to a member | a [`Notice`] about a request | the same, beside the call or in its place |
-//! | from a member | an [`Answer`] | `Found::Value`: a zero and the response, or the number of the error |
-//! | to the leader, and in the log | a write, or a [`Half`] of it | `Operation::Custom`, in the session of the asking node |
-//! | to the leader, and in the log | a [`Step`] of a restore | `Operation::Custom`, with a [`Label`] and no call |
-//! | to the leader | "confirm that you lead" | `Ask::Read` with a `Get` of the empty key, which no client can write |
-//! | to the leader | the same, with a question about the time of a lease | `Ask::Read` with `Query::Custom` |
+//! | to a member | any [`Request`], including a write | `Ask::ReadStale` with `Query::Custom`, the only request that carries arbitrary bytes and doesn't need a leader |
+//! | to a member | a clock reading | the same, with a [`Label`] and no call |
+//! | to a member | a [`Notice`] about a request | the same, with or without a call |
+//! | from a member | an [`Answer`] | `Found::Value`: a zero byte followed by the response, or the error's number |
+//! | to the leader, and in the log | a write, or a [`Half`] of one | `Operation::Custom`, in the forwarding node's session |
+//! | to the leader, and in the log | a restore [`Step`] | `Operation::Custom`, with a [`Label`] and no call |
+//! | to the leader | a request to confirm its leadership | `Ask::Read` with a `Get` of the empty key, which clients can't write |
+//! | to the leader | the same, with a lease renewal or TTL query | `Ask::Read` with `Query::Custom` |
 
 use alloc::{vec, vec::Vec};
 use core::time::Duration;
@@ -28,28 +28,33 @@ use prost::{
 use crate::{Answer, Error, Request, messages};
 
 messages! {
-    /// What stands beside the call of a [`Request`], or in its place. Decoding a label skips the call.
+    /// The fields that can accompany or replace the call in an encoded [`Request`]. Decoding a label skips the call.
     Label {
         id: u64 = [fixed64, tag = "100"],
         half: Option<Half> = [message, tag = "102"],
-        /// In milliseconds.
+        /// A clock reading in milliseconds.
         clock: Option<u64> = [uint64, optional],
         step: Option<Step> = [message],
     }
-    /// What a driver tells its own member about a request: see `member/withdrawals.rs`. It never reaches another node.
+    /// An instruction from a driver to its own member about a request (see `member/withdrawals.rs`). It is never sent
+    /// to another node.
     Notice {
-        withdraws: Option<u64> = [fixed64, optional, tag = "110"],
-        collects: Option<u64> = [fixed64, optional],
+        /// The ID of a request to cancel.
+        withdrawn_id: Option<u64> = [fixed64, optional, tag = "110"],
+        /// The ID of a followed write whose late response the driver wants.
+        late_response_id: Option<u64> = [fixed64, optional],
+        /// Whether the member should follow the accompanying write, that is, track its outcome even after a timeout.
         is_followed: bool = [bool],
     }
-    /// The beginning or the end of a restore: see `restoring.rs`. `revision` is that of the backup, or the new one.
+    /// The start or end of a restore (see `restoring.rs`). `revision` is the backup's revision at the start, and the
+    /// store's new revision at the end.
     Step { backup: u64 = [fixed64], revision: i64 = [int64], is_end: bool = [bool] }
-    /// A half of an encoded request: see `halves.rs`. Without bytes, it removes the half that waits.
+    /// Half of an encoded request (see `halves.rs`). If `bytes` is empty, it removes the waiting half instead.
     Half { is_second: bool = [bool], bytes: prost::bytes::Bytes = [bytes = "bytes"] }
 }
 
-/// The variants of [`Call`](crate::Call) whose messages a server can pass on without decoding them. The numbers are
-/// their tags.
+/// The [`Call`](crate::Call) variants whose messages a server can forward without decoding them. Each discriminant is
+/// the variant's field number.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 #[allow(missing_docs, reason = "the names are those of `Call`")]
@@ -65,13 +70,14 @@ pub enum Kind {
 }
 
 impl Request {
-    /// This request in the form that a [`Member`](crate::Member) receives. [`decode`] reads the reply.
+    /// Wraps this request for sending to a [`Member`](crate::Member). Use [`decode`] to read the reply.
     #[must_use]
     pub fn ask(&self) -> Ask {
-        to_member(self.encode_to_vec())
+        wrap_payload(self.encode_to_vec())
     }
 
-    /// The same as [`ask`](Self::ask), for a request without a call, and the encoded message of its call.
+    /// Like [`ask`](Self::ask), but takes the call as an already encoded `message`. The request itself must not have a
+    /// call.
     #[must_use]
     pub fn ask_with(&self, kind: Kind, message: &[u8]) -> Ask {
         let mut bytes = Vec::with_capacity(message.len() + 32);
@@ -79,75 +85,89 @@ impl Request {
         encode_varint(message.len() as u64, &mut bytes);
         bytes.extend_from_slice(message);
         self.encode_raw(&mut bytes);
-        to_member(bytes)
+        wrap_payload(bytes)
     }
 
-    /// The same as [`ask`](Self::ask), for a write whose caller must find out the outcome. After `TimedOut`, the member
-    /// continues to look for this write in the log, until you ask for its [`late_answer`].
+    /// Like [`ask`](Self::ask), but for a write whose caller needs to know the outcome. After responding with
+    /// `TimedOut`, the member keeps looking for the write in the log until you request its [`late_answer`].
     #[must_use]
     pub fn ask_followed(&self) -> Ask {
-        to_member([self.encode_to_vec(), Notice { is_followed: true, ..Notice::default() }.encode_to_vec()].concat())
+        let notice = Notice { is_followed: true, ..Notice::default() };
+        wrap_payload([self.encode_to_vec(), notice.encode_to_vec()].concat())
     }
 }
 
-/// Tells a [`Member`](crate::Member) that the caller of the request with this ID has gone. The member sends the request
-/// to no node from now on, and answers it soon.
+/// Cancels the request with this ID, because its caller has gone away. The [`Member`](crate::Member) stops sending the
+/// request to any node and responds to it soon.
 #[must_use]
 pub fn withdrawal(id: u64) -> Ask {
-    to_member(Notice { withdraws: Some(id), ..Notice::default() }.encode_to_vec())
+    wrap_payload(Notice { withdrawn_id: Some(id), ..Notice::default() }.encode_to_vec())
 }
 
-/// Asks once for the answer to a [followed](Request::ask_followed) write that has timed out. First let the same member
-/// execute another write: the followed one is never executed after it. The answer is `TimedOut` if the member has not
-/// applied the write. Then it was not executed, unless the member has skipped it by installing a snapshot.
+/// Requests the late response to a [followed](Request::ask_followed) write that has timed out. You can collect it only
+/// once.
+///
+/// First have the same member execute another write, because the followed write is never executed after that one. The
+/// response is `TimedOut` if the member hasn't applied the followed write. In that case the write wasn't executed,
+/// unless the member skipped over it by installing a snapshot.
 #[must_use]
 pub fn late_answer(id: u64) -> Ask {
-    to_member(Notice { collects: Some(id), ..Notice::default() }.encode_to_vec())
+    wrap_payload(Notice { late_response_id: Some(id), ..Notice::default() }.encode_to_vec())
 }
 
-/// Tells a [`Member`](crate::Member) the time since any fixed moment, so that leases end on time although its ticks are
-/// late. Send this about once in a [`TICK`](crate::TICK). Read the clock only after the reply to the last reading, or
-/// leases can end early.
+/// Reports the time since any fixed moment to a [`Member`](crate::Member), so that leases expire on time even if its
+/// ticks are late.
+///
+/// Send this about once per [`TICK`](crate::TICK). Don't read the clock until you have the reply to the previous
+/// reading, or leases may expire early.
 #[must_use]
 pub fn clock_reading(time: Duration) -> Ask {
-    to_member(Label { clock: Some(time.as_millis() as u64), ..Label::default() }.encode_to_vec())
+    wrap_payload(Label { clock: Some(time.as_millis() as u64), ..Label::default() }.encode_to_vec())
 }
 
-/// The reply with which a node gives this answer: the response after a zero, or the number of the error.
-pub(crate) fn encode(answer: Answer) -> Found {
-    let bytes = answer.map_or_else(|error| vec![error as u8 + 1], |response| [&[0], &response[..]].concat());
+/// Encodes the result of a call as a zero byte followed by the response, or as the error's number.
+pub(crate) fn encode_response(result: Answer) -> Found {
+    let bytes = match result {
+        Ok(response) => [&[0], &response[..]].concat(),
+        Err(error) => vec![error as u8 + 1],
+    };
     Found::Value(Some(bytes.into()))
 }
 
-/// Reads the reply to [`Request::ask`].
+/// Decodes the reply to a [`Request::ask`].
 ///
 /// # Errors
 ///
-/// If the node has refused the request, or if the reply is not a `T`.
+/// Returns an error if the request failed or if the reply isn't a `T`.
 pub fn decode<T: prost::Message + Default>(reply: &Reply) -> Result<T, Error> {
     let Reply::Found(Found::Value(Some(bytes))) = reply else { return Err(Error::Unreadable) };
     match bytes.as_slice() {
         [0, response @ ..] => T::decode(response).map_err(|_| Error::Unreadable),
-        [error] => Err(Error::at(error - 1).unwrap_or(Error::Unreadable)),
+        [error_number] => Err(Error::from_position(error_number - 1).unwrap_or(Error::Unreadable)),
         _ => Err(Error::Unreadable),
     }
 }
 
-fn to_member(bytes: Vec<u8>) -> Ask {
+/// Wraps bytes for sending to a member.
+fn wrap_payload(bytes: Vec<u8>) -> Ask {
     Ask::ReadStale(Query::Custom { query: bytes.into() })
 }
 
-/// The bytes that were sent to a member. The error is a request for its service.
-pub(crate) fn open(ask: Ask) -> Result<Bytes, Ask> {
+/// Unwraps the bytes that were sent to a member. Any other request is meant for the member's service, and is returned
+/// as the error.
+pub(crate) fn unwrap_payload(ask: Ask) -> Result<Bytes, Ask> {
     if let Ask::ReadStale(Query::Custom { query }) = ask { Ok(query) } else { Err(ask) }
 }
 
-/// Asks the leader to confirm that it leads, and then to answer this encoded request about a lease.
-pub(crate) fn confirmation(about_lease: Option<Bytes>) -> Ask {
-    Ask::Read(about_lease.map_or_else(|| Query::Get { key: Bytes::default() }, |query| Query::Custom { query }))
+/// Builds a request for the leader to confirm its leadership and then serve the encoded `lease_request`, if any.
+pub(crate) fn confirmation_request(lease_request: Option<Bytes>) -> Ask {
+    Ask::Read(match lease_request {
+        Some(query) => Query::Custom { query },
+        None => Query::Get { key: Bytes::default() },
+    })
 }
 
-/// Whether this query is a [`confirmation`] without a request.
+/// Whether this query is a [`confirmation_request`] without a lease request.
 pub(crate) const fn is_confirmation(query: &Query<&[u8]>) -> bool {
     matches!(query, Query::Get { key: [] })
 }

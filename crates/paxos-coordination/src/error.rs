@@ -1,19 +1,20 @@
-//! The reasons for a refusal. Clients recognise them by their texts, so these are the texts of etcd.
+//! The errors that a request can fail with. Clients recognise errors by their messages, so these match etcd's.
 
 use core::fmt;
 
+/// Declares [`Error`] and a table of each variant's gRPC status code and message.
 macro_rules! errors {
     ($($name:ident = $code:ident $text:literal,)+) => {
-        /// Why a request has no result. After [`TimedOut`](Self::TimedOut), a write may still be executed. After any
-        /// other error, it never is.
+        /// The reason why a request failed. After [`TimedOut`](Self::TimedOut), a write may still be executed. After
+        /// any other error, it never will be.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
         pub enum Error { $(#[doc = $text] $name),+ }
 
-        const ALL: &[(Error, i32, &str)] = &[$((Error::$name, $code, $text)),+];
+        const ERROR_TABLE: &[(Error, i32, &str)] = &[$((Error::$name, $code, $text)),+];
     };
 }
 
-// The log contains the position of an error in this list, so a new one belongs at the end.
+// The log identifies an error by its position in this list, so add new errors at the end.
 errors! {
     EmptyKey = INVALID_ARGUMENT "key is not provided",
     KeyNotFound = INVALID_ARGUMENT "key not found",
@@ -36,25 +37,26 @@ errors! {
 }
 
 impl Error {
-    /// The status code of gRPC.
+    /// Returns the gRPC status code.
     #[must_use]
     pub const fn code(self) -> i32 {
-        ALL[self as usize].1
+        ERROR_TABLE[self as usize].1
     }
 
-    pub(crate) fn at(position: u8) -> Option<Self> {
-        ALL.get(usize::from(position)).map(|(error, ..)| *error)
+    pub(crate) fn from_position(position: u8) -> Option<Self> {
+        ERROR_TABLE.get(usize::from(position)).map(|(error, ..)| *error)
     }
 }
 
 impl fmt::Display for Error {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "etcdserver: {}", ALL[*self as usize].2)
+        write!(f, "etcdserver: {}", ERROR_TABLE[*self as usize].2)
     }
 }
 
 impl core::error::Error for Error {}
 
+// The gRPC status codes.
 const INVALID_ARGUMENT: i32 = 3;
 const NOT_FOUND: i32 = 5;
 const RESOURCE_EXHAUSTED: i32 = 8;

@@ -1,14 +1,16 @@
-//! A write that is too long for a frame is two commands, each with a half of its bytes.
+//! Splits a write that is too large for one frame into two commands, each carrying half of its bytes.
 //!
-//! The halves have their own numbers in the session, so each is applied at most once, in any order and under any
-//! leaders. The one that comes first waits in the store, and therefore in its snapshots. The other one executes the
-//! whole write. If it never comes, because its node has failed, the leader removes the waiting half: see `clerk.rs`.
+//! Each half has its own sequence number in the session, so it is applied at most once, whatever the order and
+//! whichever leaders propose the halves. The half that is applied first waits in the store, and therefore also in its
+//! snapshots. Applying the other half executes the whole write. If the other half never arrives because its node has
+//! failed, the leader removes the waiting one (see `clerk.rs`).
 //!
-//! The store has the same outcome for a half that waits as for an executed write, and older programs store this outcome
-//! in their sessions. So the leader corrects its reply: a client gets no success for a second half that has not met its
-//! first.
+//! The store returns the same outcome for a waiting half as for an executed write, and older versions of the program
+//! keep that outcome in their sessions. The leader therefore corrects its reply, so that a client never sees success
+//! for a second half that wasn't joined with its first half.
 //!
-//! An older program stops at a half, in the log or in a snapshot. So nodes send none before all members are updated.
+//! An older version stops when it finds a half in the log or in a snapshot, so nodes don't send halves until all
+//! members have been upgraded.
 
 use alloc::{vec, vec::Vec};
 
@@ -17,59 +19,62 @@ use prost::Message as _;
 
 use crate::{
     Request, Store,
-    call::MAX_COMMAND,
+    call::MAX_COMMAND_BYTES,
     envelope::{Half, Label},
 };
 
 impl Request {
-    /// The commands that execute this write: one, or two if it is too long for that. Send them in order: the last one
-    /// has the outcome. It is [`TimedOut`](crate::Error::TimedOut) if the leader has not seen the halves meet. The
-    /// leader refuses a half with `Failure::ValueTooLong` while a member is [outdated](Store::outdated).
+    /// Encodes this write as one command, or as two if it is too large for one.
+    ///
+    /// Send the commands in order. The reply to the last one carries the outcome, which is
+    /// [`TimedOut`](crate::Error::TimedOut) if the leader hasn't seen the halves being joined. While any member is
+    /// [outdated](Store::outdated), the leader rejects halves with `Failure::ValueTooLong`.
     #[must_use]
     pub fn commands(&self) -> Vec<Bytes> {
         let bytes = self.encode_to_vec();
-        if bytes.len() <= MAX_COMMAND { vec![bytes.into()] } else { halves(self.id, &bytes).into() }
+        if bytes.len() <= MAX_COMMAND_BYTES { vec![bytes.into()] } else { split_request(self.id, &bytes).into() }
     }
 }
 
 impl Store {
-    /// Applies a half of the request with this ID. Returns the encoded request, if it is complete now.
-    pub(crate) fn join(&mut self, id: u64, half: Half) -> Option<Vec<u8>> {
-        match self.halves.remove(&id) {
+    /// Applies one half of the request with this ID. Returns the encoded request if both halves have now arrived.
+    pub(crate) fn apply_half(&mut self, id: u64, half: Half) -> Option<Vec<u8>> {
+        match self.waiting_halves.remove(&id) {
             _ if half.bytes.is_empty() => None,
             Some(other) if other.is_second != half.is_second => {
-                Some(if half.is_second { [other.bytes, half.bytes] } else { [half.bytes, other.bytes] }.concat())
+                let parts = if half.is_second { [other.bytes, half.bytes] } else { [half.bytes, other.bytes] };
+                Some(parts.concat())
             }
             _ => {
-                self.halves.insert(id, half);
+                self.waiting_halves.insert(id, half);
                 None
             }
         }
     }
 }
 
-/// The two commands for an encoded request.
-pub(crate) fn halves(id: u64, request: &[u8]) -> [Bytes; 2] {
+/// Splits an encoded request into two commands.
+pub(crate) fn split_request(id: u64, request: &[u8]) -> [Bytes; 2] {
     let (first, second) = request.split_at(request.len() / 2);
     [(false, first), (true, second)]
-        .map(|(is_second, bytes)| command(id, Half { is_second, bytes: bytes.to_vec().into() }))
+        .map(|(is_second, bytes)| half_command(id, Half { is_second, bytes: bytes.to_vec().into() }))
 }
 
-/// The command that removes the waiting half of a request.
-pub(crate) fn removal(id: u64) -> Bytes {
-    command(id, Half::default())
+/// Returns the command that removes a request's waiting half from the store.
+pub(crate) fn remove_half_command(id: u64) -> Bytes {
+    half_command(id, Half::default())
 }
 
 pub(crate) fn is_half(command: &[u8]) -> bool {
     Label::decode(command).is_ok_and(|label| label.half.is_some())
 }
 
-/// The ID of the request, if this command is its second half.
-pub(crate) fn second_half(command: &[u8]) -> Option<u64> {
+/// Returns the request ID if this command is a second half.
+pub(crate) fn second_half_id(command: &[u8]) -> Option<u64> {
     let Label { id, half, .. } = Label::decode(command).ok()?;
     half?.is_second.then_some(id)
 }
 
-fn command(id: u64, half: Half) -> Bytes {
+fn half_command(id: u64, half: Half) -> Bytes {
     Label { id, half: Some(half), ..Label::default() }.encode_to_vec().into()
 }

@@ -1,4 +1,7 @@
-//! The keys with all their versions. Each change has a *revision*, and all changes of one command have the same.
+//! The multi-version storage behind the store: every key with all its versions.
+//!
+//! Each change has a *revision*, which is shared by all the changes that one command makes. Deleting a key adds a
+//! *tombstone*, whose `version` field is 0.
 
 use alloc::vec::Vec;
 
@@ -7,170 +10,196 @@ use prost::bytes::Bytes;
 
 use crate::{
     api::KeyValue,
-    keys::{Entry, Keys, Place, Stamp, Version},
+    keys::{ChangeId, Entry, KeyIndex, KeyPosition, Version},
 };
 
-/// The versions of all keys, in the order of the keys and in the order of the changes.
+/// The versions of all keys, indexed both by key and by the order in which they were written.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct History {
-    pub(crate) keys: Keys,
-    /// The changes from the revision `freed` on, by their revision and their position in it. Each has the hash of the
-    /// changes before it.
-    pub(crate) changes: Map<Stamp, (Version, u64)>,
-    /// The current keys that have a lease, by its ID, and their number for each lease that has any.
-    attached: Map<(i64, Bytes), ()>,
-    counts: Map<i64, usize>,
-    /// The revision and the position of the last change.
-    last: Stamp,
-    pub(crate) freed: i64,
-    /// The hash of all changes, also of those that were freed.
+    pub(crate) keys: KeyIndex,
+    /// The changes from revision `freed_below` on. Each is stored with the hash of all the changes before it.
+    pub(crate) changes: Map<ChangeId, (Version, u64)>,
+    /// The `(lease ID, key)` pairs of all existing keys that are attached to a lease.
+    keys_by_lease: Map<(i64, Bytes), ()>,
+    /// The number of keys attached to each lease that has any.
+    key_counts_by_lease: Map<i64, usize>,
+    last_change: ChangeId,
+    /// The changes before this revision have been freed.
+    pub(crate) freed_below: i64,
+    /// The hash of all changes, including those that have been freed.
     pub(crate) hash: u64,
+    /// The total size of the current versions of all existing keys.
     pub(crate) current_bytes: usize,
+    /// The total size of all superseded versions and tombstones.
     pub(crate) past_bytes: usize,
-    /// The size of the versions in `changes`.
-    changed_bytes: usize,
+    /// The total size of the versions in `changes`.
+    change_bytes: usize,
 }
 
 impl History {
-    /// Adds the next change.
-    pub(crate) fn record(&mut self, new: KeyValue) {
-        self.record_at(self.keys.find(&new.key), new);
+    /// Records the next change.
+    pub(crate) fn record(&mut self, kv: KeyValue) {
+        self.record_at(self.keys.find(&kv.key), kv);
     }
 
-    /// The same, if the place of the key is known.
-    pub(crate) fn record_at(&mut self, place: Place, new: KeyValue) {
-        let position = if new.mod_revision == self.last.0 { self.last.1 + 1 } else { 0 };
-        let new = Version { kv: new.into(), position };
-        self.last = new.stamp();
-        self.changes.insert(self.last, (new.clone(), self.hash));
-        self.changed_bytes += size(&new);
-        self.hash = hash(self.hash, &new);
-        self.insert_at(place, new);
+    /// Like [`record`](Self::record), for a key whose position in the index is already known.
+    pub(crate) fn record_at(&mut self, position: KeyPosition, kv: KeyValue) {
+        let (last_revision, last_sub_revision) = self.last_change;
+        let sub_revision = if kv.mod_revision == last_revision { last_sub_revision + 1 } else { 0 };
+        let version = Version { kv: kv.into(), sub_revision };
+
+        self.last_change = version.change_id();
+        self.changes.insert(self.last_change, (version.clone(), self.hash));
+        self.change_bytes += version_size(&version);
+        self.hash = chain_hash(self.hash, &version);
+        self.insert_at(position, version);
     }
 
-    /// Adds the newest version of a key without a change, because it is older than `freed`.
-    pub(crate) fn insert(&mut self, new: Version) {
-        self.insert_at(self.keys.find(&new.key), new);
+    /// Adds a key's newest version without recording a change, because the version is older than `freed_below`.
+    pub(crate) fn insert(&mut self, version: Version) {
+        self.insert_at(self.keys.find(&version.key), version);
     }
 
-    fn insert_at(&mut self, place: Place, new: Version) {
-        let (bytes, lease) = self.keys.entry(place).and_then(Entry::now).map_or((0, 0), |old| (size(old), old.lease));
-        self.current_bytes -= bytes;
-        self.past_bytes += bytes;
-        *(if new.version == 0 { &mut self.past_bytes } else { &mut self.current_bytes }) += size(&new);
-        if lease != new.lease && lease != 0 {
-            self.attached.remove(&(lease, new.key.clone()));
-            match self.counts.get_mut(&lease) {
+    fn insert_at(&mut self, position: KeyPosition, new: Version) {
+        let old = self.keys.entry(position).and_then(Entry::current);
+        let (old_size, old_lease) = old.map_or((0, 0), |old| (version_size(old), old.lease));
+
+        // The previous version now belongs to the past, and so does a tombstone.
+        self.current_bytes -= old_size;
+        self.past_bytes += old_size;
+        if new.version == 0 {
+            self.past_bytes += version_size(&new);
+        } else {
+            self.current_bytes += version_size(&new);
+        }
+
+        // If the lease has changed, detach the key from the old lease and attach it to the new one.
+        if old_lease != new.lease && old_lease != 0 {
+            self.keys_by_lease.remove(&(old_lease, new.key.clone()));
+            match self.key_counts_by_lease.get_mut(&old_lease) {
                 Some(count @ 2..) => *count -= 1,
-                _ => drop(self.counts.remove(&lease)),
+                _ => drop(self.key_counts_by_lease.remove(&old_lease)),
             }
         }
-        if lease != new.lease && new.lease != 0 {
-            self.attached.insert((new.lease, new.key.clone()), ());
-            match self.counts.get_mut(&new.lease) {
+        if old_lease != new.lease && new.lease != 0 {
+            self.keys_by_lease.insert((new.lease, new.key.clone()), ());
+            match self.key_counts_by_lease.get_mut(&new.lease) {
                 Some(count) => *count += 1,
-                None => drop(self.counts.insert(new.lease, 1)),
+                None => drop(self.key_counts_by_lease.insert(new.lease, 1)),
             }
         }
-        self.keys.push(place, new);
+
+        self.keys.push(position, new);
     }
 
-    /// The version that `key` has now, if it exists.
-    pub(crate) fn now(&self, key: &[u8]) -> Option<&Version> {
-        self.keys.entry(self.keys.find(key))?.now()
+    /// Returns the current version of `key`, if the key exists.
+    pub(crate) fn current(&self, key: &[u8]) -> Option<&Version> {
+        self.keys.entry(self.keys.find(key))?.current()
     }
 
-    /// The keys of a range that exist now, in order.
+    /// Returns the current versions of the existing keys in a range, in key order.
     pub(crate) fn range<'a>(&'a self, start: &[u8], end: &[u8]) -> impl Iterator<Item = &'a Version> + use<'a> {
-        self.keys.runs(start, end).filter(|run| run.existing != 0).flat_map(|run| run.entries).filter_map(Entry::now)
+        let slices = self.keys.slices(start, end).filter(|slice| slice.live_count != 0);
+        slices.flat_map(|slice| slice.entries).filter_map(Entry::current)
     }
 
-    /// The changes from this revision on, in order.
-    pub(crate) fn since(&self, revision: i64) -> impl Iterator<Item = &Version> {
+    /// Returns the changes from `revision` on, in order.
+    pub(crate) fn changes_since(&self, revision: i64) -> impl Iterator<Item = &Version> {
         self.changes.from(&(revision, 0)).map(|(_, (version, _))| version)
     }
 
-    /// Whether both the old versions and the changes have more than this many bytes.
+    /// Whether the past versions and the changes each take up more than `bytes`.
     pub(crate) fn is_longer_than(&self, bytes: usize) -> bool {
-        bytes < self.past_bytes.min(self.changed_bytes)
+        self.past_bytes.min(self.change_bytes) > bytes
     }
 
-    /// A late revision from which on the changes have at least this many bytes, or 0. It is the last such revision,
-    /// unless more than [`VISITS`] changes come before that.
-    pub(crate) fn start_of_last(&self, bytes: usize) -> i64 {
-        let mut rest = self.changed_bytes;
-        let enough = self.changes.iter().take(VISITS).take_while(|(_, (change, _))| {
-            let is_enough = bytes <= rest;
-            rest -= size(change);
-            is_enough
+    /// Returns a revision at which the history can be compacted while keeping at least `bytes` of changes, or 0 if
+    /// there is none. It is the latest such revision, unless more than [`MAX_SCANNED_CHANGES`] changes come before that
+    /// one.
+    pub(crate) fn revision_retaining(&self, bytes: usize) -> i64 {
+        let mut remaining_bytes = self.change_bytes;
+        let candidates = self.changes.iter().take(MAX_SCANNED_CHANGES).take_while(|(_, (change, _))| {
+            let retains_enough = remaining_bytes >= bytes;
+            remaining_bytes -= version_size(change);
+            retains_enough
         });
-        enough.last().map_or(0, |((revision, _), _)| *revision)
+        candidates.last().map_or(0, |((revision, _), _)| *revision)
     }
 
-    /// The hash of all changes before this revision.
+    /// Returns the hash of all changes before `revision`.
     pub(crate) fn hash_before(&self, revision: i64) -> u64 {
-        self.changes.from(&(revision, 0)).next().map_or(self.hash, |(_, (_, before))| *before)
+        self.changes.from(&(revision, 0)).next().map_or(self.hash, |(_, (_, previous_hash))| *previous_hash)
     }
 
-    /// The keys that have this lease, in order.
-    pub(crate) fn keys_of(&self, lease: i64) -> impl Iterator<Item = &Bytes> {
-        let attached = self.attached.from(&(lease, Bytes::new())).take_while(move |((id, _), ())| *id == lease);
-        attached.map(|((_, key), ())| key)
+    /// Returns the keys that are attached to a lease, in order.
+    pub(crate) fn lease_keys(&self, lease: i64) -> impl Iterator<Item = &Bytes> {
+        let attached_keys =
+            self.keys_by_lease.from(&(lease, Bytes::new())).take_while(move |((id, _), ())| *id == lease);
+        attached_keys.map(|((_, key), ())| key)
     }
 
-    /// How many keys have this lease.
-    pub(crate) fn count_of(&self, lease: i64) -> usize {
-        self.counts.get(&lease).copied().unwrap_or_default()
+    /// Returns the number of keys that are attached to a lease.
+    pub(crate) fn lease_key_count(&self, lease: i64) -> usize {
+        self.key_counts_by_lease.get(&lease).copied().unwrap_or_default()
     }
 
-    /// Removes about `count` of the changes before `revision`, and the versions that are not needed from then on. The
-    /// changes *at* this revision stay, also deletions: a watch may begin there.
-    pub(crate) fn free(&mut self, revision: i64, count: usize) {
-        let later = self.changes.iter().nth(count).map_or(revision, |((last, _), _)| last + 1);
-        self.freed = self.freed.max(revision.min(later));
-        let changes = self.changes.iter().take_while(|((revision, _), _)| *revision <= self.freed);
-        for (stamp, change) in changes.map(|(stamp, (change, _))| (*stamp, change.clone())).collect::<Vec<_>>() {
-            let is_gone = stamp.0 < self.freed && self.changes.remove(&stamp).is_some();
-            self.changed_bytes -= if is_gone { size(&change) } else { 0 };
-            self.remove_before(&change.key, stamp.0 + i64::from(is_gone && change.version == 0));
+    /// Frees about `max_changes` of the changes before `revision`, along with the versions that are then no longer
+    /// needed. The changes *at* `revision` are kept, including tombstones, because a watch may start there.
+    pub(crate) fn free(&mut self, revision: i64, max_changes: usize) {
+        let batch_end = self.changes.iter().nth(max_changes).map_or(revision, |((last, _), _)| last + 1);
+        self.freed_below = self.freed_below.max(revision.min(batch_end));
+
+        let changes = self.changes.iter().take_while(|((revision, _), _)| *revision <= self.freed_below);
+        let changes: Vec<_> = changes.map(|(change_id, (change, _))| (*change_id, change.clone())).collect();
+        for (change_id @ (change_revision, _), change) in changes {
+            let is_freed = change_revision < self.freed_below && self.changes.remove(&change_id).is_some();
+            if is_freed {
+                self.change_bytes -= version_size(&change);
+            }
+            // Remove the versions that this change superseded. A freed tombstone is removed along with them.
+            let is_freed_tombstone = is_freed && change.version == 0;
+            self.remove_versions_before(&change.key, change_revision + i64::from(is_freed_tombstone));
         }
+
         if self.changes.is_empty() {
-            self.last = (0, 0); // as after a snapshot
+            self.last_change = (0, 0); // matches a store that was loaded from a snapshot
         }
     }
 
-    /// Removes the versions of `key` that are older than `revision`. None of them is the current one.
-    fn remove_before(&mut self, key: &Bytes, revision: i64) {
+    /// Removes the versions of `key` that are older than `revision`. The current version must not be among them.
+    fn remove_versions_before(&mut self, key: &Bytes, revision: i64) {
         self.keys.trim(key, |versions| {
             while let Some(old) = versions.pop_front_if(|version| version.mod_revision < revision) {
-                self.past_bytes -= size(&old);
+                self.past_bytes -= version_size(&old);
             }
-            if let Some(oldest) = versions.front_mut().filter(|oldest| oldest.mod_revision < self.freed) {
-                oldest.position = 0; // as after a snapshot
+            if let Some(oldest) = versions.front_mut().filter(|oldest| oldest.mod_revision < self.freed_below) {
+                oldest.sub_revision = 0; // matches a store that was loaded from a snapshot
             }
         });
     }
 }
 
-/// The hash of a change, and of all changes before it.
-pub(crate) fn hash(before: u64, change: &KeyValue) -> u64 {
+/// Extends the hash of all earlier changes with one more change.
+pub(crate) fn chain_hash(previous_hash: u64, change: &KeyValue) -> u64 {
     let numbers = [change.create_revision, change.mod_revision, change.version, change.lease];
-    let fold = numbers.into_iter().fold(Fold::new().word(before), |fold, number| fold.word(number.cast_unsigned()));
+    let fold =
+        numbers.into_iter().fold(Fold::new().word(previous_hash), |fold, number| fold.word(number.cast_unsigned()));
     fold.bytes(&change.key).bytes(&change.value).finish()
 }
 
-/// How many bytes a version counts towards the size of the store. A deletion counts half, so that a store has room
-/// again when all its keys are deleted and compacted.
-pub(crate) fn size(version: &KeyValue) -> usize {
-    (version.key.len() + version.value.len() + OVERHEAD) / if version.version == 0 { 2 } else { 1 }
+/// Returns how many bytes a version contributes to the store's size. A tombstone counts for half, so that a full store
+/// has free space again once all its keys have been deleted and compacted.
+pub(crate) fn version_size(version: &KeyValue) -> usize {
+    (version.key.len() + version.value.len() + OVERHEAD_BYTES) / if version.version == 0 { 2 } else { 1 }
 }
 
-/// A search visits at most this many changes, which takes some milliseconds. It must get past the longest revision.
-const VISITS: usize = MAX_KEYS + (1 << 15);
-/// The most keys that one call can read or delete.
-pub(crate) const MAX_KEYS: usize = 300_000;
-/// About the memory that a version or a lease needs in the maps. Work is also counted in bytes, and this is the work of
-/// visiting a version.
-pub(crate) const OVERHEAD: usize = 256;
-/// The work of passing a key or a chunk without a visit to a version.
-pub(crate) const GLANCE: usize = 4;
+/// The maximum number of changes that [`History::revision_retaining`] scans, which takes a few milliseconds. It must
+/// exceed the number of changes that a single revision can have.
+const MAX_SCANNED_CHANGES: usize = MAX_KEYS_PER_CALL + (1 << 15);
+/// The maximum number of keys that one call can read or delete.
+pub(crate) const MAX_KEYS_PER_CALL: usize = 300_000;
+/// The approximate memory that a version or a lease needs in the maps. Work is measured in bytes too, and this is also
+/// the cost of visiting one version.
+pub(crate) const OVERHEAD_BYTES: usize = 256;
+/// The cost of skipping a key or a chunk without visiting any version.
+pub(crate) const SKIP_COST: usize = 4;

@@ -1,8 +1,9 @@
-//! All keys that have a version, in order. A deleted key stays in its place until its versions are freed.
+//! The key index: a sorted list of all keys with their versions. A deleted key stays in the index until its versions
+//! are freed.
 //!
-//! The keys are in chunks, which clones share, as in [`paxos_kv::Map`]. Each chunk also knows how many of its keys
-//! exist, and when the last of them has changed. So a count, or a search for changes, passes most chunks without a look
-//! at their keys.
+//! The keys are stored in chunks that are shared between clones, as in [`paxos_kv::Map`]. Each chunk also records how
+//! many of its keys exist and when any of them last changed. Counting keys or searching for changes can therefore skip
+//! most chunks without looking at their keys.
 
 use alloc::{collections::VecDeque, sync::Arc, vec::Vec};
 use core::{
@@ -17,141 +18,164 @@ use prost::bytes::Bytes;
 
 use crate::api::KeyValue;
 
+/// A sorted map from each key to its versions.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Keys {
-    /// No chunk is empty.
+pub(crate) struct KeyIndex {
+    /// The chunks in key order. None of them is empty.
     chunks: Vec<Chunk>,
-    pub(crate) existing: usize,
+    /// The number of keys that currently exist.
+    pub(crate) live_count: usize,
 }
 
+/// A run of consecutive keys.
 #[derive(Clone, Debug, Default)]
 struct Chunk {
-    /// The first possible key. The first chunk also has the keys before it.
-    first: Bytes,
-    existing: usize,
-    changed: i64,
+    /// The lowest key that belongs in this chunk. The first chunk also holds any keys below its bound.
+    lower_bound: Bytes,
+    live_count: usize,
+    /// No key in this chunk has changed after this revision.
+    mod_revision: i64,
     entries: Arc<Vec<Entry>>,
-    /// One byte of the hash of each key. In a large store, each step of a binary search would wait for the memory.
-    tags: Vec<u8>,
+    /// One byte of each key's hash. Scanning these is faster than a binary search, which in a large store would miss
+    /// the CPU cache at every step.
+    fingerprints: Vec<u8>,
 }
 
 /// A key with its versions.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct Entry {
     pub(crate) key: Bytes,
-    /// The revision of the newest version, and whether it is not a deletion. Most searches need no more.
-    pub(crate) changed: i64,
+    /// The revision of the newest version. Most searches need only this field and `exists`.
+    pub(crate) mod_revision: i64,
+    /// False if the newest version is a tombstone.
     pub(crate) exists: bool,
-    /// The oldest is first. There is at least one.
+    /// The key's versions, oldest first. There is always at least one.
     pub(crate) versions: Arc<VecDeque<Version>>,
 }
 
-/// A version of a key. Its clones share their memory.
+/// A version of a key. Clones share the same memory.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct Version {
     pub(crate) kv: Arc<KeyValue>,
-    /// The position of its change in the revision, or 0 if the change was freed.
-    pub(crate) position: u32,
+    /// The position of this change within its revision, or 0 if the change has been freed.
+    pub(crate) sub_revision: u32,
 }
 
-/// The revision of a change, and its position in that revision.
-pub(crate) type Stamp = (i64, u32);
+/// Identifies a change by its revision and its position within that revision (etcd's *sub revision*).
+pub(crate) type ChangeId = (i64, u32);
 
-/// The keys that a range has in one chunk.
-pub(crate) struct Run<'a> {
+/// The part of a range that lies within one chunk.
+pub(crate) struct ChunkSlice<'a> {
     pub(crate) entries: &'a [Entry],
-    pub(crate) existing: usize,
-    /// None of the keys has changed after this revision.
-    pub(crate) changed: i64,
+    /// How many of these keys currently exist.
+    pub(crate) live_count: usize,
+    /// None of these keys has changed after this revision.
+    pub(crate) mod_revision: i64,
 }
 
-/// Where a key is or belongs, until a key is added or removed.
+/// The position at which a key is stored, or at which it would be inserted. It is valid until a key is added or
+/// removed.
 #[derive(Clone, Copy, Default)]
-pub(crate) struct Place {
+pub(crate) struct KeyPosition {
     chunk: usize,
     index: usize,
-    is_taken: bool,
+    is_found: bool,
 }
 
-impl Keys {
-    pub(crate) fn find(&self, key: &[u8]) -> Place {
-        let chunk = self.chunks.partition_point(|chunk| *chunk.first <= *key).saturating_sub(1);
-        let found = self.chunks.get(chunk).map_or(Err(0), |chunk| chunk.find(key));
-        Place { chunk, index: found.unwrap_or_else(|index| index), is_taken: found.is_ok() }
+impl KeyIndex {
+    pub(crate) fn find(&self, key: &[u8]) -> KeyPosition {
+        let chunk = self.chunks.partition_point(|chunk| *chunk.lower_bound <= *key).saturating_sub(1);
+        let result = self.chunks.get(chunk).map_or(Err(0), |chunk| chunk.find(key));
+        KeyPosition { chunk, index: result.unwrap_or_else(|index| index), is_found: result.is_ok() }
     }
 
-    /// Like [`find`](Self::find), but needs no search if the key is the next one after `before`.
-    pub(crate) fn find_after(&self, before: Place, key: &[u8]) -> Place {
-        let next = Place { index: before.index + 1, ..before };
+    /// Like [`find`](Self::find), but skips the search if `key` directly follows the key at `previous`.
+    pub(crate) fn find_after(&self, previous: KeyPosition, key: &[u8]) -> KeyPosition {
+        let next = KeyPosition { index: previous.index + 1, ..previous };
         if self.entry(next).is_some_and(|entry| entry.key == key) { next } else { self.find(key) }
     }
 
-    pub(crate) fn entry(&self, place: Place) -> Option<&Entry> {
-        self.chunks.get(place.chunk)?.entries.get(place.index).filter(|_| place.is_taken)
+    pub(crate) fn entry(&self, position: KeyPosition) -> Option<&Entry> {
+        self.chunks.get(position.chunk)?.entries.get(position.index).filter(|_| position.is_found)
     }
 
-    /// The keys of a range, which has the form of [`contains`](crate::api::contains). No run is empty.
-    pub(crate) fn runs<'a>(&'a self, start: &[u8], end: &[u8]) -> impl Iterator<Item = Run<'a>> + use<'a> {
+    /// Returns a range's keys as one non-empty slice per chunk. `start` and `end` have the same meaning as in
+    /// [`contains`](crate::api::contains).
+    pub(crate) fn slices<'a>(&'a self, start: &[u8], end: &[u8]) -> impl Iterator<Item = ChunkSlice<'a>> + use<'a> {
         let from = self.find(start);
         let to = match end {
-            [] => Place { index: from.index + usize::from(from.is_taken), ..from },
-            [0] => Place { chunk: self.chunks.len(), ..from },
+            [] => KeyPosition { index: from.index + usize::from(from.is_found), ..from },
+            [0] => KeyPosition { chunk: self.chunks.len(), ..from },
             _ => self.find(end),
         };
-        (from.chunk..to.chunk + 1).filter_map(move |number| {
-            let chunk = self.chunks.get(number)?;
-            let first = if number == from.chunk { from.index } else { 0 };
-            let end = if number == to.chunk { to.index } else { chunk.entries.len() };
-            let entries = chunk.entries.get(first..end).filter(|entries| !entries.is_empty())?;
-            let is_whole = entries.len() == chunk.entries.len();
-            let existing = if is_whole { chunk.existing } else { entries.iter().filter(|it| it.exists).count() };
-            Some(Run { entries, existing, changed: chunk.changed })
+
+        (from.chunk..to.chunk + 1).filter_map(move |chunk_index| {
+            let chunk = self.chunks.get(chunk_index)?;
+            let start_index = if chunk_index == from.chunk { from.index } else { 0 };
+            let end_index = if chunk_index == to.chunk { to.index } else { chunk.entries.len() };
+            let entries = chunk.entries.get(start_index..end_index).filter(|entries| !entries.is_empty())?;
+
+            let is_whole_chunk = entries.len() == chunk.entries.len();
+            let live_count =
+                if is_whole_chunk { chunk.live_count } else { entries.iter().filter(|entry| entry.exists).count() };
+            Some(ChunkSlice { entries, live_count, mod_revision: chunk.mod_revision })
         })
     }
 
-    /// The keys from `start` on.
-    pub(crate) fn from<'a>(&'a self, start: &[u8]) -> impl Iterator<Item = &'a Entry> + use<'a> {
-        self.runs(start, &[0]).flat_map(|run| run.entries)
+    /// Returns the keys from `start` on, in order.
+    pub(crate) fn iter_from<'a>(&'a self, start: &[u8]) -> impl Iterator<Item = &'a Entry> + use<'a> {
+        self.slices(start, &[0]).flat_map(|slice| slice.entries)
     }
 
-    /// Adds the newest version of the key that belongs at `place`.
-    pub(crate) fn push(&mut self, place: Place, new: Version) {
+    /// Appends a new version to the key at the given position, inserting the key if necessary.
+    pub(crate) fn push(&mut self, position: KeyPosition, version: Version) {
         if self.chunks.is_empty() {
             self.chunks.push(Chunk::default());
         }
-        let (chunk, changed, exists) = (&mut self.chunks[place.chunk], new.mod_revision, new.version != 0);
+
+        let chunk = &mut self.chunks[position.chunk];
+        let mod_revision = version.mod_revision;
+        let exists = version.version != 0;
         let entries = Arc::make_mut(&mut chunk.entries);
-        if !place.is_taken {
+        if !position.is_found {
             let versions = Arc::new(VecDeque::with_capacity(2));
-            entries.insert(place.index, Entry { key: new.key.clone(), changed, exists: false, versions });
-            chunk.tags.insert(place.index, tag(&new.key));
+            entries.insert(position.index, Entry { key: version.key.clone(), mod_revision, exists: false, versions });
+            chunk.fingerprints.insert(position.index, fingerprint(&version.key));
         }
-        let entry = &mut entries[place.index];
-        for count in [&mut self.existing, &mut chunk.existing] {
+
+        let entry = &mut entries[position.index];
+        for count in [&mut self.live_count, &mut chunk.live_count] {
             *count = *count + usize::from(exists) - usize::from(entry.exists);
         }
-        (entry.changed, entry.exists, chunk.changed) = (changed, exists, chunk.changed.max(changed));
-        Arc::make_mut(&mut entry.versions).push_back(new);
-        if entries.len() == FULL {
-            let upper = Chunk::of(entries.split_off(FULL / 2), chunk.tags.split_off(FULL / 2));
-            *chunk = Chunk::of(take(entries), take(&mut chunk.tags));
-            self.chunks.insert(place.chunk + 1, upper);
+        entry.mod_revision = mod_revision;
+        entry.exists = exists;
+        chunk.mod_revision = chunk.mod_revision.max(mod_revision);
+        Arc::make_mut(&mut entry.versions).push_back(version);
+
+        if entries.len() == MAX_CHUNK_KEYS {
+            let upper_half =
+                Chunk::new(entries.split_off(MAX_CHUNK_KEYS / 2), chunk.fingerprints.split_off(MAX_CHUNK_KEYS / 2));
+            *chunk = Chunk::new(take(entries), take(&mut chunk.fingerprints));
+            self.chunks.insert(position.chunk + 1, upper_half);
         }
     }
 
-    /// Lets `trim` remove old versions of a key. It may remove the newest one only if that is a deletion.
-    pub(crate) fn trim(&mut self, key: &[u8], trim: impl FnOnce(&mut VecDeque<Version>)) {
-        let Place { chunk, index, is_taken: true } = self.find(key) else { return };
-        let Chunk { entries, tags, .. } = &mut self.chunks[chunk];
+    /// Calls `remove_versions` to remove a key's old versions, and drops the key if none are left. The newest version
+    /// may be removed only if it is a tombstone.
+    pub(crate) fn trim(&mut self, key: &[u8], remove_versions: impl FnOnce(&mut VecDeque<Version>)) {
+        let KeyPosition { chunk, index, is_found: true } = self.find(key) else { return };
+        let Chunk { entries, fingerprints, .. } = &mut self.chunks[chunk];
         let entries = Arc::make_mut(entries);
         let versions = Arc::make_mut(&mut entries[index].versions);
-        trim(versions);
+        remove_versions(versions);
+
         if versions.is_empty() {
             entries.remove(index);
-            tags.remove(index);
+            fingerprints.remove(index);
         } else if 4 * versions.len() < versions.capacity() {
             versions.shrink_to_fit();
         }
+
         if entries.is_empty() {
             self.chunks.remove(chunk);
         } else if 4 * entries.len() < entries.capacity() {
@@ -161,54 +185,57 @@ impl Keys {
 }
 
 impl Chunk {
-    fn of(mut entries: Vec<Entry>, tags: Vec<u8>) -> Self {
+    fn new(mut entries: Vec<Entry>, fingerprints: Vec<u8>) -> Self {
         entries.shrink_to_fit();
-        let existing = entries.iter().filter(|entry| entry.exists).count();
-        let changed = entries.iter().fold(0, |last, entry| entry.changed.max(last));
-        Self { first: entries[0].key.clone(), existing, changed, entries: Arc::new(entries), tags }
+        let live_count = entries.iter().filter(|entry| entry.exists).count();
+        let mod_revision = entries.iter().fold(0, |latest, entry| entry.mod_revision.max(latest));
+        Self { lower_bound: entries[0].key.clone(), live_count, mod_revision, entries: Arc::new(entries), fingerprints }
     }
 
-    /// The index of a key, or the index at which it belongs. A client can choose keys with equal tags, so only two are
-    /// tried.
+    /// Returns the index of `key`, or the index at which to insert it.
+    ///
+    /// A client could choose many keys with the same fingerprint, so this tries only two matches before it falls back
+    /// to a binary search.
     fn find(&self, key: &[u8]) -> Result<usize, usize> {
-        let wanted = tag(key);
-        let mut likely = (0..self.tags.len()).filter(|index| self.tags[*index] == wanted).take(2);
-        match likely.find(|index| self.entries[*index].key == key) {
+        let key_fingerprint = fingerprint(key);
+        let mut candidates =
+            (0..self.fingerprints.len()).filter(|index| self.fingerprints[*index] == key_fingerprint).take(2);
+        match candidates.find(|index| self.entries[*index].key == key) {
             Some(index) => Ok(index),
             None => self.entries.binary_search_by(|entry| (*entry.key).cmp(key)),
         }
     }
 }
 
-fn tag(key: &[u8]) -> u8 {
+fn fingerprint(key: &[u8]) -> u8 {
     Fold::new().bytes(key).finish().to_be_bytes()[0]
 }
 
 impl Entry {
-    /// The version that the key has now, if it exists.
-    pub(crate) fn now(&self) -> Option<&Version> {
-        self.exists.then(|| self.versions.back())?
+    /// Returns the key's current version, if the key exists.
+    pub(crate) fn current(&self) -> Option<&Version> {
+        if self.exists { self.versions.back() } else { None }
     }
 
-    /// The version that the key had at `revision`, if it existed then.
-    pub(crate) fn at(&self, revision: i64) -> Option<&Version> {
-        if self.changed <= revision {
-            return self.now();
+    /// Returns the key's version as of `revision`, if the key existed then.
+    pub(crate) fn at_revision(&self, revision: i64) -> Option<&Version> {
+        if self.mod_revision <= revision {
+            return self.current();
         }
-        let later = self.versions.partition_point(|version| version.mod_revision <= revision);
-        self.versions.get(later.checked_sub(1)?).filter(|version| version.version != 0)
+        let first_newer = self.versions.partition_point(|version| version.mod_revision <= revision);
+        self.versions.get(first_newer.checked_sub(1)?).filter(|version| version.version != 0)
     }
 }
 
 impl Version {
-    pub(crate) fn stamp(&self) -> Stamp {
-        (self.mod_revision, self.position)
+    pub(crate) fn change_id(&self) -> ChangeId {
+        (self.mod_revision, self.sub_revision)
     }
 }
 
 impl From<KeyValue> for Version {
     fn from(kv: KeyValue) -> Self {
-        Self { kv: Arc::new(kv), position: 0 }
+        Self { kv: Arc::new(kv), sub_revision: 0 }
     }
 }
 
@@ -220,33 +247,35 @@ impl Deref for Version {
     }
 }
 
-/// Only the entries count. The chunks depend on the order in which the keys were added.
-impl Ord for Keys {
+/// Compares only the entries, because the chunk boundaries depend on the order in which the keys were added.
+impl Ord for KeyIndex {
     fn cmp(&self, other: &Self) -> Ordering {
-        self.from(&[]).cmp(other.from(&[]))
+        self.iter_from(&[]).cmp(other.iter_from(&[]))
     }
 }
 
-impl PartialOrd for Keys {
+impl PartialOrd for KeyIndex {
     fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
         Some(self.cmp(other))
     }
 }
 
-impl PartialEq for Keys {
+impl PartialEq for KeyIndex {
     fn eq(&self, other: &Self) -> bool {
-        self.from(&[]).eq(other.from(&[]))
+        self.iter_from(&[]).eq(other.iter_from(&[]))
     }
 }
 
-impl Eq for Keys {}
+impl Eq for KeyIndex {}
 
-impl Hash for Keys {
+impl Hash for KeyIndex {
     fn hash<H: Hasher>(&self, state: &mut H) {
-        state.write_usize(self.from(&[]).count());
-        self.from(&[]).for_each(|entry| entry.hash(state));
+        state.write_usize(self.iter_from(&[]).count());
+        for entry in self.iter_from(&[]) {
+            entry.hash(state);
+        }
     }
 }
 
-/// A chunk with this many keys is divided.
-const FULL: usize = 128;
+/// A chunk is split in two when it reaches this many keys.
+const MAX_CHUNK_KEYS: usize = 128;

@@ -9,9 +9,9 @@
 //! - `api` defines etcd's messages, `call` the requests that a node accepts, and `error` the reasons for rejecting one.
 //!   `envelope` explains how they are carried inside the `paxos-kv` types.
 //! - `store` is the replicated state. `range` reads from it, `txn` runs transactions, `history` keeps old versions, and
-//!   `saving` serialises the state. `keys` indexes the history, `changes` searches it on behalf of a watch, and
+//!   `snapshot` serialises the state. `keys` indexes the history, `changes` searches it on behalf of a watch, and
 //!   `restoring` loads a backup.
-//! - `halves` splits a large write into two commands, once `updates` reports that every member can read them.
+//! - `halves` splits a large write into two commands, once `upgrades` reports that every member can read them.
 //! - `clerk` and `deadlines` track when client leases expire. `state` plugs the store and the clerk into the `paxos-kv`
 //!   service, which provides batching, sessions, confirmed reads and snapshots.
 //! - `member` is a complete node. It uses `relay` to have the leader order its clients' requests, and `watches` to
@@ -53,10 +53,10 @@ mod history;
 mod keys;
 mod range;
 mod restoring;
-mod saving;
+mod snapshot;
 mod store;
 mod txn;
-mod updates;
+mod upgrades;
 
 mod clerk;
 mod deadlines;

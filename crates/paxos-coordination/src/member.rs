@@ -1,9 +1,13 @@
-//! A node of the coordination service. It contains the service of `paxos-kv`, which contains the replica of
-//! Multi-Paxos.
+//! A complete node of the coordination service. It wraps the `paxos-kv` service, which in turn wraps a Multi-Paxos
+//! replica.
 //!
-//! The service answers only on the leader. This process lets every node answer its own clients: see `relay.rs`.
-//! `member/clients.rs` takes their calls, and `member/leader.rs` is what the leader does for all nodes.
-//! `member/backlog.rs` makes long work wait for its turn, and `member/withdrawals.rs` ends the calls that have failed.
+//! The service responds only on the leader. This process lets every node serve its own clients by relaying their
+//! requests to the leader (see `relay.rs`). Its logic is divided among four files:
+//!
+//! - `member/clients.rs` receives the calls from this node's clients.
+//! - `member/leader.rs` handles relayed requests on the leader.
+//! - `member/backlog.rs` makes expensive work wait for its turn.
+//! - `member/withdrawals.rs` finishes requests, including those that were cancelled or timed out.
 
 mod backlog;
 mod clients;
@@ -24,19 +28,19 @@ use paxos_process::{
 };
 
 use self::{
-    backlog::{Backlog, REST},
-    leader::{RELAYED, Serving},
+    backlog::{Backlog, COOLDOWN_INTERVAL},
+    leader::{FIRST_RELAYED_TOKEN, LeaderRequests},
 };
 use crate::{
     Answer, Clerk, Error, Lead, MAX_REQUEST, Store, TICK,
-    envelope::encode,
-    relay::{Relay, Waiting, Work},
+    envelope::encode_response,
+    relay::{PendingRequest, Relay, RequestState},
     watches::{WatchCounts, Watches},
 };
 
-/// The state of a [`Member`]: the [`Store`], or a wrapper around it that breaks a rule for a test.
+/// The state machine that a [`Member`] runs: the [`Store`], or a wrapper that deliberately breaks a rule for a test.
 pub trait Hosted: State<Part = Clerk, Timer = Timer> {
-    /// The store.
+    /// Returns the store.
     fn store(&self) -> &Store;
 }
 
@@ -50,17 +54,18 @@ impl Hosted for Store {
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "catalogue", derive(serde::Serialize, serde::Deserialize))]
 pub enum Message {
-    /// A message of Multi-Paxos.
+    /// A Multi-Paxos message.
     Log(multi::Message<Batch>),
-    /// Asks the leader to order a write, to confirm a read, or to hand over, for the request with this ID.
+    /// A request to the leader, with its ID. It asks the leader to order a write, confirm a read or transfer
+    /// leadership.
     Ask(u64, Ask),
-    /// The leader's reply to the request with this ID, and the first slot that the leader had not applied then.
+    /// The leader's reply to the request with this ID, with the first slot that the leader hadn't yet applied.
     Reply(u64, Reply, Slot),
-    /// An early heartbeat, which only reports chosen slots. The leader needs no `Alive` for it.
+    /// An early heartbeat that only announces which slots are chosen. The receiver doesn't reply with `Alive`.
     News(multi::Message<Batch>),
 }
 
-/// A node of the coordination service. Send it a request with [`Request::ask`](crate::Request::ask).
+/// A node of the coordination service. Use [`Request::ask`](crate::Request::ask) to send it a request.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Member<S: Hosted = Store> {
     pub(crate) service: Service<Replica<Batch>, S>,
@@ -68,104 +73,107 @@ pub struct Member<S: Hosted = Store> {
     relay: Relay,
     watches: Watches,
     backlog: Backlog,
-    /// The ID for the next fence, if a write that was sent has timed out since the last one.
-    fence: Option<u64>,
-    /// The IDs of the followed writes, with the answer of each that was applied after its timeout.
-    followed: BTreeMap<u64, Option<Answer>>,
-    /// The leader, and the last `Lead` in the store, when this node has last sent its requests.
-    asked: (Option<NodeId>, Lead),
-    /// The ticks since this node has had a leader, up to [`LEADERLESS`].
-    leaderless: u8,
-    serving: Serving,
-    /// On a leader: the first slot that it has not reported as chosen to each node.
-    told: BTreeMap<NodeId, Slot>,
-    /// Whether the timer [`NEWS`] is set.
-    has_news: bool,
+    /// The request ID for the next fence. It is set when a write times out after being sent (see
+    /// `member/withdrawals.rs`).
+    next_fence_id: Option<u64>,
+    /// The writes whose outcome the caller wants even after a timeout, by request ID. The value is the late response,
+    /// once the write has been applied.
+    followed_writes: BTreeMap<u64, Option<Answer>>,
+    /// The leader and the store's latest `Lead`, as of the last time this node sent its requests.
+    known_leader: (Option<NodeId>, Lead),
+    /// The ticks since this node last had a leader, capped at [`LEADERLESS_THRESHOLD_TICKS`].
+    leaderless_ticks: u8,
+    /// On the leader: the relayed requests that are in progress.
+    leader_requests: LeaderRequests,
+    /// On the leader: for each node, the first slot that hasn't been announced to it as chosen.
+    announced_chosen: BTreeMap<NodeId, Slot>,
+    /// Whether the [`NEWS`] timer is running.
+    is_news_timer_set: bool,
 }
 
-/// All that the creator of a [`Member`] chooses beside its service. It is one value, so that a node that has lost its
-/// disk keeps each part.
+/// A [`Member`]'s configuration, apart from its service's. It is a single value so that a node that is recreated after
+/// losing its disk keeps every setting.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct Settings {
     keeps_history: bool,
-    /// A write with more bytes than this is sent in halves.
-    longest_write: usize,
-    /// The time between the regular reports of progress to a watch.
-    between_reports: Duration,
+    /// Writes larger than this are sent in two halves.
+    max_unsplit_bytes: usize,
+    /// The interval between periodic progress notifications to a watch.
+    progress_interval: Duration,
 }
 
 impl<S: Hosted> Member<S> {
-    /// Creates a node without data, with the [tuning](Tunable) of `replica`. With `keeps_history`, it never decides to
-    /// compact the history.
+    /// Creates an empty node that uses the [tuning](Tunable) of `replica`. If `keeps_history` is true, the node never
+    /// compacts the history automatically.
     #[must_use]
     pub fn new(replica: Replica<Batch>, options: Options, keeps_history: bool) -> Self {
         let mut tuning = replica.tuning();
-        tuning.shrinking = true; // a replica has no such switch
+        tuning.shrinking = true; // a replica doesn't store this option
         let service = Service::of(replica.changeable(Batch::CHANGES).with_equal_snapshots(true), options).tuned(tuning);
-        let settings = Settings { keeps_history, longest_write: MAX_REQUEST, between_reports: BETWEEN_REPORTS };
-        Self::around(service.changeable(), settings)
+        let settings =
+            Settings { keeps_history, max_unsplit_bytes: MAX_REQUEST, progress_interval: DEFAULT_PROGRESS_INTERVAL };
+        Self::from_service(service.changeable(), settings)
     }
 
-    /// Sends each write with more bytes than this in two halves. The default and the maximum is [`MAX_REQUEST`]. With
-    /// less, a simulation needs no long values.
+    /// Sets the size above which a write is sent in two halves. The default and maximum is [`MAX_REQUEST`]. A lower
+    /// limit lets a simulation split writes without using large values.
     #[must_use]
     pub fn halving_above(mut self, bytes: usize) -> Self {
-        self.settings.longest_write = bytes.min(MAX_REQUEST);
+        self.settings.max_unsplit_bytes = bytes.min(MAX_REQUEST);
         self
     }
 
-    /// Sets the time between the reports of progress to a quiet watch. It is rounded up to whole [`TICK`]s. Zero means
-    /// the default, which is ten minutes.
+    /// Sets the interval between progress notifications to an idle watch. It is rounded up to a whole number of
+    /// [`TICK`]s. Zero selects the default of ten minutes.
     #[must_use]
     pub const fn reporting_every(mut self, interval: Duration) -> Self {
-        self.settings.between_reports = if interval.is_zero() { BETWEEN_REPORTS } else { interval };
+        self.settings.progress_interval = if interval.is_zero() { DEFAULT_PROGRESS_INTERVAL } else { interval };
         self
     }
 
-    pub(crate) fn around(mut service: Service<Replica<Batch>, S>, settings: Settings) -> Self {
+    pub(crate) fn from_service(mut service: Service<Replica<Batch>, S>, settings: Settings) -> Self {
         service.part_mut().keeps_history = settings.keeps_history;
-        let (relay, watches, backlog, fence, followed, asked, serving, told) = Default::default();
         Self {
             service,
             settings,
-            relay,
-            watches,
-            backlog,
-            fence,
-            followed,
-            asked,
-            leaderless: 0,
-            serving,
-            told,
-            has_news: false,
+            relay: Relay::default(),
+            watches: Watches::default(),
+            backlog: Backlog::default(),
+            next_fence_id: None,
+            followed_writes: BTreeMap::new(),
+            known_leader: (None, Lead::default()),
+            leaderless_ticks: 0,
+            leader_requests: LeaderRequests::default(),
+            announced_chosen: BTreeMap::new(),
+            is_news_timer_set: false,
         }
     }
 
-    /// The service, with the replica and the state.
+    /// Returns the wrapped service, which contains the replica and the state machine.
     #[must_use]
     pub const fn service(&self) -> &Service<Replica<Batch>, S> {
         &self.service
     }
 
-    /// The store of this node.
+    /// Returns this node's store.
     #[must_use]
     pub fn store(&self) -> &Store {
         self.service.machine().state().store()
     }
 
-    /// Numbers about the watches of this node. It takes constant time.
+    /// Returns statistics about this node's watches, in constant time.
     #[must_use]
     pub fn watch_counts(&self) -> WatchCounts {
         self.watches.counts()
     }
 
-    /// Whether this node has had no leader for so long that it refuses the requests that need one.
+    /// Returns whether this node has been without a leader for so long that it rejects requests that require one.
     #[must_use]
     pub const fn lacks_leader(&self) -> bool {
-        self.leaderless == LEADERLESS
+        self.leaderless_ticks == LEADERLESS_THRESHOLD_TICKS
     }
 
-    /// The voters and learners that cannot read the newest commands: see [`Store::outdated`].
+    /// Returns the voters and learners that can't read the newest commands. See [`Store::outdated`].
     #[must_use]
     pub fn outdated(&self) -> NodeSet {
         self.store().outdated(self.nodes())
@@ -175,119 +183,153 @@ impl<S: Hosted> Member<S> {
         self.service.replica().configuration().map_or(NodeSet::EMPTY, Configuration::nodes)
     }
 
-    /// Handles an event. What it asks of the leader waits for [`settle`](Self::settle).
-    fn handle(&mut self, event: EventOf<Self>, out: &mut EffectsOf<Self>) {
+    /// Handles one event. Requests for the leader are queued until [`finish_step`](Self::finish_step).
+    fn handle_event(&mut self, event: EventOf<Self>, out: &mut EffectsOf<Self>) {
         match event {
             Event::Start => {
                 out.set_timer(Timer::Own(TICK));
-                self.drive(Event::Start, out);
+                self.step_service(Event::Start, out);
             }
             Event::Request(paxos_kv::Request::Client { token, ask }) => self.on_client(token, ask, out),
-            Event::Request(paxos_kv::Request::Transfer(node)) => self.ask_leader(0, Ask::Transfer(node), out),
-            Event::Request(request) => self.drive(Event::Request(request), out),
+            Event::Request(paxos_kv::Request::Transfer(node)) => self.send_to_leader(0, Ask::Transfer(node), out),
+            Event::Request(request) => self.step_service(Event::Request(request), out),
             Event::Receive { from, message: Message::Log(message) } => {
-                self.drive(Event::Receive { from, message }, out);
+                self.step_service(Event::Receive { from, message }, out);
             }
-            // A node that catches up counts heartbeats to decide when it asks again. Early ones would make it
-            // impatient.
+            // A node that is catching up counts heartbeats to decide when to retry its fetch. Early heartbeats would
+            // make it retry too soon.
             Event::Receive { message: Message::News(_), .. } if self.service.replica().learner().is_fetching() => {}
             Event::Receive { from, message: Message::News(message) } => {
-                let mut inner = Effects::new();
-                self.service.receive_with(Replica::on_early_heartbeat, from, message, &mut inner);
-                self.pass_on(inner, out);
+                let mut service_effects = Effects::new();
+                self.service.receive_with(Replica::on_early_heartbeat, from, message, &mut service_effects);
+                self.forward_effects(service_effects, out);
             }
-            Event::Receive { from, message: Message::Ask(id, ask) } => self.on_ask(from, id, ask, out),
+            Event::Receive { from, message: Message::Ask(id, ask) } => self.on_relayed_request(from, id, ask, out),
             Event::Receive { message: Message::Reply(id, reply, slot), .. } => self.on_reply(id, &reply, slot, out),
             Event::Timeout(Timer::Own(NEWS)) => {
-                self.has_news = false;
-                self.tell(self.nodes().without(self.service.replica().id()), out);
+                self.is_news_timer_set = false;
+                self.announce_chosen(self.nodes().without(self.service.replica().id()), out);
             }
-            Event::Timeout(Timer::Own(REST)) => self.on_rest(out),
-            Event::Timeout(Timer::Own(_)) => self.tick(out),
-            Event::Timeout(timer) => self.drive(Event::Timeout(timer), out),
+            Event::Timeout(Timer::Own(COOLDOWN_INTERVAL)) => self.on_cooldown_timeout(out),
+            Event::Timeout(Timer::Own(_)) => self.on_tick(out),
+            Event::Timeout(timer) => self.step_service(Event::Timeout(timer), out),
         }
     }
 
-    fn ask_leader(&mut self, id: u64, ask: Ask, out: &mut EffectsOf<Self>) {
+    /// Sends a request to the leader, which may be this node. The request is dropped if there is no leader.
+    fn send_to_leader(&mut self, id: u64, ask: Ask, out: &mut EffectsOf<Self>) {
         match self.service.replica().leader() {
-            Some(leader) if leader == self.service.replica().id() => self.on_ask(leader, id, ask, out),
+            Some(leader) if leader == self.service.replica().id() => self.on_relayed_request(leader, id, ask, out),
             Some(leader) => out.send(NodeSet::only(leader), Message::Ask(id, ask)),
             None => {}
         }
     }
 
-    /// Lets the clerk work with the store. The service lends only one of them at a time.
-    fn with_clerk<T>(&mut self, work: impl FnOnce(&mut Clerk, &Store) -> T) -> T {
+    /// Calls `action` with both the clerk and the store. The service lends out only one of them at a time, so the clerk
+    /// is taken out temporarily.
+    fn with_clerk<T>(&mut self, action: impl FnOnce(&mut Clerk, &Store) -> T) -> T {
         let mut clerk = take(self.service.part_mut());
-        let result = work(&mut clerk, self.store());
+        let result = action(&mut clerk, self.store());
         *self.service.part_mut() = clerk;
         result
     }
 
-    /// Lets the service take a step.
-    fn drive(&mut self, event: EventOf<Service<Replica<Batch>, S>>, out: &mut EffectsOf<Self>) {
-        let mut inner = Effects::new();
-        self.service.step(event, &mut inner);
-        self.pass_on(inner, out);
+    /// Passes an event to the service and handles the resulting effects.
+    fn step_service(&mut self, event: EventOf<Service<Replica<Batch>, S>>, out: &mut EffectsOf<Self>) {
+        let mut service_effects = Effects::new();
+        self.service.step(event, &mut service_effects);
+        self.forward_effects(service_effects, out);
     }
 
-    /// Turns the effects of the service into those of this node, and answers the writes that it has applied.
-    fn pass_on(&mut self, mut inner: EffectsOf<Service<Replica<Batch>, S>>, out: &mut EffectsOf<Self>) {
-        for Outgoing { to, message } in &inner.sends {
+    /// Converts the service's effects into this node's effects, and responds to the writes that it has applied.
+    fn forward_effects(
+        &mut self,
+        mut service_effects: EffectsOf<Service<Replica<Batch>, S>>,
+        out: &mut EffectsOf<Self>,
+    ) {
+        // These messages already tell their recipients which slots are chosen.
+        for Outgoing { to, message } in &service_effects.sends {
             if let multi::Message::Accept { chosen, .. } | multi::Message::Heartbeat { chosen, .. } = message {
-                self.told.extend(to.iter().map(|node| (node, *chosen)));
+                self.announced_chosen.extend(to.iter().map(|node| (node, *chosen)));
             }
         }
+
         let wrap = |Outgoing { to, message }| Outgoing { to, message: Message::Log(message) };
-        out.sends.extend(inner.sends.into_iter().map(wrap));
-        out.sends_after_sync.extend(inner.sends_after_sync.into_iter().map(wrap));
-        out.records.append(&mut inner.records);
-        out.timers.append(&mut inner.timers);
-        for (id, result) in take(&mut self.service.part_mut().answers) {
-            self.finish(id, result, out);
+        out.sends.extend(service_effects.sends.into_iter().map(wrap));
+        out.sends_after_sync.extend(service_effects.sends_after_sync.into_iter().map(wrap));
+        out.records.append(&mut service_effects.records);
+        out.timers.append(&mut service_effects.timers);
+
+        for (id, result) in take(&mut self.service.part_mut().responses) {
+            self.finish_request(id, result, out);
         }
-        self.watches.follow(self.service.machine().state().store());
-        for output in inner.outputs {
+        self.watches.wake_watches(self.service.machine().state().store());
+
+        for output in service_effects.outputs {
             match output {
-                Output::Answer { token, reply } if RELAYED <= token => self.on_served(token, reply, out),
+                Output::Answer { token, reply } if token >= FIRST_RELAYED_TOKEN => {
+                    self.on_submission_reply(token, reply, out)
+                }
                 Output::Answer { token, reply } => self.on_service_reply(token, reply, out),
                 other => out.emit(other),
             }
         }
     }
 
-    fn tick(&mut self, out: &mut EffectsOf<Self>) {
+    /// Runs the periodic work: timeouts, retries, progress notifications and the clerk's timers.
+    fn on_tick(&mut self, out: &mut EffectsOf<Self>) {
         out.set_timer(Timer::Own(TICK));
-        self.leaderless = if self.asked.0.is_some() { 0 } else { LEADERLESS.min(self.leaderless + 1) };
-        let has_leader = self.leaderless < LEADERLESS;
-        self.relay.tick(has_leader).into_iter().for_each(|(id, error)| self.finish(id, Err(error), out));
-        self.age_long_writes(has_leader, out);
-        self.watches.tick(self.settings.between_reports);
-        if !has_leader {
-            self.watches.without_leader().for_each(|token| answer(token, Err(Error::NoLeader), out));
+
+        if self.known_leader.0.is_some() {
+            self.leaderless_ticks = 0;
+        } else {
+            self.leaderless_ticks = LEADERLESS_THRESHOLD_TICKS.min(self.leaderless_ticks + 1);
         }
-        self.drive(Event::Timeout(Timer::Own(TICK)), out);
+        let has_leader = self.leaderless_ticks < LEADERLESS_THRESHOLD_TICKS;
+
+        for (id, error) in self.relay.tick(has_leader) {
+            self.finish_request(id, Err(error), out);
+        }
+        self.tick_backlog(has_leader, out);
+
+        self.watches.tick(self.settings.progress_interval);
+        if !has_leader {
+            for token in self.watches.take_polls_needing_leader() {
+                respond(token, Err(Error::NoLeader), out);
+            }
+        }
+
+        self.step_service(Event::Timeout(Timer::Own(TICK)), out);
     }
 
-    /// After all events of a step: sends the requests that can leave now, and answers those that no longer wait.
-    fn settle(&mut self, out: &mut EffectsOf<Self>) {
-        // A new leader refuses requests for a moment. Its `Lead` shows that this is over.
-        let now = (self.service.replica().leader(), self.store().leader().clone());
-        if self.asked != now {
-            self.leaderless = if now.0.is_some() { 0 } else { self.leaderless };
-            self.asked = now;
-            self.relay.repeat_all();
+    /// Runs after all the events of a step. Sends the requests that are ready to go, and responds to those that no
+    /// longer have to wait.
+    fn finish_step(&mut self, out: &mut EffectsOf<Self>) {
+        // A new leader rejects requests at first. Its `Lead` command shows that it is ready, so retry then too.
+        let current_leader = (self.service.replica().leader(), self.store().leader().clone());
+        if self.known_leader != current_leader {
+            if current_leader.0.is_some() {
+                self.leaderless_ticks = 0;
+            }
+            self.known_leader = current_leader;
+            self.relay.retry_all();
         }
+
         self.relay_fence();
-        let written = self.relay_long_writes(out);
-        self.relay.asks(self.asked.0.is_some()).into_iter().for_each(|(id, ask)| self.ask_leader(id, ask, out));
-        self.serve_together(out);
-        while let Some((id, Waiting { token, work: Work::Confirmed(call, _, seconds), .. })) =
-            self.relay.next_read(self.service.machine().applied())
-        {
-            self.read_soon(token, id, call, seconds).into_iter().for_each(|result| answer(token, result, out));
+        let write_work = self.relay_expensive_writes(out);
+        for (id, ask) in self.relay.take_outgoing(self.known_leader.0.is_some()) {
+            self.send_to_leader(id, ask, out);
         }
-        self.round(written, out);
+        self.submit_batch(out);
+
+        while let Some((id, PendingRequest { token, state: RequestState::ConfirmedRead(call, _, ttl), .. })) =
+            self.relay.take_ready_read(self.service.machine().applied())
+        {
+            if let Some(result) = self.read_or_defer(token, id, call, ttl) {
+                respond(token, result, out);
+            }
+        }
+        self.run_round(write_work, out);
     }
 }
 
@@ -302,13 +344,18 @@ impl<S: Hosted> Process for Member<S> {
         self.step_all([event], out);
     }
 
-    /// The writes among these events share a batch, and their reads and renewals share a confirmation.
+    /// Handles several events at once. Their writes share a batch, and their reads and lease renewals share one
+    /// leadership confirmation.
     fn step_all(&mut self, events: impl IntoIterator<Item = EventOf<Self>>, out: &mut EffectsOf<Self>) {
-        let applied = self.service.machine().applied();
-        events.into_iter().for_each(|event| self.handle(event, out));
-        self.settle(out);
-        if applied < self.service.machine().applied() && self.service.replica().serves() && !self.has_news {
-            self.has_news = true;
+        let applied_before = self.service.machine().applied();
+        for event in events {
+            self.handle_event(event, out);
+        }
+        self.finish_step(out);
+
+        let has_applied_slots = self.service.machine().applied() > applied_before;
+        if has_applied_slots && self.service.replica().serves() && !self.is_news_timer_set {
+            self.is_news_timer_set = true;
             out.set_timer(Timer::Own(NEWS));
         }
     }
@@ -362,13 +409,14 @@ impl fmt::Display for Message {
     }
 }
 
-fn answer<M, R, T>(token: u64, answer: Answer, out: &mut Effects<M, R, T, Output>) {
-    out.emit(Output::Answer { token, reply: Reply::Found(encode(answer)) });
+/// Sends a response or an error to the client with this token.
+fn respond<M, R, T>(token: u64, result: Answer, out: &mut Effects<M, R, T, Output>) {
+    out.emit(Output::Answer { token, reply: Reply::Found(encode_response(result)) });
 }
 
-/// How long a leader waits before it tells all nodes about a chosen slot. Their watches are late by this time at most.
+/// The delay before a leader announces a chosen slot to all nodes. It bounds how late their watches see a change.
 pub const NEWS: Duration = Duration::from_millis(5);
-/// After this many ticks without a leader, a node refuses the requests that need one. An election is shorter.
-const LEADERLESS: u8 = 10;
-/// As in etcd.
-const BETWEEN_REPORTS: Duration = Duration::from_secs(600);
+/// After this many ticks without a leader, a node rejects requests that require one. An election takes less time.
+const LEADERLESS_THRESHOLD_TICKS: u8 = 10;
+/// The same default as in etcd.
+const DEFAULT_PROGRESS_INTERVAL: Duration = Duration::from_secs(600);

@@ -1,4 +1,5 @@
-//! Shows a member to the checkers and to the node program. All facts are those of its service.
+//! Implements the traits through which the checkers and the node program inspect a [`Member`]. Most methods delegate to
+//! the wrapped service.
 
 use alloc::{string::String, vec::Vec};
 
@@ -8,9 +9,9 @@ use paxos_multi::Replica;
 
 use crate::{Hosted, Member, Message};
 
-type Inner<S> = Service<Replica<Batch>, S>;
+type InnerService<S> = Service<Replica<Batch>, S>;
 
-/// The nodes make their own commands from the requests of clients. So do not check the invariant `Validity`.
+/// Don't check the `Validity` invariant on members, because they build their own commands from their clients' requests.
 impl<S: Hosted> Observed for Member<S> {
     type Decree = Entry<Batch>;
 
@@ -23,15 +24,15 @@ impl<S: Hosted> Observed for Member<S> {
     }
 
     fn wanted(request: &Request) -> Option<Self::Decree> {
-        Inner::<S>::wanted(request)
+        InnerService::<S>::wanted(request)
     }
 
     fn unasked() -> Vec<Self::Decree> {
-        Inner::<S>::unasked()
+        InnerService::<S>::unasked()
     }
 
-    fn without_memory(&self, life: u64) -> Option<Self> {
-        Some(Self::around(self.service.without_memory(life)?, self.settings))
+    fn without_memory(&self, incarnation: u64) -> Option<Self> {
+        Some(Self::from_service(self.service.without_memory(incarnation)?, self.settings))
     }
 
     fn first_members(&self) -> Option<String> {
@@ -51,12 +52,12 @@ impl<S: Hosted> Observed for Member<S> {
     }
 
     fn is_searched(timer: Self::Timer) -> bool {
-        Inner::<S>::is_searched(timer)
+        InnerService::<S>::is_searched(timer)
     }
 
     fn phase(message: &Message) -> Phase {
         match message {
-            Message::Log(message) => Inner::<S>::phase(message),
+            Message::Log(message) => InnerService::<S>::phase(message),
             Message::Ask(..) => Phase::Decide,
             Message::Reply(..) | Message::News(_) => Phase::Learn,
         }
@@ -69,20 +70,20 @@ mod catalogue {
     use paxos_kv::members::{Configuration, Report};
     use paxos_messages::multi::SnapshotPart;
 
-    use super::{Hosted, Inner, Member, Message, Slot, String};
+    use super::{Hosted, InnerService, Member, Message, Slot, String};
 
     impl<S: Hosted> Subject for Member<S> {}
 
     impl<S: Hosted> StoreNode for Member<S> {
         fn about(message: &Message) -> (Option<String>, Option<Slot>) {
             if let Message::Log(message) | Message::News(message) = message {
-                Inner::<S>::about(message)
+                InnerService::<S>::about(message)
             } else {
                 (None, None)
             }
         }
 
-        /// The whole member, because metrics also count its watches.
+        /// Returns the whole member, because the metrics also count its watches.
         fn state(&self) -> Option<&dyn core::any::Any> {
             Some(self)
         }
@@ -93,14 +94,14 @@ mod catalogue {
 
         fn chosen_in(message: &Message) -> Option<Slot> {
             if let Message::Log(message) | Message::News(message) = message {
-                Inner::<S>::chosen_in(message)
+                InnerService::<S>::chosen_in(message)
             } else {
                 None
             }
         }
 
         fn progress_in(message: &Message) -> Option<Slot> {
-            if let Message::Log(message) = message { Inner::<S>::progress_in(message) } else { None }
+            if let Message::Log(message) = message { InnerService::<S>::progress_in(message) } else { None }
         }
 
         fn measured(mut self) -> Self {
@@ -116,16 +117,16 @@ mod catalogue {
             Some(self.service.machine())
         }
 
-        fn after_slot(&mut self, see: paxos_kv::AfterSlot) {
-            self.service.after_slot(see);
+        fn after_slot(&mut self, observer: paxos_kv::AfterSlot) {
+            self.service.after_slot(observer);
         }
 
         fn recovers(record: &Self::Record) -> Option<bool> {
-            Inner::<S>::recovers(record)
+            InnerService::<S>::recovers(record)
         }
 
         fn part(record: &Self::Record) -> Option<&SnapshotPart> {
-            <Inner<S> as StoreNode>::part(record)
+            <InnerService<S> as StoreNode>::part(record)
         }
 
         fn configuration(&self) -> Option<&Configuration> {

@@ -1,14 +1,14 @@
-//! The requests of this node's clients that need the leader.
+//! Forwards the requests from this node's clients to the leader, and retries them until they finish.
 //!
-//! The node is itself a client of the leader, with a session of `paxos-kv`. So it can repeat a write at the next
-//! leader, and the write is executed once. The leader only orders it. This node makes the answer when it applies the
-//! write, so a long answer is never sent between nodes.
+//! The node acts as a client of the leader, with its own `paxos-kv` session. It can therefore retry a write at the next
+//! leader without the write being executed twice. The leader only orders the write. This node builds the response when
+//! it applies the write, so large responses are never sent between nodes.
 //!
-//! For a read, the leader confirms that it still leads, and names the slots that it has applied. This node answers when
-//! it has applied them too (Ongaro's dissertation, 2014, §6.4).
+//! For a read, the leader confirms that it is still the leader and reports which slots it has applied. This node
+//! responds once it has applied those slots too (Ongaro's dissertation, 2014, §6.4).
 //!
-//! A write that was sent times out only after all earlier writes have ended. So each later write acknowledges it, and
-//! the session never executes it after one of them.
+//! A write that has been sent times out only after all earlier writes have finished. Every later write therefore
+//! acknowledges it, and the session never executes it after one of those.
 
 use alloc::{
     collections::{BTreeMap, BTreeSet},
@@ -18,165 +18,190 @@ use alloc::{
 use paxos_kv::{Ask, Command, Failure, Operation, Outcome, Reply, SessionId, WINDOW};
 use paxos_messages::{Bytes, Slot};
 
-use crate::{Call, Error, Request, api::LeaseResponse, decode, envelope::confirmation, halves::halves};
+use crate::{Call, Error, Request, api::LeaseResponse, decode, envelope::confirmation_request, halves::split_request};
 
-/// The waiting requests, by their IDs.
+/// Tracks the requests that are waiting for the leader.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct Relay {
-    waiting: BTreeMap<u64, Waiting>,
-    /// The IDs of the waiting writes, by their numbers in the session.
-    writes: BTreeMap<u64, u64>,
-    /// The number of the next write, and of the first one that was not sent yet.
-    next: u64,
-    unsent: u64,
-    /// The bytes of all waiting requests, and of the writes among them that were sent.
-    bytes: usize,
-    sent_bytes: usize,
+    /// All pending requests, by ID.
+    pending: BTreeMap<u64, PendingRequest>,
+    /// The IDs of the pending writes, by their sequence numbers in the session.
+    write_ids: BTreeMap<u64, u64>,
+    /// The sequence number for the next write.
+    next_sequence: u64,
+    /// The writes from this sequence number on haven't been sent yet.
+    first_unsent: u64,
+    /// The total size of all pending requests.
+    pending_bytes: usize,
+    /// The total size of the pending writes that have been sent.
+    in_flight_bytes: usize,
     session: Option<SessionId>,
-    /// The ID of the write that has asked for a session.
-    opening: Option<u64>,
-    /// The confirmed reads, by the first slot that they do not need.
-    confirmed: BTreeSet<(Slot, u64)>,
-    /// Whether a request was answered since the last tick.
-    has_answered: bool,
-    /// What to ask the leader now.
-    asks: Vec<(u64, Ask)>,
+    /// While a session is being opened: the nonce for opening it, which is the ID of the write that needed it.
+    session_nonce: Option<u64>,
+    /// The confirmed reads as `(slot, request ID)`. Each can be served once all slots below its own are applied.
+    confirmed_reads: BTreeSet<(Slot, u64)>,
+    /// Whether any request has finished since the last tick.
+    has_made_progress: bool,
+    /// The requests to send to the leader at the end of this step, with their IDs.
+    outgoing: Vec<(u64, Ask)>,
 }
 
+/// A client's request that is waiting for the leader.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub(crate) struct Waiting {
+pub(crate) struct PendingRequest {
     pub(crate) token: u64,
-    request: Bytes,
+    encoded: Bytes,
     needs_leader: bool,
-    /// Whether it is sent in halves, if it is a write.
-    is_long: bool,
-    /// Whether the caller has gone. The request is then not repeated.
+    /// Whether the request is too large for one command. Such a write is sent in two halves.
+    is_split: bool,
+    /// Whether the caller has gone away, in which case the request is no longer retried.
     is_withdrawn: bool,
-    /// The ticks since it has arrived, and since it was first sent.
-    age: u8,
-    silence: Option<u8>,
-    pub(crate) work: Work,
+    /// The ticks since the request arrived.
+    age_ticks: u8,
+    /// The ticks since the request was first sent, or `None` if it hasn't been sent yet.
+    ticks_since_sent: Option<u8>,
+    pub(crate) state: RequestState,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub(crate) enum Work {
-    /// A write with this number in the session. The second half of a long write has the next number.
+pub(crate) enum RequestState {
+    /// A write with this sequence number. If it is split, its second half has the following number.
     Write(u64),
-    Read(Call),
-    /// A read that waits for this slot. If it is about a lease, it has the seconds that the leader has named.
-    Confirmed(Call, Slot, i64),
+    /// A read that is waiting for the leader's confirmation.
+    UnconfirmedRead(Call),
+    /// A read that is waiting until all slots below this one are applied. For a call about a lease, the last field is
+    /// the TTL that the leader reported.
+    ConfirmedRead(Call, Slot, i64),
 }
 
-impl Waiting {
-    /// Whether this is a write that was sent. It must not be reported as refused.
+impl PendingRequest {
+    /// Whether this is a write that has been sent. Such a write must not be reported as rejected.
     pub(crate) const fn may_be_chosen(&self) -> bool {
-        matches!(self.work, Work::Write(_)) && self.silence.is_some()
+        matches!(self.state, RequestState::Write(_)) && self.ticks_since_sent.is_some()
     }
 }
 
 impl Relay {
-    /// Adds a request. `bytes` is its encoded form. Without `read`, it is a write.
+    /// Adds a request, whose encoded form is `bytes`. For a read, `read` is its call. Otherwise the request is a write.
     pub(crate) fn add(
         &mut self,
         token: u64,
         request: &Request,
         bytes: Bytes,
-        is_long: bool,
+        is_split: bool,
         read: Option<Call>,
     ) -> Result<(), Error> {
-        let (id, needs_leader) = (request.id, request.needs_leader);
-        // A lease must not end because other clients write too much.
-        let is_full = MAX_WAITING <= self.waiting.len() || MAX_BYTES < self.bytes;
-        if (is_full && !matches!(read, Some(Call::KeepAlive(_)))) || self.waiting.contains_key(&id) {
+        let id = request.id;
+        let is_full = self.pending.len() >= MAX_PENDING_REQUESTS || self.pending_bytes > MAX_PENDING_BYTES;
+        // Renewals ignore the limits, because a lease must not expire just because other clients write too much.
+        let is_renewal = matches!(read, Some(Call::KeepAlive(_)));
+        if (is_full && !is_renewal) || self.pending.contains_key(&id) {
             return Err(Error::TooManyRequests);
         }
-        let silence = read.as_ref().map(|_| 0);
-        let work = read.map_or(Work::Write(self.next), Work::Read);
-        let numbers = 1 + u64::from(is_long);
-        self.bytes += bytes.len();
-        let waiting =
-            Waiting { token, request: bytes, needs_leader, is_long, is_withdrawn: false, age: 0, silence, work };
-        self.waiting.insert(id, waiting);
-        if silence.is_some() {
-            self.ask(id);
+
+        let is_read = read.is_some();
+        self.pending_bytes += bytes.len();
+        let pending_request = PendingRequest {
+            token,
+            encoded: bytes,
+            needs_leader: request.needs_leader,
+            is_split,
+            is_withdrawn: false,
+            age_ticks: 0,
+            ticks_since_sent: is_read.then_some(0),
+            state: read.map_or(RequestState::Write(self.next_sequence), RequestState::UnconfirmedRead),
+        };
+        self.pending.insert(id, pending_request);
+
+        // A read is sent right away, while `take_outgoing` decides when to send a write.
+        if is_read {
+            self.send(id);
         } else {
-            self.writes.insert(self.next, id);
-            self.next += numbers;
+            self.write_ids.insert(self.next_sequence, id);
+            self.next_sequence += if is_split { 2 } else { 1 };
         }
         Ok(())
     }
 
-    /// The read with this ID, if it waits for its confirmation.
-    pub(crate) fn unconfirmed(&self, id: u64) -> Option<&Call> {
-        if let Work::Read(call) = &self.waiting.get(&id)?.work { Some(call) } else { None }
+    /// Returns the read with this ID, if it is still waiting for the leader's confirmation.
+    pub(crate) fn unconfirmed_read(&self, id: u64) -> Option<&Call> {
+        if let RequestState::UnconfirmedRead(call) = &self.pending.get(&id)?.state { Some(call) } else { None }
     }
 
-    /// Removes a request that is answered now. A write is then acknowledged, so that no copy of it is executed later.
-    pub(crate) fn remove(&mut self, id: u64) -> Option<Waiting> {
-        let waiting = self.waiting.remove(&id)?;
-        (self.bytes, self.has_answered) = (self.bytes - waiting.request.len(), true);
-        match waiting.work {
-            Work::Write(number) => {
-                self.writes.remove(&number);
-                self.sent_bytes -= waiting.silence.map_or(0, |_| waiting.request.len());
+    /// Removes a finished request. A write counts as acknowledged from then on, so that no copy of it is executed
+    /// later.
+    pub(crate) fn remove(&mut self, id: u64) -> Option<PendingRequest> {
+        let request = self.pending.remove(&id)?;
+        self.pending_bytes -= request.encoded.len();
+        self.has_made_progress = true;
+
+        match request.state {
+            RequestState::Write(sequence) => {
+                self.write_ids.remove(&sequence);
+                if request.ticks_since_sent.is_some() {
+                    self.in_flight_bytes -= request.encoded.len();
+                }
             }
-            Work::Confirmed(_, slot, _) => drop(self.confirmed.remove(&(slot, id))),
-            Work::Read(_) => {}
+            RequestState::ConfirmedRead(_, slot, _) => drop(self.confirmed_reads.remove(&(slot, id))),
+            RequestState::UnconfirmedRead(_) => {}
         }
-        Some(waiting)
+        Some(request)
     }
 
-    /// The caller of a request has gone. Returns whether the request can be removed at once, or `None` if it is not
-    /// here.
+    /// Stops retrying a request because its caller has gone away. Returns whether the request can be removed
+    /// immediately, or `None` if it isn't pending.
     pub(crate) fn withdraw(&mut self, id: u64) -> Option<bool> {
-        let waiting = self.waiting.get_mut(&id)?;
-        waiting.is_withdrawn = true;
-        // A repetition may be due in this step. The request for a session can have the same ID, and is repeated at each
-        // tick.
-        self.asks.retain(|(asked, _)| *asked != id);
-        Some(!waiting.may_be_chosen())
+        let request = self.pending.get_mut(&id)?;
+        request.is_withdrawn = true;
+        // Drop any retry that was queued in this step. That may also drop the request for a session, which can have the
+        // same ID, but that request is retried at every tick.
+        self.outgoing.retain(|(queued_id, _)| *queued_id != id);
+        Some(!request.may_be_chosen())
     }
 
-    /// Takes what to ask the leader now. Writes wait while there is no leader, or while the session or the leader would
-    /// have no room for them.
-    pub(crate) fn asks(&mut self, has_leader: bool) -> Vec<(u64, Ask)> {
+    /// Takes the requests to send to the leader now. Writes are held back while there is no leader, or while the
+    /// session's window or the leader's queue has no capacity for them.
+    pub(crate) fn take_outgoing(&mut self, has_leader: bool) -> Vec<(u64, Ask)> {
         while has_leader
-            && let Some((&first, &oldest)) = self.writes.first_key_value()
-            && let Some((&number, &id)) = self.writes.range(self.unsent..).next()
-            && let Some(waiting) = self.waiting.get_mut(&id)
-            && number + 1 < first + WINDOW
-            && self.sent_bytes < MAX_SENT
+            && let Some((&oldest_sequence, &oldest_id)) = self.write_ids.first_key_value()
+            && let Some((&sequence, &id)) = self.write_ids.range(self.first_unsent..).next()
+            && let Some(request) = self.pending.get_mut(&id)
+            && sequence + 1 < oldest_sequence + WINDOW
+            && self.in_flight_bytes < MAX_IN_FLIGHT_BYTES
         {
             if self.session.is_none() {
-                if self.opening.is_none() {
-                    self.opening = Some(oldest);
-                    self.ask_for_session();
+                if self.session_nonce.is_none() {
+                    self.session_nonce = Some(oldest_id);
+                    self.request_session();
                 }
                 break;
             }
-            (waiting.silence, self.unsent) = (Some(0), number + 1);
-            self.sent_bytes += waiting.request.len();
-            self.ask(id);
+
+            request.ticks_since_sent = Some(0);
+            self.first_unsent = sequence + 1;
+            self.in_flight_bytes += request.encoded.len();
+            self.send(id);
         }
-        core::mem::take(&mut self.asks)
+        core::mem::take(&mut self.outgoing)
     }
 
-    /// Handles an answer of the leader, which had then applied the slots below `applied`. Returns the IDs of the writes
-    /// whose outcome this node can no longer find out.
-    pub(crate) fn answered(&mut self, id: u64, reply: &Reply, applied: Slot) -> Vec<u64> {
-        match (reply, self.waiting.get_mut(&id).map(|waiting| &mut waiting.work)) {
-            (Reply::Done(Outcome::Opened(session)), _) if self.opening == Some(id) => {
-                (self.session, self.opening) = (Some(*session), None);
+    /// Handles a reply from the leader, which at that point had applied all slots below `applied`. Returns the IDs of
+    /// the writes whose outcome this node can no longer find out.
+    pub(crate) fn on_reply(&mut self, id: u64, reply: &Reply, applied: Slot) -> Vec<u64> {
+        match (reply, self.pending.get_mut(&id).map(|request| &mut request.state)) {
+            (Reply::Done(Outcome::Opened(session)), _) if self.session_nonce == Some(id) => {
+                self.session = Some(*session);
+                self.session_nonce = None;
             }
-            (Reply::Done(Outcome::Failed(Failure::SessionExpired)), Some(Work::Write(_))) => {
+            (Reply::Done(Outcome::Failed(Failure::SessionExpired)), Some(RequestState::Write(_))) => {
                 self.session = None;
-                return self.writes.range(..self.unsent).map(|(_, id)| *id).collect();
+                return self.write_ids.range(..self.first_unsent).map(|(_, id)| *id).collect();
             }
-            (Reply::Found(_), Some(work)) => {
-                if let Work::Read(call) = work {
-                    let seconds = decode::<LeaseResponse>(reply).map_or(0, |lease| lease.ttl);
-                    *work = Work::Confirmed(call.clone(), applied, seconds);
-                    self.confirmed.insert((applied, id));
+            (Reply::Found(_), Some(state)) => {
+                if let RequestState::UnconfirmedRead(call) = state {
+                    let ttl = decode::<LeaseResponse>(reply).map_or(0, |lease| lease.ttl);
+                    *state = RequestState::ConfirmedRead(call.clone(), applied, ttl);
+                    self.confirmed_reads.insert((applied, id));
                 }
             }
             _ => {}
@@ -184,75 +209,99 @@ impl Relay {
         Vec::new()
     }
 
-    /// Takes a confirmed read that needs only the slots below `applied`.
-    pub(crate) fn next_read(&mut self, applied: Slot) -> Option<(u64, Waiting)> {
-        let (_, id) = *self.confirmed.first().filter(|(slot, _)| *slot <= applied)?;
+    /// Takes a confirmed read that can be served now that all slots below `applied` are applied.
+    pub(crate) fn take_ready_read(&mut self, applied: Slot) -> Option<(u64, PendingRequest)> {
+        let (_, id) = *self.confirmed_reads.first().filter(|(slot, _)| *slot <= applied)?;
         Some((id, self.remove(id)?))
     }
 
-    /// There is a new leader, which may know none of the requests.
-    pub(crate) fn repeat_all(&mut self) {
-        let sent = self.waiting.iter().filter(|(_, waiting)| waiting.silence.is_some());
-        sent.map(|(id, _)| *id).collect::<Vec<_>>().into_iter().for_each(|id| self.ask(id));
-        self.ask_for_session();
+    /// Resends all the requests that have been sent, because a new leader may not know about any of them.
+    pub(crate) fn retry_all(&mut self) {
+        let sent_requests = self.pending.iter().filter(|(_, request)| request.ticks_since_sent.is_some());
+        let sent_ids: Vec<_> = sent_requests.map(|(id, _)| *id).collect();
+        for id in sent_ids {
+            self.send(id);
+        }
+        self.request_session();
     }
 
-    /// Repeats the requests that may be lost or refused, with growing pauses. Returns those that have waited too long.
+    /// Retries the requests that may have been lost or rejected, with increasing delays. Returns the requests that must
+    /// now fail, each with its error.
     pub(crate) fn tick(&mut self, has_leader: bool) -> Vec<(u64, Error)> {
-        let (mut late, mut silent) = (Vec::new(), Vec::new());
-        // While answers arrive, a request probably only waits behind others, and a copy would add to the load.
-        let is_stuck = !core::mem::take(&mut self.has_answered);
-        let is_due = |ticks: u8| ticks.is_multiple_of(8) || (is_stuck && 1 < ticks && ticks.is_power_of_two());
-        let wanted = self.writes.iter().find(|(_, id)| !self.waiting[id].is_withdrawn);
-        let first_wanted = wanted.map_or(u64::MAX, |(number, _)| *number);
-        for (id, waiting) in &mut self.waiting {
-            (waiting.age, waiting.silence) = (waiting.age + 1, waiting.silence.map(|ticks| ticks + 1));
-            let is_refused = !has_leader && waiting.needs_leader && !waiting.may_be_chosen();
-            let is_given_up = matches!(waiting.work, Work::Write(number) if number < first_wanted);
-            if is_refused || is_given_up || REQUEST_TICKS <= waiting.age {
-                late.push((*id, if is_refused { Error::NoLeader } else { Error::TimedOut }));
-            } else if waiting.silence.is_some_and(is_due) {
-                silent.push(*id);
+        // While other requests are finishing, a request is probably just queued behind them, and an early retry would
+        // only add to the load.
+        let is_stalled = !core::mem::take(&mut self.has_made_progress);
+        let is_retry_due = |ticks: u8| ticks.is_multiple_of(8) || (is_stalled && ticks > 1 && ticks.is_power_of_two());
+
+        // A withdrawn write times out as soon as no earlier write is still wanted.
+        let first_wanted_write = self.write_ids.iter().find(|(_, id)| !self.pending[id].is_withdrawn);
+        let first_wanted = first_wanted_write.map_or(u64::MAX, |(sequence, _)| *sequence);
+
+        let mut failures = Vec::new();
+        let mut retry_ids = Vec::new();
+        for (id, request) in &mut self.pending {
+            request.age_ticks += 1;
+            request.ticks_since_sent = request.ticks_since_sent.map(|ticks| ticks + 1);
+
+            let is_abandoned = matches!(request.state, RequestState::Write(sequence) if sequence < first_wanted);
+            if !has_leader && request.needs_leader && !request.may_be_chosen() {
+                failures.push((*id, Error::NoLeader));
+            } else if is_abandoned || request.age_ticks >= REQUEST_TIMEOUT_TICKS {
+                failures.push((*id, Error::TimedOut));
+            } else if request.ticks_since_sent.is_some_and(is_retry_due) {
+                retry_ids.push(*id);
             }
         }
-        silent.into_iter().for_each(|id| self.ask(id));
-        self.opening = self.opening.filter(|_| !self.writes.is_empty());
-        self.ask_for_session();
-        late
+
+        for id in retry_ids {
+            self.send(id);
+        }
+        if self.write_ids.is_empty() {
+            self.session_nonce = None;
+        }
+        self.request_session();
+        failures
     }
 
-    fn ask_for_session(&mut self) {
-        self.asks.extend(self.opening.map(|nonce| (nonce, Ask::Execute(Command::Open { nonce }))));
+    /// Queues the request to open a session, if one is being opened.
+    fn request_session(&mut self) {
+        if let Some(nonce) = self.session_nonce {
+            self.outgoing.push((nonce, Ask::Execute(Command::Open { nonce })));
+        }
     }
 
-    fn ask(&mut self, id: u64) {
-        let Some(Waiting { request, work, is_long, is_withdrawn: false, .. }) = self.waiting.get(&id) else { return };
-        match (work, self.session, self.writes.first_key_value()) {
-            (&Work::Write(number), Some(session), Some((&acknowledged, _))) => {
-                let order = |(sequence, command)| {
+    /// Queues the pending request with this ID for sending to the leader, unless it has been withdrawn.
+    fn send(&mut self, id: u64) {
+        let Some(PendingRequest { encoded, state, is_split, is_withdrawn: false, .. }) = self.pending.get(&id) else {
+            return;
+        };
+        match (state, self.session, self.write_ids.first_key_value()) {
+            (&RequestState::Write(first_sequence), Some(session), Some((&acknowledged, _))) => {
+                let execute = |(sequence, command)| {
                     let operation = Operation::Custom { command };
                     (id, Ask::Execute(Command::Do { session, sequence, acknowledged, operation }))
                 };
-                if *is_long {
-                    self.asks.extend((number..).zip(halves(id, request.as_slice())).map(order));
+                if *is_split {
+                    self.outgoing.extend((first_sequence..).zip(split_request(id, encoded.as_slice())).map(execute));
                 } else {
-                    self.asks.push(order((number, request.clone())));
+                    self.outgoing.push(execute((first_sequence, encoded.clone())));
                 }
             }
-            (Work::Read(call), ..) => {
-                let is_about_lease = matches!(call, Call::KeepAlive(_) | Call::TimeToLive(_));
-                self.asks.push((id, confirmation(is_about_lease.then(|| request.clone()))));
+            (RequestState::UnconfirmedRead(call), ..) => {
+                let is_lease_call = matches!(call, Call::KeepAlive(_) | Call::TimeToLive(_));
+                self.outgoing.push((id, confirmation_request(is_lease_call.then(|| encoded.clone()))));
             }
-            (Work::Write(_) | Work::Confirmed(..), ..) => {}
+            (RequestState::Write(_) | RequestState::ConfirmedRead(..), ..) => {}
         }
     }
 }
 
-/// The ticks after which a request has timed out: five seconds.
-pub(crate) const REQUEST_TICKS: u8 = 50;
-/// The maximum number of waiting requests, and their bytes.
-const MAX_WAITING: usize = 1 << 14;
-const MAX_BYTES: usize = 128 << 20;
-/// A node sends no further write while this many bytes are on their way. The queue of the leader has 8 MiB for all
-/// nodes.
-const MAX_SENT: usize = 1 << 20;
+/// A request times out after this many ticks, which is five seconds.
+pub(crate) const REQUEST_TIMEOUT_TICKS: u8 = 50;
+/// The maximum number of pending requests.
+const MAX_PENDING_REQUESTS: usize = 1 << 14;
+/// The limit on the total size of the pending requests.
+const MAX_PENDING_BYTES: usize = 128 << 20;
+/// A node holds back further writes while this many bytes are in flight. The leader's queue holds 8 MiB, which all
+/// nodes share.
+const MAX_IN_FLIGHT_BYTES: usize = 1 << 20;

@@ -1,12 +1,15 @@
-//! How the keys and leases of a backup enter a new store.
+//! Restores the keys and leases from a backup into a new store.
 //!
-//! The store is closed to clients from the first step of a restore to the last one. This is replicated state, so it
-//! holds on all nodes, and after an interruption. The last step moves the revision to the time in microseconds
-//! since 1970. No cluster makes a million revisions in a second, so this is above all revisions of the lost cluster,
-//! and of an earlier restore from the same backup. The time comes through the log, so all nodes agree on it.
+//! The store is closed to clients from the first step of a restore to the last. This is part of the replicated state,
+//! so it holds on all nodes and survives an interruption.
 //!
-//! The answers to the parts do not prove that the store has them: a half can be removed, and a lease can be refused. So
-//! the caller compares the store with the backup before the last step, and loads the [`Difference`].
+//! The last step sets the revision to the current time in microseconds since 1970. No cluster creates a million
+//! revisions per second, so this is higher than any revision of the lost cluster or of an earlier restore from the same
+//! backup. The time is written to the log, so all nodes agree on it.
+//!
+//! A successful response doesn't prove that the store contains a part of the backup, because a waiting half can be
+//! removed and a lease grant can be rejected. Before the last step, the caller therefore compares the store with the
+//! backup and loads the [`Difference`].
 
 use core::{num::NonZeroU64, time::Duration};
 
@@ -18,38 +21,42 @@ use crate::{
     Call, Error, Load, MIN_TTL, Store,
     api::{KeyValue, LeaseGrantRequest, LeaseStatus},
     envelope::{Label, Step},
-    history::{hash, size},
+    history::{chain_hash, version_size},
 };
 
-/// A restore. Its commands are [`begin`](Self::begin), a [`Load`] for each part of the backup, and [`end`](Self::end).
+/// Identifies a restore from a backup. A restore consists of the [`begin`](Self::begin) command, one [`Load`] for each
+/// part of the backup, and the [`end`](Self::end) command.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Restore(u64);
 
 impl Restore {
-    /// The restore of a [prepared](Store::prepared) store, which lacks only its end.
+    /// The restore of a [prepared](Store::prepared) store, which only needs its [`end`](Self::end) command.
     pub const PREPARED: Self = Self(0);
-    /// The error in the status of a prepared store.
+    /// The error that a node's status reports while its store is prepared but not yet open.
     pub const STARTING: &str = "etcdserver: the restored cluster is starting";
-    /// The error in the status during any other restore.
+    /// The error that a node's status reports during any other restore.
     pub const LOADING: &str =
         "etcdserver: a backup is being restored. If `paxos-etcd restore` was interrupted, repeat it with the same file";
 
-    /// The restore of the backup with this checksum.
+    /// Returns the restore of the backup with this checksum.
     #[must_use]
     pub const fn of(checksum: NonZeroU64) -> Self {
         Self(checksum.get())
     }
 
-    /// Closes the store for a backup with this revision. Fails with `NotEmpty` if the store has other data, and with
-    /// `Compacted` if this restore has ended. The leader answers `Failure::Unreadable` while a member has an older
+    /// Returns the command that closes the store in order to load a backup taken at `revision`.
+    ///
+    /// The command fails with `NotEmpty` if the store contains other data, and with `Compacted` if this restore has
+    /// already finished. The leader replies `Failure::Unreadable` while any member runs an older version of the
     /// program.
     #[must_use]
     pub fn begin(self, revision: i64) -> Operation {
         Step { backup: self.0, revision, is_end: false }.into_command()
     }
 
-    /// Opens the store. `now` is the time since 1970. A repetition has no effect.
+    /// Returns the command that opens the store to clients. `now` is the time since 1970. Executing the command again
+    /// has no effect.
     #[must_use]
     pub fn end(self, now: Duration) -> Operation {
         Step { backup: self.0, revision: now.as_micros() as i64, is_end: true }.into_command()
@@ -60,9 +67,10 @@ impl Restore {
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Difference {
-    /// The keys and leases that the store lacks.
+    /// The keys and leases that are missing from the store.
     pub missing: Load,
-    /// The number of keys and leases that no load can repair: other versions, other durations, and further keys.
+    /// The number of differences that loading can't fix: keys with a different version, leases with a different TTL,
+    /// and keys that aren't in the backup.
     pub conflicts: usize,
 }
 
@@ -73,123 +81,152 @@ impl Step {
 }
 
 impl Store {
-    /// The first state of a new cluster. It is closed until the end of [`Restore::PREPARED`].
+    /// Creates the initial store of a new cluster from a backup. The store stays closed until [`Restore::PREPARED`]
+    /// ends.
     ///
     /// # Errors
     ///
-    /// If the keys do not fit the revision or are too large for a store, or if a lease cannot be granted.
+    /// Returns an error if the keys are inconsistent with the backup's revision or too large for a store, or if a lease
+    /// can't be granted.
     pub fn prepared(backup: Load) -> Result<Self, Error> {
-        let mut store = Self { restore: Some(Step::default()), ..Self::default() };
+        let mut store = Self { restore_step: Some(Step::default()), ..Self::default() };
         store.load(backup.clone())?;
         if store.difference(&backup).is_none() { Ok(store) } else { Err(Error::Unreadable) }
     }
 
-    /// Compares the current keys and leases with a backup, also during a restore. Returns `None` if the store has all
-    /// of them, and no other key. Other leases do not count, because they have no keys then.
+    /// Compares the current keys and leases with a backup. This also works during a restore.
+    ///
+    /// Returns `None` if the store contains everything in the backup and no other keys. Extra leases are ignored,
+    /// because in that case no keys are attached to them.
     #[must_use]
     pub fn difference(&self, backup: &Load) -> Option<Difference> {
-        let (mut missing, mut equal) = (Load { revision: backup.revision, ..Load::default() }, 0);
+        let mut missing = Load { revision: backup.revision, ..Load::default() };
+        let mut matching_keys = 0;
         for kv in &backup.kvs {
-            match self.history.now(&kv.key) {
-                Some(now) => equal += usize::from(**now == *kv),
+            match self.history.current(&kv.key) {
+                Some(current) => matching_keys += usize::from(**current == *kv),
                 None => missing.kvs.push(kv.clone()),
             }
         }
-        let mut conflicts = self.key_count().saturating_sub(equal);
+
+        let mut conflicts = self.key_count().saturating_sub(matching_keys);
         for lease in &backup.leases {
             match self.lease(lease.id) {
-                Some(now) => conflicts += usize::from(now.ttl != lease.ttl.max(MIN_TTL)),
+                Some(current) => conflicts += usize::from(current.ttl != lease.ttl.max(MIN_TTL)),
                 None => missing.leases.push(lease.clone()),
             }
         }
-        (0 < conflicts + missing.kvs.len() + missing.leases.len()).then_some(Difference { missing, conflicts })
+
+        let difference_count = conflicts + missing.kvs.len() + missing.leases.len();
+        (difference_count > 0).then_some(Difference { missing, conflicts })
     }
 
-    /// The current keys and leases, or `None` if a restore has loaded only a part of them. The members, the leader and
-    /// the alarms belong to this cluster, so they are left out.
+    /// Returns a backup of the current keys and leases, or `None` if a restore has loaded only some of them. The
+    /// members, the leader and the alarms are specific to this cluster, so they are left out.
     #[must_use]
     pub fn backup(&self) -> Option<Load> {
-        (self.why_closed() != Some(Restore::LOADING)).then(|| Load {
+        (self.closed_reason() != Some(Restore::LOADING)).then(|| Load {
             revision: self.revision,
             leases: self.leases().map(|(id, lease)| LeaseStatus { id, ttl: lease.ttl }).collect(),
             kvs: self.history.range(&[0], &[0]).map(|version| KeyValue::clone(version)).collect(),
         })
     }
 
-    pub(crate) fn why_closed(&self) -> Option<&'static str> {
-        let begun = self.restore.as_ref().filter(|step| !step.is_end)?;
-        Some(if Restore(begun.backup) == Restore::PREPARED { Restore::STARTING } else { Restore::LOADING })
+    /// Returns the status message that explains why the store is closed to clients, or `None` if it is open.
+    pub(crate) fn closed_reason(&self) -> Option<&'static str> {
+        let first_step = self.restore_step.as_ref().filter(|step| !step.is_end)?;
+        Some(if Restore(first_step.backup) == Restore::PREPARED { Restore::STARTING } else { Restore::LOADING })
     }
 
-    /// Refuses all calls about keys and leases during a restore. After `NoLeader`, clients know that they can try
-    /// again.
-    pub(crate) fn admit(&self, call: &Call) -> Result<(), Error> {
+    /// Rejects all calls about keys and leases during a restore. The error is `NoLeader`, which tells clients that they
+    /// can safely retry.
+    pub(crate) fn check_open(&self, call: &Call) -> Result<(), Error> {
         match call {
-            _ if self.why_closed().is_none() => Ok(()),
+            _ if self.closed_reason().is_none() => Ok(()),
             Call::Load(_) | Call::Lead(_) | Call::Publish(_) | Call::Published(_) | Call::Alarm(_) => Ok(()),
             Call::Status(_) | Call::Poll(_) | Call::Close(_) => Ok(()),
             _ => Err(Error::NoLeader),
         }
     }
 
-    /// Whether `command` begins a restore, although one of these outdated nodes has run and could not read it.
-    pub(crate) fn would_stop(&self, outdated: NodeSet, command: &[u8]) -> bool {
-        let has_run = |node: NodeId| self.published.get(&node.0.into()).is_some_and(|it| !it.client_urls.is_empty());
-        self.restore.is_none()
+    /// Whether `command` would start a restore while one of the `outdated` nodes has already run. Such a node couldn't
+    /// read the command, and would stop.
+    pub(crate) fn would_stop_outdated_node(&self, outdated: NodeSet, command: &[u8]) -> bool {
+        let has_run = |node: NodeId| {
+            self.published_members.get(&node.0.into()).is_some_and(|member| !member.client_urls.is_empty())
+        };
+        self.restore_step.is_none()
             && outdated.iter().any(has_run)
-            && Label::decode(command).is_ok_and(|it| it.step.is_some())
+            && Label::decode(command).is_ok_and(|label| label.step.is_some())
     }
 
-    pub(crate) fn take_step(&mut self, step: Step) -> Result<(), Error> {
-        match &self.restore {
-            _ if !(0..LAST).contains(&step.revision) => return Err(Error::Unreadable),
-            Some(last) if last.backup != step.backup => return Err(Error::NotEmpty),
-            Some(last) if last.is_end == step.is_end => return Ok(()),
+    /// Applies the start or the end of a restore.
+    pub(crate) fn apply_restore_step(&mut self, step: Step) -> Result<(), Error> {
+        if !(0..RESTORED_REVISION_LIMIT).contains(&step.revision) {
+            return Err(Error::Unreadable);
+        }
+
+        match &self.restore_step {
+            Some(previous) if previous.backup != step.backup => return Err(Error::NotEmpty),
+            Some(previous) if previous.is_end == step.is_end => return Ok(()), // a duplicate
             Some(_) if step.is_end => {
-                let is_clock_ahead = self.revision < step.revision;
-                self.continue_at(if is_clock_ahead { step.revision } else { self.revision + WITHOUT_CLOCK });
+                let is_clock_ahead = step.revision > self.revision;
+                self.jump_to_revision(if is_clock_ahead {
+                    step.revision
+                } else {
+                    self.revision + FALLBACK_REVISION_BUMP
+                });
             }
+            // This restore has already finished, and nothing has been written since.
             Some(_) if self.history.changes.is_empty() => return Err(Error::Compacted),
             None if !step.is_end && self.can_load(step.revision) => {}
             _ => return Err(Error::NotEmpty),
         }
-        self.restore = Some(step);
+        self.restore_step = Some(step);
         Ok(())
     }
 
-    /// Adds a part of a backup. The logs of the first release have such parts without a beginning and an end.
+    /// Loads one part of a backup. Logs from the first release contain such parts without the start and end steps.
     pub(crate) fn load(&mut self, Load { revision, leases, mut kvs }: Load) -> Result<(), Error> {
-        let is_valid = |kv: &KeyValue| 0 < kv.version && (1..=revision).contains(&kv.mod_revision);
-        if !(1..LAST).contains(&revision) || !kvs.iter().all(is_valid) || !kvs.is_sorted_by(|a, b| a.key < b.key) {
+        let is_valid = |kv: &KeyValue| kv.version > 0 && (1..=revision).contains(&kv.mod_revision);
+        let is_sorted = kvs.is_sorted_by(|left, right| left.key < right.key);
+        if !(1..RESTORED_REVISION_LIMIT).contains(&revision) || !kvs.iter().all(is_valid) || !is_sorted {
             return Err(Error::Unreadable);
         }
         if !self.can_load(revision) {
             return Err(Error::NotEmpty);
         }
-        kvs.retain(|kv| self.history.now(&kv.key).is_none()); // an interrupted restore begins again
-        self.check_room(kvs.iter().map(size).sum())?;
-        self.continue_at(revision + 1);
-        // All versions must execute this command alike, so a refused lease does not fail it. `difference` shows the
-        // lease.
-        leases.iter().for_each(|lease| _ = self.grant(&LeaseGrantRequest { id: lease.id, ttl: lease.ttl }));
+
+        kvs.retain(|kv| self.history.current(&kv.key).is_none()); // an interrupted restore starts over
+        self.check_space(kvs.iter().map(version_size).sum())?;
+        self.jump_to_revision(revision + 1);
+
+        // All versions of the program must execute this command in the same way, so a rejected lease doesn't make it
+        // fail. `difference` reports the missing lease instead.
+        for lease in &leases {
+            _ = self.grant(&LeaseGrantRequest { id: lease.id, ttl: lease.ttl });
+        }
         for kv in kvs {
-            self.history.hash = hash(self.history.hash, &kv);
+            self.history.hash = chain_hash(self.history.hash, &kv);
             self.history.insert(kv.into());
         }
         Ok(())
     }
 
+    /// Whether the store has no changes, and is either new or already loading a backup taken at `revision`.
     fn can_load(&self, revision: i64) -> bool {
         self.history.changes.is_empty() && [1, revision + 1].contains(&self.revision)
     }
 
-    /// A backup has no history, so all earlier revisions count as compacted.
-    const fn continue_at(&mut self, revision: i64) {
-        [self.revision, self.compacted, self.history.freed] = [revision; 3];
+    /// Moves the store to `revision`. A backup has no history, so all earlier revisions count as compacted.
+    const fn jump_to_revision(&mut self, revision: i64) {
+        self.revision = revision;
+        self.compacted = revision;
+        self.history.freed_below = revision;
     }
 }
 
-/// How far the revision moves if the clock is behind it.
-const WITHOUT_CLOCK: i64 = 1_000_000_000;
-/// A restored revision is below this one, so that it cannot overflow later.
-const LAST: i64 = i64::MAX / 2;
+/// How far a restore advances the revision if the clock isn't ahead of it.
+const FALLBACK_REVISION_BUMP: i64 = 1_000_000_000;
+/// A restored revision must be below this limit, so that it can't overflow later.
+const RESTORED_REVISION_LIMIT: i64 = i64::MAX / 2;

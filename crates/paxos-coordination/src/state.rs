@@ -1,4 +1,4 @@
-//! Puts the store and the clerk on the service of `paxos-kv`.
+//! Plugs the [`Store`] and the [`Clerk`] into the `paxos-kv` service by implementing its [`State`] trait.
 
 use alloc::vec::Vec;
 use core::ops::Range;
@@ -10,25 +10,25 @@ use prost::Message as _;
 use crate::{
     Answer, Call, Clerk, Error, Request, Store,
     api::LeaseResponse,
-    call::MAX_COMMAND,
-    envelope::{Label, encode, is_confirmation},
-    halves::removal,
-    saving::Saving,
+    call::MAX_COMMAND_BYTES,
+    envelope::{Label, encode_response, is_confirmation},
+    halves::remove_half_command,
+    snapshot::Saving,
 };
 
-/// A command is an encoded [`Request`], or a half of one. `envelope.rs` lists all forms.
+/// A command is an encoded [`Request`] or one half of it. `envelope.rs` lists all the encodings.
 impl State for Store {
     type Saving = Saving;
     type Part = Clerk;
     type Timer = Timer;
 
-    const MAX_CUSTOM: usize = MAX_COMMAND;
+    const MAX_CUSTOM: usize = MAX_COMMAND_BYTES;
 
     fn check(operation: &Operation<&[u8]>) -> Result<(), Failure> {
         match operation {
             Operation::Read(query) if is_confirmation(query) => Ok(()),
             Operation::Custom { command: bytes } | Operation::Read(Query::Custom { query: bytes }) => {
-                checked(bytes).map(drop)
+                validate_command(bytes).map(drop)
             }
             _ => Err(Failure::Unreadable),
         }
@@ -43,10 +43,13 @@ impl State for Store {
     }
 
     fn summary(&self) -> [u64; 2] {
-        let revisions = [self.revision, self.compacted, self.history.freed].map(i64::cast_unsigned);
-        let numbers = [self.history.hash, self.grants, self.leases.len() as u64, self.leader.round];
-        let fold =
-            revisions.into_iter().chain(numbers).chain(self.halves.keys().copied()).fold(Fold::new(), Fold::word);
+        let revisions = [self.revision, self.compacted, self.history.freed_below].map(i64::cast_unsigned);
+        let counters = [self.history.hash, self.grant_count, self.leases.len() as u64, self.leader.round];
+        let fold = revisions
+            .into_iter()
+            .chain(counters)
+            .chain(self.waiting_halves.keys().copied())
+            .fold(Fold::new(), Fold::word);
         [self.key_count() as u64, fold.finish()]
     }
 
@@ -55,8 +58,9 @@ impl State for Store {
     }
 
     fn save(&self) -> (Saving, usize) {
-        let halves: usize = self.halves.values().map(|half| half.bytes.len()).sum();
-        (Saving::new(self), self.size() + halves) // more than the snapshot has, so its bytes are never moved
+        let half_bytes: usize = self.waiting_halves.values().map(|half| half.bytes.len()).sum();
+        // The size is an overestimate, so the snapshot's buffer never has to be reallocated.
+        (Saving::new(self), self.size() + half_bytes)
     }
 
     fn write(saving: &mut Saving, out: &mut Vec<u8>, end: usize) -> bool {
@@ -64,45 +68,59 @@ impl State for Store {
     }
 
     fn restore(_: u64, snapshot: &Bytes, unread: &mut Range<usize>) -> Option<Self> {
-        Self::from_saved(&snapshot.as_slice()[core::mem::replace(unread, unread.end..unread.end)])
+        let saved_range = core::mem::replace(unread, unread.end..unread.end);
+        Self::from_snapshot(&snapshot.as_slice()[saved_range])
     }
 
-    /// The outcome has only the error, because sessions store it. The node of the client gets the whole answer from its
-    /// clerk.
+    /// Applies a command. The outcome contains only the error, if any, because sessions store outcomes. The client's
+    /// node gets the full response from its clerk.
     ///
     /// # Panics
     ///
-    /// If this node cannot read the command. The leader could, so it has a newer program.
+    /// Panics if this node can't decode the command. The leader could decode it, so the leader runs a newer version.
     fn run_on_node(&mut self, operation: &Operation<&[u8]>, clerk: &mut Clerk, out: &mut Actions<Timer>) -> Outcome {
         let Operation::Custom { command } = operation else { return Outcome::Found(Found::Value(None)) };
-        let Label { id, half, step, .. } = Label::decode(*command).expect(NEWER);
+        let Label { id, half, step, .. } = Label::decode(*command).expect(UPGRADE_NEEDED_MESSAGE);
         if let Some(step) = step {
-            let refusal = self.take_step(step).err();
-            clerk.follow_all(self);
-            return Outcome::Found(refusal.map_or(Found::Value(None), |error| encode(Err(error))));
+            let rejection = self.apply_restore_step(step).err();
+            clerk.update_all_deadlines(self);
+            return Outcome::Found(rejection.map_or(Found::Value(None), |error| encode_response(Err(error))));
         }
-        let joined = match half.map(|half| self.join(id, half)) {
-            Some(None) => return Outcome::Found(Found::Value(None)),
+
+        let joined = match half.map(|half| self.apply_half(id, half)) {
+            Some(None) => return Outcome::Found(Found::Value(None)), // the other half hasn't arrived
             joined => joined.flatten(),
         };
         if joined.is_some() {
-            clerk.lone.retain(|_, lone| *lone != id);
+            clerk.unmatched_halves.retain(|_, half_id| *half_id != id);
         }
-        let (bytes, decoded) = (joined.as_deref().unwrap_or(command), clerk.decoded.remove(&id));
-        let is_wanted = decoded.as_ref().is_some_and(|decoded| decoded.is_wanted);
+
+        // Reuse the decoded call if this node already has it.
+        let bytes = joined.as_deref().unwrap_or(command);
+        let decoded = clerk.decoded_writes.remove(&id);
+        let needs_response = decoded.as_ref().is_some_and(|decoded| decoded.needs_response);
         let call = match decoded {
             Some(decoded) if decoded.bytes.as_slice() == bytes => Ok(decoded.call),
-            // The leader has seen only halves, so it could not check the call.
-            _ if joined.is_some() => Request::checked(bytes).and_then(|request| request.call.ok_or(Error::Unreadable)),
-            _ => Ok(Request::decode(bytes).ok().and_then(|request| request.call).expect(NEWER)),
+            // The leader saw only the halves, so it couldn't validate the call.
+            _ if joined.is_some() => {
+                Request::decode_and_validate(bytes).and_then(|request| request.call.ok_or(Error::Unreadable))
+            }
+            _ => Ok(Request::decode(bytes).ok().and_then(|request| request.call).expect(UPGRADE_NEEDED_MESSAGE)),
         };
-        let answer = call.and_then(|call| self.execute(call, is_wanted, clerk, out));
-        let outcome = answer.as_ref().map_or_else(|error| encode(Err(*error)), |_| Found::Value(None));
-        clerk.answers.extend(is_wanted.then_some((id, answer)));
+
+        let result = call.and_then(|call| self.execute(call, needs_response, clerk, out));
+        let outcome = match &result {
+            Ok(_) => Found::Value(None),
+            Err(error) => encode_response(Err(*error)),
+        };
+        if needs_response {
+            clerk.responses.push((id, result));
+        }
         Outcome::Found(outcome)
     }
 
-    /// Answers a question about the time of a lease that was sent straight to the service. After `Busy`, ask again.
+    /// Serves a lease renewal or TTL query that was sent directly to the service. If the reply is `Busy`, the client
+    /// must retry.
     fn read_on_node(
         &self,
         query: &Query<&[u8]>,
@@ -112,51 +130,55 @@ impl State for Store {
         out: &mut Actions<Timer>,
     ) -> Option<Result<Found, Failure>> {
         let Query::Custom { query } = query else { return Some(State::read(self, query)) };
-        let seconds = match Request::decode(*query).ok().and_then(|request| request.call) {
-            _ if self.why_closed().is_some() => None,
+        let ttl = match Request::decode(*query).ok().and_then(|request| request.call) {
+            _ if self.closed_reason().is_some() => None,
             Some(Call::KeepAlive(lease)) if is_confirmed => clerk.renew(lease.id, self),
             Some(Call::TimeToLive(lease)) if is_confirmed => clerk.time_to_live(lease.id),
             _ => return Some(Err(Failure::Unreadable)),
         };
-        out.answers.push((token, seconds.map_or(Reply::Busy, about_lease)));
+        out.answers.push((token, ttl.map_or(Reply::Busy, lease_ttl_reply)));
         None
     }
 
     fn leads(&self, ballot: Option<Ballot>, clerk: &mut Clerk, out: &mut Actions<Timer>) {
-        propose(clerk.leads(ballot), out);
+        propose(clerk.on_leadership_change(ballot), out);
     }
 
     fn timeout(&self, _: Timer, clerk: &mut Clerk, out: &mut Actions<Timer>) {
         propose(clerk.tick(self), out);
-        out.operations.extend(clerk.abandoned(self).map(|id| Operation::Custom { command: removal(id) }));
+        out.operations.extend(clerk.tick_halves(self).map(|id| Operation::Custom { command: remove_half_command(id) }));
     }
 
     fn restored(&self, clerk: &mut Clerk, _: &mut Actions<Timer>) {
-        clerk.follow_all(self);
+        clerk.update_all_deadlines(self);
     }
 }
 
 impl Store {
-    /// Applies a call, and lets the clerk follow it.
-    fn execute(&mut self, call: Call, is_wanted: bool, clerk: &mut Clerk, out: &mut Actions<Timer>) -> Answer {
-        let (lease, is_free) = (call.lease(), matches!(call, Call::Free(_)));
-        let concerns_all = matches!(call, Call::Lead(_) | Call::Load(_));
-        let answer = self.apply(call, is_wanted);
-        lease.into_iter().for_each(|id| clerk.follow_lease(id, self));
-        if concerns_all {
-            clerk.follow_all(self);
+    /// Applies a call and updates the clerk's timers to match.
+    fn execute(&mut self, call: Call, needs_response: bool, clerk: &mut Clerk, out: &mut Actions<Timer>) -> Answer {
+        let lease_id = call.affected_lease();
+        let may_affect_all_leases = matches!(call, Call::Lead(_) | Call::Load(_));
+        let is_free = matches!(call, Call::Free(_));
+        let result = self.apply(call, needs_response);
+
+        if let Some(id) = lease_id {
+            clerk.update_deadline(id, self);
+        }
+        if may_affect_all_leases {
+            clerk.update_all_deadlines(self);
         }
         if is_free {
-            propose(clerk.follow_free(self), out);
+            propose(clerk.next_free_command(self), out);
         }
-        propose(clerk.trim(self), out);
-        answer
+        propose(clerk.trim_history(self), out);
+        result
     }
 }
 
 impl Call {
-    /// The lease that this command may begin or end.
-    const fn lease(&self) -> Option<i64> {
+    /// Returns the ID of the lease that this command may grant or end.
+    const fn affected_lease(&self) -> Option<i64> {
         match self {
             Self::Grant(lease) => Some(lease.id),
             Self::Revoke(lease) => Some(lease.id),
@@ -166,21 +188,22 @@ impl Call {
     }
 }
 
-/// Checks a command before it is proposed. Returns its request, which has no call if the command is a half or a step.
-pub(crate) fn checked(command: &[u8]) -> Result<Request, Failure> {
-    let request = match Label::decode(command).ok().filter(|_| command.len() <= MAX_COMMAND) {
-        // An older program would execute a call beside them, instead of stopping.
+/// Validates a command before it is proposed. Returns its request, which has no call if the command is a half or a
+/// restore step.
+pub(crate) fn validate_command(command: &[u8]) -> Result<Request, Failure> {
+    let request = match Label::decode(command).ok().filter(|_| command.len() <= MAX_COMMAND_BYTES) {
+        // These must not come with a call, which an older version would execute instead of stopping.
         Some(Label { half: Some(_), .. } | Label { step: Some(_), .. }) => {
             Request::decode(command).ok().filter(|request| request.call.is_none())
         }
-        label => label.and_then(|_| Request::checked(command).ok()),
+        label => label.and_then(|_| Request::decode_and_validate(command).ok()),
     };
     request.ok_or(Failure::Unreadable)
 }
 
-/// The leader's reply to a question about the time of a lease.
-pub(crate) fn about_lease(ttl: i64) -> Reply {
-    Reply::Found(encode(Ok(LeaseResponse { ttl, ..Default::default() }.encode_to_vec())))
+/// Builds the leader's reply to a lease renewal or TTL query.
+pub(crate) fn lease_ttl_reply(ttl: i64) -> Reply {
+    Reply::Found(encode_response(Ok(LeaseResponse { ttl, ..Default::default() }.encode_to_vec())))
 }
 
 fn propose(commands: impl IntoIterator<Item = Call>, out: &mut Actions<Timer>) {
@@ -188,4 +211,5 @@ fn propose(commands: impl IntoIterator<Item = Call>, out: &mut Actions<Timer>) {
     out.operations.extend(encoded.map(|command| Operation::Custom { command: command.into() }));
 }
 
-const NEWER: &str = "cannot decode a command of the coordination service. Upgrade this node to the newest version";
+const UPGRADE_NEEDED_MESSAGE: &str =
+    "cannot decode a command of the coordination service. Upgrade this node to the newest version";

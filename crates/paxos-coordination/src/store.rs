@@ -1,4 +1,4 @@
-//! The replicated state: the log decides everything in it, so it is the same on all nodes.
+//! The replicated state: keys, leases and cluster metadata. It depends only on the log, so it is the same on all nodes.
 
 use alloc::{
     collections::{BTreeMap, BTreeSet},
@@ -16,83 +16,94 @@ use crate::{
         MemberListResponse, PutRequest, PutResponse, ResponseHeader, alarm,
     },
     envelope::{Half, Step},
-    history::{History, OVERHEAD},
-    keys::{Entry, Place},
+    history::{History, OVERHEAD_BYTES},
+    keys::{Entry, KeyPosition},
 };
 
-/// Keys with their history, and client leases.
+/// A multi-version key-value store with client leases.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Store {
     pub(crate) history: History,
     pub(crate) revision: i64,
-    /// Reads and new watches may begin at this revision. It is -1 before the first compaction.
+    /// The oldest revision at which reads and new watches may start, or -1 before the first compaction.
     pub(crate) compacted: i64,
     pub(crate) leases: Map<i64, Lease>,
-    /// The number of all leases that were ever granted.
-    pub(crate) grants: u64,
-    /// The leader that measures the time of the leases.
+    /// The number of leases that have ever been granted.
+    pub(crate) grant_count: u64,
+    /// The leader that is timing the leases.
     pub(crate) leader: Lead,
-    pub(crate) published: BTreeMap<u64, Member>,
-    /// The members for which a client has raised the alarm `NO_SPACE`.
+    /// The members that have published their client URLs or their role, by ID.
+    pub(crate) published_members: BTreeMap<u64, Member>,
+    /// The IDs of the members for which a client has activated the `NO_SPACE` alarm.
     pub(crate) alarms: BTreeSet<u64>,
-    /// The halves of long writes that wait for their other halves, by the IDs of the requests.
-    pub(crate) halves: BTreeMap<u64, Half>,
-    /// The last step of the restore from which this store comes.
-    pub(crate) restore: Option<Step>,
+    /// The halves of large writes that are waiting for their other half, by request ID.
+    pub(crate) waiting_halves: BTreeMap<u64, Half>,
+    /// The latest restore step, if this store comes from a backup.
+    pub(crate) restore_step: Option<Step>,
 }
 
-/// A client lease. When it ends, its keys are deleted. Its deadline is not here, because only the leader measures time.
+/// A client lease. When it expires or is revoked, the keys attached to it are deleted.
+///
+/// Its deadline isn't stored here, because only the leader measures time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Lease {
-    /// For how many seconds the lease lasts after each renewal.
+    /// The time to live: how many seconds the lease lasts after each renewal.
     pub ttl: i64,
-    /// The position among all grants. A client can use an ID again, so a late decision about a lease names this number.
+    /// The lease's position in the sequence of all grants. Clients can reuse a lease ID, so an expiry, which may arrive
+    /// late, identifies the lease by this number too.
     pub number: u64,
 }
 
 /// An empty store has revision 1.
 impl Default for Store {
     fn default() -> Self {
-        let (history, leases, leader, published, halves, alarms) = Default::default();
         Self {
-            history,
+            history: History::default(),
             revision: 1,
             compacted: -1,
-            leases,
-            grants: 0,
-            leader,
-            published,
-            halves,
-            alarms,
-            restore: None,
+            leases: Map::default(),
+            grant_count: 0,
+            leader: Lead::default(),
+            published_members: BTreeMap::new(),
+            alarms: BTreeSet::new(),
+            waiting_halves: BTreeMap::new(),
+            restore_step: None,
         }
     }
 }
 
 impl Store {
-    /// Executes a command of the log. Only the node of its client needs the answer. Without `is_answered`, the answer
-    /// lacks the parts that take long to make.
+    /// Executes a command from the log and returns its encoded response.
+    ///
+    /// Only the client's node needs the response. If `needs_response` is false, the parts that are expensive to build
+    /// are left out.
     ///
     /// # Errors
     ///
-    /// If the command is refused. It has then changed nothing.
-    pub fn apply(&mut self, call: Call, is_answered: bool) -> Answer {
-        self.admit(&call)?;
-        let next = self.revision + 1;
+    /// Returns an error if the command is rejected, in which case the store is unchanged.
+    pub fn apply(&mut self, call: Call, needs_response: bool) -> Answer {
+        self.check_open(&call)?;
+
+        let next_revision = self.revision + 1;
         match call {
             Call::Put(put) => {
-                self.check_room(self.check_lease(put.lease).and(self.check_put(&put))?)?;
-                return Ok(encoded(&self.put(put, next), is_answered));
+                self.check_lease(put.lease)?; // outside a transaction, etcd checks the lease first
+                self.check_space(self.check_put(&put)?)?;
+                return Ok(encode_if_needed(&self.put(put, next_revision), needs_response));
             }
-            Call::Delete(delete) => return Ok(encoded(&self.delete(&delete, next, is_answered), is_answered)),
-            Call::Txn(txn) => return Ok(encoded(&self.txn(&txn, is_answered)?, is_answered)),
+            Call::Delete(delete) => {
+                let response = self.delete(&delete, next_revision, needs_response);
+                return Ok(encode_if_needed(&response, needs_response));
+            }
+            Call::Txn(txn) => return Ok(encode_if_needed(&self.txn(&txn, needs_response)?, needs_response)),
             Call::Grant(grant) => return Ok(self.grant(&grant)?.encode_to_vec()),
             Call::Revoke(lease) => self.revoke(lease.id)?,
             Call::Compact(compact) if compact.revision <= self.compacted => return Err(Error::Compacted),
             Call::Compact(compact) => {
-                self.compacted = self.check_revision(compact.revision).and(Ok(compact.revision))?;
+                self.resolve_revision(compact.revision)?;
+                self.compacted = compact.revision;
             }
-            Call::Free(free) => self.history.free(free.revision.min(self.compacted), FREED_AT_ONCE),
+            Call::Free(free) => self.history.free(free.revision.min(self.compacted), CHANGES_FREED_PER_COMMAND),
             // ANCHOR: expire
             Call::Lead(leader) => self.leader = leader.max(self.leader.clone()),
             // A later leader can find a vote for this command and get it chosen after other leaders have renewed the
@@ -105,10 +116,12 @@ impl Store {
             }
             // ANCHOR_END: expire
             Call::Publish(member) => {
-                let known = self.published.entry(member.id).or_insert(Member { is_learner: true, ..member.clone() });
-                match member.client_urls.is_empty() {
-                    true => known.is_learner = member.is_learner,
-                    false => known.client_urls = member.client_urls,
+                let default = Member { is_learner: true, ..member.clone() };
+                let stored = self.published_members.entry(member.id).or_insert(default);
+                if member.client_urls.is_empty() {
+                    stored.is_learner = member.is_learner;
+                } else {
+                    stored.client_urls = member.client_urls;
                 }
             }
             Call::Alarm(request) => return Ok(self.alarm(&request)?.encode_to_vec()),
@@ -118,13 +131,14 @@ impl Store {
         Ok(Done { header: self.header() }.encode_to_vec())
     }
 
-    /// Answers a request that changes nothing, and needs only this state.
+    /// Serves a read-only call that depends only on the store.
     ///
     /// # Errors
     ///
-    /// If it is another request, or asks for a revision that the store does not have.
+    /// Returns an error if the call is of any other kind, or if it asks for a revision that the store doesn't have.
     pub fn read(&self, call: &Call) -> Answer {
-        self.admit(call)?;
+        self.check_open(call)?;
+
         let header = self.header();
         Ok(match call {
             Call::Range(range) => self.first_page(range)?.encode_to_vec(),
@@ -133,178 +147,212 @@ impl Store {
                 let leases = self.leases().map(|(id, lease)| LeaseStatus { id, ttl: lease.ttl }).collect();
                 LeaseLeasesResponse { header, leases }.encode_to_vec()
             }
-            Call::Hash(hash) => {
-                let hash = self.history.hash_before(self.check_revision(hash.revision)? + 1);
-                // Clients take 0 for a missing hash.
+            Call::Hash(request) => {
+                let hash = self.history.hash_before(self.resolve_revision(request.revision)? + 1);
+                // Clients treat 0 as a missing hash.
                 HashKvResponse { header, hash: (hash as u32).max(1), compact_revision: self.compacted }.encode_to_vec()
             }
             Call::Published(_) => {
-                MemberListResponse { header, members: self.published.values().cloned().collect() }.encode_to_vec()
+                MemberListResponse { header, members: self.published_members.values().cloned().collect() }
+                    .encode_to_vec()
             }
             _ => return Err(Error::Unreadable),
         })
     }
 
-    /// The revision of the last change.
+    /// Returns the current revision, which is that of the latest change.
     #[must_use]
     pub const fn revision(&self) -> i64 {
         self.revision
     }
 
-    /// The revision of the last compaction, or -1.
+    /// Returns the revision of the latest compaction, or -1 if there hasn't been one.
     #[must_use]
     pub const fn compacted(&self) -> i64 {
         self.compacted
     }
 
-    /// The changes from this revision on, as far as their memory is not free yet. A deletion has the version 0.
+    /// Returns the changes from `revision` on whose memory hasn't been freed yet. A deletion has a `version` of 0.
     pub fn changes(&self, revision: i64) -> impl Iterator<Item = &KeyValue> {
-        self.history.since(revision).map(|version| &**version)
+        self.history.changes_since(revision).map(|version| &**version)
     }
 
-    /// The leader that measures the time of the leases.
+    /// Returns the leader that is timing the leases.
     #[must_use]
     pub const fn leader(&self) -> &Lead {
         &self.leader
     }
 
-    /// The number of all leases that were ever granted.
+    /// Returns the number of leases that have ever been granted.
     #[must_use]
     pub const fn grants(&self) -> u64 {
-        self.grants
+        self.grant_count
     }
 
-    /// Whether a client has raised the alarm `NO_SPACE`.
+    /// Returns whether a client has activated the `NO_SPACE` alarm.
     #[must_use]
     pub fn has_alarm(&self) -> bool {
         !self.alarms.is_empty()
     }
 
-    /// The lease with this ID, unless it has ended.
+    /// Returns the lease with this ID, unless it has expired or been revoked.
     #[must_use]
     pub fn lease(&self, id: i64) -> Option<Lease> {
         self.leases.get(&id).copied()
     }
 
-    /// All leases, by their IDs.
+    /// Returns all leases, ordered by ID.
     pub fn leases(&self) -> impl Iterator<Item = (i64, Lease)> {
         self.leases.iter().map(|(id, lease)| (*id, *lease))
     }
 
-    /// The number of keys that exist now.
+    /// Returns the number of keys that currently exist.
     #[must_use]
     pub const fn key_count(&self) -> usize {
-        self.history.keys.existing
+        self.history.keys.live_count
     }
 
-    /// The number of leases.
+    /// Returns the number of leases.
     #[must_use]
     pub const fn lease_count(&self) -> usize {
         self.leases.len()
     }
 
-    /// The size of all versions and leases. It is at most [`MAX_STORE`], except that a key can always be deleted.
+    /// Returns the size in bytes of all versions and leases. Only deletions, which are always allowed, can take it
+    /// above [`MAX_STORE`].
     #[must_use]
     pub const fn size(&self) -> usize {
-        self.history.current_bytes + self.history.past_bytes + self.leases.len() * OVERHEAD
+        self.history.current_bytes + self.history.past_bytes + self.leases.len() * OVERHEAD_BYTES
     }
 
-    /// The header of a response. The program around the node adds the IDs of the cluster and of the member.
+    /// Returns the header for a response. The program that hosts the node fills in the cluster and member IDs.
     #[must_use]
     pub const fn header(&self) -> Header {
         Some(ResponseHeader { cluster_id: 0, member_id: 0, revision: self.revision, raft_term: self.leader.round })
     }
 
-    /// The revision that a client means with this number, if the store has it.
-    pub(crate) const fn check_revision(&self, revision: i64) -> Result<i64, Error> {
+    /// Checks that the store has the revision that a client requested, and returns it. Zero or less means the current
+    /// revision.
+    pub(crate) const fn resolve_revision(&self, revision: i64) -> Result<i64, Error> {
         match revision {
             ..=0 => Ok(self.revision),
-            _ if self.revision < revision => Err(Error::FutureRevision),
+            _ if revision > self.revision => Err(Error::FutureRevision),
             _ if revision < self.compacted => Err(Error::Compacted),
             _ => Ok(revision),
         }
     }
 
-    /// Returns how many bytes a put adds, if it is possible.
+    /// Checks that a put is valid, and returns how many bytes it would add to the store.
     pub(crate) fn check_put(&self, put: &PutRequest) -> Result<usize, Error> {
-        let kept = match put.ignore_value || put.ignore_lease {
-            true => self.history.now(&put.key).ok_or(Error::KeyNotFound)?.value.len(),
-            false => 0,
+        let old_value_len = if put.ignore_value || put.ignore_lease {
+            self.history.current(&put.key).ok_or(Error::KeyNotFound)?.value.len()
+        } else {
+            0
         };
         self.check_lease(put.lease)?;
-        Ok(put.key.len() + if put.ignore_value { kept } else { put.value.len() } + OVERHEAD)
+
+        let value_len = if put.ignore_value { old_value_len } else { put.value.len() };
+        Ok(put.key.len() + value_len + OVERHEAD_BYTES)
     }
 
-    /// Outside a transaction, etcd checks this first.
+    /// Checks that a lease exists. The ID 0 means no lease.
     fn check_lease(&self, id: i64) -> Result<(), Error> {
         if id == 0 || self.lease(id).is_some() { Ok(()) } else { Err(Error::LeaseNotFound) }
     }
 
-    pub(crate) fn check_room(&self, bytes: usize) -> Result<(), Error> {
-        let has_room = self.size() + bytes <= MAX_STORE && self.alarms.is_empty();
-        if bytes == 0 || has_room { Ok(()) } else { Err(Error::NoSpace) }
+    /// Checks that the store can grow by `bytes`.
+    pub(crate) fn check_space(&self, bytes: usize) -> Result<(), Error> {
+        let has_space = self.size() + bytes <= MAX_STORE && self.alarms.is_empty();
+        if bytes == 0 || has_space { Ok(()) } else { Err(Error::NoSpace) }
     }
 
-    /// Executes a checked put as a part of the revision `next`.
-    pub(crate) fn put(&mut self, put: PutRequest, next: i64) -> PutResponse {
-        let (key, mut value, mut lease, mut create_revision, mut version) = (put.key, put.value, put.lease, next, 1);
-        let place = self.history.keys.find(&key);
-        let old = self.history.keys.entry(place).and_then(Entry::now);
+    /// Executes a put that has already been checked, as part of `revision`.
+    pub(crate) fn put(&mut self, put: PutRequest, revision: i64) -> PutResponse {
+        let position = self.history.keys.find(&put.key);
+        let old = self.history.keys.entry(position).and_then(Entry::current);
         let prev_kv = old.filter(|_| put.prev_kv).map(|old| (**old).clone());
+
+        let mut kv = KeyValue {
+            key: put.key,
+            create_revision: revision,
+            mod_revision: revision,
+            version: 1,
+            value: put.value,
+            lease: put.lease,
+        };
         if let Some(old) = old {
-            (create_revision, version) = (old.create_revision, old.version + 1);
-            value = if put.ignore_value { old.value.clone() } else { value };
-            lease = if put.ignore_lease { old.lease } else { lease };
+            kv.create_revision = old.create_revision;
+            kv.version = old.version + 1;
+            if put.ignore_value {
+                kv.value = old.value.clone();
+            }
+            if put.ignore_lease {
+                kv.lease = old.lease;
+            }
         }
-        self.history.record_at(place, KeyValue { key, create_revision, mod_revision: next, version, value, lease });
-        self.revision = next;
+
+        self.history.record_at(position, kv);
+        self.revision = revision;
         PutResponse { header: self.header(), prev_kv }
     }
 
-    /// Deletes a range as a part of the revision `next`.
-    pub(crate) fn delete(&mut self, delete: &DeleteRangeRequest, next: i64, is_answered: bool) -> DeleteRangeResponse {
-        let (mut keys, mut prev_kvs) = (Vec::new(), Vec::new());
+    /// Deletes the keys in a range, as part of `revision`.
+    pub(crate) fn delete(
+        &mut self,
+        delete: &DeleteRangeRequest,
+        revision: i64,
+        needs_response: bool,
+    ) -> DeleteRangeResponse {
+        let mut keys = Vec::new();
+        let mut prev_kvs = Vec::new();
         for old in self.history.range(&delete.key, &delete.range_end) {
             keys.push(old.key.clone());
-            prev_kvs.extend((delete.prev_kv && is_answered).then(|| (**old).clone()));
+            if delete.prev_kv && needs_response {
+                prev_kvs.push((**old).clone());
+            }
         }
+
         let deleted = keys.len() as i64;
-        self.remove(keys, next);
+        self.delete_keys(keys, revision);
         DeleteRangeResponse { header: self.header(), deleted, prev_kvs }
     }
 
-    fn remove(&mut self, keys: Vec<Bytes>, next: i64) {
-        let mut place = Place::default();
+    /// Records a tombstone for each key. If there are no keys, the store's revision doesn't change.
+    fn delete_keys(&mut self, keys: Vec<Bytes>, revision: i64) {
+        let mut position = KeyPosition::default();
         for key in keys {
-            place = self.history.keys.find_after(place, &key);
-            self.history.record_at(place, KeyValue { key, mod_revision: next, ..KeyValue::default() });
-            self.revision = next;
+            position = self.history.keys.find_after(position, &key);
+            self.history.record_at(position, KeyValue { key, mod_revision: revision, ..KeyValue::default() });
+            self.revision = revision;
         }
     }
 
     pub(crate) fn grant(&mut self, grant: &LeaseGrantRequest) -> Result<LeaseResponse, Error> {
-        let (id, ttl) = (grant.id, grant.ttl.max(MIN_TTL));
-        if MAX_TTL < ttl {
+        let id = grant.id;
+        let ttl = grant.ttl.max(MIN_TTL);
+        if ttl > MAX_TTL {
             return Err(Error::TtlTooLarge);
         }
         if id == 0 || self.lease(id).is_some() {
             return Err(Error::LeaseExists);
         }
-        self.check_room(OVERHEAD)?;
-        self.grants += 1;
-        self.leases.insert(id, Lease { ttl, number: self.grants });
+
+        self.check_space(OVERHEAD_BYTES)?;
+        self.grant_count += 1;
+        self.leases.insert(id, Lease { ttl, number: self.grant_count });
         Ok(LeaseResponse { header: self.header(), id, ttl })
     }
 
-    /// Ends a lease, and deletes its keys in one revision.
+    /// Removes a lease and deletes all its keys in one revision.
     fn revoke(&mut self, id: i64) -> Result<(), Error> {
         self.leases.remove(&id).ok_or(Error::LeaseNotFound)?;
-        self.remove(self.history.keys_of(id).cloned().collect(), self.revision + 1);
+        self.delete_keys(self.history.lease_keys(id).cloned().collect(), self.revision + 1);
         Ok(())
     }
 
+    /// Lists, activates or deactivates alarms. Only `NO_SPACE` is supported.
     fn alarm(&mut self, &AlarmRequest { action, member_id, alarm }: &AlarmRequest) -> Result<AlarmResponse, Error> {
-        let members = match (action, alarm) {
+        let member_ids = match (action, alarm) {
             (alarm::GET, alarm::NONE | alarm::NO_SPACE) => self.alarms.iter().copied().collect(),
             (alarm::DEACTIVATE, alarm::NO_SPACE) => self.alarms.take(&member_id).into_iter().collect(),
             (alarm::GET | alarm::DEACTIVATE, _) => Vec::new(),
@@ -314,20 +362,22 @@ impl Store {
             }
             _ => return Err(Error::Unreadable),
         };
-        let alarms = members.into_iter().map(|member_id| AlarmMember { member_id, alarm: alarm::NO_SPACE }).collect();
+
+        let alarms =
+            member_ids.into_iter().map(|member_id| AlarmMember { member_id, alarm: alarm::NO_SPACE }).collect();
         Ok(AlarmResponse { header: self.header(), alarms })
     }
 }
 
-fn encoded(response: &impl Message, is_answered: bool) -> Vec<u8> {
-    if is_answered { response.encode_to_vec() } else { Vec::new() }
+fn encode_if_needed(response: &impl Message, needs_response: bool) -> Vec<u8> {
+    if needs_response { response.encode_to_vec() } else { Vec::new() }
 }
 
-/// A lease lasts at least this many seconds, as in etcd. So an election does not end it.
+/// The minimum TTL of a lease in seconds, as in etcd. It is long enough for a lease to survive an election.
 pub const MIN_TTL: i64 = 2;
-/// A lease lasts at most this many seconds, as in etcd.
+/// The maximum TTL of a lease in seconds, as in etcd.
 pub const MAX_TTL: i64 = 9_000_000_000;
-/// More alarms than a cluster has members.
+/// The maximum number of active alarms, which is more than a cluster has members.
 const MAX_ALARMS: usize = 256;
-/// How many changes one command frees. This takes a few milliseconds.
-const FREED_AT_ONCE: usize = 2_048;
+/// How many changes one `Free` command frees. Freeing them takes a few milliseconds.
+const CHANGES_FREED_PER_COMMAND: usize = 2_048;

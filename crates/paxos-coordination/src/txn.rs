@@ -1,7 +1,8 @@
-//! Transactions: conditions, and operations that depend on them, as one command with one revision.
+//! Executes transactions. A transaction evaluates conditions and runs one of two branches of operations, all in one
+//! command and at one revision.
 //!
-//! A transaction first evaluates all conditions, also those of the transactions inside it. Then it checks the chosen
-//! operations, and only then runs them. So it never stops in the middle.
+//! It first evaluates all the conditions, including those of nested transactions, and checks the selected operations.
+//! Only then does it run them, so it never fails halfway through.
 
 use alloc::vec::Vec;
 use core::cmp::Ordering;
@@ -16,22 +17,23 @@ use crate::{
     },
 };
 
-/// What a transaction will do.
+/// What a transaction will do, worked out before it changes anything.
 #[derive(Default)]
 struct Plan {
-    /// The result of the conditions of each chosen transaction.
-    path: Vec<bool>,
-    /// The bytes that the chosen operations add to the store, and those that they read.
-    added: usize,
-    read: usize,
+    /// Whether the conditions held, for the transaction and then for each nested transaction that will run.
+    condition_results: Vec<bool>,
+    /// The bytes that the selected operations add to the store.
+    added_bytes: usize,
+    /// The bytes that the selected operations read.
+    read_bytes: usize,
 }
 
 impl TxnRequest {
-    /// Whether no branch can change the store, and all ranges in it are of this kind.
-    pub(crate) fn only_reads(&self, is_of_kind: fn(&RangeRequest) -> bool) -> bool {
+    /// Whether both branches contain only range reads, all of which satisfy `predicate`.
+    pub(crate) fn only_reads(&self, predicate: fn(&RangeRequest) -> bool) -> bool {
         self.success.iter().chain(&self.failure).all(|operation| match &operation.request {
-            Some(Operation::Range(range)) => is_of_kind(range),
-            Some(Operation::Txn(inner)) => inner.only_reads(is_of_kind),
+            Some(Operation::Range(range)) => predicate(range),
+            Some(Operation::Txn(nested)) => nested.only_reads(predicate),
             _ => false,
         })
     }
@@ -41,11 +43,16 @@ impl TxnRequest {
         branch.iter().filter_map(|operation| operation.request.as_ref())
     }
 
-    /// Calls `run` for each chosen operation. `path` has the result of the conditions of each transaction.
-    fn walk(&self, path: &mut dyn Iterator<Item = bool>, run: &mut dyn FnMut(&Operation) -> Outcome) -> TxnResponse {
-        let succeeded = path.next().unwrap_or_default();
+    /// Calls `run` for each selected operation and collects the responses. `condition_results` selects the branch of
+    /// this transaction and of each nested one.
+    fn run_branch(
+        &self,
+        condition_results: &mut dyn Iterator<Item = bool>,
+        run: &mut dyn FnMut(&Operation) -> Outcome,
+    ) -> TxnResponse {
+        let succeeded = condition_results.next().unwrap_or_default();
         let outcomes = self.branch(succeeded).map(|operation| match operation {
-            Operation::Txn(inner) => Outcome::Txn(inner.walk(path, run)),
+            Operation::Txn(nested) => Outcome::Txn(nested.run_branch(condition_results, run)),
             other => run(other),
         });
         let responses = outcomes.map(|outcome| ResponseOp { response: Some(outcome) }).collect();
@@ -54,21 +61,25 @@ impl TxnRequest {
 }
 
 impl Store {
-    pub(crate) fn txn(&mut self, txn: &TxnRequest, is_answered: bool) -> Result<TxnResponse, Error> {
-        let (Plan { path, added, .. }, next) = (self.plan(txn, Plan::default())?, self.revision + 1);
-        self.check_room(added)?;
-        let response = txn.walk(&mut path.into_iter(), &mut |operation| match operation {
-            Operation::Put(put) => Outcome::Put(self.put(put.clone(), next)),
-            Operation::Delete(delete) => Outcome::Delete(self.delete(delete, next, is_answered)),
-            _ if is_answered => self.read_operation(operation),
+    /// Executes a transaction that may write.
+    pub(crate) fn txn(&mut self, txn: &TxnRequest, needs_response: bool) -> Result<TxnResponse, Error> {
+        let plan = self.plan(txn, Plan::default())?;
+        self.check_space(plan.added_bytes)?;
+
+        let next_revision = self.revision + 1;
+        let response = txn.run_branch(&mut plan.condition_results.into_iter(), &mut |operation| match operation {
+            Operation::Put(put) => Outcome::Put(self.put(put.clone(), next_revision)),
+            Operation::Delete(delete) => Outcome::Delete(self.delete(delete, next_revision, needs_response)),
+            _ if needs_response => self.read_operation(operation),
             _ => Outcome::Range(RangeResponse::default()),
         });
         Ok(TxnResponse { header: self.header(), ..response })
     }
 
+    /// Executes a read-only transaction.
     pub(crate) fn read_txn(&self, txn: &TxnRequest) -> Result<TxnResponse, Error> {
-        let Plan { path, .. } = self.plan(txn, Plan::default())?;
-        let response = txn.walk(&mut path.into_iter(), &mut |operation| self.read_operation(operation));
+        let mut condition_results = self.plan(txn, Plan::default())?.condition_results.into_iter();
+        let response = txn.run_branch(&mut condition_results, &mut |operation| self.read_operation(operation));
         Ok(TxnResponse { header: self.header(), ..response })
     }
 
@@ -77,29 +88,32 @@ impl Store {
         Outcome::Range(self.range(range).expect("the plan has checked the revision"))
     }
 
-    /// Evaluates the conditions, and checks the chosen operations.
+    /// Evaluates the conditions and checks the selected operations, adding the results to `plan`.
     fn plan(&self, txn: &TxnRequest, mut plan: Plan) -> Result<Plan, Error> {
-        let succeeded = txn.compare.iter().all(|condition| self.holds(condition));
-        plan.path.push(succeeded);
+        let succeeded = txn.compare.iter().all(|condition| self.condition_holds(condition));
+        plan.condition_results.push(succeeded);
+
         for operation in txn.branch(succeeded) {
             match operation {
-                // The range may also contain the earlier puts of this transaction.
-                Operation::Range(range) => plan.read += self.bytes_of(range)? + plan.added,
-                Operation::Put(put) => plan.added += self.check_put(put)?,
+                // The range may also include the keys that this transaction has already put.
+                Operation::Range(range) => plan.read_bytes += self.estimate_range_bytes(range)? + plan.added_bytes,
+                Operation::Put(put) => plan.added_bytes += self.check_put(put)?,
                 Operation::Delete(_) => {}
-                Operation::Txn(inner) => plan = self.plan(inner, plan)?,
+                Operation::Txn(nested) => plan = self.plan(nested, plan)?,
             }
-            // The node must have memory for the answer.
-            if 2 * MAX_STORE < plan.read {
+            // The response must fit in the node's memory.
+            if plan.read_bytes > 2 * MAX_STORE {
                 return Err(Error::TooLarge);
             }
         }
         Ok(plan)
     }
 
-    /// A missing key has the version, the revisions and the lease 0. It has no value, so no condition about its value
-    /// holds.
-    fn holds(&self, condition: &Compare) -> bool {
+    /// Whether a condition holds for every key in its range.
+    ///
+    /// A missing key counts as having 0 for its version, revisions and lease. It has no value, so every condition on
+    /// its value is false.
+    fn condition_holds(&self, condition: &Compare) -> bool {
         let mut keys = self.history.range(&condition.key, &condition.range_end).peekable();
         match keys.peek() {
             Some(_) => keys.all(|kv| condition.holds_for(kv)),
@@ -118,6 +132,7 @@ impl Compare {
             compare::LEASE => kv.lease.cmp(&self.lease),
             _ => return false,
         };
+
         matches!(
             (self.result, order),
             (compare::EQUAL, Ordering::Equal)

@@ -1,10 +1,11 @@
-//! The watches of one node. They send each change of their keys once, and in the order of the revisions.
+//! A node's watches. Each watch delivers every change to its keys exactly once, in revision order.
 //!
-//! A watch has no queue of events. It is *idle* if it has sent all its events, and otherwise it has a *cursor*: the
-//! first change that it has not sent. When its client is ready for more, it reads the history from there. So a slow
-//! client costs no memory, and a client that continues at another node only names its cursor.
+//! A watch doesn't queue events. As in etcd, it is *synced* if it has sent all its events. Otherwise it is *unsynced*
+//! and has a *cursor*, which points to the first change that it hasn't sent. When the client is ready for more events,
+//! the watch reads the history from its cursor. A slow client therefore costs no memory, and a client that resumes on
+//! another node only has to supply its cursor.
 //!
-//! The streams take turns. The more of them wait, the shorter is each turn.
+//! The streams take turns. The more streams are waiting, the shorter each turn is.
 
 use alloc::{
     collections::{BTreeMap, VecDeque},
@@ -16,225 +17,269 @@ use core::time::Duration;
 use prost::bytes::Bytes;
 
 use self::{
-    idle::{Idle, Listed},
-    stream::{ALL, Stream, compacted, response},
+    stream::{NO_WATCH_ID, WatchStream, compacted_response, empty_response},
+    synced::{SyncedWatch, SyncedWatches},
 };
 use crate::{
     Error, Events, Store, TICK,
     api::{Watch, WatchCreateRequest, WatchResponse, contains, event},
-    cost::ROUND,
-    history::OVERHEAD,
+    cost::ROUND_BUDGET,
+    history::OVERHEAD_BYTES,
 };
 
-mod idle;
 mod stream;
+mod synced;
 
-/// Numbers about the watches of a node.
+/// Statistics about a node's watches.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct WatchCounts {
-    /// The open streams.
+    /// The number of open streams.
     pub streams: usize,
-    /// The watches in all streams.
+    /// The number of watches across all streams.
     pub watches: usize,
-    /// The watches that may have events to send.
+    /// The number of unsynced watches, which may have events to send.
     pub behind: usize,
-    /// The events that the node has sent since its start.
+    /// The number of events that the node has sent since it started.
     pub events: u64,
 }
 
-/// The streams of all clients.
+/// The watch streams of all this node's clients.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct Watches {
-    streams: BTreeMap<u64, Stream>,
-    idle: Idle,
-    /// The idle watches have sent all events up to this revision.
-    seen: i64,
-    /// The streams that have a waiting request, and may have something to send.
-    ready: VecDeque<u64>,
-    /// The number of watches, their size, and the events that they have sent.
-    count: usize,
-    bytes: usize,
-    events: u64,
-    /// The size of the watches of each [`connection`] that has any.
-    shares: BTreeMap<u64, usize>,
+    streams: BTreeMap<u64, WatchStream>,
+    synced: SyncedWatches,
+    /// The synced watches have sent all their events up to this revision.
+    synced_revision: i64,
+    /// The IDs of the streams that are waiting for their turn. Each has a pending poll and may have something to send.
+    ready_streams: VecDeque<u64>,
+    watch_count: usize,
+    /// The total size of all watches.
+    watch_bytes: usize,
+    events_sent: u64,
+    /// The total size of the watches on each [connection](connection_id) that has any.
+    bytes_by_connection: BTreeMap<u64, usize>,
 }
 
 impl Watches {
-    /// Handles a request in a stream.
-    pub(crate) fn request(&mut self, number: u64, request: Option<Watch>, store: &Store) {
-        let stream = self.streams.entry(number).or_default();
-        line_up(&mut self.ready, number, stream);
+    /// Handles a request on a stream, opening the stream if necessary.
+    pub(crate) fn on_request(&mut self, stream_id: u64, request: Option<Watch>, store: &Store) {
+        let stream = self.streams.entry(stream_id).or_default();
+        schedule(&mut self.ready_streams, stream_id, stream);
+
         match request {
-            Some(Watch::Create(request)) => self.create(number, request, store),
+            Some(Watch::Create(request)) => self.create(stream_id, request, store),
             Some(Watch::Cancel(watch)) if stream.watches.contains_key(&watch.id) => {
-                stream.notices.push(WatchResponse { canceled: true, ..response(watch.id, store) });
-                self.remove(number, watch.id);
+                stream.control_responses.push(WatchResponse { canceled: true, ..empty_response(watch.id, store) });
+                self.remove(stream_id, watch.id);
             }
-            // A stream without watches gets no answer, as in etcd.
-            Some(Watch::Progress(_)) => stream.wants_progress = !stream.watches.is_empty(),
+            // As in etcd, a stream without watches gets no response.
+            Some(Watch::Progress(_)) => stream.is_progress_requested = !stream.watches.is_empty(),
             Some(Watch::Cancel(_)) | None => {}
         }
     }
 
-    /// Lets a request wait for the next responses of a stream. Returns the token of a request that gets none: an
-    /// earlier one, or this one if the stream is not open.
-    pub(crate) fn poll(&mut self, number: u64, token: u64, needs_leader: bool) -> Option<u64> {
-        let Some(stream) = self.streams.get_mut(&number) else { return Some(token) };
-        let earlier = stream.poll.replace((token, needs_leader));
-        line_up(&mut self.ready, number, stream);
-        earlier.map(|(token, _)| token)
+    /// Registers a poll for a stream's next responses. Returns the token of a poll to reject: the one that this
+    /// replaces, or this one if the stream isn't open.
+    pub(crate) fn poll(&mut self, stream_id: u64, token: u64, needs_leader: bool) -> Option<u64> {
+        let Some(stream) = self.streams.get_mut(&stream_id) else { return Some(token) };
+        let replaced_poll = stream.pending_poll.replace((token, needs_leader));
+        schedule(&mut self.ready_streams, stream_id, stream);
+        replaced_poll.map(|(token, _)| token)
     }
 
-    /// Ends a stream. Returns the token of its waiting request.
-    pub(crate) fn close(&mut self, number: u64) -> Option<u64> {
-        let ids: Vec<_> = self.streams.get(&number)?.watches.keys().copied().collect();
-        ids.into_iter().for_each(|id| self.remove(number, id));
-        self.streams.remove(&number)?.poll.map(|(token, _)| token)
+    /// Closes a stream and removes its watches. Returns the token of its pending poll, if any.
+    pub(crate) fn close(&mut self, stream_id: u64) -> Option<u64> {
+        let watch_ids: Vec<_> = self.streams.get(&stream_id)?.watches.keys().copied().collect();
+        for watch_id in watch_ids {
+            self.remove(stream_id, watch_id);
+        }
+        self.streams.remove(&stream_id)?.pending_poll.map(|(token, _)| token)
     }
 
-    /// Takes the tokens of the waiting requests that need a leader.
-    pub(crate) fn without_leader(&mut self) -> impl Iterator<Item = u64> {
-        self.streams.values_mut().filter_map(|stream| Some(stream.poll.take_if(|(_, needs_leader)| *needs_leader)?.0))
+    /// Removes the pending polls that require a leader, and returns their tokens.
+    pub(crate) fn take_polls_needing_leader(&mut self) -> impl Iterator<Item = u64> {
+        self.streams.values_mut().filter_map(|stream| {
+            let (token, _) = stream.pending_poll.take_if(|(_, needs_leader)| *needs_leader)?;
+            Some(token)
+        })
     }
 
-    /// Gives a cursor to each idle watch that has new events.
-    pub(crate) fn follow(&mut self, store: &Store) {
-        let first = core::mem::replace(&mut self.seen, store.revision()) + 1;
-        let (Self { streams, idle, ready, .. }, mut work) = (self, 0);
-        if store.revision() < first || idle.len() == 0 {
+    /// Finds the synced watches that have new events in the store, and makes them unsynced.
+    pub(crate) fn wake_watches(&mut self, store: &Store) {
+        let first_revision = core::mem::replace(&mut self.synced_revision, store.revision()) + 1;
+        let Self { streams, synced, ready_streams, .. } = self;
+        if store.revision() < first_revision || synced.len() == 0 {
             return;
         }
-        let mut wake = |watch: Listed, revision| {
-            let Some(stream) = streams.get_mut(&watch.stream) else { return };
-            stream.wake(watch.id, revision);
-            line_up(ready, watch.stream, stream);
+
+        let mut wake = |watch: SyncedWatch, revision| {
+            let Some(stream) = streams.get_mut(&watch.stream_id) else { return };
+            stream.wake(watch.watch_id, revision);
+            schedule(ready_streams, watch.stream_id, stream);
         };
-        if first < store.history.freed {
-            return idle.take_all().for_each(|watch| wake(watch, first));
-        }
-        for change in store.changes(first) {
-            // After a snapshot or a long deletion, there are too many changes. Each watch then searches in its own
-            // turn.
-            if 8 * ROUND < work {
-                return idle.take_all().for_each(|watch| wake(watch, change.mod_revision));
+
+        // If some of the new changes have already been freed, any watch may have missed events.
+        if first_revision < store.history.freed_below {
+            for watch in synced.take_all() {
+                wake(watch, first_revision);
             }
-            work += idle.take(&change.key, |watch| wake(watch, change.mod_revision));
+            return;
+        }
+
+        let mut work = 0;
+        for change in store.changes(first_revision) {
+            // After a snapshot or a large deletion, there are too many changes to go through here. Wake all the
+            // watches instead, so that each searches for its events in its own turn.
+            if work > 8 * ROUND_BUDGET {
+                for watch in synced.take_all() {
+                    wake(watch, change.mod_revision);
+                }
+                return;
+            }
+            work += synced.take_matching(&change.key, |watch| wake(watch, change.mod_revision));
         }
     }
 
-    /// Answers waiting requests for one [`ROUND`], and returns the work. The caller has [followed](Self::follow) the
-    /// store.
-    pub(crate) fn round(&mut self, store: &Store, mut answer: impl FnMut(u64, Events)) -> usize {
-        let (mut work, share) = (0, (ROUND / self.ready.len().max(1)).max(SHORTEST_TURN));
-        while work < ROUND
-            && let Some(number) = self.ready.pop_front()
+    /// Responds to pending polls until [`ROUND_BUDGET`] is used up, and returns the work done. Call
+    /// [`wake_watches`](Self::wake_watches) first.
+    pub(crate) fn run_round(&mut self, store: &Store, mut respond: impl FnMut(u64, Events)) -> usize {
+        let turn_budget = (ROUND_BUDGET / self.ready_streams.len().max(1)).max(MIN_TURN_BUDGET);
+        let mut work = 0;
+
+        while work < ROUND_BUDGET
+            && let Some(stream_id) = self.ready_streams.pop_front()
         {
-            let Some(stream) = self.streams.get_mut(&number) else { continue };
-            stream.is_ready = false;
-            let Some((token, _)) = stream.poll else { continue };
-            let (responses, spent) = stream.responses(store, share, |watch| self.idle.insert(number, watch));
-            work += spent;
+            let Some(stream) = self.streams.get_mut(&stream_id) else { continue };
+            stream.is_scheduled = false;
+            let Some((token, _)) = stream.pending_poll else { continue };
+
+            let (responses, turn_work) =
+                stream.take_responses(store, turn_budget, |watch| self.synced.insert(stream_id, watch));
+            work += turn_work;
             if responses.is_empty() {
-                if stream.is_behind() {
-                    line_up(&mut self.ready, number, stream);
+                if stream.has_unsynced_watches() {
+                    schedule(&mut self.ready_streams, stream_id, stream);
                 }
                 continue;
             }
-            (stream.poll, work) = (None, work + ANSWER + responses.len() * OVERHEAD);
-            self.events += responses.iter().map(|response| response.events.len() as u64).sum::<u64>();
-            let compacted = responses.iter().filter(|response| response.compact_revision != 0);
-            compacted.for_each(|response| self.remove(number, response.watch_id));
-            answer(token, Events { responses });
+
+            stream.pending_poll = None;
+            work += POLL_COST + responses.len() * OVERHEAD_BYTES;
+            self.events_sent += responses.iter().map(|response| response.events.len() as u64).sum::<u64>();
+            // A watch whose events have been compacted is cancelled.
+            for response in responses.iter().filter(|response| response.compact_revision != 0) {
+                self.remove(stream_id, response.watch_id);
+            }
+            respond(token, Events { responses });
         }
         work
     }
 
-    /// Each stream counts the time between its reports of progress from its own beginning, as in etcd.
-    pub(crate) fn tick(&mut self, between_reports: Duration) {
-        let ticks = between_reports.as_nanos().div_ceil(TICK.as_nanos());
-        for (number, stream) in &mut self.streams {
-            stream.ticks += 1;
-            if ticks <= stream.ticks.into() {
-                (stream.ticks, stream.owes_reports) = (0, true);
-                line_up(&mut self.ready, *number, stream);
+    /// Advances the timers for periodic progress notifications. As in etcd, each stream counts the interval from when
+    /// it was opened.
+    pub(crate) fn tick(&mut self, progress_interval: Duration) {
+        let interval_ticks = progress_interval.as_nanos().div_ceil(TICK.as_nanos());
+        for (stream_id, stream) in &mut self.streams {
+            stream.progress_ticks += 1;
+            if u128::from(stream.progress_ticks) >= interval_ticks {
+                stream.progress_ticks = 0;
+                stream.is_periodic_progress_due = true;
+                schedule(&mut self.ready_streams, *stream_id, stream);
             }
         }
     }
 
     pub(crate) fn counts(&self) -> WatchCounts {
-        let (streams, watches) = (self.streams.len(), self.count);
-        WatchCounts { streams, watches, behind: watches - self.idle.len(), events: self.events }
+        let streams = self.streams.len();
+        let watches = self.watch_count;
+        WatchCounts { streams, watches, behind: watches - self.synced.len(), events: self.events_sent }
     }
 
-    fn create(&mut self, number: u64, mut request: WatchCreateRequest, store: &Store) {
-        request.key = if request.key.is_empty() { Bytes::from_static(&[0]) } else { request.key };
-        let has_room = self.has_room(number, size(&request));
-        let stream = self.streams.entry(number).or_default();
-        let id = match request.watch_id {
-            0 => (stream.next_id..).find(|id| !stream.watches.contains_key(id)).unwrap_or_default(),
-            chosen => chosen,
+    /// Creates a watch, or queues a response that explains why it was cancelled.
+    fn create(&mut self, stream_id: u64, mut request: WatchCreateRequest, store: &Store) {
+        if request.key.is_empty() {
+            request.key = Bytes::from_static(&[0]);
+        }
+        let has_capacity = self.has_capacity(stream_id, watch_size(&request));
+        let stream = self.streams.entry(stream_id).or_default();
+        let watch_id = match request.watch_id {
+            0 => (stream.next_watch_id..).find(|id| !stream.watches.contains_key(id)).unwrap_or_default(),
+            requested_id => requested_id,
         };
-        let problem = if !contains(&request.key, &request.range_end, &request.key) {
+
+        let rejection_reason = if !contains(&request.key, &request.range_end, &request.key) {
             Some("mvcc: watcher range is empty".into())
-        } else if !has_room {
+        } else if !has_capacity {
             Some(Error::TooManyRequests.to_string())
         } else {
-            stream.watches.contains_key(&id).then(|| "mvcc: duplicate watch ID provided on the WatchStream".into())
+            stream
+                .watches
+                .contains_key(&watch_id)
+                .then(|| "mvcc: duplicate watch ID provided on the WatchStream".into())
         };
-        if let Some(cancel_reason) = problem {
-            let failed = WatchResponse { created: true, canceled: true, ..response(ALL, store) };
-            return stream.notices.push(WatchResponse { cancel_reason, ..failed });
+        if let Some(cancel_reason) = rejection_reason {
+            let rejection = WatchResponse { created: true, canceled: true, ..empty_response(NO_WATCH_ID, store) };
+            return stream.control_responses.push(WatchResponse { cancel_reason, ..rejection });
         }
-        stream.next_id = if request.watch_id == 0 { id + 1 } else { stream.next_id };
-        stream.notices.push(WatchResponse { created: true, ..response(id, store) });
-        let start = if request.start_revision <= 0 { store.revision() + 1 } else { request.start_revision };
-        if start < store.compacted() {
-            return stream.notices.push(compacted(id, store));
+
+        if request.watch_id == 0 {
+            stream.next_watch_id = watch_id + 1;
         }
-        (self.count, self.bytes) = (self.count + 1, self.bytes + size(&request));
-        *self.shares.entry(connection(number)).or_default() += size(&request);
+        stream.control_responses.push(WatchResponse { created: true, ..empty_response(watch_id, store) });
+        let start_revision = if request.start_revision <= 0 { store.revision() + 1 } else { request.start_revision };
+        if start_revision < store.compacted() {
+            return stream.control_responses.push(compacted_response(watch_id, store));
+        }
+
+        self.watch_count += 1;
+        self.watch_bytes += watch_size(&request);
+        *self.bytes_by_connection.entry(connection_id(stream_id)).or_default() += watch_size(&request);
         let filters = [event::PUT, event::DELETE].into_iter().filter(|kind| request.filters.contains(kind)).collect();
-        stream.add(WatchCreateRequest { watch_id: id, start_revision: start, filters, ..request });
+        stream.add(WatchCreateRequest { watch_id, start_revision, filters, ..request });
     }
 
-    /// A connection may fill seven eighths of the room that the other connections leave.
-    fn has_room(&self, number: u64, bytes: usize) -> bool {
-        let own = self.shares.get(&connection(number)).copied().unwrap_or_default();
-        let room = MAX_BYTES - (self.bytes - own);
-        own + bytes <= room - room / 8
+    /// Whether a stream may add a watch of this size. A connection may use seven eighths of the capacity that the other
+    /// connections leave free.
+    fn has_capacity(&self, stream_id: u64, bytes: usize) -> bool {
+        let connection_bytes = self.bytes_by_connection.get(&connection_id(stream_id)).copied().unwrap_or_default();
+        let available_bytes = MAX_WATCH_BYTES - (self.watch_bytes - connection_bytes);
+        connection_bytes + bytes <= available_bytes - available_bytes / 8
     }
 
-    fn remove(&mut self, number: u64, id: i64) {
-        let Some(request) = self.streams.get_mut(&number).and_then(|stream| stream.remove(id)) else { return };
-        (self.count, self.bytes) = (self.count - 1, self.bytes - size(&request));
-        match self.shares.get_mut(&connection(number)) {
-            Some(share) if size(&request) < *share => *share -= size(&request),
-            _ => drop(self.shares.remove(&connection(number))),
+    fn remove(&mut self, stream_id: u64, watch_id: i64) {
+        let Some(request) = self.streams.get_mut(&stream_id).and_then(|stream| stream.remove(watch_id)) else { return };
+
+        self.watch_count -= 1;
+        self.watch_bytes -= watch_size(&request);
+        match self.bytes_by_connection.get_mut(&connection_id(stream_id)) {
+            Some(bytes) if *bytes > watch_size(&request) => *bytes -= watch_size(&request),
+            _ => drop(self.bytes_by_connection.remove(&connection_id(stream_id))),
         }
-        self.idle.remove(number, &request);
+        self.synced.remove(stream_id, &request);
     }
 }
 
-/// Lets a stream wait for its turn, if its client is ready for responses.
-fn line_up(ready: &mut VecDeque<u64>, number: u64, stream: &mut Stream) {
-    if stream.poll.is_some() && !core::mem::replace(&mut stream.is_ready, true) {
-        ready.push_back(number);
+/// Queues a stream for its turn, if it has a pending poll and isn't already queued.
+fn schedule(ready_streams: &mut VecDeque<u64>, stream_id: u64, stream: &mut WatchStream) {
+    if stream.pending_poll.is_some() && !stream.is_scheduled {
+        stream.is_scheduled = true;
+        ready_streams.push_back(stream_id);
     }
 }
 
-/// The connection of the stream with this number: see [`crate::Stream`].
-const fn connection(number: u64) -> u64 {
-    number >> 32
+/// Returns the connection that a stream belongs to. See [crate::Stream].
+const fn connection_id(stream_id: u64) -> u64 {
+    stream_id >> 32
 }
 
-const fn size(request: &WatchCreateRequest) -> usize {
-    request.key.len() + request.range_end.len() + OVERHEAD
+const fn watch_size(request: &WatchCreateRequest) -> usize {
+    request.key.len() + request.range_end.len() + OVERHEAD_BYTES
 }
 
-/// The maximum size of all watches of a node. One change can wake all of them in one step.
-const MAX_BYTES: usize = 32 << 20;
-/// The work that a stream may do in its turn, however many others wait.
-const SHORTEST_TURN: usize = 32 << 10;
-/// The work of passing an answer to its client, and of taking the next request.
-const ANSWER: usize = 4 << 10;
+/// The maximum total size of a node's watches. It is limited because one change can wake all of them in a single step.
+const MAX_WATCH_BYTES: usize = 32 << 20;
+/// The work that a stream may do in its turn, no matter how many other streams are waiting.
+const MIN_TURN_BUDGET: usize = 32 << 10;
+/// The cost of passing a response to its client and receiving the next poll.
+const POLL_COST: usize = 4 << 10;

@@ -1,8 +1,8 @@
-//! Long work for clients waits for its turn, because a node does not vote while it works.
+//! Makes expensive client work take turns, because a node can't vote while it is busy.
 //!
-//! After each batch of events, the watches get one [`ROUND`] of work, and so do the long reads and the long writes. If
-//! they have used it, they rest for about as long as they have worked. Meanwhile the node handles only messages and
-//! short calls.
+//! After each batch of events, a member runs one *round*, in which the watches, the expensive reads and the expensive
+//! writes each get a budget based on [`ROUND_BUDGET`]. If the round uses up the budget, a *cooldown* follows that lasts
+//! about as long as the work did. During the cooldown, the node handles only messages and cheap calls.
 
 use alloc::collections::{BTreeSet, VecDeque};
 use core::time::Duration;
@@ -12,153 +12,185 @@ use paxos_messages::Bytes;
 use paxos_process::EffectsOf;
 use prost::Message as _;
 
-use super::{Hosted, Member, answer};
+use super::{Hosted, Member, respond};
 use crate::{
     Answer, Call, Error, Request,
-    cost::{Cost, ROUND},
-    range::PAGE,
-    relay::REQUEST_TICKS,
+    cost::{Cost, ROUND_BUDGET},
+    range::MAX_PAGE_BYTES,
+    relay::REQUEST_TIMEOUT_TICKS,
 };
 
+/// The expensive calls that are waiting for their turn.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(super) struct Backlog {
-    /// Each read has its token and ID, and the arguments of [`Member::read`]. It may see any later state of the store.
+    /// Each read as `(token, request ID, call, lease TTL)`. A deferred read may see any later state of the store.
     reads: VecDeque<(u64, u64, Call, i64)>,
-    writes: VecDeque<Write>,
-    /// The size of all these calls.
+    writes: VecDeque<QueuedWrite>,
+    /// The total size of all queued calls.
     bytes: usize,
-    /// The IDs of the long writes on their way. The next ones wait for them, so that no batch of the log has many.
-    pub(super) sent: BTreeSet<u64>,
-    /// How often the timer [`REST`] must fire before the next round.
-    rests: usize,
+    /// The IDs of the expensive writes in flight. Further ones wait until these have finished, so that no batch in the
+    /// log contains many of them.
+    pub(super) in_flight_writes: BTreeSet<u64>,
+    /// How many more times the [`COOLDOWN_INTERVAL`] timer must fire before the next round.
+    cooldowns_left: usize,
 }
 
-/// The arguments of [`Member::relay_call`], and the ticks for which they have waited.
+/// A queued write: the arguments for [`Member::relay_call`] and how long it has been waiting.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-struct Write {
+struct QueuedWrite {
     token: u64,
     request: Request,
     bytes: Bytes,
     call: Call,
-    age: u8,
+    age_ticks: u8,
 }
 
 impl<S: Hosted> Member<S> {
-    /// Returns the answer to a short read. A long one waits.
-    pub(super) fn read_soon(&mut self, token: u64, id: u64, call: Call, seconds: i64) -> Option<Answer> {
-        if let Some((answer, _)) = self.read_within(&call, seconds, Cost::SHORT) {
-            return Some(answer);
+    /// Serves a cheap read immediately. An expensive read is queued instead, which returns `None` unless the backlog is
+    /// full.
+    pub(super) fn read_or_defer(&mut self, token: u64, id: u64, call: Call, ttl: i64) -> Option<Answer> {
+        if let Some((result, _)) = self.read_within_limit(&call, ttl, Cost::CHEAP) {
+            return Some(result);
         }
-        let room = self.backlog.reserve(call.encoded_len());
-        room.map(|()| self.backlog.reads.push_back((token, id, call, seconds))).err().map(Err)
+
+        if let Err(error) = self.backlog.reserve(call.encoded_len()) {
+            return Some(Err(error));
+        }
+        self.backlog.reads.push_back((token, id, call, ttl));
+        None
     }
 
-    /// Relays a call at once, unless it is a long write.
-    pub(super) fn relay_soon(&mut self, token: u64, request: Request, bytes: Bytes, call: Call) -> Result<(), Error> {
-        if call.is_read() || self.store().cost(&call, Cost::SHORT).is_some() {
+    /// Relays a call immediately, unless it is an expensive write, which is queued instead.
+    pub(super) fn relay_or_defer(
+        &mut self,
+        token: u64,
+        request: Request,
+        bytes: Bytes,
+        call: Call,
+    ) -> Result<(), Error> {
+        if call.is_read() || self.store().cost(&call, Cost::CHEAP).is_some() {
             return self.relay_call(token, &request, bytes, call);
         }
         self.backlog.reserve(bytes.len())?;
-        self.backlog.writes.push_back(Write { token, request, bytes, call, age: 0 });
+        self.backlog.writes.push_back(QueuedWrite { token, request, bytes, call, age_ticks: 0 });
         Ok(())
     }
 
-    /// Relays the next long writes, and returns the work that they will need.
-    pub(super) fn relay_long_writes(&mut self, out: &mut EffectsOf<Self>) -> usize {
-        let (mut work, is_due) = (0, self.backlog.rests == 0 && self.backlog.sent.is_empty());
-        while is_due
-            && work < 4 * ROUND // they share a sync of the disk
-            && let Some(Write { token, request, bytes, call, .. }) = self.backlog.writes.pop_front()
+    /// Relays the next expensive writes, and returns the work that applying them will take.
+    pub(super) fn relay_expensive_writes(&mut self, out: &mut EffectsOf<Self>) -> usize {
+        let mut work = 0;
+        let may_relay = self.backlog.cooldowns_left == 0 && self.backlog.in_flight_writes.is_empty();
+
+        while may_relay
+            && work < 4 * ROUND_BUDGET // these writes share one disk sync
+            && let Some(QueuedWrite { token, request, bytes, call, .. }) = self.backlog.writes.pop_front()
         {
             self.backlog.bytes -= bytes.len();
+
             let cost = self.store().cost(&call, Cost::MAX);
             work += cost.unwrap_or(Cost::MAX).work();
             match cost.ok_or(Error::TooLarge).and_then(|_| self.relay_call(token, &request, bytes, call)) {
-                Ok(()) => drop(self.backlog.sent.insert(request.id)),
+                Ok(()) => drop(self.backlog.in_flight_writes.insert(request.id)),
                 Err(error) => {
-                    self.followed.remove(&request.id);
-                    answer(token, Err(error), out);
+                    self.followed_writes.remove(&request.id);
+                    respond(token, Err(error), out);
                 }
             }
         }
         work
     }
 
-    /// Gives the long reads and the watches their round. `written` is the work for long writes in this step.
-    pub(super) fn round(&mut self, written: usize, out: &mut EffectsOf<Self>) {
-        if self.backlog.rests != 0 {
+    /// Runs one round of expensive reads and watches, unless a cooldown is in progress. `write_work` is the work for
+    /// the expensive writes that were relayed in this step.
+    pub(super) fn run_round(&mut self, write_work: usize, out: &mut EffectsOf<Self>) {
+        if self.backlog.cooldowns_left != 0 {
             return;
         }
+
         let mut work = 0;
-        while work < ROUND
-            && let Some((token, _, call, seconds)) = self.backlog.reads.pop_front()
+        while work < ROUND_BUDGET
+            && let Some((token, _, call, ttl)) = self.backlog.reads.pop_front()
         {
             self.backlog.bytes -= call.encoded_len();
-            let refusal = (Err(Error::TooLarge), Cost::MAX.work());
-            let (result, spent) = self.read_within(&call, seconds, Cost::MAX).unwrap_or(refusal);
-            answer(token, result, out);
-            work += spent;
+            let rejection = (Err(Error::TooLarge), Cost::MAX.work());
+            let (result, read_work) = self.read_within_limit(&call, ttl, Cost::MAX).unwrap_or(rejection);
+            respond(token, result, out);
+            work += read_work;
         }
+
         let store = self.service.machine().state().store();
-        work += written + self.watches.round(store, |token, events| answer(token, Ok(events.encode_to_vec()), out));
-        if ROUND <= work {
-            self.backlog.rests = (work / (2 * ROUND)).clamp(1, MAX_RESTS);
-            out.set_timer(Timer::Own(REST));
+        let watch_work = self.watches.run_round(store, |token, events| respond(token, Ok(events.encode_to_vec()), out));
+        work += write_work + watch_work;
+
+        if work >= ROUND_BUDGET {
+            self.backlog.cooldowns_left = (work / (2 * ROUND_BUDGET)).clamp(1, MAX_COOLDOWN_INTERVALS);
+            out.set_timer(Timer::Own(COOLDOWN_INTERVAL));
         }
     }
 
-    pub(super) fn on_rest(&mut self, out: &mut EffectsOf<Self>) {
-        self.backlog.rests = self.backlog.rests.saturating_sub(1);
-        if self.backlog.rests != 0 {
-            out.set_timer(Timer::Own(REST));
+    pub(super) fn on_cooldown_timeout(&mut self, out: &mut EffectsOf<Self>) {
+        self.backlog.cooldowns_left = self.backlog.cooldowns_left.saturating_sub(1);
+        if self.backlog.cooldowns_left != 0 {
+            out.set_timer(Timer::Own(COOLDOWN_INTERVAL));
         }
     }
 
-    /// At each tick: refuses the long writes that have waited too long.
-    pub(super) fn age_long_writes(&mut self, has_leader: bool, out: &mut EffectsOf<Self>) {
+    /// Ages the queued writes by one tick, and fails those that have timed out or that require a missing leader.
+    pub(super) fn tick_backlog(&mut self, has_leader: bool, out: &mut EffectsOf<Self>) {
         self.backlog.writes.retain_mut(|write| {
-            write.age += 1;
-            let error = match write.age {
+            write.age_ticks += 1;
+            let error = match write.age_ticks {
                 _ if write.request.needs_leader && !has_leader => Error::NoLeader,
-                REQUEST_TICKS => Error::TimedOut,
+                REQUEST_TIMEOUT_TICKS => Error::TimedOut,
                 _ => return true,
             };
+
             self.backlog.bytes -= write.bytes.len();
-            self.followed.remove(&write.request.id);
-            answer(write.token, Err(error), out);
+            self.followed_writes.remove(&write.request.id);
+            respond(write.token, Err(error), out);
             false
         });
     }
 
-    /// Refuses the long call with this ID, if it still waits for its turn.
+    /// Rejects the expensive call with this ID, if it is still queued.
     pub(super) fn withdraw_from_backlog(&mut self, id: u64, out: &mut EffectsOf<Self>) {
         let Backlog { reads, writes, bytes, .. } = &mut self.backlog;
-        let write = writes.iter().position(|write| write.request.id == id).and_then(|at| writes.remove(at));
-        let found = write.map(|write| (write.token, write.bytes.len())).or_else(|| {
-            let (token, _, call, _) = reads.remove(reads.iter().position(|(_, read, ..)| *read == id)?)?;
-            Some((token, call.encoded_len()))
-        });
-        if let Some((token, length)) = found {
-            *bytes -= length;
-            self.followed.remove(&id);
-            answer(token, Err(Error::TooManyRequests), out);
-        }
+        let (token, len) = if let Some(index) = writes.iter().position(|write| write.request.id == id)
+            && let Some(write) = writes.remove(index)
+        {
+            (write.token, write.bytes.len())
+        } else if let Some(index) = reads.iter().position(|(_, read_id, ..)| *read_id == id)
+            && let Some((token, _, call, _)) = reads.remove(index)
+        {
+            (token, call.encoded_len())
+        } else {
+            return;
+        };
+
+        *bytes -= len;
+        self.followed_writes.remove(&id);
+        respond(token, Err(Error::TooManyRequests), out);
     }
 
-    /// The answer to a read and the work for it, unless it exceeds `limit`.
-    fn read_within(&self, call: &Call, seconds: i64, limit: Cost) -> Option<(Answer, usize)> {
+    /// Serves a read and returns its result and the work it took, or `None` if it would exceed `limit`.
+    fn read_within_limit(&self, call: &Call, ttl: i64, limit: Cost) -> Option<(Answer, usize)> {
         let Call::Range(range) = call else {
-            return self.store().cost(call, limit).map(|cost| (self.read(call, seconds), cost.work()));
+            return self.store().cost(call, limit).map(|cost| (self.read(call, ttl), cost.work()));
         };
+
         let mut work = 0;
-        let page = self.store().admit(call).and_then(|()| self.store().page(range, limit.work().min(PAGE), &mut work));
+        let page = self
+            .store()
+            .check_open(call)
+            .and_then(|()| self.store().read_page(range, limit.work().min(MAX_PAGE_BYTES), &mut work));
         (work < limit.work()).then(|| (page.map(|page| page.encode_to_vec()), work))
     }
 }
 
 impl Backlog {
+    /// Accounts for a new call of this size, or fails if the backlog is full.
     fn reserve(&mut self, bytes: usize) -> Result<(), Error> {
-        if MAX_CALLS <= self.reads.len() + self.writes.len() || MAX_BYTES < self.bytes + bytes {
+        if self.reads.len() + self.writes.len() >= MAX_QUEUED_CALLS || self.bytes + bytes > MAX_QUEUED_BYTES {
             return Err(Error::TooManyRequests);
         }
         self.bytes += bytes;
@@ -166,9 +198,11 @@ impl Backlog {
     }
 }
 
-/// The shortest rest, and how many of them follow a round at most.
-pub(super) const REST: Duration = Duration::from_millis(1);
-const MAX_RESTS: usize = 20;
-/// The maximum number of long calls that wait, and their bytes.
-const MAX_CALLS: usize = 1 << 14;
-const MAX_BYTES: usize = 128 << 20;
+/// The unit in which a cooldown is measured, and the shortest cooldown.
+pub(super) const COOLDOWN_INTERVAL: Duration = Duration::from_millis(1);
+/// The longest cooldown after a round.
+const MAX_COOLDOWN_INTERVALS: usize = 20;
+/// The maximum number of expensive calls in the backlog.
+const MAX_QUEUED_CALLS: usize = 1 << 14;
+/// The maximum total size of the calls in the backlog.
+const MAX_QUEUED_BYTES: usize = 128 << 20;

@@ -1,4 +1,4 @@
-//! The calls of this node's clients. A call is decoded here, and is not decoded again on this node.
+//! Receives the calls from this node's clients. Each call is decoded here and is never decoded again on this node.
 
 use alloc::{string::ToString as _, vec::Vec};
 
@@ -7,124 +7,167 @@ use paxos_messages::{Bytes, Slot};
 use paxos_process::{EffectsOf, Event};
 use prost::Message as _;
 
-use super::{Hosted, Member, answer};
+use super::{Hosted, Member, respond};
 use crate::{
     Answer, Call, Error, Request,
     api::{LeaseResponse, LeaseTimeToLiveResponse, StatusResponse},
-    clerk::Decoded,
-    envelope::{Label, Notice, encode, open},
-    halves::{is_half, second_half},
+    clerk::DecodedWrite,
+    envelope::{Label, Notice, encode_response, unwrap_payload},
+    halves::{is_half, second_half_id},
 };
 
 impl<S: Hosted> Member<S> {
+    /// Handles a client's request, which is either a call for this member or a request for the wrapped service.
     pub(super) fn on_client(&mut self, token: u64, ask: Ask, out: &mut EffectsOf<Self>) {
-        match open(ask) {
-            Ok(bytes) => self.call(token, bytes, out).transpose().into_iter().for_each(|it| answer(token, it, out)),
+        match unwrap_payload(ask) {
+            Ok(bytes) => {
+                if let Some(result) = self.on_call(token, bytes, out).transpose() {
+                    respond(token, result, out);
+                }
+            }
+            // The leader must not propose a half or a restore step that an outdated member couldn't read.
             Err(Ask::Execute(Command::Do { operation: Operation::Custom { command }, .. }))
                 if self.service.counters().leads && is_half(command.as_slice()) && !self.outdated().is_empty() =>
             {
                 out.emit(Output::Answer { token, reply: Reply::Failed(Failure::ValueTooLong) });
             }
             Err(Ask::Execute(Command::Do { operation: Operation::Custom { command }, .. }))
-                if self.service.counters().leads && self.store().would_stop(self.outdated(), command.as_slice()) =>
+                if self.service.counters().leads
+                    && self.store().would_stop_outdated_node(self.outdated(), command.as_slice()) =>
             {
                 out.emit(Output::Answer { token, reply: Reply::Failed(Failure::Unreadable) });
             }
             Err(ask) => {
-                if let Ask::Execute(Command::Do { operation: Operation::Custom { command }, .. }) = &ask {
-                    self.service.part_mut().lone.extend(second_half(command.as_slice()).map(|id| (token, id)));
+                if let Ask::Execute(Command::Do { operation: Operation::Custom { command }, .. }) = &ask
+                    && let Some(id) = second_half_id(command.as_slice())
+                {
+                    self.service.part_mut().unmatched_halves.insert(token, id);
                 }
-                self.drive(Event::Request(paxos_kv::Request::client(token, ask)), out);
+                self.step_service(Event::Request(paxos_kv::Request::client(token, ask)), out);
             }
         }
     }
 
-    /// Passes on a reply of the service to one of its own clients. A lone half is no success: see `halves.rs`.
+    /// Forwards the service's reply to a client that used the service directly. A second half that wasn't joined with
+    /// its first half is reported as timed out rather than successful (see `halves.rs`).
     pub(super) fn on_service_reply(&mut self, token: u64, mut reply: Reply, out: &mut EffectsOf<Self>) {
-        if self.service.part_mut().lone.remove(&token).is_some()
+        if self.service.part_mut().unmatched_halves.remove(&token).is_some()
             && let Reply::Done(Outcome::Found(found @ Found::Value(None))) = &mut reply
         {
-            *found = encode(Err(Error::TimedOut));
+            *found = encode_response(Err(Error::TimedOut));
         }
         out.emit(Output::Answer { token, reply });
     }
 
-    /// Handles the request of a client. Returns the answer, unless the request waits.
-    fn call(&mut self, token: u64, mut bytes: Bytes, out: &mut EffectsOf<Self>) -> Result<Option<Vec<u8>>, Error> {
-        let mut request = match Request::checked(bytes.as_slice()) {
+    /// Handles an encoded call. Returns its response, or `None` if the response will be sent later.
+    fn on_call(&mut self, token: u64, mut bytes: Bytes, out: &mut EffectsOf<Self>) -> Result<Option<Vec<u8>>, Error> {
+        let mut request = match Request::decode_and_validate(bytes.as_slice()) {
             Ok(request) => request,
             Err(error) => {
-                if let Some(result) = Notice::decode(bytes.as_slice()).ok().and_then(|it| self.on_notice(&it, out)) {
+                // The bytes aren't a valid call, but they may be a notice or a clock reading from the driver.
+                if let Ok(notice) = Notice::decode(bytes.as_slice())
+                    && let Some(result) = self.on_notice(&notice, out)
+                {
                     return result.map(Some);
                 }
-                let now = Label::decode(bytes.as_slice()).ok().and_then(|label| label.clock).ok_or(error)?;
-                self.with_clerk(|clerk, store| clerk.on_clock(now, store));
+                let now_ms = Label::decode(bytes.as_slice()).ok().and_then(|label| label.clock).ok_or(error)?;
+                self.with_clerk(|clerk, store| clerk.on_clock(now_ms, store));
                 return Ok(Some(Vec::new()));
             }
         };
+
         if request.needs_leader && self.lacks_leader() {
             return Err(Error::NoLeader);
         }
-        // A follower may not know yet that a restore has ended. The store checks a relayed call when it executes it.
-        let follows = self.asked.0.is_some_and(|leader| leader != self.service.replica().id());
-        let decided_here = request.call.as_ref().filter(|call| !follows || matches!(call, Call::Watch(_)));
-        decided_here.map_or(Ok(()), |call| self.store().admit(call))?;
-        let is_plain = request.encoded_len() == bytes.len();
-        let is_followed = !is_plain && Notice::decode(bytes.as_slice()).is_ok_and(|notice| notice.is_followed);
+
+        // A follower may not know yet that a restore has finished, so it checks only watch requests here. The store
+        // checks the other calls when it executes them.
+        let is_follower = self.known_leader.0.is_some_and(|leader| leader != self.service.replica().id());
+        if let Some(call) = &request.call
+            && (!is_follower || matches!(call, Call::Watch(_)))
+        {
+            self.store().check_open(call)?;
+        }
+
+        // Work out which bytes go into the log. A lease grant without an ID gets one that is based on the request ID.
+        let has_canonical_len = request.encoded_len() == bytes.len();
+        let is_followed = !has_canonical_len && Notice::decode(bytes.as_slice()).is_ok_and(|notice| notice.is_followed);
         if let Some(Call::Grant(grant)) = &mut request.call
             && grant.id == 0
         {
             grant.id = (request.id.cast_signed() & i64::MAX).max(1);
             bytes = request.encode_to_vec().into();
-        } else if !is_plain || Label::decode(bytes.as_slice()) != Ok(Label { id: request.id, ..Label::default() }) {
-            // A field that this program skips must not reach the log, where a newer program could read it.
+        } else if !has_canonical_len
+            || Label::decode(bytes.as_slice()) != Ok(Label { id: request.id, ..Label::default() })
+        {
+            // A field that this version ignores must not reach the log, where a newer version might interpret it.
             bytes = request.encode_to_vec().into();
-            // A negative number can be longer now. The other nodes check these bytes when they join the halves.
+            // Re-encoding can make a negative number longer, and other nodes check the length of these bytes when they
+            // join the halves.
             request.check_length(bytes.len())?;
         }
+
+        // Serve the calls that don't need the leader, and relay the rest.
         let store = self.service.machine().state().store();
         let call = match request.call.take().ok_or(Error::Unreadable)? {
             Call::Watch(watch) => {
-                self.watches.request(watch.stream, watch.request.and_then(|request| request.request), store);
+                self.watches.on_request(watch.stream, watch.request.and_then(|request| request.request), store);
                 return Ok(Some(Vec::new()));
             }
             Call::Poll(poll) => {
-                let refused = self.watches.poll(poll.stream, token, request.needs_leader);
-                refused.into_iter().for_each(|token| answer(token, Err(Error::Unreadable), out));
+                if let Some(rejected_token) = self.watches.poll(poll.stream, token, request.needs_leader) {
+                    respond(rejected_token, Err(Error::Unreadable), out);
+                }
                 return Ok(None);
             }
             Call::Close(close) => {
-                self.watches.close(close.stream).into_iter().for_each(|token| answer(token, Ok(Vec::new()), out));
+                if let Some(poll_token) = self.watches.close(close.stream) {
+                    respond(poll_token, Ok(Vec::new()), out);
+                }
                 return Ok(Some(Vec::new()));
             }
             Call::Status(_) => return Ok(Some(self.status().encode_to_vec())),
-            call if call.is_local() => return self.read_soon(token, request.id, call, 0).transpose(),
+            call if call.is_local_read() => return self.read_or_defer(token, request.id, call, 0).transpose(),
             Call::Lead(_) | Call::Expire(_) | Call::Free(_) => return Err(Error::Unreadable),
             call => call,
         };
-        let followed = (is_followed && !call.is_read()).then_some((request.id, None));
-        self.relay_soon(token, request, bytes, call)?;
-        self.followed.extend(followed);
+
+        let id = request.id;
+        let is_followed_write = is_followed && !call.is_read();
+        self.relay_or_defer(token, request, bytes, call)?;
+        if is_followed_write {
+            self.followed_writes.insert(id, None);
+        }
         Ok(None)
     }
 
-    /// Lets a call wait for the leader. `bytes` is the whole request.
+    /// Queues a call for sending to the leader. `bytes` is the whole encoded request.
     pub(super) fn relay_call(&mut self, token: u64, request: &Request, bytes: Bytes, call: Call) -> Result<(), Error> {
-        let is_long = self.settings.longest_write < bytes.len();
+        let is_split = bytes.len() > self.settings.max_unsplit_bytes;
         if call.is_read() {
-            return self.relay.add(token, request, bytes, is_long, Some(call));
+            return self.relay.add(token, request, bytes, is_split, Some(call));
         }
-        if is_long && !self.outdated().is_empty() {
+        if is_split && !self.outdated().is_empty() {
             return Err(Error::TooLarge);
         }
-        self.relay.add(token, request, bytes.clone(), is_long, None)?;
-        self.service.part_mut().decoded.insert(request.id, Decoded { bytes, call, is_wanted: true });
+
+        self.relay.add(token, request, bytes.clone(), is_split, None)?;
+        self.service.part_mut().decoded_writes.insert(request.id, DecodedWrite { bytes, call, needs_response: true });
         Ok(())
     }
 
     fn status(&self) -> StatusResponse {
-        let (status, store, replica) = (self.service.status(), self.store(), self.service.replica());
-        let size = (store.size() as i64).max(1); // clients divide by it
+        let status = self.service.status();
+        let store = self.store();
+        let replica = self.service.replica();
+        let size = (store.size() as i64).max(1); // clients divide by the size
+
+        let mut errors = Vec::new();
+        if status.leader.is_none() {
+            errors.push(Error::NoLeader.to_string());
+        }
+        errors.extend(store.closed_reason().map(Into::into));
+
         StatusResponse {
             header: store.header(),
             version: API_VERSION.into(),
@@ -133,38 +176,39 @@ impl<S: Hosted> Member<S> {
             raft_index: status.chosen.0,
             raft_term: store.leader().round,
             raft_applied_index: status.applied.0,
-            errors: status
-                .leader
-                .is_none()
-                .then(|| Error::NoLeader.to_string())
-                .into_iter()
-                .chain(store.why_closed().map(Into::into))
-                .collect(),
+            errors,
             db_size_in_use: size,
-            is_learner: replica.configuration().is_some_and(|now| now.members.learners.contains(replica.id())),
-            freed: store.history.freed,
+            is_learner: replica.configuration().is_some_and(|config| config.members.learners.contains(replica.id())),
+            freed: store.history.freed_below,
         }
     }
 
-    /// Answers a confirmed read. `seconds` is what the leader has said about a lease.
-    pub(super) fn read(&self, call: &Call, seconds: i64) -> Answer {
-        let (store, header) = (self.store(), self.store().header());
+    /// Serves a read from the local store. For a call about a lease, `ttl` is the TTL in seconds that the leader
+    /// reported.
+    pub(super) fn read(&self, call: &Call, ttl: i64) -> Answer {
+        let store = self.store();
+        let header = self.store().header();
         match call {
-            Call::KeepAlive(lease) => Ok(LeaseResponse { header, id: lease.id, ttl: seconds }.encode_to_vec()),
-            Call::TimeToLive(asked) => {
-                let (id, lease) = (asked.id, store.lease(asked.id).filter(|_| 0 <= seconds));
-                let (ttl, granted_ttl) = lease.map_or((-1, 0), |lease| (seconds, lease.ttl));
-                let keys = store.history.keys_of(id).take_while(|_| asked.keys && lease.is_some()).cloned().collect();
+            Call::KeepAlive(lease) => Ok(LeaseResponse { header, id: lease.id, ttl }.encode_to_vec()),
+            Call::TimeToLive(request) => {
+                let id = request.id;
+                let lease = store.lease(id).filter(|_| ttl >= 0);
+                let (ttl, granted_ttl) = lease.map_or((-1, 0), |lease| (ttl, lease.ttl));
+                let includes_keys = request.keys && lease.is_some();
+                let keys = if includes_keys { store.history.lease_keys(id).cloned().collect() } else { Vec::new() };
                 Ok(LeaseTimeToLiveResponse { header, id, ttl, granted_ttl, keys }.encode_to_vec())
             }
             _ => store.read(call),
         }
     }
 
+    /// Handles the leader's reply to a relayed request.
     pub(super) fn on_reply(&mut self, id: u64, reply: &Reply, applied: Slot, out: &mut EffectsOf<Self>) {
-        self.relay.answered(id, reply, applied).into_iter().for_each(|id| self.finish(id, Err(Error::TimedOut), out));
+        for lost_id in self.relay.on_reply(id, reply, applied) {
+            self.finish_request(lost_id, Err(Error::TimedOut), out);
+        }
     }
 }
 
-/// The version of etcd whose behaviour this service has. Clients decide by it which features they use.
+/// The etcd version whose behaviour this service matches. Clients use it to decide which features are available.
 const API_VERSION: &str = "3.5.13";

@@ -1,7 +1,7 @@
-//! What the leader does for the clients of all nodes: it orders their writes, confirms their reads, and renews their
-//! leases.
+//! The leader's side of the relay. On behalf of every node's clients, the leader orders writes, confirms reads and
+//! renews leases.
 //!
-//! A refusal needs no message, because the asking node repeats its request.
+//! The leader doesn't send a message when it rejects a request, because the relaying node will retry anyway.
 
 use alloc::{collections::BTreeMap, vec::Vec};
 use core::mem::take;
@@ -13,64 +13,71 @@ use prost::Message as _;
 use super::{Hosted, Member, Message};
 use crate::{
     Call, Request,
-    clerk::Decoded,
-    envelope::confirmation,
-    state::{about_lease, checked},
+    clerk::DecodedWrite,
+    envelope::confirmation_request,
+    state::{lease_ttl_reply, validate_command},
 };
 
-/// The relayed requests without an answer.
+/// The relayed requests that the leader is still working on.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub(super) struct Serving {
-    /// Those that the service has, by their tokens.
-    served: BTreeMap<u64, Served>,
-    /// The reads of this step. They are one request to the service, so its limit for reads refuses no renewal.
-    reads: Vec<(NodeId, u64, Read)>,
-    /// The nodes whose writes were applied in this step.
-    untold: NodeSet,
+pub(super) struct LeaderRequests {
+    /// The requests that have been submitted to the service, by token.
+    submissions: BTreeMap<u64, Submission>,
+    /// The reads that arrived in this step, each with its node and request ID. They are submitted as a single request,
+    /// so that the service's limit on reads can't reject a lease renewal.
+    new_reads: Vec<(NodeId, u64, ReadKind)>,
+    /// The nodes whose writes were applied in this step, and which need to learn that the slots are chosen.
+    nodes_to_notify: NodeSet,
 }
 
-/// Each request has its node and its ID.
+/// A request to the service. Each write or read is identified by the node that relayed it and its request ID.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-enum Served {
+enum Submission {
     Write(NodeId, u64),
-    Reads(Vec<(NodeId, u64, Read)>),
+    Reads(Vec<(NodeId, u64, ReadKind)>),
 }
 
-/// What a node wants from a leader that is confirmed. The numbers are the IDs of leases.
+/// What a node wants from the leader once its leadership is confirmed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-enum Read {
+enum ReadKind {
+    /// The slot up to which the node must apply the log before it serves the read.
     Slot,
+    /// A renewal of the lease with this ID.
     Renewal(i64),
+    /// The remaining TTL of the lease with this ID.
     TimeToLive(i64),
 }
 
 impl<S: Hosted> Member<S> {
-    /// Takes a request of this node or another one. It waits for [`serve_together`](Self::serve_together).
-    pub(super) fn on_ask(&mut self, from: NodeId, id: u64, ask: Ask, out: &mut EffectsOf<Self>) {
-        let is_own = from == self.service.replica().id();
+    /// Receives a relayed request from this node or another one. Writes and reads are queued until
+    /// [`submit_batch`](Self::submit_batch).
+    pub(super) fn on_relayed_request(&mut self, from: NodeId, id: u64, ask: Ask, out: &mut EffectsOf<Self>) {
+        let is_local = from == self.service.replica().id();
         match ask {
-            Ask::Transfer(node) => self.drive(Event::Request(paxos_kv::Request::Transfer(node)), out),
-            Ask::Execute(command) if is_own || self.check(id, &command) => {
-                let token = self.serving.add(Served::Write(from, id));
-                self.service
-                    .enqueue(token, &command)
-                    .into_iter()
-                    .for_each(|refusal| self.on_served(token, refusal, out));
+            Ask::Transfer(node) => self.step_service(Event::Request(paxos_kv::Request::Transfer(node)), out),
+            Ask::Execute(command) if is_local || self.validate_remote_command(id, &command) => {
+                let token = self.leader_requests.add(Submission::Write(from, id));
+                if let Some(rejection) = self.service.enqueue(token, &command) {
+                    self.on_submission_reply(token, rejection, out);
+                }
             }
             Ask::Read(Query::Custom { query }) => {
-                let read = match is_own {
-                    true => self.relay.unconfirmed(id).and_then(Read::about_lease),
-                    false => Request::decode(query.as_slice()).ok().and_then(|it| Read::about_lease(&it.call?)),
+                let kind = if is_local {
+                    self.relay.unconfirmed_read(id).and_then(ReadKind::from_lease_call)
+                } else {
+                    Request::decode(query.as_slice()).ok().and_then(|request| ReadKind::from_lease_call(&request.call?))
                 };
-                self.serving.reads.extend(read.map(|read| (from, id, read)));
+                if let Some(kind) = kind {
+                    self.leader_requests.new_reads.push((from, id, kind));
+                }
             }
-            Ask::Read(_) => self.serving.reads.push((from, id, Read::Slot)),
+            Ask::Read(_) => self.leader_requests.new_reads.push((from, id, ReadKind::Slot)),
             _ => {}
         }
     }
 
-    /// Whether the command of another node may be proposed. The clerk then keeps its call.
-    fn check(&mut self, id: u64, command: &Command) -> bool {
+    /// Returns whether another node's command may be proposed. If so, the clerk keeps the decoded call.
+    fn validate_remote_command(&mut self, id: u64, command: &Command) -> bool {
         let bytes = match command {
             Command::Open { .. } => return true,
             Command::Do { session, operation: Operation::Custom { command }, .. } if *session != SessionId::NONE => {
@@ -78,97 +85,115 @@ impl<S: Hosted> Member<S> {
             }
             Command::Do { .. } => return false,
         };
-        let Ok(request) = checked(bytes.as_slice()) else { return false };
+
+        let Ok(request) = validate_command(bytes.as_slice()) else { return false };
         if let Some(call) = request.call {
-            self.service.part_mut().decoded.entry(id).or_insert(Decoded {
+            self.service.part_mut().decoded_writes.entry(id).or_insert(DecodedWrite {
                 bytes: bytes.clone(),
                 call,
-                is_wanted: false,
+                needs_response: false,
             });
         }
         true
     }
 
-    /// Proposes the writes of this step, and begins the confirmation of its reads.
-    pub(super) fn serve_together(&mut self, out: &mut EffectsOf<Self>) {
-        let reads = take(&mut self.serving.reads);
-        let token = (!reads.is_empty()).then(|| self.serving.add(Served::Reads(reads)));
-        if !self.serving.served.is_empty() {
-            let (read, mut inner) = (token.map(|it| paxos_kv::Request::client(it, confirmation(None))), Effects::new());
-            self.service.step_all(read.map(Event::Request), &mut inner);
-            self.pass_on(inner, out);
+    /// Proposes this step's writes and starts confirming leadership for its reads.
+    pub(super) fn submit_batch(&mut self, out: &mut EffectsOf<Self>) {
+        let reads = take(&mut self.leader_requests.new_reads);
+        let read_token = if reads.is_empty() { None } else { Some(self.leader_requests.add(Submission::Reads(reads))) };
+        if !self.leader_requests.submissions.is_empty() {
+            let read_request = read_token.map(|token| paxos_kv::Request::client(token, confirmation_request(None)));
+            let mut service_effects = Effects::new();
+            self.service.step_all(read_request.map(Event::Request), &mut service_effects);
+            self.forward_effects(service_effects, out);
         }
-        // A new proposal also reports the chosen slots, so this comes last.
-        let untold = take(&mut self.serving.untold);
-        self.tell(untold, out);
+
+        // This comes last because a new proposal already announces the chosen slots.
+        let nodes = take(&mut self.leader_requests.nodes_to_notify);
+        self.announce_chosen(nodes, out);
     }
 
-    /// The service has answered the relayed request with this token.
-    pub(super) fn on_served(&mut self, token: u64, reply: Reply, out: &mut EffectsOf<Self>) {
-        match self.serving.served.remove(&token) {
-            Some(Served::Write(node, id)) => {
+    /// Handles the service's reply to the submission with this token.
+    pub(super) fn on_submission_reply(&mut self, token: u64, reply: Reply, out: &mut EffectsOf<Self>) {
+        match self.leader_requests.submissions.remove(&token) {
+            Some(Submission::Write(node, id)) => {
                 if node != self.service.replica().id() {
-                    self.service.part_mut().decoded.remove(&id); // a refused or repeated write was not applied
-                    self.serving.untold.insert(node);
+                    self.service.part_mut().decoded_writes.remove(&id); // a rejected or duplicate write wasn't applied
+                    self.leader_requests.nodes_to_notify.insert(node);
                 }
+                // The relaying node gets a write's outcome from the log, so it needs only the replies about its
+                // session.
                 if matches!(reply, Reply::Done(Outcome::Opened(_) | Outcome::Failed(Failure::SessionExpired))) {
-                    self.reply(node, id, Some(reply), out);
+                    self.send_reply(node, id, Some(reply), out);
                 }
             }
-            Some(Served::Reads(reads)) => {
-                for (node, id, read) in reads {
-                    let reply = self.reply_to(read, &reply);
-                    self.reply(node, id, reply, out);
+            Some(Submission::Reads(reads)) => {
+                for (node, id, kind) in reads {
+                    let reply = self.build_read_reply(kind, &reply);
+                    self.send_reply(node, id, reply, out);
                 }
             }
             None => {}
         }
     }
 
-    /// The reply to a read, from the reply to its confirmation. `None` if the node must ask again.
-    fn reply_to(&mut self, read: Read, confirmation: &Reply) -> Option<Reply> {
-        let ttl = match read {
-            _ if !matches!(confirmation, Reply::Found(_)) => return None,
-            Read::Slot => return Some(confirmation.clone()),
-            _ if self.store().why_closed().is_some() => return None, // the lease may still be loaded
-            Read::Renewal(lease) => self.with_clerk(|clerk, store| clerk.renew(lease, store))?,
-            Read::TimeToLive(lease) => self.service.part().time_to_live(lease)?,
+    /// Builds the reply to a read from the result of the leadership confirmation. Returns `None` if the node must
+    /// retry.
+    fn build_read_reply(&mut self, kind: ReadKind, confirmation: &Reply) -> Option<Reply> {
+        if !matches!(confirmation, Reply::Found(_)) {
+            return None;
+        }
+
+        let ttl = match kind {
+            ReadKind::Slot => return Some(confirmation.clone()),
+            _ if self.store().closed_reason().is_some() => return None, // the restore may yet load the lease
+            ReadKind::Renewal(lease) => self.with_clerk(|clerk, store| clerk.renew(lease, store))?,
+            ReadKind::TimeToLive(lease) => self.service.part().time_to_live(lease)?,
         };
-        Some(about_lease(ttl))
+        Some(lease_ttl_reply(ttl))
     }
 
-    fn reply(&mut self, node: NodeId, id: u64, reply: Option<Reply>, out: &mut EffectsOf<Self>) {
+    /// Announces the chosen slots to `node` and sends it `reply`, if there is one. This node's own replies are handled
+    /// directly.
+    fn send_reply(&mut self, node: NodeId, id: u64, reply: Option<Reply>, out: &mut EffectsOf<Self>) {
         let applied = self.service.machine().applied();
         if node == self.service.replica().id() {
-            return reply.iter().for_each(|reply| self.on_reply(id, reply, applied, out));
+            if let Some(reply) = reply {
+                self.on_reply(id, &reply, applied, out);
+            }
+            return;
         }
-        self.tell(NodeSet::only(node), out);
-        reply.into_iter().for_each(|reply| out.send(NodeSet::only(node), Message::Reply(id, reply, applied)));
+
+        self.announce_chosen(NodeSet::only(node), out);
+        if let Some(reply) = reply {
+            out.send(NodeSet::only(node), Message::Reply(id, reply, applied));
+        }
     }
 
-    /// Tells these nodes which slots are chosen, unless they know. Their clients would otherwise wait for the next
-    /// heartbeat.
-    pub(super) fn tell(&mut self, nodes: NodeSet, out: &mut EffectsOf<Self>) {
+    /// Announces the chosen slots to those of `nodes` that don't know about them yet. Their clients would otherwise
+    /// have to wait for the next heartbeat.
+    pub(super) fn announce_chosen(&mut self, nodes: NodeSet, out: &mut EffectsOf<Self>) {
         let Some(heartbeat) = self.service.replica().early_heartbeat() else { return };
         let applied = self.service.machine().applied();
-        let nodes: NodeSet = nodes.iter().filter(|node| self.told.insert(*node, applied) != Some(applied)).collect();
-        if !nodes.is_empty() {
-            out.send(nodes, Message::News(heartbeat));
+        let recipients: NodeSet =
+            nodes.iter().filter(|node| self.announced_chosen.insert(*node, applied) != Some(applied)).collect();
+        if !recipients.is_empty() {
+            out.send(recipients, Message::News(heartbeat));
         }
     }
 }
 
-impl Serving {
-    /// Returns the token of the request.
-    fn add(&mut self, request: Served) -> u64 {
-        let token = self.served.last_key_value().map_or(RELAYED, |(last, _)| last + 1);
-        self.served.insert(token, request);
+impl LeaderRequests {
+    /// Stores a submission and returns its token.
+    fn add(&mut self, submission: Submission) -> u64 {
+        let token = self.submissions.last_key_value().map_or(FIRST_RELAYED_TOKEN, |(last_token, _)| last_token + 1);
+        self.submissions.insert(token, submission);
         token
     }
 }
 
-impl Read {
-    const fn about_lease(call: &Call) -> Option<Self> {
+impl ReadKind {
+    const fn from_lease_call(call: &Call) -> Option<Self> {
         match call {
             Call::KeepAlive(lease) => Some(Self::Renewal(lease.id)),
             Call::TimeToLive(lease) => Some(Self::TimeToLive(lease.id)),
@@ -177,5 +202,5 @@ impl Read {
     }
 }
 
-/// The tokens of relayed requests begin here, far above those of clients.
-pub(super) const RELAYED: u64 = 1 << 63;
+/// The lowest token for relayed requests, far above any client's token.
+pub(super) const FIRST_RELAYED_TOKEN: u64 = 1 << 63;

@@ -1,11 +1,14 @@
-//! Requests whose callers have gone, or have got no answer in time.
+//! Finishes requests, including those that time out and those that are *withdrawn* because their caller has gone away.
 //!
-//! A withdrawn request is sent to no node any more. If it was never sent, it is never executed. A write that was sent
-//! may still be chosen, but it is never executed after a write that this node takes after its answer: see `relay.rs`. A
-//! vote for it could otherwise be found hours later, so the node makes such a write itself, as a *fence*.
+//! A withdrawn request is no longer sent to any node. If it was never sent, it is never executed.
 //!
-//! A caller that must take back the effect of such a write needs its outcome. So it can ask the node to follow the
-//! write.
+//! A write that was already sent may still be chosen after this node has reported a timeout. It can no longer be
+//! executed, however, once a write that the node received after that timeout has been executed (see `relay.rs`).
+//! Without such a later write, a leader could find a vote for the old one hours afterwards. The node therefore issues a
+//! no-op write of its own, called a *fence*.
+//!
+//! A caller that may have to undo such a write needs to know its outcome. It can ask the node to *follow* the write,
+//! which makes the node keep the response even after the timeout.
 
 use alloc::vec::Vec;
 
@@ -13,57 +16,67 @@ use paxos_kv::Fold;
 use paxos_process::EffectsOf;
 use prost::Message as _;
 
-use super::{Hosted, Member, answer, leader::RELAYED};
+use super::{Hosted, Member, leader::FIRST_RELAYED_TOKEN, respond};
 use crate::{Answer, Call, Error, Request, envelope::Notice};
 
 impl<S: Hosted> Member<S> {
-    /// Returns the answer to a notice without a call, or `None` if it says nothing.
+    /// Handles a notice that came without a call. Returns its response, or `None` if the notice is empty.
     pub(super) fn on_notice(&mut self, notice: &Notice, out: &mut EffectsOf<Self>) -> Option<Answer> {
-        if let Some(id) = notice.collects {
-            self.service.part_mut().decoded.remove(&id);
-            return Some(self.followed.remove(&id).flatten().unwrap_or(Err(Error::TimedOut)));
+        if let Some(id) = notice.late_response_id {
+            self.service.part_mut().decoded_writes.remove(&id);
+            return Some(self.followed_writes.remove(&id).flatten().unwrap_or(Err(Error::TimedOut)));
         }
-        let id = notice.withdraws?;
+
+        let id = notice.withdrawn_id?;
         match self.relay.withdraw(id) {
-            Some(true) => self.finish(id, Err(Error::TimedOut), out),
-            Some(false) => {}
+            Some(true) => self.finish_request(id, Err(Error::TimedOut), out),
+            Some(false) => {} // the write was already sent, so the relay times it out later
             None => self.withdraw_from_backlog(id, out),
         }
         Some(Ok(Vec::new()))
     }
 
-    /// Ends a relayed request. `result` can also be the late answer to a followed write.
-    pub(super) fn finish(&mut self, id: u64, mut result: Answer, out: &mut EffectsOf<Self>) {
-        self.backlog.sent.remove(&id);
-        let Some(waiting) = self.relay.remove(id) else {
-            return self.followed.get_mut(&id).into_iter().for_each(|late| *late = Some(result.clone()));
-        };
-        if result == Err(Error::TimedOut) && (waiting.may_be_chosen() || waiting.token == FENCE) {
-            self.fence = Some(Fold::new().word(id).finish());
-        }
-        if self.followed.contains_key(&id) && result == Err(Error::TimedOut) {
-            if waiting.may_be_chosen() {
-                return answer(waiting.token, result, out); // the clerk keeps the call, so that it makes the answer
+    /// Finishes a relayed request and responds to its client. If the request has already timed out and is a followed
+    /// write, this stores `result` as its late response.
+    pub(super) fn finish_request(&mut self, id: u64, mut result: Answer, out: &mut EffectsOf<Self>) {
+        self.backlog.in_flight_writes.remove(&id);
+        let Some(pending) = self.relay.remove(id) else {
+            if let Some(late_response) = self.followed_writes.get_mut(&id) {
+                *late_response = Some(result);
             }
-            // The write has waited for a leader or for room. These errors say that there is nothing to follow.
-            result = Err(if self.asked.0.is_none() { Error::NoLeader } else { Error::TooManyRequests });
+            return;
+        };
+
+        if result == Err(Error::TimedOut) && (pending.may_be_chosen() || pending.token == FENCE_TOKEN) {
+            self.next_fence_id = Some(Fold::new().word(id).finish());
         }
-        self.followed.remove(&id);
-        self.service.part_mut().decoded.remove(&id);
-        if waiting.token != FENCE {
-            answer(waiting.token, result, out);
+
+        if self.followed_writes.contains_key(&id) && result == Err(Error::TimedOut) {
+            if pending.may_be_chosen() {
+                // The clerk keeps the decoded call, so that a response is built if the write is applied later.
+                return respond(pending.token, result, out);
+            }
+            // The write was still waiting for a leader or for capacity. These errors tell the caller that there is
+            // nothing to follow.
+            result = Err(if self.known_leader.0.is_none() { Error::NoLeader } else { Error::TooManyRequests });
+        }
+
+        self.followed_writes.remove(&id);
+        self.service.part_mut().decoded_writes.remove(&id);
+        if pending.token != FENCE_TOKEN {
+            respond(pending.token, result, out);
         }
     }
 
-    /// Relays the fence that is due, if there is a leader and room.
+    /// Relays the pending fence, provided that there is a leader and the relay has capacity.
     pub(super) fn relay_fence(&mut self) {
-        let Some(id) = self.fence.filter(|_| self.asked.0.is_some()) else { return };
+        let Some(id) = self.next_fence_id.filter(|_| self.known_leader.0.is_some()) else { return };
         let request = Request::new(id, Call::without_effect());
-        if self.relay_call(FENCE, &request, request.encode_to_vec().into(), Call::without_effect()).is_ok() {
-            self.fence = None;
+        if self.relay_call(FENCE_TOKEN, &request, request.encode_to_vec().into(), Call::without_effect()).is_ok() {
+            self.next_fence_id = None;
         }
     }
 }
 
-/// The token of a fence. No client has it.
-const FENCE: u64 = RELAYED;
+/// The token for fences, which no client uses.
+const FENCE_TOKEN: u64 = FIRST_RELAYED_TOKEN;

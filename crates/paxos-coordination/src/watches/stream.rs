@@ -1,4 +1,4 @@
-//! The watches of one stream, and their next responses.
+//! A watch stream: the watches that one client has opened on it, and the logic that builds their next responses.
 
 use alloc::{
     collections::{BTreeMap, BTreeSet},
@@ -9,172 +9,218 @@ use core::{mem::take, ops::ControlFlow};
 use crate::{
     Store,
     api::{Event, ResponseHeader, WatchCreateRequest, WatchResponse, event},
-    history::{OVERHEAD, size},
-    keys::{Place, Stamp},
+    history::{OVERHEAD_BYTES, version_size},
+    keys::{ChangeId, KeyPosition, Version},
 };
 
+/// One stream's watches and the responses that it still has to send.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub(super) struct Stream {
+pub(super) struct WatchStream {
     pub(super) watches: BTreeMap<i64, Watcher>,
-    /// The cursor and the ID of each watch that is not idle.
-    behind: BTreeSet<(Stamp, i64)>,
-    /// The watch whose last response was a fragment. Clients expect the other fragments next.
-    unfinished: Option<(Stamp, i64)>,
-    /// Responses without events that were not sent yet.
-    pub(super) notices: Vec<WatchResponse>,
-    pub(super) next_id: i64,
-    /// Whether the client has asked for progress, and whether the regular reports are due.
-    pub(super) wants_progress: bool,
-    pub(super) owes_reports: bool,
-    /// The ticks since the regular reports were due.
-    pub(super) ticks: u64,
-    /// The token of the request that waits for responses, and whether it needs a leader.
-    pub(super) poll: Option<(u64, bool)>,
-    /// Whether the stream waits for its turn.
-    pub(super) is_ready: bool,
+    /// The cursor and ID of each unsynced watch, with the one that is furthest behind first.
+    unsynced: BTreeSet<(ChangeId, i64)>,
+    /// The cursor and ID of the watch whose last response was a fragment. Clients expect the remaining fragments next.
+    fragmented_watch: Option<(ChangeId, i64)>,
+    /// Unsent responses that report a watch's creation or cancellation.
+    pub(super) control_responses: Vec<WatchResponse>,
+    pub(super) next_watch_id: i64,
+    /// Whether the client has requested a progress notification.
+    pub(super) is_progress_requested: bool,
+    pub(super) is_periodic_progress_due: bool,
+    /// The ticks since the periodic progress notifications were last due.
+    pub(super) progress_ticks: u64,
+    /// The token of the poll that is waiting for responses, and whether that poll requires a leader.
+    pub(super) pending_poll: Option<(u64, bool)>,
+    /// Whether the stream is queued for its turn.
+    pub(super) is_scheduled: bool,
 }
 
+/// A single watch.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(super) struct Watcher {
     request: WatchCreateRequest,
-    cursor: Option<Stamp>,
-    /// Whether it has sent events since the last reports of progress.
-    was_active: bool,
+    /// The first change that the watch hasn't sent, or `None` if it is synced.
+    cursor: Option<ChangeId>,
+    /// Whether the watch has sent events since the last periodic progress notifications.
+    has_sent_events: bool,
 }
 
-impl Stream {
-    /// Adds a watch whose request names its ID and its first revision.
+impl WatchStream {
+    /// Adds a watch. The request's `watch_id` and `start_revision` must already be filled in.
     pub(super) fn add(&mut self, request: WatchCreateRequest) {
         let id = request.watch_id;
-        self.watches.insert(id, Watcher { request, cursor: None, was_active: false });
+        self.watches.insert(id, Watcher { request, cursor: None, has_sent_events: false });
         self.wake(id, 0);
     }
 
     pub(super) fn remove(&mut self, id: i64) -> Option<WatchCreateRequest> {
         let Watcher { request, cursor, .. } = self.watches.remove(&id)?;
-        cursor.map(|cursor| self.behind.remove(&(cursor, id)));
-        self.unfinished.take_if(|(_, unfinished)| *unfinished == id);
+        if let Some(cursor) = cursor {
+            self.unsynced.remove(&(cursor, id));
+        }
+        self.fragmented_watch.take_if(|(_, fragmented_id)| *fragmented_id == id);
         Some(request)
     }
 
-    /// An idle watch may have events from this revision on.
+    /// Makes a synced watch unsynced, because it may have events from `revision` on.
     pub(super) fn wake(&mut self, id: i64, revision: i64) {
         if let Some(watch) = self.watches.get_mut(&id) {
-            self.behind.insert((*watch.cursor.insert((revision.max(watch.request.start_revision), 0)), id));
+            let cursor = (revision.max(watch.request.start_revision), 0);
+            watch.cursor = Some(cursor);
+            self.unsynced.insert((cursor, id));
         }
     }
 
-    pub(super) fn is_behind(&self) -> bool {
-        !self.behind.is_empty() || self.unfinished.is_some()
+    pub(super) fn has_unsynced_watches(&self) -> bool {
+        !self.unsynced.is_empty() || self.fragmented_watch.is_some()
     }
 
-    /// Takes the next responses, and returns the work for them, which is about `share`. The watch that is furthest
-    /// behind comes first. `idle` gets each watch that has sent all its events.
-    pub(super) fn responses(
+    /// Takes the next responses, starting with the watch that is furthest behind. Also returns the work done, which is
+    /// about `budget`. Calls `on_synced` for each watch that has sent all its events.
+    pub(super) fn take_responses(
         &mut self,
         store: &Store,
-        share: usize,
-        mut idle: impl FnMut(&WatchCreateRequest),
+        budget: usize,
+        mut on_synced: impl FnMut(&WatchCreateRequest),
     ) -> (Vec<WatchResponse>, usize) {
-        let mut responses = if self.unfinished.is_none() { take(&mut self.notices) } else { Vec::new() };
-        // A watch whose notice was held back must not send events before it.
-        let (mut work, limit) = (0, if self.notices.is_empty() { share } else { 1 });
+        let mut responses =
+            if self.fragmented_watch.is_none() { take(&mut self.control_responses) } else { Vec::new() };
+        // A watch must not send events before its control response, so if any were held back, only continue the
+        // fragmented watch.
+        let limit = if self.control_responses.is_empty() { budget } else { 1 };
+
+        let mut work = 0;
         while work < limit
-            && let Some((cursor, id)) = self.unfinished.take().or_else(|| self.behind.pop_first())
+            && let Some((cursor, id)) = self.fragmented_watch.take().or_else(|| self.unsynced.pop_first())
             && let Some(watch) = self.watches.get_mut(&id)
         {
-            work += 4 * OVERHEAD;
-            if cursor.0 < store.history.freed {
-                responses.push(compacted(id, store));
+            work += 4 * OVERHEAD_BYTES;
+            if cursor.0 < store.history.freed_below {
+                responses.push(compacted_response(id, store));
                 continue;
             }
-            let response = watch.advance(cursor, store, share, &mut work);
+
+            let response = watch.collect_events(cursor, store, budget, &mut work);
             match watch.cursor {
-                Some(rest) if response.fragment => self.unfinished = Some((rest, id)),
-                Some(rest) => drop(self.behind.insert((rest, id))),
-                None => idle(&watch.request),
+                Some(next_cursor) if response.fragment => self.fragmented_watch = Some((next_cursor, id)),
+                Some(next_cursor) => drop(self.unsynced.insert((next_cursor, id))),
+                None => on_synced(&watch.request),
             }
-            responses.extend((!response.events.is_empty()).then_some(response));
+            if !response.events.is_empty() {
+                responses.push(response);
+            }
         }
-        if self.unfinished.is_none() && self.notices.is_empty() && (self.owes_reports || self.wants_progress) {
-            work += self.report(store, &mut responses);
+
+        let is_progress_due = self.is_periodic_progress_due || self.is_progress_requested;
+        if is_progress_due && self.fragmented_watch.is_none() && self.control_responses.is_empty() {
+            work += self.notify_progress(store, &mut responses);
         }
         (responses, work)
     }
 
-    /// Tells the client how far the store is, so that it can continue after a compaction. It continues after the
-    /// reported revision, so only idle watches get a report. Returns the work.
-    fn report(&mut self, store: &Store, responses: &mut Vec<WatchResponse>) -> usize {
+    /// Adds the progress notifications that are due, and returns the work done.
+    ///
+    /// They tell the client the store's revision, so that it can still resume after a compaction. The client resumes
+    /// after the reported revision, so only synced watches get a notification.
+    fn notify_progress(&mut self, store: &Store, responses: &mut Vec<WatchResponse>) -> usize {
         let mut work = 0;
-        if take(&mut self.owes_reports) {
-            work += self.watches.len() * OVERHEAD / 8;
+        if take(&mut self.is_periodic_progress_due) {
+            work += self.watches.len() * OVERHEAD_BYTES / 8;
             for (id, watch) in &mut self.watches {
-                if !take(&mut watch.was_active) && watch.request.progress_notify && watch.is_current(store) {
-                    responses.push(response(*id, store));
+                if !take(&mut watch.has_sent_events) && watch.request.progress_notify && watch.is_up_to_date(store) {
+                    responses.push(empty_response(*id, store));
                 }
             }
         }
-        if !self.is_behind() && take(&mut self.wants_progress) {
-            work += self.watches.len() * OVERHEAD / 8;
-            responses.extend(self.watches.values().all(|watch| watch.is_current(store)).then(|| response(ALL, store)));
+
+        if !self.has_unsynced_watches() && take(&mut self.is_progress_requested) {
+            work += self.watches.len() * OVERHEAD_BYTES / 8;
+            if self.watches.values().all(|watch| watch.is_up_to_date(store)) {
+                responses.push(empty_response(NO_WATCH_ID, store));
+            }
         }
         work
     }
 }
 
 impl Watcher {
-    /// A client that comes from another node can be ahead of this one. A report of progress would move its cursor back.
-    const fn is_current(&self, store: &Store) -> bool {
+    /// Whether the watch is synced and doesn't start in the future. A client that comes from another node can be ahead
+    /// of this one, and a progress notification would move its cursor back.
+    const fn is_up_to_date(&self, store: &Store) -> bool {
         self.cursor.is_none() && self.request.start_revision <= store.revision() + 1
     }
 
-    /// Takes the events from `cursor` on, and adds the work for them. After `share`, it only completes the revision. If
-    /// the client allows fragments, it can also stop inside a long revision.
-    fn advance(&mut self, cursor: Stamp, store: &Store, share: usize, work: &mut usize) -> WatchResponse {
+    /// Collects the events from `cursor` on into one response, and adds the cost to `work`.
+    ///
+    /// Once `budget` is used up, it only finishes the current revision. If the client allows fragments, it can also
+    /// stop in the middle of a large revision.
+    fn collect_events(&mut self, cursor: ChangeId, store: &Store, budget: usize, work: &mut usize) -> WatchResponse {
         let WatchCreateRequest { key, range_end, filters, prev_kv, fragment, watch_id, .. } = &self.request;
-        let (mut response, keys, mut place) = (response(*watch_id, store), &store.history.keys, Place::default());
-        let (mut last, mut spent, mut merging) = (cursor.0, 0, 0);
-        let rest = store.history.search((key, range_end), cursor, &mut merging, |change, is_within, merging| {
-            // The next turn must prepare its merge again, so a costly merge gets a longer turn.
-            if share.max(merging) <= spent && last < change.mod_revision {
+        let keys = &store.history.keys;
+        let mut response = empty_response(*watch_id, store);
+        let mut position = KeyPosition::default();
+        let mut last_revision = cursor.0;
+        let mut event_work = 0;
+        let mut merge_work = 0;
+
+        let visit = |change: &Version, is_in_range: bool, merge_work: usize| {
+            // The next turn has to set up its merge again, so an expensive merge earns a longer turn.
+            if event_work >= budget.max(merge_work) && change.mod_revision > last_revision {
                 return ControlFlow::Break((change.mod_revision, 0));
             }
-            (last, spent) = (change.mod_revision, spent + OVERHEAD / 8);
+            last_revision = change.mod_revision;
+            event_work += OVERHEAD_BYTES / 8;
+
             let kind = if change.version == 0 { event::DELETE } else { event::PUT };
-            if is_within && !filters.contains(&kind) {
-                place = if *prev_kv { keys.find_after(place, &change.key) } else { place };
-                let before = keys.entry(place).and_then(|entry| entry.at(last - 1));
-                spent += OVERHEAD + change.key.len() + change.value.len() + before.map_or(0, |before| size(before));
-                if *fragment
-                    && FRAGMENT < spent
-                    && let Some(Event { kv: Some(earlier), .. }) = response.events.last()
-                {
-                    response.fragment = earlier.mod_revision == last;
-                    return ControlFlow::Break(change.stamp());
-                }
-                let prev_kv = before.map(|before| (**before).clone());
-                response.events.push(Event { kind, kv: Some((**change).clone()), prev_kv });
+            if !is_in_range || filters.contains(&kind) {
+                return ControlFlow::Continue(());
             }
+
+            // Without `prev_kv`, the position stays at its default, which has no entry.
+            if *prev_kv {
+                position = keys.find_after(position, &change.key);
+            }
+            let previous = keys.entry(position).and_then(|entry| entry.at_revision(last_revision - 1));
+            let previous_size = previous.map_or(0, |previous| version_size(previous));
+            event_work += OVERHEAD_BYTES + change.key.len() + change.value.len() + previous_size;
+
+            if *fragment
+                && event_work > MAX_FRAGMENT_BYTES
+                && let Some(Event { kv: Some(last_kv), .. }) = response.events.last()
+            {
+                response.fragment = last_kv.mod_revision == last_revision;
+                return ControlFlow::Break(change.change_id());
+            }
+            let prev_kv = previous.map(|previous| (**previous).clone());
+            response.events.push(Event { kind, kv: Some((**change).clone()), prev_kv });
             ControlFlow::Continue(())
-        });
-        (self.cursor, *work) = (rest.break_value(), *work + spent + merging);
-        self.was_active |= !response.events.is_empty();
-        // A client continues after the revision in the header, when it has all fragments. So this revision must not
-        // pass an event that it lacks.
-        let revision = self.cursor.map_or(store.revision(), |(rest, _)| rest - i64::from(!response.fragment));
+        };
+        self.cursor = store.history.visit_changes((key, range_end), cursor, &mut merge_work, visit).break_value();
+        *work += event_work + merge_work;
+        self.has_sent_events |= !response.events.is_empty();
+
+        // Once a client has all the fragments, it resumes after the revision in the header. That revision must
+        // therefore not be past any event that the client is still missing.
+        let revision = match self.cursor {
+            Some((next_revision, _)) if response.fragment => next_revision,
+            Some((next_revision, _)) => next_revision - 1,
+            None => store.revision(),
+        };
         WatchResponse { header: store.header().map(|header| ResponseHeader { revision, ..header }), ..response }
     }
 }
 
-pub(super) fn response(watch_id: i64, store: &Store) -> WatchResponse {
+/// Returns a response without events. On its own, it is a progress notification.
+pub(super) fn empty_response(watch_id: i64, store: &Store) -> WatchResponse {
     WatchResponse { header: store.header(), watch_id, ..WatchResponse::default() }
 }
 
-pub(super) fn compacted(id: i64, store: &Store) -> WatchResponse {
-    WatchResponse { canceled: true, compact_revision: store.compacted(), ..response(id, store) }
+/// Returns the response that cancels a watch because the revisions it needs have been compacted.
+pub(super) fn compacted_response(watch_id: i64, store: &Store) -> WatchResponse {
+    WatchResponse { canceled: true, compact_revision: store.compacted(), ..empty_response(watch_id, store) }
 }
 
-/// The ID in a response that concerns no single watch.
-pub(super) const ALL: i64 = -1;
-/// The most bytes of a fragment that has several events.
-const FRAGMENT: usize = 2 << 20;
+/// The watch ID in a response that doesn't belong to any single watch.
+pub(super) const NO_WATCH_ID: i64 = -1;
+/// The maximum size of a fragment that contains more than one event.
+const MAX_FRAGMENT_BYTES: usize = 2 << 20;

@@ -1,10 +1,11 @@
-//! etcd's clients recognise errors by their texts, and sessions store them by their positions.
+//! Checks that the released errors don't change. etcd clients recognise an error by its message, and sessions store it
+//! by its position in the enum.
 
 use paxos_coordination::Error;
 
 #[test]
-fn errors_keep_their_texts_and_positions() {
-    let released = [
+fn errors_keep_their_messages_and_positions() {
+    let released_errors = [
         (Error::EmptyKey, "etcdserver: key is not provided"),
         (Error::KeyNotFound, "etcdserver: key not found"),
         (Error::ValueProvided, "etcdserver: value is provided"),
@@ -24,7 +25,8 @@ fn errors_keep_their_texts_and_positions() {
         (Error::NoLeader, "etcdserver: no leader"),
         (Error::TimedOut, "etcdserver: request timed out"),
     ];
-    for (position, (error, text)) in released.into_iter().enumerate() {
-        assert_eq!((error as usize, error.to_string().as_str()), (position, text));
+
+    for (position, (error, message)) in released_errors.into_iter().enumerate() {
+        assert_eq!((error as usize, error.to_string().as_str()), (position, message));
     }
 }

@@ -1,7 +1,7 @@
-//! Tests the coordination service. The tests form a single program so that a member's code is compiled only once.
+//! Tests the coordination service. The tests form a single program so that the code for `Member` is compiled only once.
 
 mod errors;
 mod member;
 mod restore;
+mod scheduling;
 mod store;
-mod turns;

@@ -1,4 +1,5 @@
-//! The messages of three members. `paxos-models` simulates them with random faults.
+//! Tests a cluster of three members whose messages are delivered by hand. `paxos-models` also simulates such clusters
+//! with random faults.
 
 use std::{collections::BTreeMap, mem::take, num::NonZeroU64, time::Duration};
 
@@ -16,38 +17,44 @@ use paxos_process::{Effects, Event, EventOf, NodeId, NodeSet, Outgoing, Process 
 use paxos_quorums::Quorums;
 
 #[test]
-fn a_member_keeps_its_settings_without_its_memory() {
-    let new = |keeps_history| -> Member {
+fn settings_survive_the_loss_of_a_disk() {
+    let new_member = |keeps_history| -> Member {
         let quorums = Quorums::majority(NodeSet::first(3)).unwrap();
         Member::new(Replica::new(N2, quorums, paxos_multi::Options::default()), Options::default(), keeps_history)
     };
-    let lose = |member: Member| member.without_memory(7).unwrap();
-    let set = |member: Member| member.halving_above(100).reporting_every(TICK);
-    assert!(lose(set(new(true))) == set(lose(new(true))));
-    assert!(lose(new(true)) != lose(new(false)));
+    let lose_disk = |member: Member| member.without_memory(7).unwrap();
+    let configure = |member: Member| member.halving_above(100).reporting_every(TICK);
+
+    assert!(lose_disk(configure(new_member(true))) == configure(lose_disk(new_member(true))));
+    assert!(lose_disk(new_member(true)) != lose_disk(new_member(false)));
 }
 
 #[test]
-fn a_write_at_a_follower_needs_no_timer_and_one_heartbeat_without_an_answer() {
+fn a_write_at_a_follower_needs_one_early_heartbeat_and_no_timer() {
     let mut cluster = Cluster::new();
-    cluster.run(N2, [ask(1, put(0))]);
-    assert_eq!(cluster.revision(1), Ok(2));
-    assert_eq!(cluster.count(|message| matches!(message, Message::News(_))), 1);
-    assert_eq!(cluster.count(|message| matches!(message, Message::Log(multi::Message::Alive { .. }))), 0);
+
+    cluster.run(N2, [client_call(1, put(0))]);
+
+    assert_eq!(cluster.response_revision(1), Ok(2));
+    assert_eq!(cluster.count_sent(|message| matches!(message, Message::News(_))), 1);
+    assert_eq!(cluster.count_sent(|message| matches!(message, Message::Log(multi::Message::Alive { .. }))), 0);
 }
 
 #[test]
 fn writes_that_arrive_together_share_a_slot() {
     for node in [N1, N2] {
         let mut cluster = Cluster::new();
-        let slot = cluster.members[&N1].service().machine().applied();
-        cluster.run(node, (1..=100).map(|id| ask(id, put(0))));
-        assert_eq!((cluster.revision(100), cluster.members[&N1].service().machine().applied()), (Ok(101), slot.next()));
+        let first_free_slot = cluster.members[&N1].service().machine().applied();
+
+        cluster.run(node, (1..=100).map(|id| client_call(id, put(0))));
+
+        assert_eq!(cluster.response_revision(100), Ok(101));
+        assert_eq!(cluster.members[&N1].service().machine().applied(), first_free_slot.next());
     }
 }
 
 #[test]
-fn an_encoded_message_has_the_envelope_of_its_call() {
+fn ask_with_produces_the_same_bytes_as_ask() {
     let calls = [
         (Kind::Range, Call::Range(Default::default())),
         (Kind::Put, Call::Put(Default::default())),
@@ -58,83 +65,102 @@ fn an_encoded_message_has_the_envelope_of_its_call() {
         (Kind::KeepAlive, Call::KeepAlive(Default::default())),
         (Kind::TimeToLive, Call::TimeToLive(Default::default())),
     ];
+
     for (kind, call) in calls {
         assert_eq!(Request { id: 7, ..Request::default() }.ask_with(kind, &[]), Request::new(7, call).ask());
     }
 }
 
 #[test]
-fn a_long_write_needs_updated_members() {
+fn a_split_write_requires_all_members_to_be_upgraded() {
     let mut cluster = Cluster::new();
-    cluster.run(N2, [ask(1, put(LONGEST)), ask(2, put(LONGEST + 100))]);
-    assert_eq!([1, 2].map(|id| cluster.revision(id)), [Ok(2), Err(Error::TooLarge)]);
+    cluster.run(N2, [client_call(1, put(MAX_VALUE_LEN)), client_call(2, put(MAX_VALUE_LEN + 100))]);
+    assert_eq!([1, 2].map(|id| cluster.response_revision(id)), [Ok(2), Err(Error::TooLarge)]);
 
-    let old_start = api::Member { id: 3, client_urls: vec!["n3".into()], ..Default::default() };
-    cluster.run(N2, [ask(3, Call::Publish(old_start))]);
-    cluster.run(N2, [ask(4, put(LONGEST)), ask(5, put(MAX_REQUEST - 30))]);
-    assert_eq!([4, 5].map(|id| cluster.revision(id)), [Err(Error::TooLarge), Ok(3)]);
+    // n3 restarts with an older version, which publishes its URL only once.
+    let outdated_member = api::Member { id: 3, client_urls: vec!["n3".into()], ..Default::default() };
+    cluster.run(N2, [client_call(3, Call::Publish(outdated_member))]);
+    cluster.run(N2, [client_call(4, put(MAX_VALUE_LEN)), client_call(5, put(MAX_REQUEST - 30))]);
+    assert_eq!([4, 5].map(|id| cluster.response_revision(id)), [Err(Error::TooLarge), Ok(3)]);
 }
 
 #[test]
-fn a_write_that_grows_above_the_limit_when_it_is_encoded_again_is_refused() {
+fn a_write_that_exceeds_the_limit_once_re_encoded_is_rejected() {
     let put = PutRequest { key: "key".into(), value: value(MAX_CALL - 150).into(), ..PutRequest::default() };
     let txn = TxnRequest { failure: vec![Operation::Put(put).into()], ..TxnRequest::default() };
-    let message = [GROWING.repeat(10), txn.encode_to_vec()].concat();
+    let message = [GROWING_CONDITION.repeat(10), txn.encode_to_vec()].concat();
     assert!(message.len() <= MAX_CALL);
-    let (mut cluster, ask) = (Cluster::new(), Request { id: 1, ..Request::default() }.ask_with(Kind::Txn, &message));
+
+    let mut cluster = Cluster::new();
+    let ask = Request { id: 1, ..Request::default() }.ask_with(Kind::Txn, &message);
     cluster.run(N2, [Event::Request(paxos_kv::Request::client(1, ask))]);
+
     assert_eq!([N1, N2].map(|node| cluster.members[&node].store().revision()), [1, 1]);
-    assert_eq!(cluster.revision(1), Err(Error::TooLarge));
+    assert_eq!(cluster.response_revision(1), Err(Error::TooLarge));
 }
 
 #[test]
-fn a_field_beside_a_call_does_not_reach_the_log() {
+fn an_unknown_field_next_to_a_call_does_not_reach_the_log() {
     let put = PutRequest { key: "key".into(), ..PutRequest::default() };
     let txn = TxnRequest { failure: vec![Operation::Put(put).into()], ..TxnRequest::default() };
-    let ask = Request { id: 1, ..Request::default() }.ask_with(Kind::Txn, &[GROWING, &txn.encode_to_vec()].concat());
+    let ask = Request { id: 1, ..Request::default() }
+        .ask_with(Kind::Txn, &[GROWING_CONDITION, &txn.encode_to_vec()].concat());
     let Ask::ReadStale(Query::Custom { query }) = ask else { panic!("{ask:?}") };
-    // A number with the tag of a half. It has as many bytes as the condition lacks.
+    // Append an integer field that has the field number of a half. It is exactly as long as the bytes that the
+    // condition gains when it is re-encoded, so comparing lengths doesn't reveal it.
     let query = [query.as_slice(), b"\xb0\x06\x80\x80\x01"].concat().into();
+
     let mut cluster = Cluster::new();
     cluster.run(N1, [Event::Request(paxos_kv::Request::client(1, Ask::ReadStale(Query::Custom { query })))]);
-    assert_eq!(cluster.revision(1), Ok(2));
+
+    assert_eq!(cluster.response_revision(1), Ok(2));
 }
 
 #[test]
-fn a_half_outlasts_a_snapshot_and_a_leader_and_the_write_is_executed_once() {
-    for arrives in 0..2 {
+fn a_waiting_half_survives_a_snapshot_and_a_failover() {
+    for first_to_arrive in 0..2 {
         let mut cluster = Cluster::new();
-        let halves = cluster.halves();
-        cluster.run(N1, [halves[arrives].clone()]);
+        let halves = cluster.intercept_halves();
+
+        cluster.run(N1, [halves[first_to_arrive].clone()]);
         let machine = cluster.members[&N1].service().machine();
         assert!(Machine::<Store>::of_snapshot(&machine.snapshot()).is_ok_and(|restored| restored == *machine));
         assert_eq!(cluster.store().revision(), 1);
 
+        // The new leader receives both halves, one of them a duplicate, and executes the write once.
         cluster.run(N3, [Event::Request(Campaign)]);
         cluster.run(N3, halves);
-        assert_eq!((cluster.revision(1), cluster.members[&N3].store().revision()), (Ok(2), 2));
-        assert!(cluster.store().changes(2).map(|kv| &kv.value).eq([&value(LONGEST)]));
+        assert_eq!((cluster.response_revision(1), cluster.members[&N3].store().revision()), (Ok(2), 2));
+        assert!(cluster.store().changes(2).map(|kv| &kv.value).eq([&value(MAX_VALUE_LEN)]));
     }
 }
 
 #[test]
-fn the_leader_removes_the_half_of_a_lost_node() {
+fn the_leader_removes_a_half_whose_node_has_failed() {
     let mut cluster = Cluster::new();
-    let (before, half) = (cluster.store().clone(), cluster.halves().remove(0));
+    let initial_store = cluster.store().clone();
+    let half = cluster.intercept_halves().remove(0);
     cluster.run(N1, [half]);
-    (0..50).for_each(|_| cluster.run(N1, [TICKED]));
-    assert!(*cluster.store() != before, "its node can still repeat the other half");
-    (0..20).for_each(|_| cluster.run(N1, [TICKED]));
-    assert!(*cluster.store() == before);
+
+    for _ in 0..50 {
+        cluster.run(N1, [TICK_EVENT]);
+    }
+    assert!(*cluster.store() != initial_store, "its node can still repeat the other half");
+
+    for _ in 0..20 {
+        cluster.run(N1, [TICK_EVENT]);
+    }
+    assert!(*cluster.store() == initial_store);
 }
 
 #[test]
-fn a_second_half_is_a_success_only_if_it_meets_the_first() {
-    for (ticks, revision) in [(0, 2), (70, 1)] {
-        let (mut cluster, mut halves) = (Cluster::new(), (1..).zip(Request::new(1, put(LONGEST)).commands()));
+fn a_second_half_succeeds_only_if_the_first_is_still_waiting() {
+    for (delay_ticks, expected_revision) in [(0, 2), (70, 1)] {
+        let mut cluster = Cluster::new();
+        let mut halves = (1..).zip(Request::new(1, put(MAX_VALUE_LEN)).commands());
         let execute = |command| Event::Request(paxos_kv::Request::client(0, Ask::Execute(command)));
         cluster.run(N1, [execute(Command::Open { nonce: 1 })]);
-        let Reply::Done(Outcome::Opened(session)) = cluster.answers[&0] else { panic!("no session") };
+        let Reply::Done(Outcome::Opened(session)) = cluster.replies[&0] else { panic!("no session") };
         let [first, second] = [(); 2].map(|()| {
             let (sequence, command) = halves.next().unwrap();
             execute(Command::Do {
@@ -144,266 +170,334 @@ fn a_second_half_is_a_success_only_if_it_meets_the_first() {
                 operation: paxos_kv::Operation::Custom { command },
             })
         });
+
         cluster.run(N1, [first]);
-        (0..ticks).for_each(|_| cluster.run(N1, [TICKED]));
+        for _ in 0..delay_ticks {
+            cluster.run(N1, [TICK_EVENT]);
+        }
         cluster.run(N1, [second]);
-        let is_success = cluster.answers[&0] == Reply::Done(Outcome::Found(Found::Value(None)));
-        assert_eq!((cluster.store().revision(), is_success), (revision, revision == 2));
+
+        let is_success = cluster.replies[&0] == Reply::Done(Outcome::Found(Found::Value(None)));
+        assert_eq!((cluster.store().revision(), is_success), (expected_revision, expected_revision == 2));
     }
 }
 
 #[test]
-fn a_write_that_is_withdrawn_before_it_leaves_is_never_executed() {
-    let large = Operation::Put(PutRequest { key: "key".into(), ..PutRequest::default() });
-    let inner = TxnRequest {
+fn a_write_withdrawn_before_it_is_sent_is_never_executed() {
+    // With 200 conditions, this transaction has to wait for its turn in the backlog.
+    let write = Operation::Put(PutRequest { key: "key".into(), ..PutRequest::default() });
+    let nested = TxnRequest {
         compare: vec![api::Compare { key: "key".into(), ..Default::default() }; 100],
         ..Default::default()
     };
-    let success = [Operation::Txn(inner.clone()), Operation::Txn(inner), large].map(Into::into).into();
-    let waits_for_turn = Call::Txn(TxnRequest { success, ..TxnRequest::default() });
-    for (node, call) in [(N1, put(0)), (N2, put(0)), (N2, put(LONGEST)), (N2, GRANT), (N2, waits_for_turn)] {
+    let success = [Operation::Txn(nested.clone()), Operation::Txn(nested), write].map(Into::into).into();
+    let expensive_txn = Call::Txn(TxnRequest { success, ..TxnRequest::default() });
+
+    for (node, call) in [(N1, put(0)), (N2, put(0)), (N2, put(MAX_VALUE_LEN)), (N2, GRANT), (N2, expensive_txn)] {
         let mut cluster = Cluster::new();
-        let before = cluster.store().clone();
-        cluster.run(node, [ask(1, call), notice(withdrawal(1))]);
-        (0..10).for_each(|_| cluster.run(node, [TICKED]));
-        assert!(cluster.revision(1).is_err() && *cluster.store() == before);
+        let initial_store = cluster.store().clone();
+
+        cluster.run(node, [client_call(1, call), notice(withdrawal(1))]);
+        for _ in 0..10 {
+            cluster.run(node, [TICK_EVENT]);
+        }
+
+        assert!(cluster.response_revision(1).is_err() && *cluster.store() == initial_store);
     }
 }
 
 #[test]
-fn a_withdrawn_write_is_not_repeated_and_a_delayed_copy_is_not_executed() {
+fn a_withdrawn_write_is_not_retried_and_its_delayed_copy_is_ignored() {
     let mut cluster = Cluster::new();
-    let (earlier, delayed) = (cluster.held(ask(1, put(1))), cluster.held(ask(2, put(2))));
+    let earlier_write = cluster.intercept(client_call(1, put(1)));
+    let withdrawn_write = cluster.intercept(client_call(2, put(2)));
+
     cluster.run(N2, [notice(withdrawal(2))]);
-    cluster.run(N2, [TICKED]);
-    assert!(!cluster.answers.contains_key(&2), "a fence would not acknowledge it yet");
+    cluster.run(N2, [TICK_EVENT]);
+    assert!(!cluster.replies.contains_key(&2), "a fence would not acknowledge it yet");
+
+    // n2 retries the earlier write at the new leader, and then the original messages arrive there too.
     cluster.run(N3, [Event::Request(Campaign)]);
-    cluster.run(N2, [TICKED]);
-    cluster.run(N3, [earlier, delayed].concat());
-    assert_eq!([1, 2].map(|id| cluster.revision(id)), [Ok(2), Err(Error::TimedOut)]);
+    cluster.run(N2, [TICK_EVENT]);
+    cluster.run(N3, [earlier_write, withdrawn_write].concat());
+    assert_eq!([1, 2].map(|id| cluster.response_revision(id)), [Ok(2), Err(Error::TimedOut)]);
     assert_eq!(cluster.members[&N3].store().revision(), 2);
 }
 
 #[test]
-fn a_followed_write_has_its_answer_after_a_timeout() {
-    for (arrives, outcome) in [(true, Ok(2)), (false, Err(Error::TimedOut))] {
+fn a_followed_write_reports_its_outcome_after_a_timeout() {
+    for (is_delivered, expected_outcome) in [(true, Ok(2)), (false, Err(Error::TimedOut))] {
         let mut cluster = Cluster::new();
-        let delayed =
-            cluster.held(Event::Request(paxos_kv::Request::client(1, Request::new(1, put(0)).ask_followed())));
+        let delayed_messages =
+            cluster.intercept(Event::Request(paxos_kv::Request::client(1, Request::new(1, put(0)).ask_followed())));
         cluster.run(N2, [notice(withdrawal(1))]);
-        cluster.held(TICKED);
-        assert_eq!(cluster.revision(1), Err(Error::TimedOut));
-        cluster.run(N1, delayed.into_iter().filter(|_| arrives));
-        cluster.run(N2, [ask(2, GRANT)]);
+        cluster.intercept(TICK_EVENT);
+        assert_eq!(cluster.response_revision(1), Err(Error::TimedOut));
+
+        cluster.run(N1, delayed_messages.into_iter().filter(|_| is_delivered));
+        // After another write, the outcome of the followed write is final.
+        cluster.run(N2, [client_call(2, GRANT)]);
         cluster.run(N2, [notice(late_answer(1))]);
-        assert_eq!(cluster.revision(0), outcome);
+        assert_eq!(cluster.response_revision(0), expected_outcome);
     }
 }
 
 #[test]
-fn no_renewal_of_a_burst_has_to_be_repeated() {
+fn a_burst_of_renewals_needs_no_retries() {
     let mut cluster = Cluster::new();
-    cluster.run(N1, [ask(1, GRANT)]);
-    cluster.run(N2, (2..3_000).map(|id| ask(id, RENEWAL)));
-    assert!((2..3_000).all(|id| decode::<LeaseResponse>(&cluster.answers[&id]).is_ok_and(|lease| lease.ttl == 100)));
+    cluster.run(N1, [client_call(1, GRANT)]);
+
+    cluster.run(N2, (2..3_000).map(|id| client_call(id, RENEWAL)));
+
+    assert!((2..3_000).all(|id| decode::<LeaseResponse>(&cluster.replies[&id]).is_ok_and(|lease| lease.ttl == 100)));
 }
 
 #[test]
-fn the_service_of_the_leader_also_renews_a_lease() {
-    let (mut cluster, query) = (Cluster::new(), Request::new(2, RENEWAL).encode_to_vec().into());
-    cluster.run(N1, [ask(1, GRANT)]);
+fn a_lease_can_be_renewed_directly_through_the_leaders_service() {
+    let mut cluster = Cluster::new();
+    let query = Request::new(2, RENEWAL).encode_to_vec().into();
+    cluster.run(N1, [client_call(1, GRANT)]);
+
     cluster.run(N1, [Event::Request(paxos_kv::Request::client(2, Ask::Read(Query::Custom { query })))]);
-    assert_eq!(decode::<LeaseResponse>(&cluster.answers[&2]).map(|lease| lease.ttl), Ok(100));
+
+    assert_eq!(decode::<LeaseResponse>(&cluster.replies[&2]).map(|lease| lease.ttl), Ok(100));
 }
 
 #[test]
-fn a_follower_serves_as_soon_as_the_leader_has_ended_a_restore() {
+fn a_follower_serves_clients_as_soon_as_a_restore_finishes() {
     let execute = |command| Event::Request(paxos_kv::Request::client(0, Ask::Execute(command)));
     for call in [put(0), Call::Range(api::RangeRequest { key: "key".into(), ..Default::default() })] {
-        let (mut cluster, restore) = (Cluster::new(), Restore::of(NonZeroU64::MIN));
+        let mut cluster = Cluster::new();
+        let restore = Restore::of(NonZeroU64::MIN);
         cluster.run(N1, [execute(Command::Open { nonce: 1 })]);
-        let Reply::Done(Outcome::Opened(session)) = cluster.answers[&0] else { panic!("no session") };
+        let Reply::Done(Outcome::Opened(session)) = cluster.replies[&0] else { panic!("no session") };
+
+        // Send the call to a follower once during the restore and once after it.
         for (sequence, operation) in (1..).zip([restore.begin(5), restore.end(Duration::from_secs(1))]) {
             cluster.run(N1, [execute(Command::Do { session, sequence, acknowledged: 0, operation })]);
-            cluster.run(N2, [ask(sequence, call.clone())]);
+            cluster.run(N2, [client_call(sequence, call.clone())]);
         }
-        assert_eq!([1, 2].map(|id| cluster.revision(id).err()), [Some(Error::NoLeader), None]);
+
+        assert_eq!([1, 2].map(|id| cluster.response_revision(id).err()), [Some(Error::NoLeader), None]);
     }
 }
 
-/// The ticks take twice their time, and the reading of second 1 arrives after a renewal in second 5.
+/// Ticks arrive at half their normal rate, and the clock reading from second 1 arrives after a renewal in second 5.
 #[test]
-fn a_lease_ends_on_time_with_late_ticks_and_a_late_reading() {
+fn a_lease_expires_on_time_despite_late_ticks_and_readings() {
     let reading = |ms| Event::Request(paxos_kv::Request::client(0, clock_reading(Duration::from_millis(ms))));
     let mut cluster = Cluster::new();
-    for event in [ask(1, GRANT), reading(0), reading(100), ask(2, RENEWAL), reading(1_000)] {
+    for event in [client_call(1, GRANT), reading(0), reading(100), client_call(2, RENEWAL), reading(1_000)] {
         cluster.run(N1, [event]);
     }
-    let ended = (5_000..300_000).step_by(200).find(|ms| {
-        cluster.run(N1, [reading(*ms), TICKED]);
+
+    let expiry_ms = (5_000..300_000).step_by(200).find(|ms| {
+        cluster.run(N1, [reading(*ms), TICK_EVENT]);
         cluster.store().lease(7).is_none()
     });
-    assert_eq!(ended, Some(105_200));
+
+    assert_eq!(expiry_ms, Some(105_200));
 }
 
-/// Most revisions are small and old, so their number says nothing about the bytes.
+/// Most of the revisions are small and old, so counting revisions wouldn't predict the size of the history.
 #[test]
-fn the_leader_keeps_64_mib_of_history_and_little_more() {
+fn automatic_compaction_keeps_just_over_64_mib_of_history() {
     const MIB: usize = 1 << 20;
-    // The versions share the memory of one value.
-    let again = || Call::Put(PutRequest { key: "key".into(), ignore_value: true, ..PutRequest::default() });
+    // Keeping the value makes all the versions share its memory.
+    let rewrite_key = || Call::Put(PutRequest { key: "key".into(), ignore_value: true, ..PutRequest::default() });
+
     for keeps_history in [false, true] {
-        let mut cluster = Cluster::keeping(keeps_history);
-        cluster.run(N1, (1..=500).map(|id| ask(id, put(0))).chain([ask(501, put(MIB / 2))]));
+        let mut cluster = Cluster::with_keeps_history(keeps_history);
+        cluster.run(N1, (1..=500).map(|id| client_call(id, put(0))).chain([client_call(501, put(MIB / 2))]));
+
         for id in 502..700 {
-            cluster.run(N1, [ask(id, again()), TICKED]);
+            cluster.run(N1, [client_call(id, rewrite_key()), TICK_EVENT]);
             let store = cluster.store();
-            let readable: usize = store.changes(store.compacted()).map(|change| change.value.len() + 256).sum();
-            assert!(store.compacted() < 0 || 64 * MIB <= readable, "{readable} bytes");
+            let readable_bytes: usize = store.changes(store.compacted()).map(|change| change.value.len() + 256).sum();
+            assert!(store.compacted() < 0 || readable_bytes >= 64 * MIB, "{readable_bytes} bytes");
             assert!(keeps_history || store.size() < 69 * MIB, "{} bytes", store.size());
         }
-        (700..703).for_each(|id| cluster.run(N1, [ask(id, put(0))])); // the followers learn of the last slot with the next one
+
+        // Followers learn that a slot is chosen along with the next one, so add a few more writes.
+        for id in 700..703 {
+            cluster.run(N1, [client_call(id, put(0))]);
+        }
         assert_eq!(cluster.store().compacted() < 0, keeps_history);
         assert_eq!(cluster.members[&N2].store().compacted(), cluster.store().compacted());
     }
 }
 
 #[test]
-fn a_deletion_of_many_keys_does_not_stop_the_compaction() {
-    let mut cluster = Cluster::keeping(false);
-    let keys = |first: u32| {
+fn compaction_gets_past_a_deletion_of_many_keys() {
+    let mut cluster = Cluster::with_keeps_history(false);
+    let put_128_keys = |first: u32| {
         let put = |key: u32| PutRequest { key: key.to_be_bytes().to_vec().into(), ..PutRequest::default() };
         let success = (first..first + 128).map(|key| Operation::Put(put(key)).into()).collect();
         Call::Txn(TxnRequest { success, ..TxnRequest::default() })
     };
-    (0..1_050).for_each(|id| cluster.run(N1, [ask(20_000 + u64::from(id), keys(id * 128))]));
-    let all = api::DeleteRangeRequest { key: vec![0].into(), range_end: vec![0].into(), ..Default::default() };
-    cluster.run(N1, [ask(1, Call::Delete(all)), TICKED]);
-    // The node rests after so much work.
-    (0..40).for_each(|_| cluster.run(N1, [Event::Timeout(Timer::Own(Duration::from_millis(1)))]));
-    cluster.run(N1, [ask(2, put(1 << 19)), TICKED]);
-    let deletion = cluster.store().revision() - 1;
-    let again = || Call::Put(PutRequest { key: "key".into(), ignore_value: true, ..PutRequest::default() });
-    (3..180).for_each(|id| cluster.run(N1, [ask(id, again()), TICKED]));
-    assert!(deletion < cluster.store().compacted() && cluster.store().size() < 69 << 20);
+    for id in 0..1_050 {
+        cluster.run(N1, [client_call(20_000 + u64::from(id), put_128_keys(id * 128))]);
+    }
+
+    let all_keys = api::DeleteRangeRequest { key: vec![0].into(), range_end: vec![0].into(), ..Default::default() };
+    cluster.run(N1, [client_call(1, Call::Delete(all_keys)), TICK_EVENT]);
+    // Let the cooldown after this much work pass.
+    for _ in 0..40 {
+        cluster.run(N1, [Event::Timeout(Timer::Own(Duration::from_millis(1)))]);
+    }
+
+    // Write enough history to trigger automatic compaction.
+    cluster.run(N1, [client_call(2, put(1 << 19)), TICK_EVENT]);
+    let deletion_revision = cluster.store().revision() - 1;
+    let rewrite_key = || Call::Put(PutRequest { key: "key".into(), ignore_value: true, ..PutRequest::default() });
+    for id in 3..180 {
+        cluster.run(N1, [client_call(id, rewrite_key()), TICK_EVENT]);
+    }
+
+    assert!(cluster.store().compacted() > deletion_revision);
+    assert!(cluster.store().size() < 69 << 20);
 }
 
 #[test]
-fn one_connection_leaves_room_for_the_watches_of_others() {
-    let watch = |stream, length| {
-        let create = api::WatchCreateRequest { key: vec![1; length].into(), ..Default::default() };
+fn one_connection_cannot_use_all_the_watch_capacity() {
+    let create_watch = |stream, key_len| {
+        let create = api::WatchCreateRequest { key: vec![1; key_len].into(), ..Default::default() };
         let request = Some(api::WatchRequest { request: Some(api::Watch::Create(create)) });
-        ask(1, Call::Watch(Stream { stream, request }))
+        client_call(1, Call::Watch(Stream { stream, request }))
     };
-    let count = |cluster: &Cluster| cluster.members[&N1].watch_counts().watches;
-    let fill = |cluster: &mut Cluster, first: u64| {
-        let before = count(cluster);
-        let lengths = [(1 << 20, 32), (1 << 15, 32), (1 << 10, 32), (1, 8)];
-        let lengths = lengths.into_iter().flat_map(|(length, times)| std::iter::repeat_n(length, times));
-        cluster.run(N1, (first..).zip(lengths).map(|(stream, length)| watch(stream, length)));
-        count(cluster) - before
+    let watch_count = |cluster: &Cluster| cluster.members[&N1].watch_counts().watches;
+    // Tries to create 104 watches with shorter and shorter keys, each on its own stream. Returns how many were
+    // accepted.
+    let fill_capacity = |cluster: &mut Cluster, first_stream: u64| {
+        let count_before = watch_count(cluster);
+        let lens_and_counts = [(1 << 20, 32), (1 << 15, 32), (1 << 10, 32), (1, 8)];
+        let key_lens = lens_and_counts.into_iter().flat_map(|(key_len, count)| std::iter::repeat_n(key_len, count));
+        cluster.run(N1, (first_stream..).zip(key_lens).map(|(stream, key_len)| create_watch(stream, key_len)));
+        watch_count(cluster) - count_before
     };
+
     let mut cluster = Cluster::new();
-    let alone = fill(&mut cluster, 0);
-    assert_eq!(fill(&mut cluster, 1_000), 0, "further streams of the same connection get nothing");
-    assert!(0 < fill(&mut cluster, 1 << 32) && 0 < fill(&mut cluster, 2 << 32));
-    let all = (0..3).flat_map(|connection| (0..104).map(move |stream| connection << 32 | stream));
-    cluster.run(N1, all.map(|stream| ask(1, Call::Close(Stream { stream, request: None }))));
-    assert_eq!(fill(&mut cluster, 0), alone);
+    let count_when_empty = fill_capacity(&mut cluster, 0);
+    assert_eq!(fill_capacity(&mut cluster, 1_000), 0, "further streams of the same connection get nothing");
+
+    // The upper 32 bits of a stream ID identify its connection.
+    assert!(fill_capacity(&mut cluster, 1 << 32) > 0);
+    assert!(fill_capacity(&mut cluster, 2 << 32) > 0);
+
+    // Closing the streams frees all the capacity again.
+    let all_streams = (0..3).flat_map(|connection| (0..104).map(move |stream| connection << 32 | stream));
+    cluster.run(N1, all_streams.map(|stream| client_call(1, Call::Close(Stream { stream, request: None }))));
+    assert_eq!(fill_capacity(&mut cluster, 0), count_when_empty);
 }
 
+/// Three members connected by a network that doesn't lose messages.
 struct Cluster {
     members: BTreeMap<NodeId, Member>,
-    /// The messages of the last run.
+    /// The messages that were sent during the last call to `run`.
     sent: Vec<Message>,
-    answers: BTreeMap<u64, Reply>,
+    /// The latest reply for each client token.
+    replies: BTreeMap<u64, Reply>,
 }
 
 impl Cluster {
-    /// n1 leads. Each member has introduced itself, so it has a session.
+    /// Creates a cluster led by n1, without automatic compaction. Each member has introduced itself, so it has a
+    /// session.
     fn new() -> Self {
-        Self::keeping(true)
+        Self::with_keeps_history(true)
     }
 
-    fn keeping(history: bool) -> Self {
+    fn with_keeps_history(keeps_history: bool) -> Self {
         let quorums = Quorums::majority(NodeSet::first(3)).unwrap();
-        let member = |id| (id, Member::new(Replica::new(id, quorums, Default::default()), Options::default(), history));
-        let mut cluster = Self { members: [N1, N2, N3].map(member).into(), sent: Vec::new(), answers: BTreeMap::new() };
+        let new_member =
+            |id| (id, Member::new(Replica::new(id, quorums, Default::default()), Options::default(), keeps_history));
+        let mut cluster =
+            Self { members: [N1, N2, N3].map(new_member).into(), sent: Vec::new(), replies: BTreeMap::new() };
+
         cluster.run(N1, [Event::Request(Campaign)]);
         for (id, node) in (10_000..).zip([N1, N3, N2]) {
-            cluster.run(node, [ask(id, Call::introduction(node, node.to_string()))]);
+            cluster.run(node, [client_call(id, Call::introduction(node, node.to_string()))]);
         }
         cluster
     }
 
-    /// Gives these events to a node. Then each node in turn gets all its messages at once, until there are none.
-    fn run(&mut self, first: NodeId, events: impl IntoIterator<Item = EventOf<Member>>) {
-        let mut inboxes = BTreeMap::from([(first, Vec::from_iter(events))]);
+    /// Passes `events` to `node`, and then lets each node in turn handle all its messages at once, until none are left.
+    fn run(&mut self, node: NodeId, events: impl IntoIterator<Item = EventOf<Member>>) {
+        let mut inboxes = BTreeMap::from([(node, Vec::from_iter(events))]);
         self.sent.clear();
+
         for from in [N1, N2, N3].into_iter().cycle().take(60) {
-            let (Some(inbox), mut out) = (inboxes.remove(&from), Effects::new()) else { continue };
+            let Some(inbox) = inboxes.remove(&from) else { continue };
+            let mut out = Effects::new();
             self.members.get_mut(&from).unwrap().step_all(inbox, &mut out);
-            self.answers.extend(take(&mut out.outputs).into_iter().filter_map(Output::answer));
+
+            self.replies.extend(take(&mut out.outputs).into_iter().filter_map(Output::answer));
             for Outgoing { to, message } in out.sends.into_iter().chain(out.sends_after_sync) {
                 let event = Event::Receive { from, message: message.clone() };
-                to.iter().for_each(|to| inboxes.entry(to).or_default().push(event.clone()));
+                for recipient in to.iter() {
+                    inboxes.entry(recipient).or_default().push(event.clone());
+                }
                 self.sent.push(message);
             }
         }
         assert!(inboxes.is_empty());
     }
 
-    /// The two messages that n2 sends for a long write with the ID 1.
-    fn halves(&mut self) -> Vec<EventOf<Member>> {
-        let halves = self.held(ask(1, put(LONGEST)));
+    /// Submits a large write with ID 1 to n2, and returns the two undelivered messages that carry its halves.
+    fn intercept_halves(&mut self) -> Vec<EventOf<Member>> {
+        let halves = self.intercept(client_call(1, put(MAX_VALUE_LEN)));
         assert_eq!(halves.len(), 2);
         halves
     }
 
-    /// The messages that n2 sends after this event. They are not delivered.
-    fn held(&mut self, event: EventOf<Member>) -> Vec<EventOf<Member>> {
+    /// Passes an event to n2 and returns the messages that it sends, without delivering them.
+    fn intercept(&mut self, event: EventOf<Member>) -> Vec<EventOf<Member>> {
         let mut out = Effects::new();
         self.members.get_mut(&N2).unwrap().step(event, &mut out);
-        self.answers.extend(take(&mut out.outputs).into_iter().filter_map(Output::answer));
+        self.replies.extend(take(&mut out.outputs).into_iter().filter_map(Output::answer));
         out.sends.into_iter().map(|Outgoing { message, .. }| Event::Receive { from: N2, message }).collect()
     }
 
+    /// Returns n1's store.
     fn store(&self) -> &Store {
         self.members[&N1].store()
     }
 
-    fn revision(&self, id: u64) -> Result<i64, Error> {
-        decode::<Done>(&self.answers[&id]).map(|done| done.header.unwrap().revision)
+    /// Returns the revision in the response to the request with this ID.
+    fn response_revision(&self, id: u64) -> Result<i64, Error> {
+        decode::<Done>(&self.replies[&id]).map(|done| done.header.unwrap().revision)
     }
 
-    fn count(&self, is_wanted: impl Fn(&Message) -> bool) -> usize {
-        self.sent.iter().filter(|message| is_wanted(message)).count()
+    fn count_sent(&self, predicate: impl Fn(&Message) -> bool) -> usize {
+        self.sent.iter().filter(|message| predicate(message)).count()
     }
 }
 
-fn ask(id: u64, call: Call) -> EventOf<Member> {
+/// A client's call. Its token is the same as its request ID.
+fn client_call(id: u64, call: Call) -> EventOf<Member> {
     Event::Request(paxos_kv::Request::client(id, Request::new(id, call).ask()))
 }
 
+/// A notice from the driver. Its reply has the token 0.
 fn notice(ask: Ask) -> EventOf<Member> {
     Event::Request(paxos_kv::Request::client(0, ask))
 }
 
-fn put(length: usize) -> Call {
-    Call::Put(PutRequest { key: "key".into(), value: value(length).into(), ..PutRequest::default() })
+fn put(value_len: usize) -> Call {
+    Call::Put(PutRequest { key: "key".into(), value: value(value_len).into(), ..PutRequest::default() })
 }
 
-fn value(length: usize) -> Vec<u8> {
-    (0..length).map(|at| (at % 251) as u8).collect()
+fn value(len: usize) -> Vec<u8> {
+    (0..len).map(|index| (index % 251) as u8).collect()
 }
 
 const N1: NodeId = NodeId(1);
 const N2: NodeId = NodeId(2);
 const N3: NodeId = NodeId(3);
-/// The longest value of [`put`].
-const LONGEST: usize = MAX_CALL - 9;
-/// An encoded condition that does not hold. Its `result` is -1 in five bytes, where a node writes ten.
-const GROWING: &[u8] = b"\x0a\x09\x08\xff\xff\xff\xff\x0f\x1a\x01k";
+/// The length of the longest value that fits in a [`put`].
+const MAX_VALUE_LEN: usize = MAX_CALL - 9;
+/// An encoded condition that is false and that grows when it is re-encoded. Its `result` is -1, written in five bytes
+/// where a node would write ten.
+const GROWING_CONDITION: &[u8] = b"\x0a\x09\x08\xff\xff\xff\xff\x0f\x1a\x01k";
 const GRANT: Call = Call::Grant(LeaseGrantRequest { ttl: 100, id: 7 });
 const RENEWAL: Call = Call::KeepAlive(Id { id: 7 });
-const TICKED: EventOf<Member> = Event::Timeout(Timer::Own(TICK));
+const TICK_EVENT: EventOf<Member> = Event::Timeout(Timer::Own(TICK));

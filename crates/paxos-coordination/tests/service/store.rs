@@ -1,4 +1,5 @@
-//! The store without a cluster. A plain model keeps a copy of all keys for each revision.
+//! Tests the store on its own, without a cluster. The property test compares it with a simple model that keeps a full
+//! copy of the keys at every revision.
 
 use std::collections::BTreeMap;
 
@@ -16,17 +17,19 @@ use proptest::{
     test_runner::{Config, RngSeed},
 };
 
-type Keys = BTreeMap<Bytes, KeyValue>;
+/// The model's state at one revision.
+type ModelKeys = BTreeMap<Bytes, KeyValue>;
 
 fn put(key: impl Into<Bytes>, value: impl Into<Bytes>, lease: i64) -> PutRequest {
     PutRequest { key: key.into(), value: value.into(), lease, ..Default::default() }
 }
 
-fn everything(revision: i64) -> RangeRequest {
+fn all_keys_at(revision: i64) -> RangeRequest {
     RangeRequest { key: "\0".into(), range_end: "\0".into(), revision, ..Default::default() }
 }
 
-fn call() -> impl Strategy<Value = Call> {
+/// Generates random calls on a few keys and leases.
+fn arbitrary_call() -> impl Strategy<Value = Call> {
     let range = || ("[a-d]", "[a-e]?");
     let delete =
         |(key, end): (String, String)| DeleteRangeRequest { key: key.into(), range_end: end.into(), prev_kv: false };
@@ -44,8 +47,8 @@ fn call() -> impl Strategy<Value = Call> {
     ]
 }
 
-/// The effect of a call that the store has accepted.
-fn change(keys: &mut Keys, call: &Call, revision: i64) {
+/// Applies a call that the store has accepted to the model.
+fn apply_to_model(keys: &mut ModelKeys, call: &Call, revision: i64) {
     match call.clone() {
         Call::Put(PutRequest { key, value, lease, .. }) => {
             let (create_revision, version) =
@@ -54,18 +57,23 @@ fn change(keys: &mut Keys, call: &Call, revision: i64) {
         }
         Call::Delete(delete) => keys.retain(|key, _| !contains(&delete.key, &delete.range_end, key)),
         Call::Revoke(lease) => keys.retain(|_, kv| kv.lease != lease.id),
-        Call::Txn(txn) => txn.success.into_iter().for_each(|operation| match operation.request {
-            Some(Operation::Put(put)) => change(keys, &Call::Put(put), revision),
-            Some(Operation::Delete(delete)) => change(keys, &Call::Delete(delete), revision),
-            _ => unreachable!(),
-        }),
+        Call::Txn(txn) => {
+            for operation in txn.success {
+                match operation.request {
+                    Some(Operation::Put(put)) => apply_to_model(keys, &Call::Put(put), revision),
+                    Some(Operation::Delete(delete)) => apply_to_model(keys, &Call::Delete(delete), revision),
+                    _ => unreachable!(),
+                }
+            }
+        }
         _ => {}
     }
 }
 
-/// Saves the store in the smallest pieces, and restores it.
-fn restored(store: &Store) -> Store {
-    let (mut saving, mut bytes) = (store.save().0, Vec::new());
+/// Writes a snapshot in the smallest possible chunks, and reads it back.
+fn snapshot_round_trip(store: &Store) -> Store {
+    let mut saving = store.save().0;
+    let mut bytes = Vec::new();
     while !Store::write(&mut saving, &mut bytes, 0) {}
     Store::restore(0, &bytes.clone().into(), &mut (0..bytes.len())).unwrap()
 }
@@ -74,78 +82,106 @@ proptest! {
     #![proptest_config(Config { rng_seed: RngSeed::Fixed(1), failure_persistence: None, ..Config::with_cases(200) })]
 
     #[test]
-    fn each_revision_since_the_compaction_can_be_read_and_saved(calls in prop::collection::vec(call(), 0..50)) {
-        let (mut store, mut model) = (Store::default(), vec![Keys::new(); 2]);
+    fn the_store_matches_the_model_and_survives_snapshots(calls in prop::collection::vec(arbitrary_call(), 0..50)) {
+        let mut store = Store::default();
+        let mut model = vec![ModelKeys::new(); 2]; // indexed by revision
+
         for call in calls {
-            let (before, mut keys) = (store.clone(), model[model.len() - 1].clone());
+            let store_before = store.clone();
+            let mut keys = model[model.len() - 1].clone();
             match store.apply(call.clone(), true) {
-                Ok(_) => change(&mut keys, &call, model.len() as i64),
-                Err(_) => prop_assert_eq!(&store, &before, "a refused command changes nothing"),
+                Ok(_) => apply_to_model(&mut keys, &call, model.len() as i64),
+                Err(_) => prop_assert_eq!(&store, &store_before, "a refused command changes nothing"),
             }
             if model.last() != Some(&keys) {
                 model.push(keys);
             }
+
+            // Every revision since the last compaction must still be readable.
             prop_assert_eq!(store.revision() + 1, model.len() as i64);
             for (revision, keys) in (0..).zip(&model).skip(1) {
-                let expected = (store.compacted() <= revision).then(|| keys.values().cloned().collect::<Vec<_>>());
-                prop_assert_eq!(store.range(&everything(revision)).map(|found| found.kvs), expected.ok_or(Error::Compacted));
+                let expected = (revision >= store.compacted()).then(|| keys.values().cloned().collect::<Vec<_>>());
+                let actual = store.range(&all_keys_at(revision)).map(|response| response.kvs);
+                prop_assert_eq!(actual, expected.ok_or(Error::Compacted));
             }
-            prop_assert_eq!(&restored(&store), &store);
+            prop_assert_eq!(&snapshot_round_trip(&store), &store);
         }
     }
 }
 
 #[test]
-fn the_pages_of_a_long_range_are_from_one_revision() {
+fn all_pages_of_a_large_range_come_from_the_same_revision() {
     let mut store = Store::default();
     for number in 0..20_000u32 {
         store.apply(Call::Put(put(number.to_be_bytes().to_vec(), (number % 977).to_string(), 0)), false).unwrap();
     }
+
     let by_value =
-        RangeRequest { sort_target: sort::VALUE, sort_order: sort::DESCEND, keys_only: true, ..everything(0) };
-    for request in [everything(0), RangeRequest { limit: 3, ..everything(0) }, RangeRequest { limit: 30, ..by_value }] {
-        let page =
+        RangeRequest { sort_target: sort::VALUE, sort_order: sort::DESCEND, keys_only: true, ..all_keys_at(0) };
+    for request in [all_keys_at(0), RangeRequest { limit: 3, ..all_keys_at(0) }, RangeRequest { limit: 30, ..by_value }]
+    {
+        let read_page =
             |store: &Store, request| RangeResponse::decode(&store.read(&Call::Range(request)).unwrap()[..]).unwrap();
-        let (whole, mut joined, mut later) =
-            (store.range(&request).unwrap(), page(&store, request.clone()), store.clone());
+        let expected = store.range(&request).unwrap();
+        let mut joined = read_page(&store, request.clone());
         assert_eq!(joined.next.is_empty(), request.limit == 3, "only a count needs no further pages");
-        later
-            .apply(Call::Delete(DeleteRangeRequest { key: "\0".into(), range_end: "\0".into(), prev_kv: false }), false)
-            .unwrap();
-        while let Some(next) = request.after(&joined) {
-            request.join(&mut joined, page(&later, next));
+
+        // Delete every key before reading the remaining pages.
+        let mut emptied_store = store.clone();
+        let delete_all = DeleteRangeRequest { key: "\0".into(), range_end: "\0".into(), prev_kv: false };
+        emptied_store.apply(Call::Delete(delete_all), false).unwrap();
+        while let Some(next_request) = request.after(&joined) {
+            request.join(&mut joined, read_page(&emptied_store, next_request));
         }
         request.finish(&mut joined);
-        assert!(joined == whole && whole.count == 20_000);
+
+        assert!(joined == expected && expected.count == 20_000);
     }
 }
 
 #[test]
-fn a_list_at_an_old_revision_has_exact_counts_and_needs_one_page_for_each_part() {
-    let (mut store, key) = (Store::default(), |number: i64| Bytes::from(format!("{number:05}")));
-    (0..10_000).for_each(|n| drop(store.apply(Call::Put(put(key(n * 7 % 10_000 * 2), "old", 0)), false)));
+fn limited_reads_at_an_old_revision_have_exact_counts_and_fit_one_page() {
+    let mut store = Store::default();
+    let key = |number: i64| Bytes::from(format!("{number:05}"));
+
+    // Put the even keys below 20,000 in a shuffled order.
+    for n in 0..10_000 {
+        _ = store.apply(Call::Put(put(key(n * 7 % 10_000 * 2), "old", 0)), false);
+    }
     let revision = store.revision();
+
+    // List the keys at that revision 500 at a time, while other keys are deleted and overwritten.
     for first in (0..20_000).step_by(1_000) {
-        let request = RangeRequest { key: key(first), range_end: key(19_980), limit: 500, ..everything(revision) };
+        let request = RangeRequest { key: key(first), range_end: key(19_980), limit: 500, ..all_keys_at(revision) };
         let page = RangeResponse::decode(&store.read(&Call::Range(request)).unwrap()[..]).unwrap();
         assert_eq!((page.count, page.more, page.next.len()), (9_990 - first / 2, first < 19_000, 0));
         assert!(page.kvs.iter().zip(0..).all(|(kv, n)| kv.key == key(first + 2 * n) && kv.value == "old"));
+
         let delete = DeleteRangeRequest { key: key(19_300 - first), range_end: key(20_000 - first), prev_kv: false };
         store.apply(Call::Delete(delete), false).unwrap();
-        (0..50).for_each(|n| drop(store.apply(Call::Put(put(key((first + n * 397) % 20_000), "new", 0)), false)));
+        for n in 0..50 {
+            _ = store.apply(Call::Put(put(key((first + n * 397) % 20_000), "new", 0)), false);
+        }
     }
-    let (before, revision) = (store.range(&everything(0)).unwrap(), store.revision());
+
+    // Compacting and freeing the history must not change the current keys.
+    let current_keys = store.range(&all_keys_at(0)).unwrap();
+    let revision = store.revision();
     store.apply(Call::Compact(CompactionRequest { revision, physical: false }), false).unwrap();
-    (0..20).for_each(|_| drop(store.apply(Call::Free(Free { revision }), false)));
-    assert!(store.key_count() == before.kvs.len() && store.range(&everything(0)) == Ok(before));
-    assert!(restored(&store) == store);
+    for _ in 0..20 {
+        _ = store.apply(Call::Free(Free { revision }), false);
+    }
+    assert!(store.key_count() == current_keys.kvs.len() && store.range(&all_keys_at(0)) == Ok(current_keys));
+    assert!(snapshot_round_trip(&store) == store);
 }
 
 #[test]
-fn a_full_store_refuses_puts_until_its_history_is_freed() {
-    let (mut store, value) = (Store::default(), Bytes::from(vec![0; 1_000_000])); // all versions share its memory
+fn a_full_store_rejects_puts_until_its_history_is_freed() {
+    let mut store = Store::default();
+    let value = Bytes::from(vec![0; 1_000_000]); // all versions share its memory
     let write = |store: &mut Store| store.apply(Call::Put(put("key", value.clone(), 0)), false);
-    assert_eq!((0..1_000).map(|_| write(&mut store)).position(|answer| answer == Err(Error::NoSpace)), Some(536));
+    assert_eq!((0..1_000).map(|_| write(&mut store)).position(|result| result == Err(Error::NoSpace)), Some(536));
+
     let revision = store.revision();
     store.apply(Call::Compact(CompactionRequest { revision, physical: false }), false).unwrap();
     store.apply(Call::Free(Free { revision }), false).unwrap();
@@ -153,53 +189,65 @@ fn a_full_store_refuses_puts_until_its_history_is_freed() {
 }
 
 #[test]
-fn a_full_store_has_room_when_its_keys_are_deleted_and_compacted() {
-    let (mut store, long) = (Store::default(), Bytes::from((0..=u8::MAX).cycle().take(2_000_000).collect::<Vec<_>>()));
-    // Keys of different lengths, without values: their deletions are as long as they are.
-    let write =
-        |store: &mut Store, n: usize| store.apply(Call::Put(put(long.slice(n % 256..1_000_000 + n), "", 0)), false);
+fn deleting_and_compacting_all_keys_frees_space_in_a_full_store() {
+    let mut store = Store::default();
+    let key_bytes = Bytes::from((0..=u8::MAX).cycle().take(2_000_000).collect::<Vec<_>>());
+    // The keys have different lengths and no values, so each tombstone holds as many bytes as the version it replaces.
+    let write = |store: &mut Store, n: usize| {
+        store.apply(Call::Put(put(key_bytes.slice(n % 256..1_000_000 + n), "", 0)), false)
+    };
     assert!((0..1_000).any(|n| write(&mut store, n) == Err(Error::NoSpace)));
-    let all = DeleteRangeRequest { key: "\0".into(), range_end: "\0".into(), prev_kv: false };
-    store.apply(Call::Delete(all), false).unwrap();
+
+    let delete_all = DeleteRangeRequest { key: "\0".into(), range_end: "\0".into(), prev_kv: false };
+    store.apply(Call::Delete(delete_all), false).unwrap();
     let revision = store.revision();
     store.apply(Call::Compact(CompactionRequest { revision, physical: false }), false).unwrap();
     store.apply(Call::Free(Free { revision }), false).unwrap();
+
     assert!(write(&mut store, 999).is_ok());
     assert_eq!(store.changes(revision).filter(|change| change.version == 0).count(), 536);
 }
 
 #[test]
-fn a_transaction_that_would_read_the_store_many_times_is_refused() {
+fn a_transaction_that_reads_too_many_bytes_is_rejected() {
     let mut store = Store::default();
-    (0..10).for_each(|key| drop(store.apply(Call::Put(put(vec![key], vec![0; 1_000_000], 0)), false)));
-    let txn = |count| {
-        Call::Txn(TxnRequest { success: vec![Operation::Range(everything(0)).into(); count], ..Default::default() })
-    };
-    assert!(store.apply(txn(100), false).is_ok());
-    assert_eq!(store.apply(txn(128), false), Err(Error::TooLarge));
+    for key in 0..10 {
+        _ = store.apply(Call::Put(put(vec![key], vec![0; 1_000_000], 0)), false);
+    }
 
-    // One long value, 2,048 times: before its deletion, or after its put in the same transaction.
-    let all = |success: Vec<Operation>| TxnRequest {
+    let repeated_full_read = |count| {
+        Call::Txn(TxnRequest { success: vec![Operation::Range(all_keys_at(0)).into(); count], ..Default::default() })
+    };
+    assert!(store.apply(repeated_full_read(100), false).is_ok());
+    assert_eq!(store.apply(repeated_full_read(128), false), Err(Error::TooLarge));
+
+    // Read one large value 2,048 times, either at a revision before its deletion or after a put in the same
+    // transaction.
+    let txn_of = |success: Vec<Operation>| TxnRequest {
         success: success.into_iter().map(Into::into).collect(),
         ..Default::default()
     };
     let get = |revision| Operation::Range(RangeRequest { key: vec![0].into(), revision, ..Default::default() });
-    let often = |revision| Operation::Txn(all(vec![Operation::Txn(all(vec![get(revision); 64])); 32]));
+    let repeated_get = |revision| Operation::Txn(txn_of(vec![Operation::Txn(txn_of(vec![get(revision); 64])); 32]));
     store.apply(Call::Delete(DeleteRangeRequest { key: vec![0].into(), ..Default::default() }), false).unwrap();
-    assert!(store.apply(Call::Txn(all(vec![often(0)])), false).is_ok());
-    for operations in [vec![often(2)], vec![Operation::Put(put(vec![0], vec![0; 1_000_000], 0)), often(0)]] {
-        assert_eq!(store.apply(Call::Txn(all(operations)), false), Err(Error::TooLarge));
+    assert!(store.apply(Call::Txn(txn_of(vec![repeated_get(0)])), false).is_ok());
+    for operations in
+        [vec![repeated_get(2)], vec![Operation::Put(put(vec![0], vec![0; 1_000_000], 0)), repeated_get(0)]]
+    {
+        assert_eq!(store.apply(Call::Txn(txn_of(operations)), false), Err(Error::TooLarge));
     }
-    // At revision 2, the store had one key.
-    assert!(store.apply(Call::Txn(all(vec![Operation::Range(everything(2)); 128])), false).is_ok());
+
+    // At revision 2, the store had only one key.
+    assert!(store.apply(Call::Txn(txn_of(vec![Operation::Range(all_keys_at(2)); 128])), false).is_ok());
 }
 
-/// The file has the first version of the format. Keep it when the format changes.
+/// The file uses the first version of the snapshot format. Keep it when the format changes.
 #[test]
-fn a_stored_snapshot_opens() {
+fn a_snapshot_in_the_first_format_can_still_be_read() {
     let machine = Machine::<Store>::of_snapshot(&include_bytes!("../snapshot-1.bin").into()).unwrap();
-    let (store, value) =
-        (machine.state(), |revision| machine.state().range(&everything(revision)).unwrap().kvs[0].value.clone());
+    let store = machine.state();
+    let value_at = |revision| machine.state().range(&all_keys_at(revision)).unwrap().kvs[0].value.clone();
+
     assert_eq!((store.revision(), store.compacted(), store.lease(7).map(|lease| lease.ttl)), (5, 3, Some(60)));
-    assert_eq!([value(3), value(5)], ["green", "red"]);
+    assert_eq!([value_at(3), value_at(5)], ["green", "red"]);
 }
