@@ -1,20 +1,21 @@
-//! Keeps a restart within the memory of a running node, if the program has the allocator mimalloc.
+//! Tunes the mimalloc allocator, if the program uses it, so that a restart needs no more memory than a running node.
 //!
-//! A node that starts has its whole log in memory. It frees these records, but allocates blocks of other sizes for its
-//! store and its next snapshot. By default, the allocator keeps free memory for some seconds, and so the node would
-//! need both.
+//! A starting node holds its whole log in memory. It frees the log's records, but allocates blocks of other sizes for
+//! its store and its next snapshot. By default, the allocator holds on to freed memory for a few seconds, so the node
+//! would need enough memory for both at once.
 
 use std::ffi::c_long;
 
-/// While a node starts, free memory returns to the system at once.
-pub(crate) const STARTING: c_long = 0;
-/// Without any delay, a busy node would answer about a tenth fewer writes.
-pub(crate) const RUNNING: c_long = 10;
+/// While a node is starting, freed memory is returned to the operating system immediately.
+pub(crate) const STARTUP_PURGE_DELAY_MS: c_long = 0;
+/// A running node uses a short delay. With none at all, a busy node would serve about 10% fewer writes.
+pub(crate) const RUNNING_PURGE_DELAY_MS: c_long = 10;
 
+/// Sets how long the allocator keeps freed memory before returning it to the operating system.
 #[cfg(feature = "mimalloc")]
-pub(crate) fn keep_free_memory(milliseconds: c_long) {
+pub(crate) fn set_purge_delay(milliseconds: c_long) {
     mimalloc::option_set(mimalloc::sys::mi_option_purge_delay, milliseconds);
 }
 
 #[cfg(not(feature = "mimalloc"))]
-pub(crate) const fn keep_free_memory(_: c_long) {}
+pub(crate) const fn set_purge_delay(_: c_long) {}

@@ -1,15 +1,16 @@
-//! A backup: all keys and leases at one revision, without history. `etcdctl snapshot save` writes it to a file.
+//! The backup that `etcdctl snapshot save` writes to a file. It contains all keys and leases at one revision, without
+//! their history. The format is:
 //!
 //! ```text
 //! "paxos-etcd backup 1\n"
-//! messages `Load`, each after its length. The keys are in order
-//! at least one zero, up to a multiple of 512 bytes
+//! length-prefixed `Load` messages, with the keys in order
+//! zero padding (at least one byte), up to a multiple of 512 bytes
 //! the SHA-256 of everything above
 //! ```
 //!
-//! etcdctl requires the last two parts. In etcd, the rest is a file of the database bbolt.
+//! etcdctl requires the padding and the checksum. In etcd's own backups, they follow a bbolt database file.
 
-mod source;
+mod freshness;
 
 use std::{mem::take, sync::Arc, time::Duration};
 
@@ -24,91 +25,117 @@ use sha2::{Digest as _, Sha256};
 use tokio::time::timeout;
 
 use crate::{
-    node::{Node, answer_of},
-    responses::Responses,
+    node::{NodeHandle, read_from_store},
+    responses::ResponseSender,
     status::{Cause, Code, Status},
 };
 
 messages! {
-    /// A part of the file. `remaining_bytes` is an estimate, and 0 only in the last part.
+    /// One chunk of the file. `remaining_bytes` is an estimate, and is 0 only in the last chunk.
     SnapshotResponse { header: Header = [message], remaining_bytes: u64 = [uint64], blob: Bytes = [bytes = "bytes"] }
 }
 
-/// Sends the file page by page from a copy of the store, so that no compaction can end it.
-pub(crate) async fn save(node: &Node, responses: &Responses) -> Result<(), Status> {
-    let node = &Node::new(Arc::clone(&node.shared), false); // `source.rs` decides whether a leader is needed
-    source::check(node).await?;
-    let _place = node.shared.backups.try_acquire().map_err(|_| Cause::Backups)?;
-    let store = node.copy_of_store().await?;
-    let LeaseLeasesResponse { mut header, leases } = answer_of(&store, &Call::Leases(Empty {}))?;
-    let (revision, size) = (store.revision(), store.size() as u64);
-    node.sign(&mut header);
-    let (mut hash, mut length) = (Sha256::new(), 0);
-    let mut part = |blob: Vec<u8>| {
-        hash.update(&blob);
-        length += blob.len() as u64;
+/// Streams a backup to the client, page by page. It reads from a copy of the store, so a compaction can't interrupt it.
+pub(crate) async fn save(node: &NodeHandle, responses: &ResponseSender) -> Result<(), Status> {
+    // `freshness.rs` decides whether the backup needs a leader.
+    let node = &NodeHandle::new(Arc::clone(&node.shared), false);
+    freshness::check(node).await?;
+    let _permit = node.shared.backup_permits.try_acquire().map_err(|_| Cause::BackupLimit)?;
+
+    let store = node.copy_store().await?;
+    let LeaseLeasesResponse { mut header, leases } = read_from_store(&store, &Call::Leases(Empty {}))?;
+    let revision = store.revision();
+    let store_size = store.size() as u64;
+    node.fill_header(&mut header);
+
+    let mut hasher = Sha256::new();
+    let mut bytes_sent = 0;
+    let mut next_chunk = |blob: Vec<u8>| {
+        hasher.update(&blob);
+        bytes_sent += blob.len() as u64;
         SnapshotResponse {
             header: header.clone(),
-            remaining_bytes: size.saturating_sub(length).max(1),
+            remaining_bytes: store_size.saturating_sub(bytes_sent).max(1),
             blob: blob.into(),
         }
     };
-    let empty = Load { revision, ..Load::default() };
-    send(responses, &part(MAGIC.to_vec())).await?;
-    for load in parts(Load { leases, ..empty.clone() }) {
-        send(responses, &part(load.encode_length_delimited_to_vec())).await?;
+
+    let empty_load = Load { revision, ..Load::default() };
+    send_chunk(responses, &next_chunk(MAGIC.to_vec())).await?;
+    for load in split_load(Load { leases, ..empty_load.clone() }) {
+        send_chunk(responses, &next_chunk(load.encode_length_delimited_to_vec())).await?;
     }
-    let all = Bytes::from_static(&[0]);
-    let all = RangeRequest { key: all.clone(), range_end: all, revision, serializable: true, ..Default::default() };
-    let mut next = Some(all.clone());
-    while let Some(request) = next {
-        let mut page = node.page_of(&store, request).await?;
-        for load in parts(Load { kvs: take(&mut page.kvs), ..empty.clone() }) {
-            send(responses, &part(load.encode_length_delimited_to_vec())).await?;
+
+    // In etcd's API, the range from "\0" to "\0" covers all keys.
+    let zero_key = Bytes::from_static(&[0]);
+    let all_keys =
+        RangeRequest { key: zero_key.clone(), range_end: zero_key, revision, serializable: true, ..Default::default() };
+    let mut next_request = Some(all_keys.clone());
+    while let Some(request) = next_request {
+        let mut page = node.read_page(&store, request).await?;
+        for load in split_load(Load { kvs: take(&mut page.kvs), ..empty_load.clone() }) {
+            send_chunk(responses, &next_chunk(load.encode_length_delimited_to_vec())).await?;
         }
-        next = all.after(&page);
+        next_request = all_keys.after(&page);
     }
-    let mut blob = vec![0; BLOCK - length as usize % BLOCK];
-    blob.extend(hash.chain_update(&blob).finalize());
-    send(responses, &SnapshotResponse { header, remaining_bytes: 0, blob: blob.into() }).await
+
+    // The last chunk holds the padding and the checksum.
+    let mut blob = vec![0; BLOCK_BYTES - bytes_sent as usize % BLOCK_BYTES];
+    blob.extend(hasher.chain_update(&blob).finalize());
+    send_chunk(responses, &SnapshotResponse { header, remaining_bytes: 0, blob: blob.into() }).await
 }
 
-/// A client that stops reading must not keep its place and the copy of the store.
-async fn send(responses: &Responses, part: &SnapshotResponse) -> Result<(), Status> {
-    let late =
-        |_| Status::new(Code::DeadlineExceeded, format!("the client has not read any of the backup for {STALLED:?}"));
-    timeout(STALLED, responses.send(part)).await.map_err(late)?
+/// Sends one chunk. It gives up on a client that has stopped reading, which would otherwise hold on to its permit and
+/// to the copy of the store.
+async fn send_chunk(responses: &ResponseSender, chunk: &SnapshotResponse) -> Result<(), Status> {
+    let stalled_error = |_| {
+        Status::new(Code::DeadlineExceeded, format!("the client has not read any of the backup for {STALL_TIMEOUT:?}"))
+    };
+    timeout(STALL_TIMEOUT, responses.send(chunk)).await.map_err(stalled_error)?
 }
 
-/// Divides keys and leases into at least one message. The leases come last, because on an older node they begin when
-/// they are loaded.
-pub(crate) fn parts(Load { revision, leases, kvs }: Load) -> Vec<Load> {
-    let (mut parts, mut part, mut bytes) = (Vec::new(), Vec::new(), 0);
+/// Splits keys and leases into one or more messages. The leases come last, because an older node starts counting down a
+/// lease as soon as it is loaded.
+pub(crate) fn split_load(Load { revision, leases, kvs }: Load) -> Vec<Load> {
+    let mut key_batches = Vec::new();
+    let mut batch = Vec::new();
+    let mut batch_bytes = 0;
     for kv in kvs {
-        bytes += kv.encoded_len();
-        if PART < bytes && !part.is_empty() {
-            parts.push(take(&mut part));
-            bytes = kv.encoded_len();
+        batch_bytes += kv.encoded_len();
+        if batch_bytes > MAX_LOAD_BYTES && !batch.is_empty() {
+            key_batches.push(take(&mut batch));
+            batch_bytes = kv.encoded_len();
         }
-        part.push(kv);
+        batch.push(kv);
     }
-    let keys = parts.into_iter().chain([part]).map(|kvs| Load { revision, kvs, leases: Vec::new() });
-    keys.chain(leases.chunks(PART / 32).map(|it| Load { revision, kvs: Vec::new(), leases: it.to_vec() })).collect()
+    key_batches.push(batch);
+
+    let key_loads = key_batches.into_iter().map(|kvs| Load { revision, kvs, leases: Vec::new() });
+    let lease_batches = leases.chunks(MAX_LOAD_BYTES / 32); // an encoded lease takes less than 32 bytes
+    let lease_loads = lease_batches.map(|batch| Load { revision, kvs: Vec::new(), leases: batch.to_vec() });
+    key_loads.chain(lease_loads).collect()
 }
 
-/// Returns all keys and leases of a file that begins with [`MAGIC`], and its checksum in hexadecimal digits.
+/// Verifies and decodes a file that starts with [`MAGIC`]. Returns its keys and leases, and its checksum in
+/// hexadecimal.
 pub(crate) fn decode(bytes: &Bytes) -> Result<(Load, String), BackupError> {
-    let body = bytes.split_last_chunk::<32>().filter(|(body, hash)| Sha256::digest(body)[..] == hash[..]);
-    let (body, hash) = body.ok_or(BackupError::Damaged)?;
-    let (mut rest, mut all) = (bytes.slice(MAGIC.len()..body.len().max(MAGIC.len())), Load::default());
-    while rest.first().is_some_and(|length| *length != 0) {
-        all.merge_length_delimited(&mut rest).map_err(|_| BackupError::Damaged)?;
+    let (body, hash) = bytes.split_last_chunk::<32>().ok_or(BackupError::Damaged)?;
+    if Sha256::digest(body)[..] != hash[..] {
+        return Err(BackupError::Damaged);
     }
-    Ok((all, hash.iter().map(|byte| format!("{byte:02x}")).collect()))
+
+    // Merge the messages until the zero padding starts.
+    let mut rest = bytes.slice(MAGIC.len()..body.len().max(MAGIC.len()));
+    let mut content = Load::default();
+    while rest.first().is_some_and(|length| *length != 0) {
+        content.merge_length_delimited(&mut rest).map_err(|_| BackupError::Damaged)?;
+    }
+    Ok((content, hash.iter().map(|byte| format!("{byte:02x}")).collect()))
 }
 
 pub(crate) const MAGIC: &[u8] = Backup::ETCDCTL_MAGIC;
-const STALLED: Duration = Duration::from_secs(60);
-const BLOCK: usize = 512;
-/// A message with several keys has at most this many bytes, so that it fits into a command.
-const PART: usize = 512 << 10;
+const STALL_TIMEOUT: Duration = Duration::from_secs(60);
+/// The file is padded to a multiple of this size, not counting the checksum.
+const BLOCK_BYTES: usize = 512;
+/// The size limit for a message with several keys, chosen so that the message fits into one command.
+const MAX_LOAD_BYTES: usize = 512 << 10;

@@ -1,7 +1,8 @@
-//! When the key of a failed `Lock` or `Campaign` may be removed.
+//! Decides when it is safe to remove the key that a failed `Lock` or `Campaign` call left behind.
 //!
-//! Calls with the same name and lease write the same key, as when a client repeats its call. The key must go when all
-//! of them have failed, and must stay while one of them may hold the lock. A node knows this only for its own calls.
+//! Calls with the same name and lease write the same key, for example when a client retries. The key must be removed
+//! once all of those calls have failed, but must stay as long as one of them may hold the lock. A node only knows the
+//! outcomes of its own calls.
 
 use std::collections::BTreeMap;
 
@@ -11,92 +12,112 @@ use paxos_coordination::{
 };
 use prost::bytes::Bytes;
 
-/// The calls of this node, by their keys.
+/// This node's `Lock` and `Campaign` calls, grouped by the key that they write.
 #[derive(Default)]
-pub(crate) struct Candidates(BTreeMap<Bytes, Calls>);
+pub(crate) struct Candidates(BTreeMap<Bytes, OverlappingCalls>);
 
-/// The calls with one key that overlap in time.
+/// Calls that write the same key and overlap in time.
 #[derive(Default)]
-struct Calls {
-    /// The number of calls that have not ended, also if they only remove the key.
+struct OverlappingCalls {
+    /// The number of calls that haven't finished, including those that are only cleaning up.
     open: usize,
-    /// The number of calls whose outcome is not known.
+    /// The number of calls whose outcome isn't known yet.
     undecided: usize,
-    failed: Option<Writes>,
+    failed_writes: Option<FailedWrites>,
 }
 
-/// The writes of failed calls since their key was created.
+/// The writes that failed calls have made to a key since it was created.
 #[derive(Clone)]
-pub(crate) struct Writes {
-    /// The name of the lock or the election.
+pub(crate) struct FailedWrites {
+    /// The name of the lock or election.
     name: Bytes,
-    /// The revisions of the creation, and of the last of these writes.
-    created: i64,
-    last: i64,
+    /// The revision at which the key was created.
+    create_revision: i64,
+    /// The revision of the latest of these writes.
+    last_revision: i64,
     count: i64,
 }
 
 impl Candidates {
-    /// A call with this key begins.
-    pub(crate) fn begin(&mut self, key: &Bytes) {
+    /// Registers a call that is about to write `key`.
+    pub(crate) fn start_call(&mut self, key: &Bytes) {
         let calls = self.0.entry(key.clone()).or_default();
         calls.open += 1;
         calls.undecided += 1;
     }
 
-    /// A call has its outcome. If it has failed after a write, `failed` has this write. The last call that is decided
-    /// gets the transaction that removes the key for all of them.
-    pub(crate) fn decide(&mut self, key: &Bytes, failed: Option<Writes>) -> Option<Call> {
+    /// Records a call's outcome. If the call failed after writing the key, `failed_write` describes that write.
+    ///
+    /// Once every outcome is known, this returns the transaction that cleans up after the failed calls, if there are
+    /// any.
+    pub(crate) fn record_outcome(&mut self, key: &Bytes, failed_write: Option<FailedWrites>) -> Option<Call> {
         let calls = self.0.get_mut(key)?;
         calls.undecided -= 1;
-        match (failed, &mut calls.failed) {
-            (Some(new), Some(all)) if new.created == all.created => {
-                (all.count, all.last) = (all.count + new.count, all.last.max(new.last));
+
+        match (failed_write, &mut calls.failed_writes) {
+            (Some(new), Some(recorded)) if new.create_revision == recorded.create_revision => {
+                recorded.count += new.count;
+                recorded.last_revision = recorded.last_revision.max(new.last_revision);
             }
-            (Some(new), Some(all)) if new.created < all.created => {} // that key is gone
-            (Some(new), all) => *all = Some(new),
+            // The key has been deleted and recreated since this write.
+            (Some(new), Some(recorded)) if new.create_revision < recorded.create_revision => {}
+            (Some(new), recorded) => *recorded = Some(new),
             (None, _) => {}
         }
-        calls.failed.as_ref().filter(|_| calls.undecided == 0).map(|writes| writes.removal(key))
+
+        if calls.undecided > 0 {
+            return None;
+        }
+        calls.failed_writes.as_ref().map(|writes| writes.removal_txn(key))
     }
 
-    /// A call with this key has nothing more to do.
-    pub(crate) fn end(&mut self, key: &Bytes) {
-        self.0.get_mut(key).into_iter().for_each(|calls| calls.open -= 1);
-        if self.0.get(key).is_some_and(|calls| calls.open == 0) {
+    /// Unregisters a call that has finished, including its cleanup.
+    pub(crate) fn finish_call(&mut self, key: &Bytes) {
+        let Some(calls) = self.0.get_mut(key) else { return };
+        calls.open -= 1;
+        if calls.open == 0 {
             self.0.remove(key);
         }
     }
 }
 
-impl Writes {
-    /// One write at the revision `written`.
-    pub(crate) const fn one(name: Bytes, created: i64, written: i64) -> Self {
-        Self { name, created, last: written, count: 1 }
+impl FailedWrites {
+    /// Describes a single write, made at `write_revision`.
+    pub(crate) const fn single(name: Bytes, create_revision: i64, write_revision: i64) -> Self {
+        Self { name, create_revision, last_revision: write_revision, count: 1 }
     }
 
-    /// Removes the key if these were all its writes. If a call at another node has written it too, the key stays if
-    /// that call came later, because it then decides. It also stays if it is first, because an earlier call may hold
-    /// the lock.
-    fn removal(&self, key: &Bytes) -> Call {
-        let own = || Compare { key: key.clone(), ..Default::default() };
-        let choice = |compare, success: Option<Operation>, failure: Option<Operation>| {
+    /// Builds the transaction that deletes the key if only these failed calls have written it.
+    ///
+    /// If a call on another node has written the key too, the key stays in two cases. If that call wrote it last, the
+    /// decision is left to that call. If the key is first in the queue, an earlier call may be holding the lock.
+    fn removal_txn(&self, key: &Bytes) -> Call {
+        let on_key = || Compare { key: key.clone(), ..Default::default() };
+        let txn = |compare, success: Option<Operation>, failure: Option<Operation>| {
             let [success, failure] = [success, failure].map(|branch| branch.into_iter().map(Into::into).collect());
             TxnRequest { compare, success, failure }
         };
         let delete = Operation::Delete(DeleteRangeRequest { key: key.clone(), ..Default::default() });
-        let queue: Bytes = [&self.name[..], b"/"].concat().into();
-        let (target, create_revision) = (compare::CREATE, self.created);
-        let (range_end, result) = (end_of_prefix(&queue), compare::GREATER);
-        let is_first = Compare { key: queue, range_end, target, result, create_revision: create_revision - 1, ..own() };
-        let is_last = Compare { target: compare::MOD, mod_revision: self.last, ..own() };
-        let unless_first = Operation::Txn(choice(vec![is_first], None, Some(delete.clone())));
-        let if_last = Operation::Txn(choice(vec![is_last], Some(unless_first), None));
-        let are_all = vec![
-            Compare { target, create_revision, ..own() },
-            Compare { target: compare::VERSION, version: self.count, ..own() },
+
+        // The key is first in the queue if no key with the same prefix was created before it.
+        let prefix: Bytes = [&self.name[..], b"/"].concat().into();
+        let is_first = Compare {
+            range_end: end_of_prefix(&prefix),
+            key: prefix,
+            target: compare::CREATE,
+            result: compare::GREATER,
+            create_revision: self.create_revision - 1,
+            ..on_key()
+        };
+        let was_written_last = Compare { target: compare::MOD, mod_revision: self.last_revision, ..on_key() };
+        let has_no_other_writes = vec![
+            Compare { target: compare::CREATE, create_revision: self.create_revision, ..on_key() },
+            Compare { target: compare::VERSION, version: self.count, ..on_key() },
         ];
-        Call::Txn(choice(are_all, Some(delete), Some(if_last)))
+
+        let delete_unless_first = Operation::Txn(txn(vec![is_first], None, Some(delete.clone())));
+        let if_written_last = Operation::Txn(txn(vec![was_written_last], Some(delete_unless_first), None));
+        Call::Txn(txn(has_no_other_writes, Some(delete), Some(if_written_last)))
     }
 }
 
@@ -107,10 +128,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_key_goes_unless_a_call_may_need_it() {
-        // The writes in order. `a` is another key. The others are of the same key, by a call of this node that has
-        // `failed` or that `waits`, or by a call at `another` node.
-        for (writes, stays) in [
+    fn key_is_removed_unless_a_call_may_still_need_it() {
+        // Each case lists its writes in order. "a" writes a different key. All others write the key under test:
+        // "failed" and "waits" are calls on this node, and "another" is a call on another node.
+        for (writes, key_stays) in [
             ("failed", false),
             ("a failed", false),
             ("failed failed", false),
@@ -119,25 +140,32 @@ mod tests {
             ("another a failed", true),
             ("a waits failed", true),
         ] {
-            let (mut store, mut calls, key) = (Store::default(), Candidates::default(), Bytes::from("l/b"));
+            let mut store = Store::default();
+            let mut candidates = Candidates::default();
+            let key = Bytes::from("l/b");
             let writes: Vec<_> = (2..).zip(writes.split(' ')).collect();
+
             for (_, write) in &writes {
                 let key = if *write == "a" { "l/a".into() } else { key.clone() };
                 if ["failed", "waits"].contains(write) {
-                    calls.begin(&key);
+                    candidates.start_call(&key);
                 }
                 store.apply(Call::Put(PutRequest { key, ..Default::default() }), false).unwrap();
             }
-            let created = writes.iter().find(|(_, write)| *write != "a").unwrap().0;
-            let before = store.key_count();
+
+            let create_revision = writes.iter().find(|(_, write)| *write != "a").unwrap().0;
+            let keys_before = store.key_count();
             for (revision, _) in writes.iter().filter(|(_, write)| *write == "failed") {
-                if let Some(removal) = calls.decide(&key, Some(Writes::one("l".into(), created, *revision))) {
+                if let Some(removal) =
+                    candidates.record_outcome(&key, Some(FailedWrites::single("l".into(), create_revision, *revision)))
+                {
                     store.apply(removal, false).unwrap();
                 }
-                calls.end(&key);
+                candidates.finish_call(&key);
             }
-            assert_eq!(store.key_count() == before, stays, "{writes:?}");
-            assert_eq!(calls.0.is_empty(), writes.iter().all(|(_, write)| *write != "waits"));
+
+            assert_eq!(store.key_count() == keys_before, key_stays, "{writes:?}");
+            assert_eq!(candidates.0.is_empty(), writes.iter().all(|(_, write)| *write != "waits"));
         }
     }
 }

@@ -1,4 +1,4 @@
-//! Tells the process the time, so that leases also end on time on a busy node.
+//! Sends clock readings to the process, so that leases expire on time even on a busy node.
 
 use std::{
     io,
@@ -9,22 +9,29 @@ use std::{
 
 use paxos_coordination::{TICK, clock_reading};
 
-use crate::shared::Shared;
+use crate::shared::SharedState;
 
-/// Starts a thread, because the thread of the server can be busy too. It ends after the server.
-pub(crate) fn start(shared: &Arc<Shared>) -> io::Result<()> {
-    let (name, shared) = (format!("{} clock", shared.running.id), Arc::downgrade(shared));
-    let (mut time, mut last) = (Duration::ZERO, Instant::now());
-    let tell = move || {
-        while let Some(asked) = shared.upgrade().map(|shared| (shared.running.ask)(clock_reading(time))) {
-            let _ = asked.map(|reply| reply.blocking_recv()); // a busy node gets the next reading
-            thread::sleep(TICK.saturating_sub(last.elapsed()));
+/// Starts the clock on its own thread, because the server's thread can be busy too. The thread exits once the server
+/// has stopped.
+pub(crate) fn start(shared: &Arc<SharedState>) -> io::Result<()> {
+    let name = format!("{} clock", shared.running.id);
+    let shared = Arc::downgrade(shared);
+    let mut time = Duration::ZERO;
+    let mut last_reading = Instant::now();
+
+    let send_readings = move || {
+        while let Some(sent) = shared.upgrade().map(|shared| (shared.running.ask)(clock_reading(time))) {
+            let _ = sent.map(|reply| reply.blocking_recv()); // a busy node skips this reading and gets the next one
+            thread::sleep(TICK.saturating_sub(last_reading.elapsed()));
+
             let now = Instant::now();
-            (time, last) = (time + (now - last).min(LONGEST_PAUSE), now);
+            time += (now - last_reading).min(MAX_CLOCK_STEP);
+            last_reading = now;
         }
     };
-    thread::Builder::new().name(name).spawn(tell).map(drop)
+    thread::Builder::new().name(name).spawn(send_readings).map(drop)
 }
 
-/// A longer pause of the node counts only this much, because its clients could not renew their leases meanwhile.
-const LONGEST_PAUSE: Duration = Duration::from_secs(1);
+/// The furthest that the clock advances between two readings. If the node stalls for longer, the extra time doesn't
+/// count, because its clients couldn't renew their leases during the stall.
+const MAX_CLOCK_STEP: Duration = Duration::from_secs(1);

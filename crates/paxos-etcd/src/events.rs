@@ -1,7 +1,7 @@
-//! Passes the responses of watches from the process to a client. Their events stay encoded.
+//! Relays watch responses from the process to a client, without decoding their events.
 //!
-//! One revision can have 100,000 events, which are too many for one step of the process. So the server allows fragments
-//! in each watch, and joins them if the client has not allowed them.
+//! A single revision can contain 100,000 events, which is too many for one step of the process. The server therefore
+//! enables fragmentation on every watch, and reassembles the fragments for clients that didn't ask for it.
 
 use std::collections::{BTreeSet, VecDeque};
 
@@ -13,10 +13,10 @@ use prost::{Message as _, bytes::Bytes};
 use tokio::{sync::Mutex, task::yield_now};
 
 messages! {
-    /// [`paxos_coordination::Events`] with encoded responses.
-    Encoded { responses: Vec<Bytes> = [bytes = "bytes", repeated, tag = "2"] }
-    /// A [`paxos_coordination::api::WatchResponse`] with encoded events.
-    Response {
+    /// A [`paxos_coordination::Events`] whose responses are still encoded.
+    RawEvents { responses: Vec<Bytes> = [bytes = "bytes", repeated, tag = "2"] }
+    /// A [`paxos_coordination::api::WatchResponse`] whose events are still encoded.
+    RawWatchResponse {
         header: Header = [message],
         watch_id: i64 = [int64],
         created: bool = [bool],
@@ -28,55 +28,68 @@ messages! {
     }
 }
 
-impl Encoded {
-    /// Thousands of streams can have events at once. Only one with many events continues in each round of the runtime,
-    /// so that other calls do not wait for all of them.
-    pub(crate) async fn in_turn(self) -> impl Iterator<Item = Response> {
+impl RawEvents {
+    /// Waits for this stream's turn, and then decodes the responses.
+    ///
+    /// Thousands of streams can receive events at once. Only one stream with a large batch proceeds in each round of
+    /// the runtime's scheduler, so that other calls don't have to wait for all of them.
+    pub(crate) async fn decode_in_turn(self) -> impl Iterator<Item = RawWatchResponse> {
         static TURN: Mutex<()> = Mutex::const_new(());
-        if FEW < self.encoded_len() {
+        if self.encoded_len() > MAX_SMALL_BATCH_BYTES {
             let _turn = TURN.lock().await;
             yield_now().await;
         }
-        self.responses.into_iter().map(|bytes| Response::decode(bytes).expect("this node encoded the response itself"))
+
+        self.responses
+            .into_iter()
+            .map(|bytes| RawWatchResponse::decode(bytes).expect("this node encoded the response itself"))
     }
 }
 
-/// The fragments of one stream.
+/// Reassembles the fragmented responses of one watch stream.
 #[derive(Default)]
-pub(crate) struct Fragments {
-    /// For each watch that was not created yet, whether the client allows fragments. The process answers in this order.
-    wishes: VecDeque<bool>,
-    /// The IDs of the watches in which the client allows them.
-    allowed: BTreeSet<i64>,
-    /// The fragments so far. They follow each other, unless their watch ends.
-    joined: Option<Response>,
+pub(crate) struct Reassembler {
+    /// Whether the client allows fragments, for each watch that is still being created. The process responds in this
+    /// order.
+    requested_fragment_flags: VecDeque<bool>,
+    /// The IDs of the watches for which the client allows fragments.
+    fragmented_watches: BTreeSet<i64>,
+    /// The fragments received so far, merged into one response. A response's fragments arrive consecutively, unless its
+    /// watch is cancelled.
+    partial_response: Option<RawWatchResponse>,
 }
 
-impl Fragments {
-    /// Returns the request for the process.
-    pub(crate) fn allow(&mut self, mut request: Option<Watch>) -> Option<Watch> {
+impl Reassembler {
+    /// Enables fragmentation in a request that creates a watch, and remembers the client's own setting. Returns the
+    /// request to send to the process.
+    pub(crate) fn enable_fragments(&mut self, mut request: Option<Watch>) -> Option<Watch> {
         if let Some(Watch::Create(watch)) = &mut request {
-            self.wishes.push_back(std::mem::replace(&mut watch.fragment, true));
+            self.requested_fragment_flags.push_back(std::mem::replace(&mut watch.fragment, true));
         }
         request
     }
 
-    /// Returns the response for the client, if it is complete.
-    pub(crate) fn join(&mut self, mut response: Response) -> Option<Response> {
-        if response.created && self.wishes.pop_front() == Some(true) {
-            self.allowed.insert(response.watch_id);
+    /// Takes the next response from the process. Returns the response for the client, or `None` if more fragments are
+    /// needed.
+    pub(crate) fn reassemble(&mut self, mut response: RawWatchResponse) -> Option<RawWatchResponse> {
+        if response.created && self.requested_fragment_flags.pop_front() == Some(true) {
+            self.fragmented_watches.insert(response.watch_id);
         }
         if response.canceled {
-            self.allowed.remove(&response.watch_id);
+            self.fragmented_watches.remove(&response.watch_id);
         }
-        if let Some(mut earlier) = self.joined.take().filter(|_| !response.events.is_empty()) {
+
+        if let Some(mut earlier) = self.partial_response.take()
+            && !response.events.is_empty()
+        {
             earlier.events.append(&mut response.events);
             response.events = earlier.events;
         }
-        self.joined = Some(response);
-        self.joined.take_if(|it| !it.fragment || self.allowed.contains(&it.watch_id))
+
+        self.partial_response = Some(response);
+        self.partial_response.take_if(|merged| !merged.fragment || self.fragmented_watches.contains(&merged.watch_id))
     }
 }
 
-/// Responses of this many bytes need no turn.
-const FEW: usize = 1 << 10;
+/// A batch of responses up to this size doesn't wait for a turn.
+const MAX_SMALL_BATCH_BYTES: usize = 1 << 10;

@@ -1,139 +1,186 @@
-//! Passes the frames of a client to the crate h2 (RFC 9113, §4.1), without what h2 would refuse and etcd accepts.
+//! Filters a client's HTTP/2 frames (RFC 9113, §4.1) before the `h2` crate sees them, removing what h2 would reject but
+//! etcd accepts.
 //!
-//! The headers of a request become one short frame: see `headers.rs`. Empty frames of data are dropped, because h2
-//! closes a connection after 100 of them, and has no setting for this. All other bytes pass unchanged.
+//! A request's headers are rewritten as a single short frame (see `headers.rs`). Empty DATA frames are dropped, because
+//! h2 closes a connection after 100 of them and has no setting to change that. All other bytes pass through unchanged.
 //!
-//! `paxos-fuzz` compiles this file and `headers.rs` too, so they use no other module of this crate.
+//! `paxos-fuzz` also compiles this file and `headers.rs`, so they must not use any other module of this crate.
 
 use std::{io, mem::take};
 
 use prost::bytes::{Buf as _, Bytes};
 
-use super::headers::Headers;
+use super::headers::HeaderFilter;
 
-/// The position in the bytes of one connection.
+/// The frame filter for one connection. It works incrementally, so the input can be split at any byte.
 pub(crate) struct Frames {
-    /// The part of the next frame's head that was read.
-    head: Vec<u8>,
-    /// The bytes that are left of the current payload, or of the preface of the connection.
-    left: usize,
-    block: Option<Block>,
-    headers: Headers,
+    /// The bytes of the next frame header that have been read so far.
+    frame_header: Vec<u8>,
+    /// The number of bytes remaining in the current payload, or in the connection preface.
+    remaining_bytes: usize,
+    block: Option<HeaderBlock>,
+    header_filter: HeaderFilter,
     has_request: bool,
 }
 
-/// The encoded headers of a request that are not complete yet. They can fill several frames.
-struct Block {
-    stream: [u8; 4],
-    /// The flags of the first frame, and of the current one.
-    first: u8,
-    current: u8,
+/// A request's encoded header block while it is being received. It can span several frames.
+struct HeaderBlock {
+    stream_id: [u8; 4],
+    /// The flags of the HEADERS frame that started the block.
+    first_flags: u8,
+    /// The flags of the frame that is being read.
+    current_flags: u8,
     bytes: Vec<u8>,
-    is_continued: bool,
+    /// Whether the frame that is being read is a CONTINUATION frame.
+    in_continuation: bool,
 }
 
 impl Frames {
     pub(crate) fn new() -> Self {
-        Self { head: Vec::new(), left: PREFACE, block: None, headers: Headers::new(), has_request: false }
+        Self {
+            frame_header: Vec::new(),
+            remaining_bytes: PREFACE_BYTES,
+            block: None,
+            header_filter: HeaderFilter::new(),
+            has_request: false,
+        }
     }
 
-    /// Whether the client has sent the headers of a request.
+    /// Returns whether the client has sent the complete headers of at least one request.
     pub(crate) const fn has_request(&self) -> bool {
         self.has_request
     }
 
-    /// The bytes that wait for the rest of their headers.
+    /// Returns the number of bytes that are buffered for an incomplete header block.
     pub(crate) fn held(&self) -> usize {
         self.block.as_ref().map_or(0, |block| block.bytes.len())
     }
 
-    /// Takes bytes of the client, and appends those for h2 to `out`. It leaves the rest in `bytes` when `out` is long,
-    /// because one byte of a header can stand for thousands. After an error, the connection must be closed.
-    pub(crate) fn translate(&mut self, bytes: &mut Bytes, out: &mut Vec<u8>) -> io::Result<()> {
-        while !bytes.is_empty() && out.len() < TURN {
-            let length = bytes.len().min(if self.left == 0 { HEAD - self.head.len() } else { self.left });
-            if 0 < self.left {
-                self.left -= length;
-                self.block.as_mut().map_or(&mut *out, |block| &mut block.bytes).extend_from_slice(&bytes[..length]);
+    /// Consumes the client's bytes from `input` and appends the bytes for h2 to `output`.
+    ///
+    /// Stops early once `output` holds [`TURN`] bytes, because one byte of compressed headers can expand to thousands.
+    /// After an error, the connection must be closed.
+    pub(crate) fn translate(&mut self, input: &mut Bytes, output: &mut Vec<u8>) -> io::Result<()> {
+        while !input.is_empty() && output.len() < TURN {
+            let in_payload = self.remaining_bytes > 0;
+            let wanted = if in_payload { self.remaining_bytes } else { FRAME_HEADER_BYTES - self.frame_header.len() };
+            let length = input.len().min(wanted);
+
+            if in_payload {
+                self.remaining_bytes -= length;
+                match &mut self.block {
+                    Some(block) => block.bytes.extend_from_slice(&input[..length]),
+                    None => output.extend_from_slice(&input[..length]),
+                }
             } else {
-                self.head.extend_from_slice(&bytes[..length]);
-                if let Ok(head) = self.head[..].try_into() {
-                    self.head.clear();
-                    self.begin_frame(head, out)?;
+                self.frame_header.extend_from_slice(&input[..length]);
+                if let Ok(frame_header) = self.frame_header[..].try_into() {
+                    self.frame_header.clear();
+                    self.start_frame(frame_header, output)?;
                 }
             }
-            bytes.advance(length);
-            if self.left == 0 && self.head.is_empty() {
-                self.end_frame(out)?;
+            input.advance(length);
+
+            if self.remaining_bytes == 0 && self.frame_header.is_empty() {
+                self.finish_frame(output)?;
             }
         }
         Ok(())
     }
 
-    fn begin_frame(&mut self, head: [u8; HEAD], out: &mut Vec<u8>) -> io::Result<()> {
-        let [a, b, c, kind, flags, stream @ ..] = head;
-        self.left = u32::from_be_bytes([0, a, b, c]) as usize;
-        match (&mut self.block, kind) {
-            (None, DATA) if self.left == 0 && flags == 0 => {}
+    /// Handles a complete frame header by forwarding it, dropping it, or starting or continuing a header block.
+    fn start_frame(&mut self, frame_header: [u8; FRAME_HEADER_BYTES], output: &mut Vec<u8>) -> io::Result<()> {
+        let [length_high, length_middle, length_low, frame_type, flags, stream_id @ ..] = frame_header;
+        self.remaining_bytes = u32::from_be_bytes([0, length_high, length_middle, length_low]) as usize;
+
+        match (&mut self.block, frame_type) {
+            (None, DATA) if self.remaining_bytes == 0 && flags == 0 => {}
             (None, HEADERS) => {
-                self.block =
-                    Some(Block { stream, first: flags, current: flags, bytes: Vec::new(), is_continued: false });
+                self.block = Some(HeaderBlock {
+                    stream_id,
+                    first_flags: flags,
+                    current_flags: flags,
+                    bytes: Vec::new(),
+                    in_continuation: false,
+                });
             }
-            (None, _) => out.extend_from_slice(&head),
-            (Some(block), CONTINUATION) if block.stream == stream => {
-                (block.current, block.is_continued) = (flags, true);
+            (None, _) => output.extend_from_slice(&frame_header),
+            (Some(block), CONTINUATION) if block.stream_id == stream_id => {
+                block.current_flags = flags;
+                block.in_continuation = true;
             }
-            (Some(_), _) => return Err(invalid("a request's headers were interrupted by another frame")),
+            (Some(_), _) => return Err(invalid_data("a request's headers were interrupted by another frame")),
         }
-        if self.block.is_some() && HEADER_BLOCK < self.held() + self.left {
-            return Err(invalid(&format!("a request's headers are longer than {HEADER_BLOCK} bytes")));
+
+        if self.block.is_some() && self.held() + self.remaining_bytes > MAX_HEADER_BLOCK_BYTES {
+            return Err(invalid_data(&format!("a request's headers are longer than {MAX_HEADER_BLOCK_BYTES} bytes")));
         }
         Ok(())
     }
 
-    fn end_frame(&mut self, out: &mut Vec<u8>) -> io::Result<()> {
-        if let Some(block) = self.block.as_mut().filter(|block| !block.is_continued) {
-            block.bytes = fields(take(&mut block.bytes), block.first)
-                .ok_or_else(|| invalid("a HEADERS frame is shorter than its padding"))?;
+    /// Handles the end of a frame. If it completes a header block, writes the filtered block as one HEADERS frame.
+    fn finish_frame(&mut self, output: &mut Vec<u8>) -> io::Result<()> {
+        if let Some(block) = &mut self.block
+            && !block.in_continuation
+        {
+            block.bytes = header_block_fragment(take(&mut block.bytes), block.first_flags)
+                .ok_or_else(|| invalid_data("a HEADERS frame is shorter than its padding"))?;
         }
-        let Some(block) = self.block.take_if(|block| block.current & END_HEADERS != 0) else { return Ok(()) };
-        let start = out.len();
-        out.extend([0, 0, 0, HEADERS, END_HEADERS | block.first & END_STREAM]);
-        out.extend(block.stream);
-        self.headers.select(&block.bytes, out).ok_or_else(|| invalid("a request's headers are not valid HPACK"))?;
-        let length = (out.len() - start - HEAD) as u32;
-        out[start..start + 3].copy_from_slice(&length.to_be_bytes()[1..]);
+        let Some(block) = self.block.take_if(|block| block.current_flags & END_HEADERS != 0) else { return Ok(()) };
+
+        // Write the frame with a length of 0, and fill in the length once it is known.
+        let start = output.len();
+        output.extend([0, 0, 0, HEADERS, END_HEADERS | block.first_flags & END_STREAM]);
+        output.extend(block.stream_id);
+        self.header_filter
+            .filter(&block.bytes, output)
+            .ok_or_else(|| invalid_data("a request's headers are not valid HPACK"))?;
+        let length = (output.len() - start - FRAME_HEADER_BYTES) as u32;
+        output[start..start + 3].copy_from_slice(&length.to_be_bytes()[1..]);
+
         self.has_request = true;
         Ok(())
     }
 }
 
-/// The payload of the first frame with headers, without its padding and its priority (RFC 9113, §6.2).
-fn fields(mut payload: Vec<u8>, flags: u8) -> Option<Vec<u8>> {
-    let (before, after) = if flags & PADDED == 0 { (0, 0) } else { (1, usize::from(*payload.first()?)) };
-    let before = before + if flags & PRIORITY == 0 { 0 } else { 5 };
-    payload.truncate(payload.len().checked_sub(after).filter(|end| before <= *end)?);
-    payload.drain(..before);
+/// Strips the padding and the priority fields from the payload of a HEADERS frame (RFC 9113, §6.2). Returns `None` if
+/// the payload is too short to contain them.
+fn header_block_fragment(mut payload: Vec<u8>, flags: u8) -> Option<Vec<u8>> {
+    let (pad_length_bytes, padding_bytes) =
+        if flags & PADDED == 0 { (0, 0) } else { (1, usize::from(*payload.first()?)) };
+    let priority_bytes = if flags & PRIORITY == 0 { 0 } else { 5 };
+
+    let start = pad_length_bytes + priority_bytes;
+    let end = payload.len().checked_sub(padding_bytes)?;
+    if end < start {
+        return None;
+    }
+
+    payload.truncate(end);
+    payload.drain(..start);
     Some(payload)
 }
 
-fn invalid(why: &str) -> io::Error {
-    io::Error::new(io::ErrorKind::InvalidData, why)
+fn invalid_data(reason: &str) -> io::Error {
+    io::Error::new(io::ErrorKind::InvalidData, reason)
 }
 
-/// The bytes that are read from one connection before the others get their turn. They hold a few hundred calls.
+/// The number of bytes that are read from one connection before the others get a turn. This is enough for a few hundred
+/// calls.
 pub(crate) const TURN: usize = 16 << 10;
-/// The bytes in the headers of a request, as they are sent. This is enough for tokens and traces. Longer headers cost
-/// the connection.
-pub(crate) const HEADER_BLOCK: usize = 256 << 10;
-/// The lengths of the text that begins a connection, and of the head of a frame.
-const PREFACE: usize = 24;
-const HEAD: usize = 9;
-// Kinds of frames.
+/// The maximum size of a request's headers on the wire, which is enough for tokens and tracing data. A client that
+/// exceeds it is disconnected.
+pub(crate) const MAX_HEADER_BLOCK_BYTES: usize = 256 << 10;
+/// The length of the fixed text with which a client opens a connection.
+const PREFACE_BYTES: usize = 24;
+const FRAME_HEADER_BYTES: usize = 9;
+
+// Frame types.
 const DATA: u8 = 0;
 const HEADERS: u8 = 1;
 const CONTINUATION: u8 = 9;
-// Flags of frames with headers.
+
+// Flags of HEADERS and CONTINUATION frames.
 const END_STREAM: u8 = 1;
 const END_HEADERS: u8 = 4;
 const PADDED: u8 = 8;
@@ -143,66 +190,81 @@ const PRIORITY: u8 = 0x20;
 mod tests {
     use super::*;
 
-    /// `:method: POST`, `:authority: a,b`, and `hasleader: true`. The last two enter the table.
-    const SENT: &[u8] = b"\x83\x41\x03a,b\x40\x09hasleader\x04true";
-    const KEPT: &[u8] = b"\0\x07:method\x04POST\0\x09hasleader\x04true";
+    /// `:method: POST`, `:authority: a,b` and `hasleader: true`. The last two are added to the dynamic table.
+    const SENT_BLOCK: &[u8] = b"\x83\x41\x03a,b\x40\x09hasleader\x04true";
+    const FILTERED_BLOCK: &[u8] = b"\0\x07:method\x04POST\0\x09hasleader\x04true";
 
-    fn frame(kind: u8, flags: u8, payload: &[u8]) -> Vec<u8> {
-        [&(payload.len() as u32).to_be_bytes()[1..], &[kind, flags, 0, 0, 0, 1], payload].concat()
+    fn frame(frame_type: u8, flags: u8, payload: &[u8]) -> Vec<u8> {
+        [&(payload.len() as u32).to_be_bytes()[1..], &[frame_type, flags, 0, 0, 0, 1], payload].concat()
     }
 
-    /// What h2 gets if the frames arrive in pieces of this length.
-    fn translated(frames: &[Vec<u8>], piece: usize) -> io::Result<Vec<u8>> {
-        let (mut state, mut all) = (Frames::new(), Vec::new());
-        for piece in [vec![0; PREFACE], frames.concat()].concat().chunks(piece) {
-            let mut bytes = Bytes::copy_from_slice(piece);
-            while !bytes.is_empty() {
-                let mut out = Vec::new();
-                state.translate(&mut bytes, &mut out)?;
-                assert!(out.len() < 2 * TURN);
-                all.extend(out);
+    /// Returns what h2 receives if the frames arrive in chunks of `chunk_size` bytes.
+    fn translate_in_chunks(frames: &[Vec<u8>], chunk_size: usize) -> io::Result<Vec<u8>> {
+        let mut filter = Frames::new();
+        let mut received = Vec::new();
+
+        for chunk in [vec![0; PREFACE_BYTES], frames.concat()].concat().chunks(chunk_size) {
+            let mut input = Bytes::copy_from_slice(chunk);
+            while !input.is_empty() {
+                let mut output = Vec::new();
+                filter.translate(&mut input, &mut output)?;
+                assert!(output.len() < 2 * TURN);
+                received.extend(output);
             }
         }
-        Ok(all.split_off(PREFACE))
+
+        Ok(received.split_off(PREFACE_BYTES))
     }
 
     #[test]
-    fn only_headers_are_changed_however_they_are_divided() {
-        let (data, last) = (frame(DATA, 0, SENT), frame(DATA, END_STREAM, &[]));
-        let [first, second] = [END_STREAM, 0].map(|flag| frame(HEADERS, END_HEADERS | flag, KEPT));
-        let expected = [data.clone(), first, second, last.clone()].concat();
-        for cut in 0..=SENT.len() {
+    fn only_headers_are_rewritten_however_the_input_is_split() {
+        let data = frame(DATA, 0, SENT_BLOCK);
+        let final_data = frame(DATA, END_STREAM, &[]);
+        let [first, second] = [END_STREAM, 0].map(|flag| frame(HEADERS, END_HEADERS | flag, FILTERED_BLOCK));
+        let expected = [data.clone(), first, second, final_data.clone()].concat();
+
+        for split_at in 0..=SENT_BLOCK.len() {
             let frames = [
                 data.clone(),
-                frame(HEADERS, END_STREAM | PADDED | PRIORITY, &[&[2, 0, 0, 0, 1, 9], &SENT[..cut], &[0, 0]].concat()),
+                frame(
+                    HEADERS,
+                    END_STREAM | PADDED | PRIORITY,
+                    &[&[2, 0, 0, 0, 1, 9], &SENT_BLOCK[..split_at], &[0, 0]].concat(),
+                ),
                 frame(CONTINUATION, 0, &[]),
-                frame(CONTINUATION, END_HEADERS, &SENT[cut..]),
+                frame(CONTINUATION, END_HEADERS, &SENT_BLOCK[split_at..]),
                 frame(DATA, 0, &[]),
                 frame(HEADERS, END_HEADERS, &[0x83, 0xbf, 0xbe]),
-                last.clone(),
+                final_data.clone(),
             ];
-            (1..160).for_each(|piece| assert_eq!(translated(&frames, piece).unwrap(), expected, "{cut} {piece}"));
+            for chunk_size in 1..160 {
+                assert_eq!(translate_in_chunks(&frames, chunk_size).unwrap(), expected, "{split_at} {chunk_size}");
+            }
         }
     }
 
     #[test]
-    fn short_frames_that_stand_for_long_headers_are_translated_in_portions() {
+    fn highly_compressed_headers_are_expanded_a_little_at_a_time() {
+        // The first request adds a long path to the dynamic table, and 100 more refer to it with a single byte.
         let path = [&[0x44, 127, 0x80, 8][..], &[b'/'; 127 + (8 << 7)]].concat();
         let frames = [frame(HEADERS, END_HEADERS, &path), frame(HEADERS, END_HEADERS, &[0xbe]).repeat(100)];
-        assert!(100 * path.len() < translated(&frames, usize::MAX).unwrap().len());
+        assert!(translate_in_chunks(&frames, usize::MAX).unwrap().len() > 100 * path.len());
     }
 
     #[test]
-    fn broken_headers_end_the_connection_with_their_cause() {
-        let begin = frame(HEADERS, 0, &[]);
-        for (frames, cause) in [
-            ([begin.clone(), frame(DATA, 0, &[])], "interrupted"),
-            ([begin.clone(), frame(CONTINUATION, 0, &[0x83; 1 << 14]).repeat(17)], "longer than"),
-            ([begin, frame(CONTINUATION, END_HEADERS, &[0xbe])], "HPACK"),
+    fn malformed_headers_fail_with_a_specific_error() {
+        let unfinished_headers = frame(HEADERS, 0, &[]);
+        for (frames, expected_error) in [
+            ([unfinished_headers.clone(), frame(DATA, 0, &[])], "interrupted"),
+            ([unfinished_headers.clone(), frame(CONTINUATION, 0, &[0x83; 1 << 14]).repeat(17)], "longer than"),
+            ([unfinished_headers, frame(CONTINUATION, END_HEADERS, &[0xbe])], "HPACK"),
             ([Vec::new(), frame(HEADERS, PADDED, &[1])], "padding"),
             ([Vec::new(), frame(HEADERS, PRIORITY, &[0; 4])], "padding"),
         ] {
-            assert!(translated(&frames, 1_000).unwrap_err().to_string().contains(cause), "{cause}");
+            assert!(
+                translate_in_chunks(&frames, 1_000).unwrap_err().to_string().contains(expected_error),
+                "{expected_error}"
+            );
         }
     }
 }

@@ -1,5 +1,5 @@
-//! One call of gRPC, on a stream of HTTP/2. Messages pass as bytes, and `routes.rs` knows their types. So the project
-//! needs no generated code.
+//! Serves a single gRPC call on an HTTP/2 stream. Messages are handled as raw bytes here, and only `routes.rs` knows
+//! their types, so the project doesn't need generated code.
 
 use std::{
     future::{pending, poll_fn},
@@ -19,230 +19,268 @@ use tokio::{
 };
 
 use crate::{
-    limits::{Account, CALL, PLACE, PLACES, turn_to_end},
-    methods::{self, METHODS, Shape},
+    limits::{BYTES_PER_PERMIT, CALL_OVERHEAD_BYTES, ConnectionAccount, PERMITS_PER_CONNECTION, throttle_teardown},
+    methods::{self, CallKind, METHODS},
     metrics::Monitor,
-    node::Node,
-    requests::{Encoding, Requests},
-    responses::{Responses, Unsent},
+    node::NodeHandle,
+    requests::{Encoding, RequestReader},
+    responses::{ResponseSender, UnsentBytes},
     routes,
     status::{Code, Status},
 };
 
+/// The state of one call in progress.
 struct Call {
     monitor: Arc<Monitor>,
-    account: Arc<Account>,
-    node: Node,
+    account: Arc<ConnectionAccount>,
+    node: NodeHandle,
     uri: Uri,
-    requests: Requests,
+    requests: RequestReader,
     deadline: Option<Instant>,
 }
 
-/// gRPC reports errors with the status 200 of HTTP, which a client that sends JSON would take for a success.
-pub(crate) fn is_call(request: &Request<RecvStream>) -> bool {
+/// Returns whether a request is a gRPC call. Other requests must not be treated as calls, because gRPC reports errors
+/// with HTTP status 200, which a client that sends JSON would mistake for success.
+pub(crate) fn is_grpc_call(request: &Request<RecvStream>) -> bool {
     request.method() == Method::POST
-        && request.headers().get(CONTENT_TYPE).is_none_or(|kind| kind.as_bytes().starts_with(b"application/grpc"))
+        && request.headers().get(CONTENT_TYPE).is_none_or(|value| value.as_bytes().starts_with(b"application/grpc"))
 }
 
-/// Answers a call in a task of its own.
-pub(crate) fn begin(
+/// Spawns a task that serves a call.
+pub(crate) fn spawn_call(
     monitor: &Arc<Monitor>,
-    account: &Arc<Account>,
+    account: &Arc<ConnectionAccount>,
     request: Request<RecvStream>,
     head: SendResponse<Bytes>,
 ) {
-    let (http::request::Parts { uri, headers, .. }, frames) = request.into_parts();
+    let (http::request::Parts { uri, headers, .. }, body) = request.into_parts();
     let needs_leader = headers.get(const { HeaderName::from_static("hasleader") }).is_some_and(|value| value == "true");
-    let node = Node::new(Arc::clone(&monitor.shared), needs_leader).on(account.number);
-    let method = methods::find(uri.path());
-    let encoding = Encoding::of(headers.get(const { HeaderName::from_static("grpc-encoding") }));
-    let (requests, shape) =
-        (Requests::new(frames, encoding, account.charge(CALL + uri.path().len())), METHODS[method].1);
-    let deadline = time_limit(&headers).and_then(|limit| Instant::now().checked_add(limit));
+    let node = NodeHandle::new(Arc::clone(&monitor.shared), needs_leader).with_connection(account.connection_id);
+
+    let method = methods::index_of(uri.path());
+    let encoding = Encoding::from_header(headers.get(const { HeaderName::from_static("grpc-encoding") }));
+    let requests = RequestReader::new(body, encoding, account.charge(CALL_OVERHEAD_BYTES + uri.path().len()));
+    let kind = METHODS[method].1;
+    let deadline = parse_timeout(&headers).and_then(|timeout| Instant::now().checked_add(timeout));
     let call = Call { monitor: Arc::clone(monitor), account: Arc::clone(account), node, uri, requests, deadline };
-    monitor.started(method);
+
+    monitor.record_started(method);
     tokio::spawn(async move {
-        let mut out = Out { head, body: None };
-        let ended = {
-            let mut answer = pin!(async {
-                call.account.check()?;
-                out.check()?;
-                match shape {
-                    Shape::Short => call.short(&mut out).await,
-                    _ if routes::is_endless(call.uri.path()) => Box::pin(call.endless(shape, &mut out)).await,
-                    _ => Box::pin(call.long(shape, &mut out)).await,
+        let mut responder = Responder { head, body: None };
+        let result = {
+            let mut serve = pin!(async {
+                call.account.check_memory()?;
+                responder.check_not_cancelled()?;
+                match kind {
+                    CallKind::ShortUnary => call.serve_short(&mut responder).await,
+                    _ if routes::is_endless(call.uri.path()) => {
+                        Box::pin(call.serve_endless(kind, &mut responder)).await
+                    }
+                    _ => Box::pin(call.serve_long(kind, &mut responder)).await,
                 }
             });
-            let ended = poll_fn(|cx| {
-                call.requests.collect(cx)?;
-                answer.as_mut().poll(cx)
+            let result = poll_fn(|cx| {
+                call.requests.buffer_frames(cx)?;
+                serve.as_mut().poll(cx)
             })
             .await;
-            if shape == Shape::Streams {
-                turn_to_end().await;
+            if kind == CallKind::BidiStreaming {
+                throttle_teardown().await;
             }
-            ended
+            result
         };
-        let status = ended.err().unwrap_or(Status::OK);
-        status.cause().into_iter().for_each(|cause| call.node.shared.failed(cause));
-        call.monitor.handled(method, status.code());
-        let _ = out.end(&status); // the client may have gone
+
+        let status = result.err().unwrap_or(Status::OK);
+        if let Some(cause) = status.cause() {
+            call.node.shared.record_failure(cause);
+        }
+        call.monitor.record_handled(method, status.code());
+        let _ = responder.finish(&status); // the client may have disconnected
     });
 }
 
 impl Call {
-    async fn short(&self, out: &mut Out) -> Result<(), Status> {
-        let request = self.in_time(out, self.requests.only()).await?;
-        let response = self.answer(&request, out).await.inspect_err(|status| {
-            let is_unanswered = matches!(status.code(), Code::Unavailable | Code::DeadlineExceeded | Code::Canceled);
-            if is_unanswered && routes::is_write(self.uri.path(), request.clone()) {
+    /// Serves a unary call that the process responds to promptly.
+    async fn serve_short(&self, responder: &mut Responder) -> Result<(), Status> {
+        let request = self.unless_aborted(responder, self.requests.single_message()).await?;
+        let response = self.execute(&request, responder).await.inspect_err(|status| {
+            let is_outcome_unknown =
+                matches!(status.code(), Code::Unavailable | Code::DeadlineExceeded | Code::Canceled);
+            if is_outcome_unknown && routes::is_write(self.uri.path(), request.clone()) {
                 self.monitor.failed_writes.fetch_add(1, Relaxed);
             }
         })?;
-        // The client of a write must learn its outcome. A read can still be refused.
-        if CALL < response.len() && self.uri.path() == routes::RANGE {
-            self.account.check()?;
+
+        // A large read can still be rejected for lack of memory, but the client of a write must learn its outcome.
+        if response.len() > CALL_OVERHEAD_BYTES && self.uri.path() == routes::RANGE_PATH {
+            self.account.check_memory()?;
         }
-        Ok(out.send(Unsent::message(&self.account, &response))?)
+        Ok(responder.send(UnsentBytes::grpc_message(&self.account, &response))?)
     }
 
-    /// A call keeps its places until the process has answered or has taken the withdrawal. Otherwise, a client that
-    /// cancels its calls could fill the process.
-    async fn answer(&self, request: &Bytes, out: &mut Out) -> Result<Bytes, Status> {
-        let admitted = async {
-            let places = (1 + request.len() / PLACE).min(PLACES) as u32;
-            let places = self.account.places.acquire_many(places).await.expect("the semaphore is never closed");
-            let is_early_range = !self.node.has_caught_up() && self.uri.path() == routes::RANGE;
-            if !(is_early_range && Box::pin(self.node.reads_alone(request)).await) {
-                self.caught_up().await?;
+    /// Waits for permits and for the node to catch up, and then executes a short call.
+    ///
+    /// The call holds its permits until the process has responded or has seen the request's withdrawal. Otherwise, a
+    /// client that keeps cancelling its calls could flood the process.
+    async fn execute(&self, request: &Bytes, responder: &mut Responder) -> Result<Bytes, Status> {
+        let admission = async {
+            let permit_count = (1 + request.len() / BYTES_PER_PERMIT).min(PERMITS_PER_CONNECTION) as u32;
+            let permits = self.account.permits.acquire_many(permit_count).await.expect("the semaphore is never closed");
+            let is_early_range = !self.node.has_caught_up() && self.uri.path() == routes::RANGE_PATH;
+            if !(is_early_range && Box::pin(self.node.can_read_locally(request)).await) {
+                self.wait_until_caught_up().await?;
             }
-            Ok(places)
+            Ok(permits)
         };
-        let _places = self.in_time(out, admitted).await?;
-        let answered = select! {
+        let _permits = self.unless_aborted(responder, admission).await?;
+
+        let result = select! {
             biased;
-            status = out.cancelled() => Err(status),
-            status = self.expired() => Err(status),
-            status = self.unready(request) => Err(status),
-            response = Box::pin(routes::unary(&self.node, self.uri.path(), request.clone(), self.deadline)) => Ok(response),
+            status = responder.wait_for_cancellation() => Err(status),
+            status = self.wait_for_deadline() => Err(status),
+            status = self.abort_read_when_unready(request) => Err(status),
+            response = Box::pin(routes::serve_unary(&self.node, self.uri.path(), request.clone(), self.deadline)) => {
+                Ok(response)
+            }
         };
-        if answered.is_err() {
+
+        if result.is_err() {
             self.node.flush().await;
         }
-        answered.flatten()
+        result.flatten()
     }
 
-    /// Waits for `work`, unless the client cancels the call or its deadline passes.
-    async fn in_time<T>(&self, out: &mut Out, work: impl Future<Output = Result<T, Status>>) -> Result<T, Status> {
+    /// Waits for `work`, unless the client cancels the call or the deadline passes first.
+    async fn unless_aborted<T>(
+        &self,
+        responder: &mut Responder,
+        work: impl Future<Output = Result<T, Status>>,
+    ) -> Result<T, Status> {
         select! {
             biased;
-            done = work => done,
-            status = out.cancelled() => Err(status),
-            status = self.expired() => Err(status),
+            result = work => result,
+            status = responder.wait_for_cancellation() => Err(status),
+            status = self.wait_for_deadline() => Err(status),
         }
     }
 
-    async fn endless(&self, shape: Shape, out: &mut Out) -> Result<(), Status> {
+    /// Serves a stream that has no natural end, until the node stops or can no longer serve this client.
+    async fn serve_endless(&self, kind: CallKind, responder: &mut Responder) -> Result<(), Status> {
         select! {
             biased;
-            status = self.node.interruption() => Err(status),
-            ended = self.long(shape, out) => ended,
+            status = self.node.wait_for_interruption() => Err(status),
+            result = self.serve_long(kind, responder) => result,
         }
     }
 
-    async fn long(&self, shape: Shape, out: &mut Out) -> Result<(), Status> {
-        self.in_time(out, self.caught_up()).await?;
-        if shape != Shape::Long {
-            out.body()?; // some clients send their first request only after the headers
+    /// Serves a streaming call, or a unary call that may wait for a long time. One future produces the responses while
+    /// another sends them, with a bounded channel in between.
+    async fn serve_long(&self, kind: CallKind, responder: &mut Responder) -> Result<(), Status> {
+        self.unless_aborted(responder, self.wait_until_caught_up()).await?;
+        if kind != CallKind::LongUnary {
+            responder.open_body()?; // some clients wait for the response headers before sending their first request
         }
-        let (sender, mut responses) = mpsc::channel(BUFFERED);
-        let answer = async {
-            let (responses, path) = (Responses(sender, Arc::clone(&self.account)), self.uri.path());
-            let last = if shape == Shape::Long {
-                let respond = |request| Box::pin(routes::unary(&self.node, path, request, self.deadline));
-                Some(async { respond(self.requests.only().await?).await }.await)
+
+        let (sender, mut receiver) = mpsc::channel(MAX_BUFFERED_RESPONSES);
+        let produce = async {
+            let responses = ResponseSender { channel: sender, account: Arc::clone(&self.account) };
+            let path = self.uri.path();
+
+            // The last item in the channel is a unary call's result, or the error that ended a stream.
+            let last_item = if kind == CallKind::LongUnary {
+                let respond = |request| Box::pin(routes::serve_unary(&self.node, path, request, self.deadline));
+                Some(async { respond(self.requests.single_message().await?).await }.await)
             } else {
-                routes::stream(&self.node, &self.monitor, path, &self.requests, &responses).await.err().map(Err)
+                routes::serve_stream(&self.node, &self.monitor, path, &self.requests, &responses).await.err().map(Err)
             };
-            if let Some(last) = last {
-                let last = last.map(|response| Unsent::message(&self.account, &response));
-                let _ = responses.0.send(last).await; // the receiver lives longer
+            if let Some(last_item) = last_item {
+                let last_item = last_item.map(|response| UnsentBytes::grpc_message(&self.account, &response));
+                let _ = responses.channel.send(last_item).await; // the receiver outlives this future
             }
+
+            // Closing the channel lets `send` end the call once it has sent everything.
             drop(responses);
             pending().await
         };
+
         let send = async {
             loop {
                 let response = select! {
                     biased;
-                    response = responses.recv() => response.transpose()?,
-                    status = out.cancelled() => return Err(status),
+                    response = receiver.recv() => response.transpose()?,
+                    status = responder.wait_for_cancellation() => return Err(status),
                 };
                 let Some(response) = response else { return Ok(()) };
-                out.room().await?;
-                out.send(response)?;
+                responder.wait_for_capacity().await?;
+                responder.send(response)?;
             }
         };
+
         select! {
             biased;
-            ended = send => ended,
-            status = self.expired() => Err(status),
-            never = answer => never,
+            result = send => result,
+            status = self.wait_for_deadline() => Err(status),
+            never = produce => never,
         }
     }
 
-    async fn caught_up(&self) -> Result<(), Status> {
-        if routes::WITHOUT_LEADER.contains(&self.uri.path()) {
+    /// Waits until the node has caught up for the first time since it started, unless this call doesn't need that.
+    async fn wait_until_caught_up(&self) -> Result<(), Status> {
+        if routes::SERVED_BEFORE_CATCH_UP.contains(&self.uri.path()) {
             return Ok(());
         }
+
         self.node.check_ready()?;
         select! {
             biased;
-            caught_up = self.node.caught_up_once() => caught_up,
-            status = self.node.unready() => Err(status),
+            result = self.node.catch_up_once() => result,
+            status = self.node.wait_until_unready() => Err(status),
         }
     }
 
-    /// Ends a read that needs a leader when the node is no longer ready. Any other call may be executed, so it must
-    /// wait.
-    async fn unready(&self, request: &Bytes) -> Status {
-        let status = self.node.unready().await;
+    /// Returns an error for a read that needs a leader once the node is no longer ready. For any other call it never
+    /// returns, because that call may still be executed and must wait for its outcome.
+    async fn abort_read_when_unready(&self, request: &Bytes) -> Status {
+        let status = self.node.wait_until_unready().await;
         if !routes::is_read(self.uri.path(), request.clone()) {
             return pending().await;
         }
         status
     }
 
-    async fn expired(&self) -> Status {
+    async fn wait_for_deadline(&self) -> Status {
         let Some(deadline) = self.deadline else { return pending().await };
+        // Check first, because a sleep can be pending even though its deadline has passed.
         if Instant::now() < deadline {
-            sleep_until(deadline).await; // it can be pending although the deadline has passed
+            sleep_until(deadline).await;
         }
         Status::deadline_exceeded("context deadline exceeded")
     }
 }
 
-/// The response: headers, messages, and the status.
-struct Out {
+/// The sending half of a call, which sends the response headers, the messages and finally the status.
+struct Responder {
     head: SendResponse<Bytes>,
+    /// `None` until the response headers have been sent.
     body: Option<SendStream<Bytes>>,
 }
 
-impl Out {
-    fn body(&mut self) -> Result<&mut SendStream<Bytes>, h2::Error> {
+impl Responder {
+    /// Returns the response body, sending the headers first if necessary.
+    fn open_body(&mut self) -> Result<&mut SendStream<Bytes>, h2::Error> {
         match &mut self.body {
             Some(body) => Ok(body),
-            none => Ok(none.insert(self.head.send_response(head(HeaderMap::new()), false)?)),
+            unopened => Ok(unopened.insert(self.head.send_response(response_head(HeaderMap::new()), false)?)),
         }
     }
 
-    fn send(&mut self, message: Unsent) -> Result<(), h2::Error> {
-        self.body()?.send_data(message.into(), false)
+    fn send(&mut self, message: UnsentBytes) -> Result<(), h2::Error> {
+        self.open_body()?.send_data(message.into(), false)
     }
 
-    /// Waits until the client can take more than the earlier messages.
-    async fn room(&mut self) -> Result<(), h2::Error> {
-        let body = self.body()?;
+    /// Waits until flow control has capacity for more than the messages that are already queued.
+    async fn wait_for_capacity(&mut self) -> Result<(), h2::Error> {
+        let body = self.open_body()?;
         body.reserve_capacity(1);
         while body.capacity() == 0 {
             poll_fn(|cx| body.poll_capacity(cx)).await.ok_or(Reason::CANCEL)??;
@@ -250,15 +288,15 @@ impl Out {
         Ok(())
     }
 
-    fn end(mut self, status: &Status) -> Result<(), h2::Error> {
+    /// Ends the call with `status`, which goes in the trailers, or in the headers if nothing has been sent yet.
+    fn finish(mut self, status: &Status) -> Result<(), h2::Error> {
         match self.body {
             Some(mut body) => body.send_trailers(status.trailers()),
-            None => self.head.send_response(head(status.trailers()), true).map(drop),
+            None => self.head.send_response(response_head(status.trailers()), true).map(drop),
         }
     }
 
-    /// Fails if the call is cancelled already.
-    fn check(&mut self) -> Result<(), Status> {
+    fn check_not_cancelled(&mut self) -> Result<(), Status> {
         if let Poll::Ready(status) = self.poll_cancelled(&mut Context::from_waker(Waker::noop())) {
             Err(status)
         } else {
@@ -266,7 +304,7 @@ impl Out {
         }
     }
 
-    async fn cancelled(&mut self) -> Status {
+    async fn wait_for_cancellation(&mut self) -> Status {
         poll_fn(|cx| self.poll_cancelled(cx)).await
     }
 
@@ -276,20 +314,24 @@ impl Out {
     }
 }
 
-fn head(mut headers: HeaderMap) -> Response<()> {
+fn response_head(mut headers: HeaderMap) -> Response<()> {
     headers.insert(CONTENT_TYPE, const { HeaderValue::from_static("application/grpc") });
     let mut head = Response::new(());
     *head.headers_mut() = headers;
     head
 }
 
-/// How long the client waits. A client that hangs cannot cancel its call, and must not get a lock after this time.
-fn time_limit(headers: &HeaderMap) -> Option<Duration> {
+/// Parses the `grpc-timeout` header, which says how long the client will wait. The server enforces it too, because a
+/// client that hangs can't cancel its call, and must not be granted a lock after its deadline.
+fn parse_timeout(headers: &HeaderMap) -> Option<Duration> {
     let text = headers.get(const { HeaderName::from_static("grpc-timeout") })?.to_str().ok()?;
     let (number, unit) = text.split_at(text.len().checked_sub(1)?);
-    let nanoseconds = [1, 1_000, 1_000_000, 1_000_000_000, 60_000_000_000, 3_600_000_000_000]["numSMH".find(unit)?];
-    Duration::from_nanos(nanoseconds).checked_mul(number.parse().ok()?)
+
+    // The units are nanoseconds, microseconds, milliseconds, seconds, minutes and hours.
+    let nanos_per_unit =
+        [1, 1_000, 1_000_000, 1_000_000_000, 60_000_000_000, 3_600_000_000_000]["numSMH".find(unit)?];
+    Duration::from_nanos(nanos_per_unit).checked_mul(number.parse().ok()?)
 }
 
-/// The number of responses that wait for a client.
-const BUFFERED: usize = 4;
+/// The number of responses that can be queued for one call.
+const MAX_BUFFERED_RESPONSES: usize = 4;

@@ -1,4 +1,4 @@
-//! The health check of gRPC. A node is healthy if it is ready, and can answer a linearizable read.
+//! The gRPC health checking protocol. A node is healthy if it is ready and can serve a linearizable read.
 
 use std::{future::pending, sync::Arc, time::Duration};
 
@@ -6,54 +6,66 @@ use paxos_coordination::{Error, messages};
 use tokio::time::{sleep, timeout};
 
 use crate::{
-    node::{Node, PAUSE, status},
-    responses::Responses,
+    node::{NodeHandle, POLL_INTERVAL, error_status},
+    responses::ResponseSender,
     status::Status,
 };
 
 messages! {
-    /// As in etcd, only the empty name is known. It means the whole server.
+    /// Asks for a service's health. As in etcd, the only known service is the empty name, which means the whole server.
     HealthRequest { service: String = [string] }
-    /// Whether the node is healthy.
+    /// Reports whether the node is healthy.
     HealthResponse { status: i32 = [int32] }
 }
 
-pub(crate) async fn can_read(node: &Node) -> Result<(), Status> {
-    let node = Node::new(Arc::clone(&node.shared), true);
+/// Succeeds if this node can complete a linearizable read, and is able to vote, within [`CHECK_TIMEOUT`].
+pub(crate) async fn probe(node: &NodeHandle) -> Result<(), Status> {
+    let node = NodeHandle::new(Arc::clone(&node.shared), true);
     node.check_ready()?;
+
     let read = async {
         node.catch_up().await?;
-        // An operator stops the next node after this answer, so it must not pass while this node cannot vote.
+        // An operator may stop the next node as soon as this check passes, so it must not pass while this node can't
+        // vote.
         while node.shared.port.obstacle().is_some() {
-            sleep(PAUSE).await;
+            sleep(POLL_INTERVAL).await;
         }
         Ok(())
     };
-    timeout(CHECK_TIMEOUT, read).await.map_err(|_| status(Error::TimedOut))?
+    timeout(CHECK_TIMEOUT, read).await.map_err(|_| error_status(Error::TimedOut))?
 }
 
-pub(crate) async fn check(node: &Node, request: &HealthRequest) -> Result<HealthResponse, Status> {
+/// Serves the `Check` call.
+pub(crate) async fn check(node: &NodeHandle, request: &HealthRequest) -> Result<HealthResponse, Status> {
     if !request.service.is_empty() {
         return Err(Status::not_found("unknown service"));
     }
-    Ok(HealthResponse { status: if can_read(node).await.is_ok() { SERVING } else { NOT_SERVING } })
+    Ok(HealthResponse { status: if probe(node).await.is_ok() { SERVING } else { NOT_SERVING } })
 }
 
-/// Sends the current state, and then each change.
-pub(crate) async fn watch(node: &Node, request: &HealthRequest, responses: &Responses) -> Result<(), Status> {
-    let mut last = None;
-    while let Ok(now) = check(node, request).await {
-        if last.replace(now.status) != Some(now.status) {
-            responses.send(&now).await?;
+/// Serves the `Watch` call, which sends the current status and then every change.
+pub(crate) async fn watch(
+    node: &NodeHandle,
+    request: &HealthRequest,
+    responses: &ResponseSender,
+) -> Result<(), Status> {
+    let mut last_status = None;
+    while let Ok(response) = check(node, request).await {
+        if last_status.replace(response.status) != Some(response.status) {
+            responses.send(&response).await?;
         }
         sleep(Duration::from_secs(1)).await;
     }
+
+    // The service is unknown, but the stream stays open.
     responses.send(&HealthResponse { status: SERVICE_UNKNOWN }).await?;
     pending().await
 }
 
+// The values of `HealthResponse::status`.
 const SERVING: i32 = 1;
 const NOT_SERVING: i32 = 2;
 const SERVICE_UNKNOWN: i32 = 3;
-/// Longer than an election, so that a change of the leader fails no check.
+
+/// Longer than an election, so that a leader change doesn't fail a check.
 pub(crate) const CHECK_TIMEOUT: Duration = Duration::from_secs(2);

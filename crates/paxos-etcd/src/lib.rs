@@ -5,18 +5,18 @@
 //! translates between them and gRPC. Read the files in this order:
 //!
 //! 1. `server.rs` accepts connections, up to the limits in `limits.rs`. `stages.rs` decides when the node accepts
-//!    calls, and `shared.rs` makes that known to the calls. `wire.rs`, `frames.rs` and `headers.rs` pass a connection's
-//!    bytes to the `h2` crate. `grpc.rs`, `requests.rs`, `responses.rs` and `status.rs` handle a single call, while
-//!    `methods.rs` and `routes.rs` list all the calls.
-//! 2. `node.rs` passes requests to the node's process, and `clock.rs` tells it the time. `compactor.rs` removes old
+//!    calls, and `shared.rs` makes that known to the calls. `transport.rs`, `frames.rs` and `headers.rs` pass a
+//!    connection's bytes to the `h2` crate. `grpc.rs`, `requests.rs`, `responses.rs` and `status.rs` handle a single
+//!    call, while `methods.rs` and `routes.rs` list all the calls.
+//! 2. `node.rs` passes requests to the node's process, and `clock.rs` sends it the time. `compactor.rs` removes old
 //!    history, and `allocator.rs` limits memory use during startup.
 //! 3. `streams.rs` implements the streams for watches and lease renewals, and `events.rs` builds the watch responses.
 //! 4. `queue.rs` builds locks and elections out of keys, leases and watches, just as a client could. `candidates.rs`
 //!    decides when to remove the key that a failed call left behind.
 //! 5. `members.rs` lists the members and changes the membership. `backup.rs` backs up all keys, and `restore.rs`
 //!    restores them.
-//! 6. `health.rs`, `pages.rs` and `metrics.rs` serve health probes and monitoring. `refusals.rs` reports when a limit
-//!    causes a client's call to be rejected.
+//! 6. `health.rs`, `endpoints.rs` and `metrics.rs` serve health probes and monitoring. `rejections.rs` reports when a
+//!    limit causes a client's call to be rejected.
 
 use std::process::ExitCode;
 
@@ -29,6 +29,7 @@ mod backup;
 mod candidates;
 mod clock;
 mod compactor;
+mod endpoints;
 mod events;
 mod frames;
 mod grpc;
@@ -39,9 +40,8 @@ mod members;
 mod methods;
 mod metrics;
 mod node;
-mod pages;
 mod queue;
-mod refusals;
+mod rejections;
 mod requests;
 mod responses;
 mod restore;
@@ -51,37 +51,37 @@ mod shared;
 mod stages;
 mod status;
 mod streams;
-mod wire;
+mod transport;
 
-/// Runs a node, a backup or a restore. A node takes over the signals and the log of this process.
+/// Runs a node, a backup or a restore. Running a node takes over this program's signal handling and logging.
 ///
 /// # Errors
 ///
-/// If the command fails. The error is for the user.
+/// Returns an error if the command fails. Its message is meant to be shown to the user.
 pub fn run(command: Commands) -> anyhow::Result<ExitCode> {
     match command {
         Commands::Node(node) => {
             ending::collect_orphans();
-            allocator::keep_free_memory(allocator::STARTING);
+            allocator::set_purge_delay(allocator::STARTUP_PURGE_DELAY_MS);
             node.run_with(
-                |id, quorums, options, keeps_history, progress| -> Member {
+                |id, quorums, options, keeps_history, progress_interval| -> Member {
                     let replica = Replica::new(id, quorums, options.log)
                         .thrifty(options.thrifty)
                         .leased(options.leases)
                         .tuned(Tuning::SHIPPED);
-                    Member::new(replica, options.store, keeps_history).reporting_every(progress)
+                    Member::new(replica, options.store, keeps_history).reporting_every(progress_interval)
                 },
                 server::start,
             )
         }
-        Commands::Backup(mut save) => {
-            save.target.default_to(&[command_line::ETCD_DIRECTORY]);
-            save.run(restore::open)
+        Commands::Backup(mut options) => {
+            options.target.default_to(&[command_line::ETCD_DIRECTORY]);
+            options.run(restore::open)
         }
         Commands::Restore(options) => match options.running() {
-            Ok(Some(cluster)) => restore::into_running(*options, &cluster),
+            Ok(Some(cluster)) => restore::into_running_cluster(*options, &cluster),
             Ok(None) => options.run(restore::open),
-            Err(reported) => Err(reported.into()),
+            Err(error) => Err(error.into()),
         },
         _ => unreachable!("every subcommand is handled above"),
     }

@@ -1,8 +1,9 @@
-//! The limits of the port for clients, with their reasons. `frames.rs` and `headers.rs` have those for the headers of
-//! HTTP/2.
+//! The resource limits of the client port, and the reasons for them. The limits on HTTP/2 headers are in `frames.rs`
+//! and `headers.rs`.
 //!
-//! By default, h2 protects its memory by closing a connection. That would end all watches and renewals of a client
-//! after one burst. Here, a fast client must wait, and a client that needs too much memory loses single calls.
+//! By default, h2 protects its memory by closing the connection, so a single burst would end all of a client's watches
+//! and lease renewals. This server instead makes a fast client wait, and rejects individual calls from a client that
+//! uses too much memory.
 
 use std::{
     sync::{
@@ -15,168 +16,188 @@ use std::{
 use tokio::{sync::Semaphore, task::yield_now};
 
 use crate::{
-    frames::HEADER_BLOCK,
-    headers::HEADER_TABLE,
+    frames::MAX_HEADER_BLOCK_BYTES,
+    headers::MAX_HEADER_TABLE_BYTES,
     status::{Cause, Status},
 };
 
-/// Sets all limits that h2 has a setting for. The brackets have its defaults, and those of hyper where they differ.
+/// Returns an h2 server builder with every configurable limit set. The brackets give h2's default, followed by hyper's
+/// if it differs.
 ///
-/// h2 also allows only 100 empty frames: see `frames.rs`. It answers any number of pings and settings.
-pub(crate) fn http2() -> h2::server::Builder {
-    let mut limits = h2::server::Builder::new();
-    limits
-        // [No limit; 200] Each waiting lock needs a stream. At this limit, one connection uses half of `MEMORY`.
+/// h2 also has a fixed limit of 100 empty frames (see `frames.rs`). It acknowledges any number of PING and SETTINGS
+/// frames.
+pub(crate) fn http2_builder() -> h2::server::Builder {
+    let mut builder = h2::server::Builder::new();
+    builder
+        // [No limit; 200] Each waiting lock call needs a stream. At this limit, one connection uses half of
+        // `MAX_MEMORY_BYTES`.
         .max_concurrent_streams(1 << 16)
-        // [64 KiB; 1 MiB] The longest request needs two round trips.
+        // [64 KiB; 1 MiB] The largest request takes two round trips.
         .initial_window_size(1 << 20)
-        // [64 KiB; 1 MiB] A few streams whose requests wait must not stop the others.
+        // [64 KiB; 1 MiB] A few streams with unread requests must not block the others.
         .initial_connection_window_size(16 << 20)
-        // [Half of that window] h2 counts up to 256 bytes for each short frame, and permanently if its call has ended.
-        // `Requests` takes all frames after each turn, so that they need no memory in h2.
+        // [Half of that window] h2 charges up to 256 bytes for each small frame, and never refunds them if the call has
+        // ended. `RequestReader` drains all frames after each turn, so they don't take up memory in h2.
         .data_frame_budget(usize::MAX)
-        // [20] Calls that are cancelled before they begin. All calls begin after each turn, which limits their number.
+        // [20] Calls that are cancelled before they start. All pending calls are started after each turn, which already
+        // bounds their number.
         .max_pending_accept_reset_streams(usize::MAX)
-        // [1,024 in the life of a connection] Refused streams and late frames. `UNANSWERED` limits their memory.
+        // [1,024 per connection lifetime] Rejected streams and late frames. `MAX_READ_AHEAD_BYTES` bounds their memory.
         .max_local_error_reset_streams(None)
-        // [Up to 8,192, for 5 s] Ended streams whose late frames are ignored. Other late frames only cost an answer.
+        // [Up to 8,192, for 5 s] Closed streams whose late frames are ignored. Any other late frame only costs a reply.
         .max_concurrent_reset_streams(1 << 10)
         .reset_stream_duration(Duration::from_secs(1))
-        // [16 MiB; 16 KiB] This only informs the client. `frames.rs` holds the limit.
-        .max_header_list_size(HEADER_BLOCK as u32)
-        // [The same] Each connection has buffers of these sizes, and clients of gRPC use no more.
+        // [16 MiB; 16 KiB] This only advertises the limit to the client. `frames.rs` enforces it.
+        .max_header_list_size(MAX_HEADER_BLOCK_BYTES as u32)
+        // [Unchanged] Each connection has buffers of these sizes, and gRPC clients don't use more.
         .max_frame_size(16 << 10)
-        .header_table_size(HEADER_TABLE)
-        // [400 KiB] A stream gets its next response when less than this waits. The system has a buffer too.
+        .header_table_size(MAX_HEADER_TABLE_BYTES)
+        // [400 KiB] A stream gets its next response once less than this is queued. The operating system has its own
+        // buffer too.
         .max_send_buffer_size(64 << 10);
-    limits
+    builder
 }
 
-/// Raises the limit of open files, and returns how many connections clients may have. A quarter of the files, and at
-/// least 192, remain for the disk, the peers, the operators and the metrics.
-pub(crate) fn connections() -> usize {
+/// Raises the limit on open files as far as is useful, and returns the maximum number of client connections. A quarter
+/// of the file descriptors, and normally at least 192, are reserved for the disk, peers, operators and metrics.
+pub(crate) fn raise_connection_limit() -> usize {
     #[cfg(unix)]
     {
         use nix::sys::resource::{Resource::RLIMIT_NOFILE, getrlimit, setrlimit};
         if let Ok((soft, hard)) = getrlimit(RLIMIT_NOFILE) {
-            let raised = hard.min(2 * CONNECTIONS as u64).max(soft);
-            let files = setrlimit(RLIMIT_NOFILE, raised, hard).map_or(soft, |()| raised) as usize;
-            return files.saturating_sub(192).clamp(files / 4, files - files / 4).min(CONNECTIONS);
+            let raised = hard.min(2 * MAX_CONNECTIONS as u64).max(soft);
+            let max_files = setrlimit(RLIMIT_NOFILE, raised, hard).map_or(soft, |()| raised) as usize;
+            return max_files.saturating_sub(192).clamp(max_files / 4, max_files - max_files / 4).min(MAX_CONNECTIONS);
         }
     }
-    CONNECTIONS
+    MAX_CONNECTIONS
 }
 
-/// When a client ends, thousands of streams or connections can end together. Each waits here before it frees what it
-/// has, so that the other clients are served in between.
-pub(crate) async fn turn_to_end() {
-    static ENDING: Semaphore = Semaphore::const_new(64);
-    let _place = ENDING.acquire().await;
+/// Waits for a turn to tear down a stream or connection. When a client exits, thousands of them can end at once. Each
+/// waits here before freeing its resources, so that other clients are served in between.
+pub(crate) async fn throttle_teardown() {
+    static TEARDOWN_PERMITS: Semaphore = Semaphore::const_new(64);
+    let _permit = TEARDOWN_PERMITS.acquire().await;
     yield_now().await;
 }
 
-/// What all connections use.
+/// The resources that all connections use together.
 #[derive(Default)]
-pub(crate) struct Usage {
+pub(crate) struct TotalUsage {
     pub(crate) connections: AtomicUsize,
     pub(crate) bytes: AtomicUsize,
-    /// The number of the next connection.
-    next: AtomicU32,
+    next_connection_id: AtomicU32,
 }
 
-/// What one connection uses.
-pub(crate) struct Account {
-    all: Arc<Usage>,
-    /// The process limits the watches of a connection by this number.
-    pub(crate) number: u32,
+/// Accounts for the resources that one connection uses.
+pub(crate) struct ConnectionAccount {
+    total: Arc<TotalUsage>,
+    /// The process uses this ID to limit the watches per connection.
+    pub(crate) connection_id: u32,
     bytes: AtomicUsize,
-    /// See [`PLACES`].
-    pub(crate) places: Semaphore,
+    /// Limits the connection's concurrent calls. See [`PERMITS_PER_CONNECTION`].
+    pub(crate) permits: Semaphore,
 }
 
-impl Account {
-    pub(crate) fn open(all: &Arc<Usage>) -> Arc<Self> {
-        all.connections.fetch_add(1, Relaxed);
-        let number = all.next.fetch_add(1, Relaxed);
-        Arc::new(Self { all: Arc::clone(all), number, bytes: AtomicUsize::new(0), places: Semaphore::new(PLACES) })
+impl ConnectionAccount {
+    /// Opens the account for a new connection, which counts towards `total` until the account is dropped.
+    pub(crate) fn open(total: &Arc<TotalUsage>) -> Arc<Self> {
+        total.connections.fetch_add(1, Relaxed);
+        let connection_id = total.next_connection_id.fetch_add(1, Relaxed);
+        Arc::new(Self {
+            total: Arc::clone(total),
+            connection_id,
+            bytes: AtomicUsize::new(0),
+            permits: Semaphore::new(PERMITS_PER_CONNECTION),
+        })
     }
 
-    /// When the memory is used up, only connections with more than an equal share are refused.
-    pub(crate) fn check(&self) -> Result<(), Status> {
-        if MEMORY < self.all.bytes.load(Relaxed)
-            && MEMORY / self.all.connections.load(Relaxed) < self.bytes.load(Relaxed)
-        {
-            return Err(Cause::CallMemory.into());
+    /// Fails if the memory for calls is exhausted and this connection is using more than an equal share of it.
+    pub(crate) fn check_memory(&self) -> Result<(), Status> {
+        let is_exhausted = self.total.bytes.load(Relaxed) > MAX_MEMORY_BYTES;
+        if is_exhausted && self.bytes.load(Relaxed) > MAX_MEMORY_BYTES / self.total.connections.load(Relaxed) {
+            return Err(Cause::MemoryLimit.into());
         }
         Ok(())
     }
 
-    pub(crate) fn charge(self: &Arc<Self>, bytes: usize) -> Charge {
-        let mut charge = Charge(Arc::clone(self), 0);
+    /// Charges `bytes` to this connection until the result is dropped.
+    pub(crate) fn charge(self: &Arc<Self>, bytes: usize) -> MemoryCharge {
+        let mut charge = MemoryCharge { account: Arc::clone(self), bytes: 0 };
         charge.set(bytes);
         charge
     }
 }
 
-impl Drop for Account {
+impl Drop for ConnectionAccount {
     fn drop(&mut self) {
-        self.all.connections.fetch_sub(1, Relaxed);
+        self.total.connections.fetch_sub(1, Relaxed);
     }
 }
 
-/// Bytes that count for a connection until this is dropped.
-pub(crate) struct Charge(pub(crate) Arc<Account>, usize);
+/// Memory that counts against a connection until this guard is dropped.
+pub(crate) struct MemoryCharge {
+    pub(crate) account: Arc<ConnectionAccount>,
+    bytes: usize,
+}
 
-impl Charge {
+impl MemoryCharge {
+    /// Changes the charged amount to `bytes`.
     pub(crate) fn set(&mut self, bytes: usize) {
-        for sum in [&self.0.bytes, &self.0.all.bytes] {
-            sum.fetch_add(bytes.wrapping_sub(self.1), Relaxed);
+        for counter in [&self.account.bytes, &self.account.total.bytes] {
+            counter.fetch_add(bytes.wrapping_sub(self.bytes), Relaxed); // wraps around if the charge shrinks
         }
-        self.1 = bytes;
+        self.bytes = bytes;
     }
 }
 
-impl Drop for Charge {
+impl Drop for MemoryCharge {
     fn drop(&mut self) {
         self.set(0);
     }
 }
 
-/// Each connection has about 32 KiB of buffers.
-const CONNECTIONS: usize = 1 << 14;
-/// The bytes of all open calls, with their requests and their unsent responses.
-const MEMORY: usize = 512 << 20;
-/// The bytes that an open call needs for itself.
-pub(crate) const CALL: usize = 4 << 10;
-/// The calls of one connection that are in the process at once. They fill its batches, and leave room for other
-/// connections.
-pub(crate) const PLACES: usize = 1 << 10;
-/// A request takes one more place for each of this many bytes.
-pub(crate) const PLACE: usize = 4 << 10;
-/// The bytes that are still read from a client which takes no answers.
-pub(crate) const UNANSWERED: usize = 4 << 20;
-/// Longer messages are not read. Up to this length, the node refuses a long request with the error of etcd.
-pub(crate) const MESSAGE: usize = 8 << 20;
-/// The bytes in the headers of a request with HTTP/1.1.
-pub(crate) const HEADERS: usize = 64 << 10;
-/// The time for each handshake, and for a request of HTTP/1.1. A connection with HTTP/2 may then be idle for any time.
-pub(crate) const HANDSHAKE: Duration = Duration::from_secs(10);
-/// The connections that wait to be accepted. After a fail-over, all clients of a node arrive together.
-pub(crate) const BACKLOG: i32 = 4_096;
-/// After this time of silence, the operating system checks whether a client is still there.
-pub(crate) const PROBES: Duration = Duration::from_secs(30);
+/// The maximum number of client connections. Each has about 32 KiB of buffers.
+const MAX_CONNECTIONS: usize = 1 << 14;
+/// The memory limit for all open calls, including their requests and unsent responses.
+const MAX_MEMORY_BYTES: usize = 512 << 20;
+/// The memory that an open call needs apart from its messages. Messages up to this size count as small.
+pub(crate) const CALL_OVERHEAD_BYTES: usize = 4 << 10;
+/// The number of calls that one connection can have in the process at once. This is enough to fill the process's
+/// batches, but leaves capacity for other connections.
+pub(crate) const PERMITS_PER_CONNECTION: usize = 1 << 10;
+/// A request takes one permit, plus another each time its size reaches a multiple of this.
+pub(crate) const BYTES_PER_PERMIT: usize = 4 << 10;
+/// How much more the server reads from a client that has stopped reading its responses.
+pub(crate) const MAX_READ_AHEAD_BYTES: usize = 4 << 20;
+/// Larger gRPC messages aren't read at all. Up to this size, an oversized request is rejected with etcd's usual error.
+pub(crate) const MAX_MESSAGE_BYTES: usize = 8 << 20;
+/// The maximum size of an HTTP/1.1 request's headers. HTTP/2 headers may only be larger if there is memory for them.
+pub(crate) const MAX_HEADER_BYTES: usize = 64 << 10;
+/// The time limit for each handshake, and for an HTTP/1.1 request. After its handshake, an HTTP/2 connection may stay
+/// idle indefinitely.
+pub(crate) const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
+/// The number of connections that can be waiting to be accepted. After a failover, all of a node's clients arrive at
+/// once.
+pub(crate) const LISTEN_BACKLOG: i32 = 4_096;
+/// How long a connection is idle before the operating system checks whether the client is still there.
+pub(crate) const TCP_KEEPALIVE_DELAY: Duration = Duration::from_secs(30);
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[test]
-    fn only_the_connection_that_has_used_up_the_memory_is_refused() {
-        let all = Arc::default();
-        let (large, small) = (Account::open(&all), Account::open(&all));
-        let (_much, little) = (large.charge(MEMORY), small.charge(CALL));
-        assert!(large.check().is_err() && small.check().is_ok());
-        drop(little);
-        assert!(large.check().is_ok());
+    fn only_the_connection_that_exhausted_the_memory_is_rejected() {
+        let total = Arc::default();
+        let heavy_user = ConnectionAccount::open(&total);
+        let light_user = ConnectionAccount::open(&total);
+
+        let _large_charge = heavy_user.charge(MAX_MEMORY_BYTES);
+        let small_charge = light_user.charge(CALL_OVERHEAD_BYTES);
+        assert!(heavy_user.check_memory().is_err() && light_user.check_memory().is_ok());
+
+        drop(small_charge);
+        assert!(heavy_user.check_memory().is_ok());
     }
 }

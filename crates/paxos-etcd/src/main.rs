@@ -8,7 +8,8 @@ use paxos_server::{
     tools::{command_line, output::exit_code},
 };
 
-/// Each call allocates dozens of times, and one thread frees what another one has allocated.
+/// A faster allocator pays off, because each call allocates dozens of times, and memory that one thread allocates is
+/// freed by another.
 #[cfg(feature = "mimalloc")]
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;

@@ -1,7 +1,8 @@
-//! The members of the cluster. The ID of a member is the number of its node, and a change is that of `paxos members`.
+//! etcd's `Cluster` service, which lists the members and changes the membership. A member's ID is its node number, and
+//! the changes are the same as those that `paxos members` makes.
 //!
-//! etcd counts a new member for the quorum before it has started. Here it is a learner first, and `roles.rs` gives it
-//! its vote when it has caught up. So a wrong address cannot stop the cluster.
+//! etcd counts a new member towards the quorum even before it has started. Here, a new member joins as a learner, and
+//! `roles.rs` promotes it to a voter once it has caught up. As a result, a mistyped address can't halt the cluster.
 
 use std::{
     hash::{BuildHasher as _, RandomState},
@@ -27,149 +28,181 @@ use tokio::{
 };
 
 use crate::{
-    node::{Node, PAUSE, status},
+    node::{NodeHandle, POLL_INTERVAL, error_status},
     status::{Cause, Status},
 };
 
+mod budget;
 mod roles;
-mod time;
 
-pub(crate) use self::{roles::introduce, time::Time};
+pub(crate) use self::{budget::TimeBudget, roles::publish_and_promote};
 
 messages! {
-    /// The request for all members.
+    /// A request to list the members.
     ListRequest { linearizable: bool = [bool] }
-    /// The request to prepare the members for an older version of etcd, or to cancel that.
+    /// A request to prepare the members for an older version of etcd, or to cancel such a downgrade.
     DowngradeRequest { action: i32 = [int32], version: String = [string] }
-    /// The request to add the node with this address.
+    /// A request to add the node with this address.
     AddRequest { peer_urls: Vec<String> = [string, repeated], is_learner: bool = [bool] }
-    /// The request to give a member another address.
+    /// A request to change a member's address.
     UpdateRequest { id: i64 = [int64], peer_urls: Vec<String> = [string, repeated] }
-    /// The new member, and all members.
+    /// The new member, and the resulting list of all members.
     AddResponse { header: Header = [message], member: Option<Member> = [message], members: Vec<Member> = [message, repeated] }
 }
 
-/// The members that this node knows. Only a linearizable list needs a leader.
-pub(crate) async fn list(node: &Node, request: ListRequest) -> Result<MemberListResponse, Status> {
+/// Serves `MemberList` from this node's view of the membership. Only a linearizable request needs a leader.
+pub(crate) async fn list(node: &NodeHandle, request: ListRequest) -> Result<MemberListResponse, Status> {
     if request.linearizable {
         node.catch_up().await?;
     }
-    let (now, published) = (configuration(node).await?, published(node).await?);
-    Ok(MemberListResponse { members: members(&now, &published.members), ..published })
+
+    let configuration = local_configuration(node).await?;
+    let published = published_members(node).await?;
+    Ok(MemberListResponse { members: to_etcd_members(&configuration, &published.members), ..published })
 }
 
+/// Serves `MemberAdd`. The node always joins as a learner, and is promoted later unless `is_learner` is set.
 pub(crate) async fn add(
-    node: &Node,
+    node: &NodeHandle,
     AddRequest { peer_urls, is_learner }: AddRequest,
-    time: Time,
+    budget: TimeBudget,
 ) -> Result<AddResponse, Status> {
-    let address = address_in(&peer_urls)?;
-    let call = RandomState::new().hash_one(address) as u32;
-    let mut addition = Addition::new(address.into(), !is_learner, call);
-    let (id, now) = match carry_out(node, |now| addition.next(now), time).await {
+    let address = parse_peer_address(&peer_urls)?;
+    let call_id = RandomState::new().hash_one(address) as u32;
+    let mut addition = Addition::new(address.into(), !is_learner, call_id);
+
+    let (id, configuration) = match run_plan(node, |current| addition.next(current), budget).await {
+        // The leader rejected the note that carries the role, rather than the address itself.
         Err(ChangeError::Refused(Objection::InvalidAddress(note))) if note != address => {
-            // The role must also be stored if the client goes away after the change, so a task of its own does both.
-            let ((client, added), node, address) = (oneshot::channel(), node.clone(), address.to_owned());
+            // The role must be stored even if the client disconnects after the change, so a separate task does
+            // both.
+            let (sender, receiver) = oneshot::channel();
+            let node = node.clone();
+            let address = address.to_owned();
             tokio::spawn(async move {
-                let added = add_and_claim(&node, address, (!is_learner, call), time, || !client.is_closed()).await;
-                let _ = client.send(added); // the client may have gone
+                let result =
+                    add_and_claim(&node, address, (!is_learner, call_id), budget, || !sender.is_closed()).await;
+                let _ = sender.send(result); // the client may have disconnected
             });
-            added.await.map_err(|_| Status::from(Cause::Stopped))??
+            receiver.await.map_err(|_| Status::from(Cause::Stopped))??
         }
-        now => {
-            let now = now.map_err(unanswered)?;
-            (addition.id().expect("the addition has been planned"), now)
+        result => {
+            let configuration = result.map_err(change_error_status)?;
+            (addition.id().expect("the addition has been planned"), configuration)
         }
     };
-    let MemberListResponse { header, members } = changed(node, &now, time).await;
+
+    let MemberListResponse { header, members } = list_after_change(node, &configuration, budget).await;
     Ok(AddResponse { header, member: members.iter().find(|member| member.id == u64::from(id.0)).cloned(), members })
 }
 
-/// Adds a member in two steps, because a leader with an earlier version refuses a change with a role. So does a cluster
-/// with a node n0. The member is a learner until its role is stored.
+/// Adds a member and then stores its role in a second step. This is the fallback for when a change can't carry a role,
+/// because the leader runs an older version or the cluster has a node n0. The member stays a learner until its role is
+/// stored.
 async fn add_and_claim(
-    node: &Node,
+    node: &NodeHandle,
     address: String,
-    (should_vote, call): (bool, u32),
-    time: Time,
-    is_wanted: impl Fn() -> bool,
+    (should_vote, call_id): (bool, u32),
+    budget: TimeBudget,
+    is_client_waiting: impl Fn() -> bool,
 ) -> Result<(NodeId, Configuration), Status> {
     if !should_vote {
         roles::clear_unused_flags(node).await?;
     }
+
     let mut addition = Addition::without_note(address.clone());
-    let plan = |now: &_| match addition.next(now)? {
-        Some(_) if !is_wanted() => Err(Objection::InProgress),
+    let plan = |current: &_| match addition.next(current)? {
+        Some(_) if !is_client_waiting() => Err(Objection::InProgress),
         next => Ok(next),
     };
-    let now = carry_out(node, plan, time).await.map_err(unanswered)?;
+    let configuration = run_plan(node, plan, budget).await.map_err(change_error_status)?;
     let id = addition.id().expect("the addition has been planned");
-    let is_own = roles::claim(node, id, should_vote, call).await?;
-    if is_own { Ok((id, now)) } else { Err(refusal(Some(Objection::Address(id, address)))) }
+
+    let claimed = roles::claim(node, id, should_vote, call_id).await?;
+    if claimed { Ok((id, configuration)) } else { Err(objection_status(Some(Objection::Address(id, address)))) }
 }
 
-pub(crate) async fn update(node: &Node, request: UpdateRequest, time: Time) -> Result<MemberListResponse, Status> {
-    let (id, _) = find(node, &Id { id: request.id }, time).await?;
-    let addresses = [(id, address_in(&request.peer_urls)?.to_owned())].into();
-    time.allow(Some(())).map_err(|late| refusal(Some(late)))?;
-    let report = node.shared.running.client.move_members(&addresses, time.left()).await.map_err(unanswered)?;
-    Ok(changed(node, &report.configuration, time).await)
+/// Serves `MemberUpdate`, which changes a member's address.
+pub(crate) async fn update(
+    node: &NodeHandle,
+    request: UpdateRequest,
+    budget: TimeBudget,
+) -> Result<MemberListResponse, Status> {
+    let (id, _) = find_member(node, &Id { id: request.id }, budget).await?;
+    let addresses = [(id, parse_peer_address(&request.peer_urls)?.to_owned())].into();
+
+    budget.check_step(Some(())).map_err(|objection| objection_status(Some(objection)))?;
+    let report =
+        node.shared.running.client.move_members(&addresses, budget.remaining()).await.map_err(change_error_status)?;
+    Ok(list_after_change(node, &report.configuration, budget).await)
 }
 
-fn address_in(peer_urls: &[String]) -> Result<&str, Status> {
-    let [url] = peer_urls else { return Err(refusal(Objection::InvalidAddress(String::new()).into())) };
+/// Returns the address in a request's peer URL, without its scheme. There must be exactly one URL.
+fn parse_peer_address(peer_urls: &[String]) -> Result<&str, Status> {
+    let [url] = peer_urls else { return Err(objection_status(Objection::InvalidAddress(String::new()).into())) };
     let address = url.trim_start_matches("http://").trim_start_matches("https://").trim_end_matches('/');
-    address.parse::<Address>().map(|_| address).map_err(|why| refusal(Some(Objection::InvalidAddress(why))))
+    address
+        .parse::<Address>()
+        .map(|_| address)
+        .map_err(|reason| objection_status(Some(Objection::InvalidAddress(reason))))
 }
 
-pub(crate) async fn remove(node: &Node, member: Id, time: Time) -> Result<MemberListResponse, Status> {
-    let (id, _) = find(node, &member, time).await?;
-    change(node, &Goal { leaves: Some(id), ..Goal::default() }, time).await
+/// Serves `MemberRemove`.
+pub(crate) async fn remove(node: &NodeHandle, member: Id, budget: TimeBudget) -> Result<MemberListResponse, Status> {
+    let (id, _) = find_member(node, &member, budget).await?;
+    reach_goal(node, &Goal { leaves: Some(id), ..Goal::default() }, budget).await
 }
 
-pub(crate) async fn promote(node: &Node, member: Id, time: Time) -> Result<MemberListResponse, Status> {
-    let (id, now) = find(node, &member, time).await?;
-    let address = now.members.addresses.get(&id).filter(|_| now.members.learners.contains(id));
+/// Serves `MemberPromote`, which turns a learner into a voter.
+pub(crate) async fn promote(node: &NodeHandle, member: Id, budget: TimeBudget) -> Result<MemberListResponse, Status> {
+    let (id, configuration) = find_member(node, &member, budget).await?;
+    let address = configuration.members.addresses.get(&id).filter(|_| configuration.members.learners.contains(id));
     let address =
         address.ok_or_else(|| Status::failed_precondition("etcdserver: can only promote a learner member"))?;
-    change(node, &Goal { joins: Some((id, address.clone())), ..Goal::default() }, time).await
+    reach_goal(node, &Goal { joins: Some((id, address.clone())), ..Goal::default() }, budget).await
 }
 
-/// Makes a member the leader. Unlike in etcd, a follower passes this request to the leader.
-pub(crate) async fn lead(node: &Node, member: Id, time: Time) -> Result<Done, Status> {
+/// Serves `MoveLeader`, which transfers leadership to a member. Unlike in etcd, a follower forwards this request to the
+/// leader.
+pub(crate) async fn move_leader(node: &NodeHandle, member: Id, budget: TimeBudget) -> Result<Done, Status> {
     let client = &node.shared.running.client;
-    let (mut transfers, mut asked) = (Transfers::default(), None::<Instant>);
+    let mut transfers = Transfers::default();
+    let mut requested_at = None::<Instant>;
+
     loop {
-        // A quorum has confirmed the leader of this report. The one that this node knows can be out of date.
-        let report = report(node, time).await.map_err(unanswered)?;
+        // This node's idea of the leader can be out of date, but a quorum has confirmed the leader in this report.
+        let report = leader_report(node, budget).await.map_err(change_error_status)?;
         let target = report.configuration.members.voters().iter().find(|voter| member.id == i64::from(voter.0));
         let target = target.ok_or_else(|| Status::failed_precondition("etcdserver: bad leader transferee"))?;
+
         if report.node == target {
-            let mut header = changed(node, &report.configuration, time).await.header;
-            node.sign(&mut header);
-            return Ok(Done { header: asked.and(header) }); // etcd sends no header if nothing has changed
-        } else if time.left().is_zero() {
-            return Err(status(Error::TimedOut));
+            let mut header = list_after_change(node, &report.configuration, budget).await.header;
+            node.fill_header(&mut header);
+            // etcd sends no header if the target was already the leader.
+            return Ok(Done { header: requested_at.and(header) });
+        } else if budget.remaining().is_zero() {
+            return Err(error_status(Error::TimedOut));
         }
-        // A follower passes the request on inside its process, where the leader does not check whether the target can
-        // vote.
+
+        // A follower forwards the request inside its process, and on that path the leader doesn't check whether the
+        // target can vote. The request is therefore only sent while the target is alive.
         if report.alive.contains(target)
-            && asked.is_none_or(|asked| AGAIN <= asked.elapsed())
+            && requested_at.is_none_or(|instant| instant.elapsed() >= TRANSFER_RETRY_INTERVAL)
             && let Ok(leader) = client.status(report.node).await
             && leader.leads
         {
             if !transfers.may_ask(leader.ballot) {
                 return Err(Status::unavailable("etcdserver: leader changed"));
             }
-            drop(node.ask(Ask::Transfer(target))); // there is no answer
-            asked = Some(Instant::now());
+            drop(node.send(Ask::Transfer(target))); // this request has no reply
+            requested_at = Some(Instant::now());
         }
-        sleep(PAUSE).await;
+        sleep(POLL_INTERVAL).await;
     }
 }
 
-/// No version of etcd can read the data of these nodes, so none is a valid target.
-pub(crate) fn refuse_downgrade(request: &DowngradeRequest) -> Status {
+/// Rejects a `Downgrade` request. No version of etcd can read these nodes' data, so there is no valid target version.
+pub(crate) fn reject_downgrade(request: &DowngradeRequest) -> Status {
     const CANCEL: i32 = 2;
     match request.action {
         CANCEL => Status::failed_precondition("etcdserver: no inflight downgrade job"),
@@ -177,91 +210,116 @@ pub(crate) fn refuse_downgrade(request: &DowngradeRequest) -> Status {
     }
 }
 
-async fn change(node: &Node, goal: &Goal, time: Time) -> Result<MemberListResponse, Status> {
-    let now = carry_out(node, |now| goal.check(now).and_then(|()| goal.next(now)), time).await.map_err(unanswered)?;
+/// Changes the membership until `goal` is reached, and returns the new member list.
+async fn reach_goal(node: &NodeHandle, goal: &Goal, budget: TimeBudget) -> Result<MemberListResponse, Status> {
+    let plan = |current: &_| goal.check(current).and_then(|()| goal.next(current));
+    let configuration = run_plan(node, plan, budget).await.map_err(change_error_status)?;
+
     if goal.leaves == Some(node.shared.running.id) {
-        return Ok(MemberListResponse { header: None, members: members(&now, &[]) }); // its process has stopped
+        // This node has removed itself, so its process has stopped and can't be queried.
+        return Ok(MemberListResponse { header: None, members: to_etcd_members(&configuration, &[]) });
     }
-    Ok(changed(node, &now, time).await)
+    Ok(list_after_change(node, &configuration, budget).await)
 }
 
-/// Makes the changes of `plan`. If the time ends while the leader objects, the call is refused for this reason.
-async fn carry_out(
-    node: &Node,
+/// Makes the membership changes that `plan` returns, one at a time. If time runs out while the leader is objecting to a
+/// change, that objection is returned as the error.
+async fn run_plan(
+    node: &NodeHandle,
     mut plan: impl FnMut(&Configuration) -> Result<Option<Members>, Objection>,
-    time: Time,
+    budget: TimeBudget,
 ) -> Result<Configuration, ChangeError> {
-    report(node, time).await?;
-    // Each round reports `None`, and then its objection. So the last two reports have that of the last whole round.
-    let mut last = [None, None];
-    let watch = |_: &_, why: Option<&Objection>| last = [last[1].take(), why.cloned()];
-    let reached = node.shared.running.client.change_members_by(|now| time.allow(plan(now)?), time.left(), watch).await;
-    match (reached, last) {
+    leader_report(node, budget).await?;
+
+    // Each round first reports `None` and then its objection, so the last two reports include the objection from the
+    // last complete round.
+    let mut recent_objections = [None, None];
+    let on_report =
+        |_: &_, objection: Option<&Objection>| recent_objections = [recent_objections[1].take(), objection.cloned()];
+    let client = &node.shared.running.client;
+    let result =
+        client.change_members_by(|current| budget.check_step(plan(current)?), budget.remaining(), on_report).await;
+
+    match (result, recent_objections) {
         (Err(ChangeError::Unanswered(_)), [Some(objection), _]) => Err(ChangeError::Refused(objection)),
-        (reached, _) => reached.map(|report| report.configuration),
+        (result, _) => result.map(|report| report.configuration),
     }
 }
 
-/// The answer after a change that was made, so it cannot be an error. If there is time, this node first applies the
-/// change, so that it lists the new members from now on, and copies the roles, which it would otherwise do a moment
-/// later.
-async fn changed(node: &Node, now: &Configuration, time: Time) -> MemberListResponse {
-    let _ = timeout(time.to_answer(), async { node.catch_up().await.and(roles::copy_roles(node).await) }).await;
-    let published = published(node).await.unwrap_or_default();
-    MemberListResponse { members: members(now, &published.members), ..published }
+/// Builds the response to a change that has already been made, which is why it can't fail.
+///
+/// If time allows, it first waits for this node to apply the change, so that the node lists the new members from now
+/// on. It also copies the learners' roles, which would otherwise happen a moment later.
+async fn list_after_change(node: &NodeHandle, configuration: &Configuration, budget: TimeBudget) -> MemberListResponse {
+    let refresh = async { node.catch_up().await.and(roles::copy_roles_to_flags(node).await) };
+    let _ = timeout(budget.max_response_delay(), refresh).await;
+
+    let published = published_members(node).await.unwrap_or_default();
+    MemberListResponse { members: to_etcd_members(configuration, &published.members), ..published }
 }
 
-/// What the leader knows. The call waits for a leader as long as its own client does.
-async fn report(node: &Node, time: Time) -> Result<Report, ChangeError> {
+/// Fetches the leader's membership report. Without a leader, it keeps retrying until the budget runs out.
+async fn leader_report(node: &NodeHandle, budget: TimeBudget) -> Result<Report, ChangeError> {
     loop {
         match node.shared.running.client.members().await {
-            Err(ChangeError::Unanswered(_)) if !time.left().is_zero() => sleep(PAUSE).await,
-            report => return report,
+            Err(ChangeError::Unanswered(_)) if !budget.remaining().is_zero() => sleep(POLL_INTERVAL).await,
+            result => return result,
         }
     }
 }
 
-/// The node with this ID, and the members as the leader knows them.
-async fn find(node: &Node, member: &Id, time: Time) -> Result<(NodeId, Configuration), Status> {
-    let now = report(node, time).await.map_err(unanswered)?.configuration;
-    let id = now.members.nodes().iter().find(|id| member.id == i64::from(id.0));
-    Ok((id.ok_or_else(|| Status::not_found("etcdserver: member not found"))?, now))
+/// Looks up a member in the leader's configuration. Returns its node ID and that configuration.
+async fn find_member(node: &NodeHandle, member: &Id, budget: TimeBudget) -> Result<(NodeId, Configuration), Status> {
+    let configuration = leader_report(node, budget).await.map_err(change_error_status)?.configuration;
+    let id = configuration.members.nodes().iter().find(|id| member.id == i64::from(id.0));
+    Ok((id.ok_or_else(|| Status::not_found("etcdserver: member not found"))?, configuration))
 }
 
-async fn configuration(node: &Node) -> Result<Configuration, Status> {
-    let Reply::Members(report) = node.ask(Ask::Members).await? else { return Err(status(Error::Unreadable)) };
+/// Returns the configuration as this node knows it.
+async fn local_configuration(node: &NodeHandle) -> Result<Configuration, Status> {
+    let Reply::Members(report) = node.send(Ask::Members).await? else { return Err(error_status(Error::Unreadable)) };
     Ok(report.configuration)
 }
 
-async fn published(node: &Node) -> Result<MemberListResponse, Status> {
+/// Returns the entries that members have published in the store, such as their client URLs.
+async fn published_members(node: &NodeHandle) -> Result<MemberListResponse, Status> {
     node.call(Call::Published(Empty {})).await
 }
 
-/// As in etcd, a member has no name before its first start.
-fn members(now: &Configuration, published: &[Member]) -> Vec<Member> {
-    let member = |node: NodeId| {
-        let known = published.iter().find(|member| member.id == u64::from(node.0));
-        let mut client_urls = known.map(|member| member.client_urls.clone()).unwrap_or_default();
-        client_urls.dedup(); // see `Call::introduction`
+/// Describes the configuration's nodes in etcd's format. As in etcd, a member has no name until it has started for the
+/// first time.
+fn to_etcd_members(configuration: &Configuration, published: &[Member]) -> Vec<Member> {
+    let to_member = |node: NodeId| {
+        let entry = published.iter().find(|member| member.id == u64::from(node.0));
+        let mut client_urls = entry.map(|member| member.client_urls.clone()).unwrap_or_default();
+        client_urls.dedup(); // `Call::introduction` lists the URL twice
+
         let name = if client_urls.is_empty() { String::new() } else { node.to_string() };
-        let peer_urls = now.members.addresses.get(&node).iter().map(|address| format!("http://{address}")).collect();
-        Member { id: node.0.into(), name, peer_urls, client_urls, is_learner: now.members.learners.contains(node) }
+        let peer_urls =
+            configuration.members.addresses.get(&node).iter().map(|address| format!("http://{address}")).collect();
+        Member {
+            id: node.0.into(),
+            name,
+            peer_urls,
+            client_urls,
+            is_learner: configuration.members.learners.contains(node),
+        }
     };
-    now.members.nodes().iter().map(member).collect()
+    configuration.members.nodes().iter().map(to_member).collect()
 }
 
-fn unanswered(error: ChangeError) -> Status {
-    refusal(if let ChangeError::Refused(objection) = error { Some(objection) } else { None })
+fn change_error_status(error: ChangeError) -> Status {
+    objection_status(if let ChangeError::Refused(objection) = error { Some(objection) } else { None })
 }
 
-/// The error of etcd for an objection, if it has one.
-fn refusal(objection: Option<Objection>) -> Status {
+/// Converts an objection to the matching etcd error, if there is one. `None` means that the request timed out.
+fn objection_status(objection: Option<Objection>) -> Status {
     Status::failed_precondition(match objection {
-        None | Some(Objection::InProgress | Objection::Outdated) => return status(Error::TimedOut),
+        None | Some(Objection::InProgress | Objection::Outdated) => return error_status(Error::TimedOut),
         Some(Objection::InvalidAddress(_)) => {
             return Status::invalid_argument("etcdserver: given member URLs are invalid");
         }
-        Some(Objection::NoIdLeft) => return Status::resource_exhausted(NO_ID),
+        Some(Objection::NoIdLeft) => return Status::resource_exhausted(NO_ID_LEFT_ERROR),
         Some(Objection::Address(..)) => "etcdserver: Peer URLs already exists".into(),
         Some(Objection::Behind(_)) => {
             "etcdserver: can only promote a learner member which is in sync with leader".into()
@@ -269,8 +327,8 @@ fn refusal(objection: Option<Objection>) -> Status {
         Some(Objection::NoQuorum(_) | Objection::NoElection(_)) => {
             "etcdserver: re-configuration failed due to not enough started members".into()
         }
-        Some(Objection::Unreachable { from, to, address, why, found }) => format!(
-            "{from} cannot reach {to} at {address}: {why}. If the address is wrong, run `etcdctl member update {:x} \
+        Some(Objection::Unreachable { from, to, address, why: reason, found }) => format!(
+            "{from} cannot reach {to} at {address}: {reason}. If the address is wrong, run `etcdctl member update {:x} \
              --peer-urls http://{}`",
             to.0,
             found.as_deref().unwrap_or("HOST:PORT")
@@ -279,7 +337,7 @@ fn refusal(objection: Option<Objection>) -> Status {
     })
 }
 
-const NO_ID: &str = "all member IDs have been used. Save the store with `etcdctl snapshot save store.backup` and \
-    restore it into a new cluster";
-/// The pause before a request to hand over is repeated.
-const AGAIN: Duration = Duration::from_millis(500);
+const NO_ID_LEFT_ERROR: &str = "all member IDs have been used. Save the store with \
+    `etcdctl snapshot save store.backup` and restore it into a new cluster";
+/// How long to wait before requesting a leadership transfer again.
+const TRANSFER_RETRY_INTERVAL: Duration = Duration::from_millis(500);

@@ -1,47 +1,47 @@
-//! The names of all calls, and how long they last. `routes.rs` answers them.
+//! The table of all gRPC methods and what kind of call each one is. `routes.rs` implements them.
 
-/// How long a call lasts.
+/// How a call exchanges messages, and how long it can last.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Shape {
-    /// It has one request, which the process answers soon.
-    Short,
-    /// It has one request, and can wait for other clients or nodes.
-    Long,
-    /// It has one request, and a stream of responses.
-    Responses,
-    /// It has a stream in each direction.
-    Streams,
+pub(crate) enum CallKind {
+    /// One request, which the process responds to promptly.
+    ShortUnary,
+    /// One request, whose response may have to wait for other clients or nodes.
+    LongUnary,
+    /// One request and a stream of responses.
+    ServerStreaming,
+    /// A stream in each direction.
+    BidiStreaming,
 }
 
-/// The position of a call in [`METHODS`].
-pub(crate) fn find(path: &str) -> usize {
-    METHODS.iter().position(|(known, _)| *known == path).unwrap_or(METHODS.len() - 1)
+/// Returns the index in [`METHODS`] of the method with this path, or of the catch-all entry if there is none.
+pub(crate) fn index_of(path: &str) -> usize {
+    METHODS.iter().position(|(method_path, _)| *method_path == path).unwrap_or(METHODS.len() - 1)
 }
 
 macro_rules! methods {
-    ($($shape:ident $service:literal: $($name:ident)+;)+) => {
-        /// The path of each call. The last one stands for all other paths.
-        pub(crate) const METHODS: &[(&str, Shape)] =
-            &[$($((concat!("/", $service, "/", stringify!($name)), Shape::$shape),)+)+];
+    ($($kind:ident $service:literal: $($name:ident)+;)+) => {
+        /// The path and kind of each method. The last entry stands for all unknown paths.
+        pub(crate) const METHODS: &[(&str, CallKind)] =
+            &[$($((concat!("/", $service, "/", stringify!($name)), CallKind::$kind),)+)+];
     };
 }
 
 methods! {
-    Short "etcdserverpb.KV": Put Range Txn DeleteRange Compact;
-    Streams "etcdserverpb.Watch": Watch;
-    Short "etcdserverpb.Lease": LeaseGrant LeaseRevoke LeaseLeases LeaseTimeToLive;
-    Streams "etcdserverpb.Lease": LeaseKeepAlive;
-    Long "v3lockpb.Lock": Lock;
-    Short "v3lockpb.Lock": Unlock;
-    Long "v3electionpb.Election": Campaign;
-    Short "v3electionpb.Election": Proclaim Resign Leader;
-    Responses "v3electionpb.Election": Observe;
-    Long "etcdserverpb.Cluster": MemberList MemberAdd MemberRemove MemberUpdate MemberPromote;
-    Short "etcdserverpb.Maintenance": HashKV Hash Defragment Alarm Downgrade;
-    Long "etcdserverpb.Maintenance": Status MoveLeader;
-    Responses "etcdserverpb.Maintenance": Snapshot;
-    Short "etcdserverpb.Auth": AuthStatus AuthDisable Authenticate;
-    Short "grpc.health.v1.Health": Check;
-    Responses "grpc.health.v1.Health": Watch;
-    Short "unknown": unknown;
+    ShortUnary "etcdserverpb.KV": Put Range Txn DeleteRange Compact;
+    BidiStreaming "etcdserverpb.Watch": Watch;
+    ShortUnary "etcdserverpb.Lease": LeaseGrant LeaseRevoke LeaseLeases LeaseTimeToLive;
+    BidiStreaming "etcdserverpb.Lease": LeaseKeepAlive;
+    LongUnary "v3lockpb.Lock": Lock;
+    ShortUnary "v3lockpb.Lock": Unlock;
+    LongUnary "v3electionpb.Election": Campaign;
+    ShortUnary "v3electionpb.Election": Proclaim Resign Leader;
+    ServerStreaming "v3electionpb.Election": Observe;
+    LongUnary "etcdserverpb.Cluster": MemberList MemberAdd MemberRemove MemberUpdate MemberPromote;
+    ShortUnary "etcdserverpb.Maintenance": HashKV Hash Defragment Alarm Downgrade;
+    LongUnary "etcdserverpb.Maintenance": Status MoveLeader;
+    ServerStreaming "etcdserverpb.Maintenance": Snapshot;
+    ShortUnary "etcdserverpb.Auth": AuthStatus AuthDisable Authenticate;
+    ShortUnary "grpc.health.v1.Health": Check;
+    ServerStreaming "grpc.health.v1.Health": Watch;
+    ShortUnary "unknown": unknown;
 }

@@ -1,5 +1,5 @@
-//! The metrics of calls, watches, leases, revisions and syncs. They have the names of etcd where it has some, for its
-//! dashboards and alerts.
+//! Prometheus metrics for calls, watches, leases, revisions and disk syncs. They use etcd's names wherever etcd has an
+//! equivalent, so that its dashboards and alerts work.
 
 use std::{
     fmt::Write as _,
@@ -16,105 +16,132 @@ use paxos_node::{Counts, HttpTls};
 use tokio::{runtime::Handle, time::timeout};
 
 use crate::{
-    limits::Usage,
-    methods::{METHODS, Shape},
-    shared::Shared,
+    limits::TotalUsage,
+    methods::{CallKind, METHODS},
+    shared::SharedState,
     status::Code,
 };
 
-/// A node, and the counters of its server.
+/// The server's counters, together with the node that they describe.
 pub(crate) struct Monitor {
-    pub(crate) shared: Arc<Shared>,
-    pub(crate) usage: Arc<Usage>,
-    pub(crate) closed: AtomicU64,
-    pub(crate) renewals: AtomicU64,
+    pub(crate) shared: Arc<SharedState>,
+    pub(crate) usage: Arc<TotalUsage>,
+    /// The number of connections that were rejected, or closed after an error.
+    pub(crate) closed_connections: AtomicU64,
+    pub(crate) lease_renewals: AtomicU64,
+    /// The number of writes that ended without a known outcome.
     pub(crate) failed_writes: AtomicU64,
-    /// The calls that have begun, and have not ended.
-    open: AtomicU64,
-    /// For each method: the calls that have begun, and those that have ended with each code.
-    calls: Vec<(AtomicU64, [AtomicU64; Code::ALL.len()])>,
+    open_calls: AtomicU64,
+    /// For each entry in [`METHODS`], the number of calls started and the number that finished with each status code.
+    calls_by_method: Vec<(AtomicU64, [AtomicU64; Code::ALL.len()])>,
 }
 
 impl Monitor {
-    /// Also adds the metrics to those of `--metrics`.
-    pub(crate) fn new(shared: Arc<Shared>, runtime: Handle) -> Arc<Self> {
-        let (usage, closed, renewals, failed_writes, open) = Default::default();
-        let calls = METHODS.iter().map(|_| Default::default()).collect();
-        let this = Arc::new(Self { shared, usage, closed, renewals, failed_writes, open, calls });
-        let weak = Arc::downgrade(&this);
-        this.shared.port.add_metrics(move || {
-            let (weak, (sender, text)) = (weak.clone(), mpsc::channel());
-            runtime.spawn(async move { sender.send(weak.upgrade()?.text().await).ok() });
-            text.recv_timeout(2 * MOMENT).unwrap_or_default()
+    /// Creates the counters, and also adds them to the metrics that the node serves at `--metrics`.
+    pub(crate) fn new(shared: Arc<SharedState>, runtime: Handle) -> Arc<Self> {
+        let monitor = Arc::new(Self {
+            shared,
+            usage: Arc::default(),
+            closed_connections: AtomicU64::new(0),
+            lease_renewals: AtomicU64::new(0),
+            failed_writes: AtomicU64::new(0),
+            open_calls: AtomicU64::new(0),
+            calls_by_method: METHODS.iter().map(|_| Default::default()).collect(),
         });
-        this
+
+        // The callback is synchronous, so it renders the metrics in a task and waits for the result.
+        let weak_monitor = Arc::downgrade(&monitor);
+        monitor.shared.port.add_metrics(move || {
+            let weak_monitor = weak_monitor.clone();
+            let (sender, receiver) = mpsc::channel();
+            runtime.spawn(async move { sender.send(weak_monitor.upgrade()?.render().await).ok() });
+            receiver.recv_timeout(2 * PROCESS_TIMEOUT).unwrap_or_default()
+        });
+        monitor
     }
 
-    pub(crate) fn started(&self, method: usize) {
-        self.calls[method].0.fetch_add(1, Relaxed);
-        self.open.fetch_add(1, Relaxed);
+    pub(crate) fn record_started(&self, method: usize) {
+        self.calls_by_method[method].0.fetch_add(1, Relaxed);
+        self.open_calls.fetch_add(1, Relaxed);
     }
 
-    pub(crate) fn handled(&self, method: usize, code: Code) {
-        self.calls[method].1[code as usize].fetch_add(1, Relaxed);
-        self.open.fetch_sub(1, Relaxed);
+    pub(crate) fn record_handled(&self, method: usize, code: Code) {
+        self.calls_by_method[method].1[code as usize].fetch_add(1, Relaxed);
+        self.open_calls.fetch_sub(1, Relaxed);
     }
 
     pub(crate) fn open_calls(&self) -> u64 {
-        self.open.load(Relaxed)
+        self.open_calls.load(Relaxed)
     }
 
-    /// All metrics, in the text format of Prometheus. Those of the store are missing while its disk hangs.
-    pub(crate) async fn text(&self) -> String {
-        let of_member = timeout(MOMENT, self.shared.port.look(of_member)).await.ok().flatten().unwrap_or_default();
-        let [connections, bytes] = [&self.usage.connections, &self.usage.bytes].map(|sum| sum.load(Relaxed) as u64);
-        let [closed, renewals, failed] =
-            [&self.closed, &self.renewals, &self.failed_writes].map(|count| count.load(Relaxed));
-        let changes = self.shared.port.leader_changes();
-        let of_server = [
+    /// Renders all metrics in the Prometheus text format. The store's metrics are left out while its disk is hanging.
+    pub(crate) async fn render(&self) -> String {
+        let member_metrics = timeout(PROCESS_TIMEOUT, self.shared.port.look(read_member_metrics))
+            .await
+            .ok()
+            .flatten()
+            .unwrap_or_default();
+
+        let connections = self.usage.connections.load(Relaxed) as u64;
+        let bytes = self.usage.bytes.load(Relaxed) as u64;
+        let closed = self.closed_connections.load(Relaxed);
+        let renewals = self.lease_renewals.load(Relaxed);
+        let failed_writes = self.failed_writes.load(Relaxed);
+        let leader_changes = self.shared.port.leader_changes();
+        let server_metrics = [
             (
                 COUNTER,
                 "etcd_server_leader_changes_seen_total",
                 "Number of times that this node has gained a leader.",
-                changes,
+                leader_changes,
             ),
             (
                 COUNTER,
                 "etcd_server_proposals_failed_total",
                 "Client writes that ended without a known outcome.",
-                failed,
+                failed_writes,
             ),
             (COUNTER, "etcd_debugging_lease_renewed_total", "Lease renewals for this node's clients.", renewals),
             (GAUGE, "paxos_etcd_connections", "Open client connections.", connections),
             (COUNTER, "paxos_etcd_connections_closed_total", "Connections rejected, or closed after an error.", closed),
             (GAUGE, "paxos_etcd_call_bytes", "Memory used by open calls and unsent responses.", bytes),
         ];
-        let expiry = self.shared.port.tls.as_ref().and_then(HttpTls::expiry).map(|end| {
+
+        let expiry_metric = self.shared.port.tls.as_ref().and_then(HttpTls::expiry).map(|timestamp| {
             (
                 GAUGE,
                 "paxos_etcd_certificate_expiry_timestamp_seconds",
                 "Earliest expiry time of the certificates that all clients of this port need.",
-                end,
+                timestamp,
             )
         });
-        let refused = self.shared.port.tls.as_ref().map(|tls| {
-            let what = "Whether the node has rejected changed TLS files for clients and is still using the old ones.";
-            (GAUGE, "paxos_etcd_certificate_renewal_refused", what, tls.has_refused_renewal().into())
+        let renewal_metric = self.shared.port.tls.as_ref().map(|tls| {
+            let help = "Whether the node has rejected changed TLS files for clients and is still using the old ones.";
+            (GAUGE, "paxos_etcd_certificate_renewal_refused", help, tls.has_refused_renewal().into())
         });
-        let lines = |(kind, name, what, value)| format!("{}{name} {value}\n", head(kind, name, what));
-        let text: String = of_member.into_iter().chain(of_server).chain(expiry).chain(refused).map(lines).collect();
-        let mut started = head(COUNTER, "grpc_server_started_total", "Calls started.");
-        let mut handled = head(COUNTER, "grpc_server_handled_total", "Calls completed, successfully or not.");
-        for ((path, shape), (begun, ended)) in METHODS.iter().zip(&self.calls) {
+
+        let render_metric = |(kind, name, help, value)| format!("{}{name} {value}\n", metric_header(kind, name, help));
+        let text: String = member_metrics
+            .into_iter()
+            .chain(server_metrics)
+            .chain(expiry_metric)
+            .chain(renewal_metric)
+            .map(render_metric)
+            .collect();
+
+        let mut started = metric_header(COUNTER, "grpc_server_started_total", "Calls started.");
+        let mut handled = metric_header(COUNTER, "grpc_server_handled_total", "Calls completed, successfully or not.");
+        for ((path, call_kind), (started_count, handled_counts)) in METHODS.iter().zip(&self.calls_by_method) {
             let (service, method) = path[1..].split_once('/').unwrap_or_default();
-            let kind = match shape {
-                Shape::Short | Shape::Long => "unary",
-                Shape::Responses => "server_stream",
-                Shape::Streams => "bidi_stream",
+            let grpc_type = match call_kind {
+                CallKind::ShortUnary | CallKind::LongUnary => "unary",
+                CallKind::ServerStreaming => "server_stream",
+                CallKind::BidiStreaming => "bidi_stream",
             };
-            let labels = format!(r#"grpc_method="{method}",grpc_service="{service}",grpc_type="{kind}""#);
-            let _ = writeln!(started, "grpc_server_started_total{{{labels}}} {}", begun.load(Relaxed));
-            for (code, count) in Code::ALL.iter().zip(ended) {
+            let labels = format!(r#"grpc_method="{method}",grpc_service="{service}",grpc_type="{grpc_type}""#);
+
+            let _ = writeln!(started, "grpc_server_started_total{{{labels}}} {}", started_count.load(Relaxed));
+            for (code, count) in Code::ALL.iter().zip(handled_counts) {
                 let (code, count) = match (code, count.load(Relaxed)) {
                     (Code::Ok, count) => ("OK".into(), count),
                     (_, 0) => continue,
@@ -123,18 +150,25 @@ impl Monitor {
                 let _ = writeln!(handled, r#"grpc_server_handled_total{{grpc_code="{code}",{labels}}} {count}"#);
             }
         }
-        let mut refusals = head(COUNTER, "paxos_etcd_refusals_total", "Calls and watches rejected because of a limit.");
-        for (limit, total) in self.shared.refusals.totals() {
-            let _ = writeln!(refusals, r#"paxos_etcd_refusals_total{{limit="{limit}"}} {total}"#);
+
+        let mut rejections =
+            metric_header(COUNTER, "paxos_etcd_refusals_total", "Calls and watches rejected because of a limit.");
+        for (limit, total) in self.shared.rejections.totals() {
+            let _ = writeln!(rejections, r#"paxos_etcd_refusals_total{{limit="{limit}"}} {total}"#);
         }
-        text + &refusals + &syncs(&self.shared.port.counts()) + &started + &handled
+
+        text + &rejections + &render_sync_histogram(&self.shared.port.counts()) + &started + &handled
     }
 }
 
-fn of_member(member: &Member) -> Vec<(&'static str, &'static str, &'static str, u64)> {
-    let (store, status) = (member.store(), member.service().counters());
-    let (leases, compacted) = (store.lease_count() as u64, store.compacted().max(0) as u64);
+/// Reads the metrics that come from the process, each as (type, name, help text, value).
+fn read_member_metrics(member: &Member) -> Vec<(&'static str, &'static str, &'static str, u64)> {
+    let store = member.store();
+    let status = member.service().counters();
+    let leases = store.lease_count() as u64;
+    let compacted = store.compacted().max(0) as u64;
     let watches = member.watch_counts();
+
     vec![
         (GAUGE, "etcd_server_has_leader", "Whether this node knows of a leader.", status.leader.is_some().into()),
         (GAUGE, "etcd_server_is_leader", "Whether this node is the leader.", status.leads.into()),
@@ -163,22 +197,26 @@ fn of_member(member: &Member) -> Vec<(&'static str, &'static str, &'static str, 
     ]
 }
 
-fn syncs(counts: &Counts) -> String {
+/// Renders the histogram of log sync durations.
+fn render_sync_histogram(counts: &Counts) -> String {
     let name = "etcd_disk_wal_fsync_duration_seconds";
-    let mut text = head("histogram", name, "Time taken to sync the log.");
-    for (limit, count) in counts.syncs_within() {
-        let _ = writeln!(text, r#"{name}_bucket{{le="{}"}} {count}"#, limit.as_millis() as f64 / 1e3);
+    let mut text = metric_header("histogram", name, "Time taken to sync the log.");
+    for (upper_bound, count) in counts.syncs_within() {
+        let _ = writeln!(text, r#"{name}_bucket{{le="{}"}} {count}"#, upper_bound.as_millis() as f64 / 1e3);
     }
-    let (all, seconds) = (counts.syncs, counts.sync_time.as_secs_f64());
-    let _ = writeln!(text, "{name}_bucket{{le=\"+Inf\"}} {all}\n{name}_sum {seconds}\n{name}_count {all}");
+
+    let total = counts.syncs;
+    let seconds = counts.sync_time.as_secs_f64();
+    let _ = writeln!(text, "{name}_bucket{{le=\"+Inf\"}} {total}\n{name}_sum {seconds}\n{name}_count {total}");
     text
 }
 
-fn head(kind: &str, name: &str, what: &str) -> String {
-    format!("# HELP {name} {what}\n# TYPE {name} {kind}\n")
+/// Renders the `HELP` and `TYPE` lines that introduce a metric.
+fn metric_header(kind: &str, name: &str, help: &str) -> String {
+    format!("# HELP {name} {help}\n# TYPE {name} {kind}\n")
 }
 
 const GAUGE: &str = "gauge";
 const COUNTER: &str = "counter";
-/// How long to wait for the process.
-const MOMENT: Duration = Duration::from_millis(500);
+/// How long to wait for the process to report its metrics.
+const PROCESS_TIMEOUT: Duration = Duration::from_millis(500);

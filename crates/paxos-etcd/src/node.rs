@@ -1,6 +1,6 @@
-//! The way from a call of gRPC to the process of the node, and back.
+//! Passes requests from gRPC calls to the node's process, and brings back the replies.
 //!
-//! If the future of a request is dropped, its caller has gone, and the request is withdrawn.
+//! Dropping a request's future means that its caller has gone away, so the request is withdrawn from the process.
 
 mod ranges;
 
@@ -28,115 +28,127 @@ use tokio::{
 };
 
 use crate::{
-    shared::{Shared, Stage},
+    shared::{SharedState, Stage},
     status::{Cause, Code, Status},
 };
 
-/// The node, for one call.
+/// A call's handle to the node.
 #[derive(Clone)]
-pub(crate) struct Node {
-    pub(crate) shared: Arc<Shared>,
-    /// Whether the client prefers an error to waiting for a leader.
+pub(crate) struct NodeHandle {
+    pub(crate) shared: Arc<SharedState>,
+    /// Whether the client would rather get an error than wait for a leader (etcd's `hasleader` header).
     needs_leader: bool,
-    /// The number of the client's connection.
-    connection: u32,
+    connection_id: u32,
 }
 
-impl Node {
-    pub(crate) const fn new(shared: Arc<Shared>, needs_leader: bool) -> Self {
-        Self { shared, needs_leader, connection: 0 }
+impl NodeHandle {
+    pub(crate) const fn new(shared: Arc<SharedState>, needs_leader: bool) -> Self {
+        Self { shared, needs_leader, connection_id: 0 }
     }
 
-    /// The same node for a call on this connection.
-    pub(crate) fn on(self, connection: u32) -> Self {
-        Self { connection, ..self }
+    /// Associates this handle with a client's connection.
+    pub(crate) fn with_connection(self, connection_id: u32) -> Self {
+        Self { connection_id, ..self }
     }
 
-    /// Sends a request at once, and returns a future with the reply.
-    pub(crate) fn ask(&self, ask: Ask) -> impl Future<Output = Result<Reply, Status>> + use<> {
-        let asked = (self.shared.running.ask)(ask).map_err(|error| match error {
-            AskError::Busy => status(Error::TooManyRequests),
-            AskError::TooLong | AskError::Unwritable(_) => status(Error::TooLarge),
+    /// Sends a request to the process immediately, and returns a future for its reply.
+    pub(crate) fn send(&self, ask: Ask) -> impl Future<Output = Result<Reply, Status>> + use<> {
+        let receiver = (self.shared.running.ask)(ask).map_err(|error| match error {
+            AskError::Busy => error_status(Error::TooManyRequests),
+            AskError::TooLong | AskError::Unwritable(_) => error_status(Error::TooLarge),
         });
-        async { asked?.await.map_err(|_| Status::from(Cause::Stopped)) }
+        async { receiver?.await.map_err(|_| Status::from(Cause::Stopped)) }
     }
 
-    /// Sends a request at once, and returns a future with its response. The header lacks the IDs: see
-    /// [`sign`](Self::sign).
+    /// Sends a call to the process immediately, and returns a future for its decoded response. The response header
+    /// doesn't contain the cluster and member IDs until [`fill_header`](Self::fill_header) adds them.
     pub(crate) fn call<T: Message + Default>(&self, call: Call) -> impl Future<Output = Result<T, Status>> + use<T> {
-        let request = Request { call: Some(call), ..self.request() };
-        let reply = self.while_awaited(request.id, self.ask(request.ask()));
-        async { decode(&reply.await?).map_err(status) }
+        let request = Request { call: Some(call), ..self.new_request() };
+        let reply = self.withdraw_on_drop(request.id, self.send(request.ask()));
+        async { decode(&reply.await?).map_err(error_status) }
     }
 
-    /// Withdraws the request with this ID if the returned future is dropped before `reply` is ready.
-    fn while_awaited<F: Future>(&self, id: u64, reply: F) -> impl Future<Output = F::Output> + use<F> {
-        let awaited = Awaited(Some(self.clone()), id);
+    /// Wraps `reply` in a future that withdraws the request with this ID if it is dropped before the reply arrives.
+    fn withdraw_on_drop<F: Future>(&self, id: u64, reply: F) -> impl Future<Output = F::Output> + use<F> {
+        let guard = WithdrawGuard { node: Some(self.clone()), request_id: id };
         async move {
             let reply = reply.await;
-            awaited.end();
+            guard.disarm();
             reply
         }
     }
 
-    /// Tells the process that the caller of the request with this ID has gone.
+    /// Notifies the process that nobody is waiting for the request with this ID any more.
     pub(crate) fn withdraw(&self, id: u64) {
-        self.tell(withdrawal(id));
+        self.send_in_background(withdrawal(id));
     }
 
-    /// Waits until the process has taken all earlier requests, unless it has no room for another one.
+    /// Waits until the process has received all earlier requests. Returns immediately if it is too busy to accept
+    /// another one.
     pub(crate) async fn flush(&self) {
-        let _ = self.ask(withdrawal(self.next_id())).await; // no request has this ID
+        let _ = self.send(withdrawal(self.next_request_id())).await; // a no-op, because no request has this ID
     }
 
-    /// Sends a request at once, and repeats it in a task of its own while the node is busy.
-    fn tell(&self, ask: Ask) {
-        // Without a runtime, the node has stopped.
-        let _ = tokio::runtime::Handle::try_current().map(|runtime| runtime.spawn(self.repeat::<Empty>(ask)));
-    }
-
-    /// Like [`call`](Self::call), with the message of a client, which only the process decodes.
-    pub(crate) async fn pass<T: Message + Default>(&self, kind: Kind, message: &[u8]) -> Result<T, Status> {
-        if MAX_CALL < message.len() {
-            return Err(status(Error::TooLarge));
+    /// Sends a request immediately without waiting for the reply. A separate task retries it while the node is busy.
+    fn send_in_background(&self, ask: Ask) {
+        // If there is no runtime, the node has stopped.
+        if let Ok(runtime) = tokio::runtime::Handle::try_current() {
+            runtime.spawn(self.send_with_retry::<Empty>(ask));
         }
-        let request = self.request();
-        let attempt = || self.while_awaited(request.id, self.ask(request.ask_with(kind, message)));
-        let mut answer = decode(&attempt().await?);
-        // Far below this length, the refusal is for the ranges of a transaction.
-        if matches!(answer, Err(Error::TooLarge)) && MAX_REQUEST / 2 < message.len() {
-            Box::pin(self.all_updated()).await?;
-            answer = decode(&attempt().await?);
-        }
-        answer.map_err(status)
     }
 
-    /// Fails if a member cannot read a long write. Waits a moment for nodes that are just starting.
-    async fn all_updated(&self) -> Result<(), Status> {
-        let end = Instant::now() + STARTING;
+    /// Like [`call`](Self::call), but takes a client's encoded message and leaves decoding it to the process.
+    pub(crate) async fn forward<T: Message + Default>(&self, kind: Kind, message: &[u8]) -> Result<T, Status> {
+        if message.len() > MAX_CALL {
+            return Err(error_status(Error::TooLarge));
+        }
+
+        let request = self.new_request();
+        let attempt = || self.withdraw_on_drop(request.id, self.send(request.ask_with(kind, message)));
+        let mut result = decode(&attempt().await?);
+
+        // A long write is rejected until all members have been upgraded. If the message is far below that limit, the
+        // rejection is for a transaction's ranges instead.
+        if matches!(result, Err(Error::TooLarge)) && message.len() > MAX_REQUEST / 2 {
+            Box::pin(self.check_members_upgraded()).await?;
+            result = decode(&attempt().await?);
+        }
+        result.map_err(error_status)
+    }
+
+    /// Fails if any member runs a version that can't read long writes. Waits briefly for nodes that are still starting.
+    async fn check_members_upgraded(&self) -> Result<(), Status> {
+        let deadline = Instant::now() + UPGRADE_CHECK_TIMEOUT;
         loop {
             self.catch_up().await?;
-            let Reply::Members(report) = self.ask(Ask::Members).await? else { return Err(status(Error::Unreadable)) };
+            let Reply::Members(report) = self.send(Ask::Members).await? else {
+                return Err(error_status(Error::Unreadable));
+            };
             let MemberListResponse { members, .. } = self.call(Call::Published(Empty {})).await?;
-            let is_old = |node: &NodeId| !members.iter().any(|it| it.id == u64::from(node.0) && it.is_updated());
-            let old: Vec<_> = report.configuration.nodes().iter().filter(is_old).map(|it| it.to_string()).collect();
-            let Some((last, others)) = old.split_last() else { return Ok(()) };
-            if end <= Instant::now() {
-                let old = if others.is_empty() { last.clone() } else { format!("{} and {last}", others.join(", ")) };
+
+            let is_outdated =
+                |node: &NodeId| !members.iter().any(|member| member.id == u64::from(node.0) && member.is_updated());
+            let outdated: Vec<_> =
+                report.configuration.nodes().iter().filter(is_outdated).map(|node| node.to_string()).collect();
+            let Some((last, others)) = outdated.split_last() else { return Ok(()) };
+
+            if Instant::now() >= deadline {
+                let names = if others.is_empty() { last.clone() } else { format!("{} and {last}", others.join(", ")) };
                 return Err(Status::invalid_argument(format!(
                     "{}: the limit is {MAX_REQUEST} bytes until all members have been upgraded. Start the newest \
-                     paxos-etcd on {old}, or use `etcdctl member remove`",
+                     paxos-etcd on {names}, or use `etcdctl member remove`",
                     Error::TooLarge
                 ))
-                .because(Cause::Refused(Error::TooLarge)));
+                .with_cause(Cause::Rejected(Error::TooLarge)));
             }
-            sleep(PAUSE).await;
+            sleep(POLL_INTERVAL).await;
         }
     }
 
-    /// Adds the IDs of the cluster and of this member to a header.
-    pub(crate) fn sign(&self, header: &mut Header) {
-        let (cluster_id, member_id) = (self.shared.cluster_id, self.shared.running.id.0.into());
+    /// Adds the cluster ID and this member's ID to a response header.
+    pub(crate) fn fill_header(&self, header: &mut Header) {
+        let cluster_id = self.shared.cluster_id;
+        let member_id = self.shared.running.id.0.into();
         *header = Some(ResponseHeader { cluster_id, member_id, ..header.take().unwrap_or_default() });
     }
 
@@ -144,210 +156,241 @@ impl Node {
         self.call(Call::Status(Empty {})).await
     }
 
-    /// Like [`call`](Self::call), but waits while the node is busy. A client does not reopen its stream after such an
-    /// error.
-    pub(crate) fn insist<T: Message + Default>(&self, call: Call) -> impl Future<Output = Result<T, Status>> + use<T> {
-        self.repeat(Request { call: Some(call), ..self.request() }.ask())
+    /// Like [`call`](Self::call), but retries while the node is busy. Streams need this, because clients don't reopen a
+    /// stream after such an error.
+    pub(crate) fn call_with_retry<T: Message + Default>(
+        &self,
+        call: Call,
+    ) -> impl Future<Output = Result<T, Status>> + use<T> {
+        self.send_with_retry(Request { call: Some(call), ..self.new_request() }.ask())
     }
 
-    /// Renews a lease like [`insist`](Self::insist), with the message of a client.
-    pub(crate) fn renew(&self, message: &[u8]) -> impl Future<Output = Result<LeaseResponse, Status>> + use<> {
-        let request = self.request();
-        self.while_awaited(request.id, self.repeat(request.ask_with(Kind::KeepAlive, message)))
+    /// Forwards a client's encoded lease renewal, retrying like [`call_with_retry`](Self::call_with_retry).
+    pub(crate) fn renew_lease(&self, message: &[u8]) -> impl Future<Output = Result<LeaseResponse, Status>> + use<> {
+        let request = self.new_request();
+        self.withdraw_on_drop(request.id, self.send_with_retry(request.ask_with(Kind::KeepAlive, message)))
     }
 
-    /// Sends a request at once, and again while the node is busy.
-    pub(crate) fn repeat<T: Message + Default>(&self, ask: Ask) -> impl Future<Output = Result<T, Status>> + use<T> {
-        // The pause counts from the attempt, so that requests that were refused together do not wait one after the
-        // other.
-        let (node, mut attempt, mut sent) = (self.clone(), self.ask(ask.clone()), Instant::now());
+    /// Sends a request immediately, and retries it while the node is busy.
+    pub(crate) fn send_with_retry<T: Message + Default>(
+        &self,
+        ask: Ask,
+    ) -> impl Future<Output = Result<T, Status>> + use<T> {
+        let node = self.clone();
+        let mut attempt = self.send(ask.clone());
+        let mut sent_at = Instant::now();
+
         async move {
-            for _ in 0..LOOKS {
-                match attempt.await.and_then(|reply| decode(&reply).map_err(status)) {
-                    Err(status) if status.code() == Code::ResourceExhausted => sleep_until(sent + PAUSE).await,
-                    answer => return answer,
+            for _ in 0..MAX_POLLS {
+                match attempt.await.and_then(|reply| decode(&reply).map_err(error_status)) {
+                    Err(failure) if failure.code() == Code::ResourceExhausted => {
+                        // The delay counts from when the attempt was sent, so that requests that were rejected together
+                        // don't wait one after another.
+                        sleep_until(sent_at + POLL_INTERVAL).await;
+                    }
+                    result => return result,
                 }
-                (attempt, sent) = (node.ask(ask.clone()), Instant::now());
+                attempt = node.send(ask.clone());
+                sent_at = Instant::now();
             }
-            Err(status(Error::TimedOut))
+            Err(error_status(Error::TimedOut))
         }
     }
 
-    /// Waits until this node has applied everything that was answered before this call.
+    /// Performs a linearizable read, which waits until this node has applied every write that was acknowledged before
+    /// now.
     pub(crate) async fn catch_up(&self) -> Result<(), Status> {
         let read = RangeRequest { key: Bytes::from_static(&[0]), count_only: true, ..Default::default() };
-        match self.insist::<Done>(Call::Range(read.clone())).await {
-            Err(refusal) if refusal.is(Error::NoLeader) => {
-                Box::pin(self.end_restore()).await?;
-                self.insist(Call::Range(read)).await?
+        match self.call_with_retry::<Done>(Call::Range(read.clone())).await {
+            // A store that is being restored is closed, and also reports this error.
+            Err(failure) if failure.is_error(Error::NoLeader) => {
+                Box::pin(self.finish_restore()).await?;
+                self.call_with_retry(Call::Range(read)).await?
             }
-            answer => answer?,
+            result => result?,
         };
+
         self.shared.has_caught_up.store(true, Relaxed);
         Ok(())
     }
 
-    /// Opens a store that was restored before the nodes ran. Fails while a backup is being loaded.
-    async fn end_restore(&self) -> Result<(), Status> {
+    /// Opens a store that was restored offline, before the nodes started. Fails while a backup is still being loaded.
+    async fn finish_restore(&self) -> Result<(), Status> {
         match self.status().await?.errors.last().map(String::as_str) {
             Some(Restore::STARTING) => {
-                let end = Restore::PREPARED.end(UNIX_EPOCH.elapsed().unwrap_or_default());
-                self.shared.running.client.execute(end).await.map(drop).map_err(|_| status(Error::TimedOut))
+                let command = Restore::PREPARED.end(UNIX_EPOCH.elapsed().unwrap_or_default());
+                self.shared.running.client.execute(command).await.map(drop).map_err(|_| error_status(Error::TimedOut))
             }
             Some(Restore::LOADING) => Err(Cause::Restoring.into()),
             _ => Ok(()),
         }
     }
 
-    /// Whether this node has caught up since it has started.
+    /// Returns whether this node has caught up at least once since it started.
     pub(crate) fn has_caught_up(&self) -> bool {
         self.shared.has_caught_up.load(Relaxed)
     }
 
-    /// A node that has just started can be far behind. A new watch would then report old changes.
-    pub(crate) async fn caught_up_once(&self) -> Result<(), Status> {
+    /// Catches up unless the node has already done so. A node that has just started can be far behind, and a new watch
+    /// would then report old changes.
+    pub(crate) async fn catch_up_once(&self) -> Result<(), Status> {
         if self.has_caught_up() { Ok(()) } else { Box::pin(self.catch_up()).await }
     }
 
-    /// Whether the node answers this request for a range from the data that it has, although it has not caught up.
-    pub(crate) async fn reads_alone(&self, range: &Bytes) -> bool {
-        Stage::Starting < self.shared.stage()
-            && read::<RangeRequest>(range.clone()).is_ok_and(|range| range.serializable)
-            && self.status().await.is_ok_and(|now| 0 < now.raft_applied_index)
+    /// Returns whether the node can serve this range request from its own data without catching up first.
+    pub(crate) async fn can_read_locally(&self, range: &Bytes) -> bool {
+        self.shared.stage() > Stage::Starting
+            && decode_request::<RangeRequest>(range.clone()).is_ok_and(|range| range.serializable)
+            && self.status().await.is_ok_and(|status| status.raft_applied_index > 0)
     }
 
-    /// Waits until a stream must end: when the node stops, or is not ready for a client that needs a leader.
-    pub(crate) async fn interruption(&self) -> Status {
+    /// Waits until a stream has to end, because the node is stopping or isn't ready for a client that needs a leader.
+    pub(crate) async fn wait_for_interruption(&self) -> Status {
         select! {
-            () = self.shared.reaches(Stage::Leaving) => Cause::Stopped.into(),
-            status = self.unready() => status,
+            () = self.shared.wait_for_stage(Stage::Draining) => Cause::Stopped.into(),
+            status = self.wait_until_unready() => status,
         }
     }
 
-    /// Refuses a client that needs a leader if the node is not ready. Clients go to another node only after this error.
+    /// Fails if the client needs a leader and the node isn't ready. The error is always `NoLeader`, because it is the
+    /// only one that makes clients switch to another node.
     pub(crate) fn check_ready(&self) -> Result<(), Status> {
-        if self.needs_leader && self.shared.obstacle().is_some() { Err(status(Error::NoLeader)) } else { Ok(()) }
+        if self.needs_leader && self.shared.obstacle().is_some() { Err(error_status(Error::NoLeader)) } else { Ok(()) }
     }
 
-    /// Waits until [`check_ready`](Self::check_ready) fails.
-    pub(crate) async fn unready(&self) -> Status {
+    /// Waits until [`check_ready`](Self::check_ready) would fail, and returns its error.
+    pub(crate) async fn wait_until_unready(&self) -> Status {
         if !self.needs_leader {
             return pending().await;
         }
-        self.shared.unready.notified().await;
-        status(Error::NoLeader)
+        self.shared.unready_signal.notified().await;
+        error_status(Error::NoLeader)
     }
 
-    /// With `physical`, also waits until the memory is free.
+    /// Compacts the history. If the request is `physical`, also waits until the memory has been freed.
     pub(crate) async fn compact(&self, request: CompactionRequest) -> Result<Done, Status> {
-        let done = self.call(Call::Compact(request.clone())).await?;
+        let response = self.call(Call::Compact(request.clone())).await?;
         if request.physical {
-            self.until_freed(request.revision).await?;
+            self.wait_until_freed(request.revision).await?;
         }
-        Ok(done)
+        Ok(response)
     }
 
-    /// The store frees its memory by itself after a compaction. So this only waits, and the next write finds the room.
+    /// Serves `Defragment`. The store frees memory on its own after a compaction, so this only waits for that to
+    /// finish, which ensures that the next write can use the space.
     pub(crate) async fn defragment(&self) -> Result<(), Status> {
-        let caught_up = Self::new(Arc::clone(&self.shared), true).catch_up().await;
+        let catch_up_result = Self::new(Arc::clone(&self.shared), true).catch_up().await;
         let compacted = self.shared.port.look(|member: &Member| member.store().compacted()).await;
-        let compacted = compacted.ok_or_else(|| status(Error::TooManyRequests))?;
-        match caught_up {
-            // As in etcd, the call needs no leader, unless something is left to free.
-            Err(refusal) if refusal.is(Error::NoLeader) && compacted <= self.status().await?.freed => Ok(()),
-            Err(refusal) => Err(refusal),
-            Ok(()) => self.until_freed(compacted).await,
+        let compacted = compacted.ok_or_else(|| error_status(Error::TooManyRequests))?;
+
+        match catch_up_result {
+            // As in etcd, the call doesn't need a leader, unless there is still memory to free.
+            Err(failure) if failure.is_error(Error::NoLeader) && self.status().await?.freed >= compacted => Ok(()),
+            Err(failure) => Err(failure),
+            Ok(()) => self.wait_until_freed(compacted).await,
         }
     }
 
-    async fn until_freed(&self, revision: i64) -> Result<(), Status> {
-        for _ in 0..LOOKS {
-            if revision <= self.status().await?.freed {
+    /// Waits until the store has freed the memory of the changes before `revision`.
+    async fn wait_until_freed(&self, revision: i64) -> Result<(), Status> {
+        for _ in 0..MAX_POLLS {
+            if self.status().await?.freed >= revision {
                 return Ok(());
             }
-            sleep(PAUSE).await;
+            sleep(POLL_INTERVAL).await;
         }
-        Err(status(Error::TimedOut))
+        Err(error_status(Error::TimedOut))
     }
 
-    /// Opens a stream of watches.
-    pub(crate) async fn watches(&self) -> Result<Watches, Status> {
-        let stream = u64::from(self.connection) << 32 | u64::from(self.shared.next_stream.fetch_add(1, Relaxed));
-        let watches = Watches { node: self.clone(), stream };
-        watches.request(None).await?;
-        Ok(watches)
+    /// Opens a watch stream in the process. The upper half of its ID is the connection's ID.
+    pub(crate) async fn open_watch_stream(&self) -> Result<WatchStream, Status> {
+        let stream_id =
+            u64::from(self.connection_id) << 32 | u64::from(self.shared.next_stream_id.fetch_add(1, Relaxed));
+        let stream = WatchStream { node: self.clone(), id: stream_id };
+        stream.send(None).await?;
+        Ok(stream)
     }
 
-    /// The next request, still without its call.
-    pub(crate) fn request(&self) -> Request {
-        Request { call: None, id: self.next_id(), needs_leader: self.needs_leader }
+    /// Creates a request with a fresh ID, for the caller to fill in its call.
+    pub(crate) fn new_request(&self) -> Request {
+        Request { call: None, id: self.next_request_id(), needs_leader: self.needs_leader }
     }
 
-    fn next_id(&self) -> u64 {
-        self.shared.next.fetch_add(1, Relaxed)
-    }
-}
-
-/// A request with this ID that has no reply yet. Dropping it withdraws the request.
-struct Awaited(Option<Node>, u64);
-
-impl Awaited {
-    fn end(mut self) {
-        self.0 = None;
+    fn next_request_id(&self) -> u64 {
+        self.shared.next_request_id.fetch_add(1, Relaxed)
     }
 }
 
-impl Drop for Awaited {
+/// Withdraws a request when dropped, unless it has been disarmed because the reply arrived.
+struct WithdrawGuard {
+    /// `None` once the guard is disarmed.
+    node: Option<NodeHandle>,
+    request_id: u64,
+}
+
+impl WithdrawGuard {
+    fn disarm(mut self) {
+        self.node = None;
+    }
+}
+
+impl Drop for WithdrawGuard {
     fn drop(&mut self) {
-        self.0.iter().for_each(|node| node.withdraw(self.1));
+        if let Some(node) = &self.node {
+            node.withdraw(self.request_id);
+        }
     }
 }
 
-/// A stream of watches in the process. Dropping it ends them.
-pub(crate) struct Watches {
-    pub(crate) node: Node,
-    stream: u64,
+/// A watch stream in the process. Dropping it cancels all of its watches.
+pub(crate) struct WatchStream {
+    pub(crate) node: NodeHandle,
+    id: u64,
 }
 
-impl Watches {
-    pub(crate) async fn request(&self, request: Option<Watch>) -> Result<(), Status> {
-        let call = Call::Watch(Stream { stream: self.stream, request: Some(WatchRequest { request }) });
-        self.node.insist::<Empty>(call).await.map(drop)
+impl WatchStream {
+    /// Sends a watch request on this stream. `None` only opens the stream.
+    pub(crate) async fn send(&self, request: Option<Watch>) -> Result<(), Status> {
+        let call = Call::Watch(Stream { stream: self.id, request: Some(WatchRequest { request }) });
+        self.node.call_with_retry::<Empty>(call).await.map(drop)
     }
 
-    /// Waits for the next responses, as [`paxos_coordination::Events`]. If the future is dropped, they are lost.
-    pub(crate) fn next<T: Message + Default>(&self) -> impl Future<Output = Result<T, Status>> + use<T> {
-        self.node.insist(Call::Poll(Stream { stream: self.stream, request: None }))
+    /// Waits for the next responses, which are encoded as [`paxos_coordination::Events`]. They are lost if the future
+    /// is dropped.
+    pub(crate) fn next_responses<T: Message + Default>(&self) -> impl Future<Output = Result<T, Status>> + use<T> {
+        self.node.call_with_retry(Call::Poll(Stream { stream: self.id, request: None }))
     }
 }
 
-impl Drop for Watches {
+impl Drop for WatchStream {
     fn drop(&mut self) {
-        let close = Call::Close(Stream { stream: self.stream, request: None });
-        self.node.tell(Request::new(self.node.next_id(), close).ask());
+        let close = Call::Close(Stream { stream: self.id, request: None });
+        self.node.send_in_background(Request::new(self.node.next_request_id(), close).ask());
     }
 }
 
-/// Decodes the request of a client.
-pub(crate) fn read<T: Message + Default>(bytes: Bytes) -> Result<T, Status> {
-    if MAX_CALL < bytes.len() {
-        return Err(status(Error::TooLarge));
+/// Decodes a client's request, after checking its size.
+pub(crate) fn decode_request<T: Message + Default>(bytes: Bytes) -> Result<T, Status> {
+    if bytes.len() > MAX_CALL {
+        return Err(error_status(Error::TooLarge));
     }
     T::decode(bytes).map_err(|error| Status::invalid_argument(format!("cannot decode the request: {error}")))
 }
 
-/// The answer of a copy of the store to a call that only reads.
-pub(crate) fn answer_of<T: Message + Default>(store: &Store, call: &Call) -> Result<T, Status> {
-    let answer = Bytes::from(store.read(call).map_err(status)?);
-    T::decode(answer).map_err(|_| status(Error::Unreadable))
+/// Executes a read-only call on a copy of the store.
+pub(crate) fn read_from_store<T: Message + Default>(store: &Store, call: &Call) -> Result<T, Status> {
+    let response = Bytes::from(store.read(call).map_err(error_status)?);
+    T::decode(response).map_err(|_| error_status(Error::Unreadable))
 }
 
-pub(crate) fn status(error: Error) -> Status {
-    Cause::Refused(error).into()
+/// Converts an error of the coordination service to a gRPC status.
+pub(crate) fn error_status(error: Error) -> Status {
+    Cause::Rejected(error).into()
 }
 
-/// The pause between two looks at the node, and how often to look: for a minute.
-pub(crate) const PAUSE: Duration = Duration::from_millis(20);
-const LOOKS: usize = 3_000;
-/// How long a node that has just started may need to publish that it is updated.
-const STARTING: Duration = Duration::from_millis(500);
+/// The interval at which the node is polled, or a request is retried.
+pub(crate) const POLL_INTERVAL: Duration = Duration::from_millis(20);
+/// The number of polls before giving up. Together they take one minute.
+const MAX_POLLS: usize = 3_000;
+/// How long to wait for a node that has just started to publish that it has been upgraded.
+const UPGRADE_CHECK_TIMEOUT: Duration = Duration::from_millis(500);

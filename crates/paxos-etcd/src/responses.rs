@@ -1,4 +1,5 @@
-//! Responses on their way to a client. They count for its connection until h2 has sent them.
+//! Responses that are waiting to be sent to a client. Their memory is charged to the client's connection until h2 has
+//! sent them.
 
 use std::sync::Arc;
 
@@ -6,60 +7,67 @@ use prost::{Message, bytes::Bytes};
 use tokio::sync::{mpsc, oneshot};
 
 use crate::{
-    limits::{Account, CALL, Charge},
+    limits::{CALL_OVERHEAD_BYTES, ConnectionAccount, MemoryCharge},
     status::Status,
 };
 
-/// The responses of a stream.
-pub(crate) struct Responses(pub(crate) mpsc::Sender<Result<Unsent, Status>>, pub(crate) Arc<Account>);
+/// Queues the responses of a streaming call.
+pub(crate) struct ResponseSender {
+    pub(crate) channel: mpsc::Sender<Result<UnsentBytes, Status>>,
+    pub(crate) account: Arc<ConnectionAccount>,
+}
 
-impl Responses {
-    /// Waits while the client does not read. A stream has only one long response at a time, because thousands of
-    /// watches can wait for one slow client.
+impl ResponseSender {
+    /// Queues a response, waiting if the client isn't reading. For a large response, it also waits until h2 has sent
+    /// it. This keeps each stream to one large response at a time, because thousands of watches can be waiting for one
+    /// slow client.
     pub(crate) async fn send(&self, response: &impl Message) -> Result<(), Status> {
-        let mut message = Unsent::message(&self.1, &response.encode_to_vec());
-        let sent;
-        (message.waiter, sent) = (CALL < message.bytes.len()).then(oneshot::channel).unzip();
-        self.0
+        let mut message = UnsentBytes::grpc_message(&self.account, &response.encode_to_vec());
+        let is_large = message.bytes.len() > CALL_OVERHEAD_BYTES;
+        let (drop_signal, dropped) = is_large.then(oneshot::channel).unzip();
+        message.drop_signal = drop_signal;
+
+        self.channel
             .send(Ok(message))
             .await
             .map_err(|_| Status::cancelled("the client cancelled the call or disconnected"))?;
-        if let Some(sent) = sent {
-            let _ = sent.await;
+        if let Some(dropped) = dropped {
+            let _ = dropped.await;
         }
         Ok(())
     }
 }
 
-pub(crate) struct Unsent {
+/// An encoded response, which is charged to its connection until it is dropped.
+pub(crate) struct UnsentBytes {
     bytes: Vec<u8>,
-    _charge: Charge,
-    /// Its receiver wakes when h2 drops the bytes.
-    waiter: Option<oneshot::Sender<()>>,
+    _charge: MemoryCharge,
+    /// Wakes its receiver when h2 drops these bytes.
+    drop_signal: Option<oneshot::Sender<()>>,
 }
 
-impl Unsent {
-    pub(crate) fn new(account: &Arc<Account>, bytes: Vec<u8>) -> Self {
-        Self { _charge: account.charge(QUEUED + bytes.len()), bytes, waiter: None }
+impl UnsentBytes {
+    pub(crate) fn new(account: &Arc<ConnectionAccount>, bytes: Vec<u8>) -> Self {
+        Self { _charge: account.charge(QUEUE_OVERHEAD_BYTES + bytes.len()), bytes, drop_signal: None }
     }
 
-    /// A message of gRPC, after its length.
-    pub(crate) fn message(account: &Arc<Account>, message: &[u8]) -> Self {
+    /// Adds gRPC's prefix to a message: a flag that marks it as uncompressed, followed by its length.
+    pub(crate) fn grpc_message(account: &Arc<ConnectionAccount>, message: &[u8]) -> Self {
         Self::new(account, [&[0][..], &(message.len() as u32).to_be_bytes(), message].concat())
     }
 }
 
-impl AsRef<[u8]> for Unsent {
+impl AsRef<[u8]> for UnsentBytes {
     fn as_ref(&self) -> &[u8] {
         &self.bytes
     }
 }
 
-impl From<Unsent> for Bytes {
-    fn from(unsent: Unsent) -> Self {
+impl From<UnsentBytes> for Bytes {
+    fn from(unsent: UnsentBytes) -> Self {
         Self::from_owner(unsent)
     }
 }
 
-/// About this many bytes are needed to keep a message in the queue of h2.
-const QUEUED: usize = 512;
+/// Roughly how much memory h2 needs to keep one message in its queue.
+const QUEUE_OVERHEAD_BYTES: usize = 512;

@@ -1,5 +1,6 @@
-//! Restores a file of `paxos backup` or of `etcdctl snapshot save`: into new directories, or into a cluster that runs.
-//! `restore/loading.rs` does the latter, and `restoring.rs` in `paxos-coordination` has the rules.
+//! Restores a backup made by `paxos backup` or `etcdctl snapshot save`, either into new data directories or into a
+//! running cluster. `restore/loading.rs` handles running clusters, and the rules are in `restoring.rs` in
+//! `paxos-coordination`.
 
 mod loading;
 
@@ -19,61 +20,70 @@ use paxos_server::{
     },
 };
 
-use self::loading::{Cluster, Mismatch};
+use self::loading::{Mismatch, TargetCluster};
 use crate::backup;
 
-/// Decodes a file for the commands that this program shares with `paxos`.
+/// Decodes a backup file for the backup and restore commands that this program shares with `paxos`.
 pub(crate) fn open(bytes: Vec<u8>) -> Result<Opened, BackupError> {
-    let (content, source, description) = decode(bytes)?;
+    let (content, source_cluster, description) = decode(bytes)?;
     let store = Store::prepared(content).map_err(|_| BackupError::Damaged)?;
-    Ok((Backup::prepared(source.as_deref(), store)?, description))
+    Ok((Backup::prepared(source_cluster.as_deref(), store)?, description))
 }
 
-/// The command `restore --cluster` for a cluster that exists. It checks the whole file before it sends the first part.
-pub(crate) fn into_running(mut options: Options, cluster: &Path) -> anyhow::Result<ExitCode> {
-    let name = cluster.display();
-    if is_other_cluster(cluster) {
+/// Runs `restore --cluster` for an existing cluster. It validates the whole file before it sends anything.
+pub(crate) fn into_running_cluster(mut options: Options, directory: &Path) -> anyhow::Result<ExitCode> {
+    let name = directory.display();
+    if is_other_cluster(directory) {
         bail!(invalid(format_args!("the cluster in {name} does not serve the etcd API")));
     }
-    let (bytes, json) = (options.bytes(), options.json);
-    let unusable = |error| invalid(format_args!("cannot restore {}: {error}", options.source().display()));
-    let (content, _, description) = bytes.and_then(decode).map_err(unusable)?;
-    Store::prepared(content.clone()).map_err(|_| unusable(BackupError::Damaged))?;
-    let (nodes, mut config) = client::file::read(&cluster.join("cluster.toml")).map_err(invalid)?;
+
+    let bytes = options.bytes();
+    let json = options.json;
+    let unusable_backup = |error| invalid(format_args!("cannot restore {}: {error}", options.source().display()));
+    let (content, _, description) = bytes.and_then(decode).map_err(unusable_backup)?;
+    Store::prepared(content.clone()).map_err(|_| unusable_backup(BackupError::Damaged))?;
+
+    let (nodes, mut config) = client::file::read(&directory.join("cluster.toml")).map_err(invalid)?;
     config.key = options.tls.added_to(config.key).map_err(invalid)?;
     let checksum = NonZeroU64::new(u64::from_str_radix(&description.checksum[..16], 16)?).unwrap_or(NonZeroU64::MIN);
-    Cluster::at(nodes, config)?.restore(Restore::of(checksum), &content).map_err(|error| {
+
+    TargetCluster::new(nodes, config)?.restore(Restore::of(checksum), &content).map_err(|error| {
         let problem = match (error.downcast_ref(), error.downcast_ref::<Mismatch>()) {
             (Some(Error::NotEmpty), _) => {
                 format!(
                     "cannot restore into the cluster in {name}: it has already been used, or holds another \
-                     backup\nhelp: {NEW_CLUSTER}"
+                     backup\nhelp: {NEW_CLUSTER_HELP}"
                 )
             }
             (Some(Error::NoSpace), _) => {
-                format!("cannot load the backup into the cluster in {name}: {error}\nhelp: {DISARM}")
+                format!("cannot load the backup into the cluster in {name}: {error}\nhelp: {DISARM_HELP}")
             }
             (_, Some(mismatch)) => format!("the cluster in {name} doesn't match the backup: {mismatch}"),
             _ => {
-                // That one request was not executed says nothing about the earlier ones.
-                let why = match error.downcast_ref::<client::Error>() {
-                    Some(client::Error::NotDone(why)) => why.clone(),
+                // `NotDone` only describes the last request, and earlier ones may have been executed, so report just
+                // its reason.
+                let reason = match error.downcast_ref::<client::Error>() {
+                    Some(client::Error::NotDone(reason)) => reason.clone(),
                     _ => error.to_string(),
                 };
-                let problem = format!("cannot load the backup into the cluster in {name}: {why}\nnote: {RESUME}");
-                return Target::unrestored(cluster, &options.tls, json, problem);
+                let problem =
+                    format!("cannot load the backup into the cluster in {name}: {reason}\nnote: {RESUME_NOTE}");
+                return Target::unrestored(directory, &options.tls, json, problem);
             }
         };
         failed(problem, false, json)
     })?;
-    let (restored, revision) = (keys_and_leases(content.kvs.len(), content.leases.len()), content.revision);
+
+    let restored = format_keys_and_leases(content.kvs.len(), content.leases.len());
+    let revision = content.revision;
     tell(json, &description.fields, format_args!("Restored {restored} from revision {revision}."));
     Ok(ExitCode::SUCCESS)
 }
 
-/// The keys and leases in a file, the name of their cluster if the file has it, and the description for the user.
+/// Decodes a backup in either format. Returns its keys and leases, the name of its cluster if the file records it, and
+/// a description for the user.
 fn decode(bytes: Vec<u8>) -> Result<(Load, Option<String>, Description), BackupError> {
-    let (mut content, source, description) = if bytes.starts_with(backup::MAGIC) {
+    let (mut content, source_cluster, description) = if bytes.starts_with(backup::MAGIC) {
         let (content, checksum) = backup::decode(&bytes.into())?;
         (content, None, Description::of_etcdctl(checksum))
     } else {
@@ -87,43 +97,51 @@ fn decode(bytes: Vec<u8>) -> Result<(Load, Option<String>, Description), BackupE
         let content = machine.state().backup().ok_or(BackupError::Unfinished)?;
         (content, Some(backup.summary().cluster.clone()), Description::of(&backup)?)
     };
-    let added = add_missing_leases(&mut content);
-    if 0 < added {
+
+    let added_leases = add_missing_leases(&mut content);
+    if added_leases > 0 {
         on_stderr(format_args!(
             "warning: the backup is missing {} that its keys refer to. A restore grants each missing lease for \
-             {MISSING_TTL} s. The keys will then be deleted, unless a client renews their lease or writes them again",
-            counted(added, "lease")
+             {MISSING_LEASE_TTL_SECS} s. The keys will then be deleted, unless a client renews their lease or writes \
+             them again",
+            format_count(added_leases, "lease")
         ));
     }
+
     let description = description.with_counts(content.kvs.len(), content.leases.len(), content.revision);
-    Ok((content, source, description))
+    Ok((content, source_cluster, description))
 }
 
-/// A cluster that an older program has restored can have keys without their lease. They would never expire. Returns the
-/// number of the added leases.
+/// Adds a lease for every lease ID that the keys refer to but the backup lacks, and returns how many it added. A
+/// cluster that was restored by an older version can have such keys, which would otherwise never expire.
 fn add_missing_leases(Load { leases, kvs, .. }: &mut Load) -> usize {
-    let (mut known, before): (BTreeSet<_>, _) =
-        (leases.iter().map(|lease| lease.id).chain([0]).collect(), leases.len());
-    leases.extend(
-        kvs.iter().filter(|kv| known.insert(kv.lease)).map(|kv| LeaseStatus { id: kv.lease, ttl: MISSING_TTL }),
-    );
-    leases.len() - before
+    let original_count = leases.len();
+    let mut known_ids: BTreeSet<_> = leases.iter().map(|lease| lease.id).collect();
+    known_ids.insert(0); // a key with lease 0 has no lease
+
+    for kv in kvs {
+        if known_ids.insert(kv.lease) {
+            leases.push(LeaseStatus { id: kv.lease, ttl: MISSING_LEASE_TTL_SECS });
+        }
+    }
+    leases.len() - original_count
 }
 
-fn keys_and_leases(keys: usize, leases: usize) -> String {
-    format!("{} and {}", counted(keys, "key"), counted(leases, "lease"))
+fn format_keys_and_leases(keys: usize, leases: usize) -> String {
+    format!("{} and {}", format_count(keys, "key"), format_count(leases, "lease"))
 }
 
-fn counted(count: usize, noun: &str) -> String {
+/// Formats a count with its noun, such as "1 key" or "2 keys".
+fn format_count(count: usize, noun: &str) -> String {
     format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
 }
 
-const NEW_CLUSTER: &str = "restore the backup into a new cluster by passing a new directory to --cluster";
-const RESUME: &str = "if any keys were loaded, running this command again continues the restore";
-const DISARM: &str =
+const NEW_CLUSTER_HELP: &str = "restore the backup into a new cluster by passing a new directory to --cluster";
+const RESUME_NOTE: &str = "if any keys were loaded, running this command again continues the restore";
+const DISARM_HELP: &str =
     "if `etcdctl alarm list` shows an alarm, clear it with `etcdctl alarm disarm`. Then run this command again";
-/// The seconds of a lease that is missing in a backup.
-const MISSING_TTL: i64 = 3_600;
+/// The TTL given to a lease that is missing from a backup.
+const MISSING_LEASE_TTL_SECS: i64 = 3_600;
 
 #[cfg(test)]
 mod tests {
@@ -132,10 +150,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_key_with_a_lease_gets_one() {
+    fn missing_lease_is_added_once() {
         let kvs = [0, 7, 8, 8].map(|lease| KeyValue { lease, ..KeyValue::default() }).into();
         let mut backup = Load { revision: 1, leases: vec![LeaseStatus { id: 7, ttl: 5 }], kvs };
+
         assert_eq!(add_missing_leases(&mut backup), 1);
-        assert_eq!(backup.leases, [LeaseStatus { id: 7, ttl: 5 }, LeaseStatus { id: 8, ttl: MISSING_TTL }]);
+        assert_eq!(backup.leases, [LeaseStatus { id: 7, ttl: 5 }, LeaseStatus { id: 8, ttl: MISSING_LEASE_TTL_SECS }]);
     }
 }

@@ -1,5 +1,5 @@
-//! The port for clients. One thread serves all connections, so that clients cannot take all processors. A second one
-//! answers the handshakes of TLS, so that new clients do not delay the connected ones.
+//! The server on the client port. A single thread serves all connections, so that clients can't take up every CPU. A
+//! second thread handles TLS handshakes, so that new clients don't delay those that are already connected.
 
 use std::{
     any::Any,
@@ -29,106 +29,139 @@ use tokio::{
 use tracing::{info, warn};
 
 use crate::{
-    clock, compactor, grpc,
-    limits::{self, Account, BACKLOG, HANDSHAKE, PROBES},
+    clock, compactor, endpoints, grpc,
+    limits::{self, ConnectionAccount, HANDSHAKE_TIMEOUT, LISTEN_BACKLOG, TCP_KEEPALIVE_DELAY},
     members,
     metrics::Monitor,
-    node::{Node, PAUSE},
-    pages,
-    shared::{Shared, Stage},
+    node::{NodeHandle, POLL_INTERVAL},
+    shared::{SharedState, Stage},
     stages,
-    wire::{HTTP2, Io, Wire},
+    transport::{HTTP2_PREFIX, Io, Transport},
 };
 
-/// A running server. Dropping it lets the open calls end, and closes the port.
-struct Serving(watch::Sender<bool>, Vec<JoinHandle<()>>);
+/// A handle to a running server. Dropping it lets the open calls finish and closes the port.
+struct ServerHandle {
+    stop_signal: watch::Sender<bool>,
+    threads: Vec<JoinHandle<()>>,
+}
 
-impl Drop for Serving {
+impl Drop for ServerHandle {
     fn drop(&mut self) {
-        self.0.send_replace(true);
-        self.1.drain(..).for_each(|thread| drop(thread.join())); // a panic was logged when it happened
+        self.stop_signal.send_replace(true);
+        for thread in self.threads.drain(..) {
+            let _ = thread.join(); // any panic was logged when it happened
+        }
     }
 }
 
 struct Server {
     monitor: Arc<Monitor>,
+    /// The TLS configuration and the runtime that performs the handshakes, if TLS is enabled.
     tls: Option<(HttpTls, Handle)>,
+    /// Becomes true when the node has stopped.
     stopped: watch::Receiver<bool>,
-    /// When the current second of the log has begun, and the connections that were closed in it.
-    logged: Mutex<(Instant, usize)>,
+    /// For rate-limiting the log: when the current one-second window started, and how many connections were closed in
+    /// it.
+    log_window: Mutex<(Instant, usize)>,
 }
 
+/// Opens the client port and starts the server's threads and background tasks. The server stops when the returned value
+/// is dropped.
 pub(crate) fn start(running: Running, port: Port) -> anyhow::Result<Box<dyn Any>> {
-    let (id, address, connections) = (running.id, running.listen, limits::connections());
+    let id = running.id;
+    let address = running.listen;
+    let connections = limits::raise_connection_limit();
+
     let listener = net::TcpListener::bind(address).map_err(|error| {
         let advice = "Specify another address with --listen-clients";
         io::Error::new(error.kind(), format!("cannot serve clients at {address}: {error}. {advice}"))
     })?;
     listener.set_nonblocking(true)?;
-    SockRef::from(&listener).listen(BACKLOG)?;
-    // The thread of the process wakes the calls that have an answer. If they run before the tasks of the connections,
-    // one write to a connection contains many answers. By default, each answer would be a write of its own.
+    SockRef::from(&listener).listen(LISTEN_BACKLOG)?;
+
+    // The process's thread wakes the calls whose responses are ready. Running those calls before the connection tasks
+    // lets one socket write carry many responses. With the default setting, each response would need its own write.
     let runtime = Builder::new_current_thread().global_queue_interval(1).enable_all().build()?;
     let listener = runtime.block_on(async { TcpListener::from_std(listener) })?;
-    let (stop, stopped) = watch::channel(false);
-    let (mut serving, mut tls) = (Serving(stop, Vec::new()), None);
-    if let Some(files) = port.tls.clone() {
-        let (runtime, mut stopped) = (Builder::new_current_thread().enable_time().build()?, stopped.clone());
-        runtime.spawn(files.clone().watch(id));
-        tls = Some((files, runtime.handle().clone()));
-        let run = move || _ = runtime.block_on(stopped.changed());
-        serving.1.push(thread::Builder::new().name(format!("{id} tls")).spawn(run)?);
+
+    let (stop_signal, stopped) = watch::channel(false);
+    let mut handle = ServerHandle { stop_signal, threads: Vec::new() };
+    let mut tls = None;
+    if let Some(tls_files) = port.tls.clone() {
+        let tls_runtime = Builder::new_current_thread().enable_time().build()?;
+        let mut stopped = stopped.clone();
+        tls_runtime.spawn(tls_files.clone().watch(id));
+        tls = Some((tls_files, tls_runtime.handle().clone()));
+        let run = move || _ = tls_runtime.block_on(stopped.changed());
+        handle.threads.push(thread::Builder::new().name(format!("{id} tls")).spawn(run)?);
     }
-    let shared = Arc::new(Shared::new(running, port));
+
+    let shared = Arc::new(SharedState::new(running, port));
     clock::start(&shared)?;
-    runtime.spawn(members::introduce(Node::new(Arc::clone(&shared), false)));
+    runtime.spawn(members::publish_and_promote(NodeHandle::new(Arc::clone(&shared), false)));
     if let Some(retention) = shared.port.retention() {
-        runtime.spawn(compactor::run(Node::new(Arc::clone(&shared), false), retention));
+        runtime.spawn(compactor::run(NodeHandle::new(Arc::clone(&shared), false), retention));
     }
+
     info!(
         target: "paxos::node", node = %id, %address, connections, tls = tls.is_some(),
         "listening for etcd clients, with a limit of {connections} connections"
     );
-    let before_stop = shared.port.before_stop();
+
+    let stop_request = shared.port.before_stop();
     let monitor = Monitor::new(Arc::clone(&shared), runtime.handle().clone());
-    runtime.spawn(stages::follow_space(Arc::clone(&shared)));
-    runtime.spawn(stages::open(shared));
-    let server = Arc::new(Server { monitor, tls, stopped, logged: Mutex::new((Instant::now(), 0)) });
-    let run = move || runtime.block_on(server.run(listener, connections, before_stop));
-    serving.1.push(thread::Builder::new().name(format!("{id} grpc")).spawn(run)?);
-    Ok(Box::new(serving))
+    runtime.spawn(stages::monitor_free_space(Arc::clone(&shared)));
+    runtime.spawn(stages::open_port(shared));
+
+    let server = Arc::new(Server { monitor, tls, stopped, log_window: Mutex::new((Instant::now(), 0)) });
+    let run = move || runtime.block_on(server.run(listener, connections, stop_request));
+    handle.threads.push(thread::Builder::new().name(format!("{id} grpc")).spawn(run)?);
+    Ok(Box::new(handle))
 }
 
 impl Server {
-    async fn run(self: Arc<Self>, listener: TcpListener, limit: usize, before_stop: oneshot::Receiver<Stop>) {
-        let accepting = tokio::spawn(Arc::clone(&self).accept(listener, limit));
+    /// Accepts connections until the node is asked to stop or has stopped, and then shuts down gracefully.
+    async fn run(
+        self: Arc<Self>,
+        listener: TcpListener,
+        max_connections: usize,
+        stop_request: oneshot::Receiver<Stop>,
+    ) {
+        let accept_task = tokio::spawn(Arc::clone(&self).accept_connections(listener, max_connections));
         let mut stopped = self.stopped.clone();
-        let stop = select! {
+        let stop_guard = select! {
             _ = stopped.changed() => None, // an error also means that the node has stopped
-            Ok(stop) = before_stop => Some(stop),
+            Ok(stop) = stop_request => Some(stop),
         };
-        // The port is closed first, so that a client that is sent away cannot connect again.
-        accepting.abort();
-        let _ = accepting.await;
-        stages::leave(&self.monitor, || *self.stopped.borrow()).await;
-        drop(stop);
+
+        // Close the port first, so that a client that is told to go away can't reconnect.
+        accept_task.abort();
+        let _ = accept_task.await;
+        stages::drain(&self.monitor, || *self.stopped.borrow()).await;
+
+        // The node keeps running until this guard is dropped.
+        drop(stop_guard);
         let _ = stopped.wait_for(|stopped| *stopped).await;
-        stages::close(&self.monitor).await;
+        stages::close_connections(&self.monitor).await;
     }
 
-    async fn accept(self: Arc<Self>, listener: TcpListener, limit: usize) {
+    async fn accept_connections(self: Arc<Self>, listener: TcpListener, max_connections: usize) {
         loop {
-            for _ in 0..ACCEPTED_AT_ONCE {
+            for _ in 0..MAX_ACCEPTS_PER_TURN {
                 match listener.accept().await {
-                    Ok((_, from)) if limit <= self.monitor.usage.connections.load(Relaxed) => {
-                        self.log(from, format_args!("the node has reached its limit of {limit} client connections"));
+                    Ok((_, from)) if self.monitor.usage.connections.load(Relaxed) >= max_connections => {
+                        self.log_closed_connection(
+                            from,
+                            format_args!("the node has reached its limit of {max_connections} client connections"),
+                        );
                     }
                     Ok((socket, from)) => {
-                        tokio::spawn(Arc::clone(&self).serve(socket, from, Account::open(&self.monitor.usage)));
+                        let account = ConnectionAccount::open(&self.monitor.usage);
+                        tokio::spawn(Arc::clone(&self).serve_and_log(socket, from, account));
                     }
                     Err(error) => {
-                        self.log("unknown", error);
-                        sleep(PAUSE).await; // most likely, no file descriptors are left
+                        self.log_closed_connection("unknown", error);
+                        sleep(POLL_INTERVAL).await; // most likely, there are no file descriptors left
                     }
                 }
             }
@@ -136,80 +169,100 @@ impl Server {
         }
     }
 
-    async fn serve(self: Arc<Self>, socket: TcpStream, from: SocketAddr, account: Arc<Account>) {
+    /// Serves a connection, and logs any error other than an ordinary disconnect.
+    async fn serve_and_log(self: Arc<Self>, socket: TcpStream, from: SocketAddr, account: Arc<ConnectionAccount>) {
         use ErrorKind::{BrokenPipe, ConnectionReset, NotConnected, UnexpectedEof};
-        if let Err(error) = self.connection(socket, &account).await
+        if let Err(error) = self.serve_connection(socket, &account).await
             && !matches!(error.kind(), BrokenPipe | ConnectionReset | NotConnected | UnexpectedEof)
-            && self.monitor.shared.stage() < Stage::Leaving
+            && self.monitor.shared.stage() < Stage::Draining
         {
-            self.log(from, error);
+            self.log_closed_connection(from, error);
         }
     }
 
-    async fn connection(&self, socket: TcpStream, account: &Arc<Account>) -> io::Result<()> {
+    /// Performs the TLS handshake if there is one, detects the protocol from the first bytes, and serves the
+    /// connection.
+    async fn serve_connection(&self, socket: TcpStream, account: &Arc<ConnectionAccount>) -> io::Result<()> {
         socket.set_nodelay(true)?;
-        SockRef::from(&socket).set_tcp_keepalive(&TcpKeepalive::new().with_time(PROBES))?;
+        SockRef::from(&socket).set_tcp_keepalive(&TcpKeepalive::new().with_time(TCP_KEEPALIVE_DELAY))?;
+
         let mut io: Box<dyn Io> = match &self.tls {
-            Some((tls, thread)) => Box::new(thread.spawn(in_time(tls.clone().accept(socket))).await??),
+            Some((tls, tls_runtime)) => {
+                Box::new(tls_runtime.spawn(with_handshake_timeout(tls.clone().accept(socket))).await??)
+            }
             None => Box::new(socket),
         };
-        let mut first = [0; 4];
-        in_time(io.read_exact(&mut first)).await?;
-        match &first {
-            HTTP2 => {
-                let (wire, shared) = (Wire::new(io, account.charge(0)), &self.monitor.shared);
-                // A probe sends its request without waiting for the settings of the server. To hold it back helps no
-                // client.
+
+        let mut first_bytes = [0; 4];
+        with_handshake_timeout(io.read_exact(&mut first_bytes)).await?;
+        match &first_bytes {
+            HTTP2_PREFIX => {
+                let transport = Transport::new(io, account.charge(0));
+                let shared = &self.monitor.shared;
+                // Hold back the server's settings while the node is starting. A probe sends its request without waiting
+                // for them, though, and delaying that wouldn't help any client.
                 select! {
                     biased;
-                    () = shared.reaches(Stage::Serving) => {}
-                    sent = wire.first_request() => sent?,
+                    () = shared.wait_for_stage(Stage::Serving) => {}
+                    result = transport.wait_for_first_request() => result?,
                 }
-                let mut calls = Box::pin(self.calls(wire.clone(), account));
-                let ended = poll_fn(|cx| {
-                    let ended = calls.as_mut().poll(cx);
-                    if ended.is_pending() {
-                        wire.end_turn(cx)?;
+
+                let mut calls = Box::pin(self.accept_calls(transport.clone(), account));
+                let result = poll_fn(|cx| {
+                    let poll = calls.as_mut().poll(cx);
+                    if poll.is_pending() {
+                        transport.end_turn(cx)?;
                     }
-                    ended
+                    poll
                 })
                 .await;
-                if ended.is_ok() && (Stage::Leaving..Stage::Closed).contains(&shared.stage()) {
-                    wire.linger().await;
+
+                if result.is_ok() && (Stage::Draining..Stage::Closed).contains(&shared.stage()) {
+                    transport.linger().await;
                 }
-                limits::turn_to_end().await;
-                ended
+                limits::throttle_teardown().await;
+                result
             }
+            // The start of a TLS handshake record.
             [22, 3, ..] => Err(io::Error::other("the client uses TLS, but this node was started without --cert-file")),
-            _ => Box::pin(in_time(pages::http1(&self.monitor, io, first.into()))).await,
+            _ => Box::pin(with_handshake_timeout(endpoints::serve_http1(&self.monitor, io, first_bytes.into()))).await,
         }
     }
 
-    async fn calls(&self, wire: Wire, account: &Arc<Account>) -> io::Result<()> {
+    /// Performs the HTTP/2 handshake, and then starts a task for each request until the connection ends.
+    async fn accept_calls(&self, transport: Transport, account: &Arc<ConnectionAccount>) -> io::Result<()> {
         let shared = &self.monitor.shared;
-        if Stage::Leaving <= shared.stage() {
-            return Err(ErrorKind::NotConnected.into()); // without settings, the client takes another node
+        if shared.stage() >= Stage::Draining {
+            return Err(ErrorKind::NotConnected.into()); // without settings, the client tries another node
         }
-        let mut connection = in_time(async { limits::http2().handshake(wire).await.map_err(cause) }).await?;
-        let (mut next_stage, mut stage) = (pin!(shared.reaches(Stage::Leaving)), Stage::Serving);
+
+        let mut connection =
+            with_handshake_timeout(async { limits::http2_builder().handshake(transport).await.map_err(to_io_error) })
+                .await?;
+        let mut next_stage = pin!(shared.wait_for_stage(Stage::Draining));
+        let mut stage = Stage::Serving;
         loop {
             select! {
                 biased;
-                next = connection.accept() => match next.transpose().map_err(cause)? {
-                    Some((_, mut out)) if stage != Stage::Serving && Stage::Refusing <= shared.stage() => {
-                        out.send_reset(Reason::REFUSED_STREAM);
+                next = connection.accept() => match next.transpose().map_err(to_io_error)? {
+                    Some((_, mut responder)) if stage != Stage::Serving && shared.stage() >= Stage::Rejecting => {
+                        responder.send_reset(Reason::REFUSED_STREAM);
                     }
-                    Some((request, out)) if grpc::is_call(&request) => grpc::begin(&self.monitor, account, request, out),
-                    Some((request, out)) => pages::http2(&self.monitor, account, &request, out),
+                    Some((request, responder)) if grpc::is_grpc_call(&request) => {
+                        grpc::spawn_call(&self.monitor, account, request, responder);
+                    }
+                    Some((request, responder)) => {
+                        endpoints::serve_http2(&self.monitor, account, &request, responder);
+                    }
                     None => return Ok(()),
                 },
                 () = &mut next_stage, if stage != Stage::Closed => if stage == Stage::Serving {
-                    stage = Stage::Leaving;
-                    next_stage.set(shared.reaches(Stage::Closed));
+                    stage = Stage::Draining;
+                    next_stage.set(shared.wait_for_stage(Stage::Closed));
                     connection.graceful_shutdown();
                 } else {
-                    // An idle client may read nothing before its next call. This GOAWAY tells it that the call was not
-                    // taken.
+                    // An idle client may not read anything until its next call. This GOAWAY tells it that the server
+                    // never accepted that call.
                     stage = Stage::Closed;
                     connection.abrupt_shutdown(Reason::NO_ERROR);
                 },
@@ -217,32 +270,38 @@ impl Server {
         }
     }
 
-    /// Reports a connection that this node closes. A flood of connections must not fill the disk, so the log can leave
-    /// some out. `total` counts all.
-    fn log(&self, client: impl Display, why: impl Display) {
-        let (node, total) = (self.monitor.shared.running.id, self.monitor.closed.fetch_add(1, Relaxed) + 1);
-        let (since, lines) =
-            &mut *self.logged.lock().expect("the lock is never poisoned, because a panic stops the node");
-        if Duration::from_secs(1) <= since.elapsed() {
-            (*since, *lines) = (Instant::now(), 0);
+    /// Counts and logs a connection that this node closes. Logging is rate-limited so that a flood of connections can't
+    /// fill the disk, but the `total` field counts all of them.
+    fn log_closed_connection(&self, client: impl Display, reason: impl Display) {
+        let node = self.monitor.shared.running.id;
+        let total = self.monitor.closed_connections.fetch_add(1, Relaxed) + 1;
+
+        let (window_start, count) =
+            &mut *self.log_window.lock().expect("the lock is never poisoned, because a panic stops the node");
+        if window_start.elapsed() >= Duration::from_secs(1) {
+            *window_start = Instant::now();
+            *count = 0;
         }
-        *lines += 1;
-        if *lines <= LINES_PER_SECOND {
-            warn!(target: "paxos::node", %node, %client, %why, total, "closed a client connection");
+
+        *count += 1;
+        if *count <= MAX_LOG_LINES_PER_SECOND {
+            warn!(target: "paxos::node", %node, %client, why = %reason, total, "closed a client connection");
         }
     }
 }
 
-async fn in_time<T>(step: impl Future<Output = io::Result<T>>) -> io::Result<T> {
-    let late = |_| io::Error::other(format!("the client did not send a complete first message within {HANDSHAKE:?}"));
-    timeout(HANDSHAKE, step).await.map_err(late)?
+async fn with_handshake_timeout<T>(step: impl Future<Output = io::Result<T>>) -> io::Result<T> {
+    let timeout_error =
+        |_| io::Error::other(format!("the client did not send a complete first message within {HANDSHAKE_TIMEOUT:?}"));
+    timeout(HANDSHAKE_TIMEOUT, step).await.map_err(timeout_error)?
 }
 
-fn cause(error: h2::Error) -> io::Error {
+/// Converts an h2 error to an I/O error. An error that the client has sent counts as a connection reset.
+fn to_io_error(error: h2::Error) -> io::Error {
     let kind = if error.is_remote() { ErrorKind::ConnectionReset } else { ErrorKind::InvalidData };
     io::Error::new(error.get_io().map_or(kind, io::Error::kind), error)
 }
 
-/// After this many new connections, the open ones get their turn.
-const ACCEPTED_AT_ONCE: usize = 32;
-const LINES_PER_SECOND: usize = 10;
+/// After accepting this many connections in a row, the server gives the open ones a turn.
+const MAX_ACCEPTS_PER_TURN: usize = 32;
+const MAX_LOG_LINES_PER_SECOND: usize = 10;

@@ -1,4 +1,4 @@
-//! What all calls of a node share.
+//! The state that all of a node's calls share, including the client port's lifecycle stage.
 
 use std::{
     hash::{BuildHasher as _, RandomState},
@@ -14,124 +14,128 @@ use paxos_server::{
 };
 use tokio::sync::{Mutex, Notify, Semaphore, watch};
 
-use crate::{candidates::Candidates, refusals::Refusals, status::Cause};
+use crate::{candidates::Candidates, rejections::Rejections, status::Cause};
 
-/// What the port does with calls. `stages.rs` moves it through these stages, in their order.
+/// The lifecycle stage of the client port. `stages.rs` moves it through these stages in order.
 #[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Stage {
-    /// It holds back the connections of gRPC.
+    /// The node is catching up, and holds back gRPC connections.
     #[default]
     Starting,
+    /// The node accepts calls.
     Serving,
-    /// It has sent GOAWAY and ended the streams, but takes the calls that were on their way.
-    Leaving,
-    /// It only finishes the open calls.
-    Refusing,
+    /// The node has sent GOAWAY and ended the streams, but still accepts calls that were already in flight.
+    Draining,
+    /// The node rejects new calls and only finishes the open ones.
+    Rejecting,
+    /// The node closes the remaining connections.
     Closed,
 }
 
-/// What all calls share.
-pub(crate) struct Shared {
+/// The node, and the counters, locks and signals that coordinate its calls.
+pub(crate) struct SharedState {
     pub(crate) running: Running,
     pub(crate) port: Port,
     pub(crate) cluster_id: u64,
-    /// The lower half of the number of the next stream of watches. Requests would soon bring it back to that of an open
-    /// stream.
-    pub(crate) next_stream: AtomicU32,
-    /// The ID of the next request. It begins at a random number, so no other node or start uses the same.
-    pub(crate) next: AtomicU64,
+    /// The lower half of the next watch stream's ID. It is separate from the request counter, which would soon wrap
+    /// around to the ID of a stream that is still open.
+    pub(crate) next_stream_id: AtomicU32,
+    /// The next request's ID. It starts at a random number, so that other nodes and later runs don't use the same IDs.
+    pub(crate) next_request_id: AtomicU64,
     pub(crate) has_caught_up: AtomicBool,
     stage: watch::Sender<Stage>,
-    /// The ticks since the node was last ready.
+    /// The number of ticks since the node was last ready.
     unready_ticks: AtomicU32,
-    /// Wakes its waiters at each tick at which the node has an [`obstacle`](Self::obstacle).
-    pub(crate) unready: Notify,
-    /// Long ranges take turns for their further pages, so that the server handles other calls between any two of them.
-    pub(crate) paging: Mutex<()>,
-    /// A place for each long range that has a copy of the store.
-    pub(crate) long_ranges: Semaphore,
-    /// A place for each range that is waiting for a copy of the store to find out whether it is short.
-    pub(crate) short_ranges: Semaphore,
-    /// A place for each backup that is being sent.
-    pub(crate) backups: Semaphore,
-    /// Whether the node stops. A call keeps a receiver while it has something to take back.
+    /// Wakes its waiters on every tick at which the node has an [`obstacle`](Self::obstacle).
+    pub(crate) unready_signal: Notify,
+    /// Long ranges take turns reading their pages, so that the server handles other calls between any two pages.
+    pub(crate) paging_lock: Mutex<()>,
+    /// One permit for each long range that holds a copy of the store.
+    pub(crate) long_range_permits: Semaphore,
+    /// One permit for each range that is waiting for a copy of the store to find out whether it is short.
+    pub(crate) short_range_permits: Semaphore,
+    /// One permit for each backup that is being sent.
+    pub(crate) backup_permits: Semaphore,
+    /// Whether the node is stopping. A call holds a receiver for as long as it may have a key to clean up.
     pub(crate) stopping: watch::Sender<bool>,
     candidates: std::sync::Mutex<Candidates>,
-    pub(crate) refusals: Refusals,
+    pub(crate) rejections: Rejections,
 }
 
-impl Shared {
+impl SharedState {
     pub(crate) fn new(running: Running, port: Port) -> Self {
         let cluster_id = Fold::new().bytes(running.cluster.as_bytes()).finish();
-        let next = AtomicU64::new(RandomState::new().hash_one(running.id));
-        let (has_caught_up, stage, unready_ticks, unready, paging, stopping, candidates, refusals) = Default::default();
+        let first_request_id = RandomState::new().hash_one(running.id);
+
         Self {
             running,
             port,
             cluster_id,
-            next_stream: AtomicU32::new(1),
-            next,
-            has_caught_up,
-            stage,
-            unready_ticks,
-            unready,
-            paging,
-            long_ranges: Semaphore::new(LONG_RANGES),
-            short_ranges: Semaphore::new(SHORT_RANGES),
-            backups: Semaphore::new(BACKUPS),
-            stopping,
-            candidates,
-            refusals,
+            next_stream_id: AtomicU32::new(1),
+            next_request_id: AtomicU64::new(first_request_id),
+            has_caught_up: AtomicBool::new(false),
+            stage: watch::Sender::default(),
+            unready_ticks: AtomicU32::new(0),
+            unready_signal: Notify::new(),
+            paging_lock: Mutex::new(()),
+            long_range_permits: Semaphore::new(MAX_CONCURRENT_LONG_RANGES),
+            short_range_permits: Semaphore::new(MAX_CONCURRENT_SHORT_RANGES),
+            backup_permits: Semaphore::new(MAX_CONCURRENT_BACKUPS),
+            stopping: watch::Sender::default(),
+            candidates: std::sync::Mutex::default(),
+            rejections: Rejections::default(),
         }
     }
 
-    /// The node's own verdict, as in `/ready`, if the node has not been ready for a second, and for longer than an
-    /// election takes.
+    /// Returns why the node isn't ready, as `/ready` would report it. An obstacle only counts once it has lasted for at
+    /// least a second, and for longer than an election takes.
     pub(crate) fn obstacle(&self) -> Option<Obstacle> {
-        let lasting = Duration::from_secs(1).max(2 * self.port.election_timeout());
-        if TICK * self.unready_ticks.load(Relaxed) < lasting { None } else { self.port.obstacle() }
+        let grace_period = Duration::from_secs(1).max(2 * self.port.election_timeout());
+        if TICK * self.unready_ticks.load(Relaxed) < grace_period { None } else { self.port.obstacle() }
     }
 
-    /// Call this at each tick. Returns the [`obstacle`](Self::obstacle).
+    /// Updates the node's readiness and returns its [`obstacle`](Self::obstacle). Call this once per tick.
     pub(crate) fn tick(&self) -> Option<Obstacle> {
         let ticks = self.port.obstacle().map_or(0, |_| self.unready_ticks.load(Relaxed).saturating_add(1));
         self.unready_ticks.store(ticks, Relaxed);
-        self.obstacle().inspect(|_| self.unready.notify_waiters())
+        self.obstacle().inspect(|_| self.unready_signal.notify_waiters())
     }
 
-    /// The node has caught up at its start, so its earlier obstacles are over, even if the next tick has not come yet.
-    pub(crate) fn forget_obstacle(&self) {
+    /// Clears any earlier obstacle without waiting for the next tick. Call this when the node has caught up after
+    /// starting.
+    pub(crate) fn clear_obstacle(&self) {
         self.unready_ticks.store(0, Relaxed);
     }
 
-    /// A call or a watch has failed for this cause.
-    pub(crate) fn failed(&self, cause: Cause) {
-        self.refusals.note(self.running.id, cause);
+    /// Records why a call or a watch has failed.
+    pub(crate) fn record_failure(&self, cause: Cause) {
+        self.rejections.record(self.running.id, cause);
     }
 
     pub(crate) fn stage(&self) -> Stage {
         *self.stage.borrow()
     }
 
-    /// Moves to `stage`, unless the port is past it.
-    pub(crate) fn enter(&self, stage: Stage) {
-        self.stage.send_modify(|now| *now = stage.max(*now));
+    /// Advances to `stage`, unless the port is already past it.
+    pub(crate) fn advance_to(&self, stage: Stage) {
+        self.stage.send_modify(|current| *current = stage.max(*current));
     }
 
-    /// Waits until the port is at `stage`, or past it.
-    pub(crate) async fn reaches(&self, stage: Stage) {
-        let _ = self.stage.subscribe().wait_for(|now| stage <= *now).await; // the sender lives longer
+    /// Waits until the port has reached or passed `stage`.
+    pub(crate) async fn wait_for_stage(&self, stage: Stage) {
+        // This can't fail, because `self` owns the sender.
+        let _ = self.stage.subscribe().wait_for(|current| *current >= stage).await;
     }
 
-    /// The calls for locks and elections at this node.
+    /// Locks the table of this node's `Lock` and `Campaign` calls.
     pub(crate) fn candidates(&self) -> std::sync::MutexGuard<'_, Candidates> {
         self.candidates.lock().expect("the lock is never poisoned, because a panic stops the node")
     }
 }
 
-/// The backups that a node sends at a time. Each keeps the memory of an earlier state.
-const BACKUPS: usize = 4;
-/// The same for long ranges. Further ones wait.
-const LONG_RANGES: usize = 16;
-/// The ranges that try the short path at a time. Further ones wait, but never for a long range to finish.
-const SHORT_RANGES: usize = 4;
+/// The number of backups that a node sends at once. Each keeps an earlier state of the store in memory.
+const MAX_CONCURRENT_BACKUPS: usize = 4;
+/// The number of long ranges that are read at once, which keep earlier states in memory too. Any others wait.
+const MAX_CONCURRENT_LONG_RANGES: usize = 16;
+/// The number of ranges that try the short path at once. Any others wait, but never for a long range to finish.
+const MAX_CONCURRENT_SHORT_RANGES: usize = 4;

@@ -1,9 +1,9 @@
-//! When a node takes calls. It does so only while it can answer them, so that a client that knows all nodes uses the
-//! others meanwhile.
+//! Startup and graceful shutdown of the client port. A node only accepts calls while it can serve them, so that a
+//! client that knows all the nodes uses the others in the meantime.
 //!
-//! A client of gRPC sends no call on a connection before it has the settings of the server. So a node that starts holds
-//! back its settings. A node that stops sends GOAWAY, after which a client opens no new call on the connection (RFC
-//! 9113, §6.8).
+//! A gRPC client doesn't send any calls on a connection until it has received the server's SETTINGS frame, so a
+//! starting node holds that frame back. A stopping node sends GOAWAY, after which the client opens no new calls on the
+//! connection (RFC 9113, §6.8).
 
 use std::{
     mem,
@@ -22,51 +22,55 @@ use tracing::{info, warn};
 use crate::{
     allocator,
     metrics::Monitor,
-    node::{Node, PAUSE},
-    queue::LEFT_KEYS,
-    refusals::is_full,
-    shared::{Shared, Stage},
+    node::{NodeHandle, POLL_INTERVAL},
+    queue::LEFTOVER_KEYS_MESSAGE,
+    rejections::is_full,
+    shared::{SharedState, Stage},
     status::Cause,
 };
 
-/// Opens the port when the node has caught up, or has reached no leader for too long. From then on, follows its
-/// readiness.
-pub(crate) async fn open(shared: Arc<Shared>) {
+/// Opens the port once the node has caught up, or has gone too long without a leader. Then tracks the node's readiness
+/// and logs every change.
+pub(crate) async fn open_port(shared: Arc<SharedState>) {
     let node = shared.running.id;
-    let gives_up = async {
-        let mut left = LEADERLESS;
-        while !left.is_zero() {
+    let leaderless_timeout = async {
+        let mut remaining = LEADERLESS_TIMEOUT;
+        while !remaining.is_zero() {
             sleep(TICK).await;
-            let is_alone = match shared.tick() {
+            let is_leaderless = match shared.tick() {
                 Some(Obstacle::NoLeader | Obstacle::NoQuorum(_) | Obstacle::Unconnected(_)) => true,
-                // Another obstacle, such as a recovery, can hide that there is no leader.
+                // Another obstacle, such as a recovery, can hide the fact that there is no leader.
                 Some(_) => shared.port.look(|member: &Member| member.lacks_leader()).await == Some(true),
                 None => false,
             };
-            if is_alone {
-                left -= TICK;
+            if is_leaderless {
+                remaining -= TICK;
             }
         }
     };
+
     select! {
-        () = catch_up(Node::new(Arc::clone(&shared), false)) => {
-            shared.forget_obstacle();
+        () = initial_catch_up(NodeHandle::new(Arc::clone(&shared), false)) => {
+            shared.clear_obstacle();
             info!(target: "paxos::node", %node, "accepting client requests");
         }
-        () = gives_up => warn!(
+        () = leaderless_timeout => warn!(
             target: "paxos::node", %node,
             "accepting client requests, although no leader has been found"
         ),
     }
-    shared.enter(Stage::Serving);
-    allocator::keep_free_memory(allocator::RUNNING);
-    let mut logged = None;
+
+    shared.advance_to(Stage::Serving);
+    allocator::set_purge_delay(allocator::RUNNING_PURGE_DELAY_MS);
+
+    let mut logged_kind = None;
     loop {
         sleep(TICK).await;
         let obstacle = shared.tick();
         let kind = obstacle.as_ref().map(mem::discriminant);
+
         match obstacle {
-            _ if kind == logged => {}
+            _ if kind == logged_kind => {}
             Some(obstacle) => {
                 warn!(
                     target: "paxos::node", %node,
@@ -75,31 +79,33 @@ pub(crate) async fn open(shared: Arc<Shared>) {
             }
             None => info!(target: "paxos::node", %node, "accepting all client requests again"),
         }
-        logged = kind;
+        logged_kind = kind;
     }
 }
 
-/// Also returns while a backup is being loaded: no node catches up then, but `alarm disarm` must reach it.
-async fn catch_up(node: Node) {
-    // After a slow round, the node still lacks what was written during that round.
-    for _ in 0..ROUNDS {
-        let begin = Instant::now();
-        while node.catch_up().await.is_err_and(|refusal| !refusal.has(Cause::Restoring)) {
-            sleep(PAUSE).await;
+/// Waits for the node to catch up after starting. It also returns while a backup is being loaded, because no node can
+/// catch up then, but `alarm disarm` must still be able to reach it.
+async fn initial_catch_up(node: NodeHandle) {
+    // After a slow round, the node is still missing what was written during that round, so it needs another one.
+    for _ in 0..MAX_CATCH_UP_ROUNDS {
+        let start = Instant::now();
+        while node.catch_up().await.is_err_and(|failure| !failure.has_cause(Cause::Restoring)) {
+            sleep(POLL_INTERVAL).await;
         }
-        if begin.elapsed() < TICK {
+        if start.elapsed() < TICK {
             return;
         }
     }
 }
 
-/// Logs when the store becomes full, and when it has room again. Runs until the node stops.
-pub(crate) async fn follow_space(shared: Arc<Shared>) {
+/// Logs when the store becomes full, and when it has free space again. Runs until the node stops.
+pub(crate) async fn monitor_free_space(shared: Arc<SharedState>) {
     let node = shared.running.id;
     let mut was_full = false;
     loop {
-        sleep(BETWEEN_SIZES).await;
+        sleep(SIZE_CHECK_INTERVAL).await;
         let Some(size) = shared.port.look(|member: &Member| member.store().size()).await else { continue };
+
         match (was_full, is_full(size)) {
             (false, true) => {
                 warn!(
@@ -114,56 +120,67 @@ pub(crate) async fn follow_space(shared: Arc<Shared>) {
     }
 }
 
-/// Sends the clients away, and waits for their calls. The node still runs, unless it has failed, was removed, or got a
-/// second request to stop: `has_ended` tells this.
-pub(crate) async fn leave(monitor: &Monitor, has_ended: impl Fn() -> bool) {
-    let (shared, usage, begin) = (&monitor.shared, &monitor.usage, Instant::now());
-    shared.enter(Stage::Leaving);
+/// Tells the clients to go away, and waits for their calls to finish. The node keeps running during this time, unless
+/// it has failed, has been removed or has received a second stop request, in which case `has_stopped` returns true.
+pub(crate) async fn drain(monitor: &Monitor, has_stopped: impl Fn() -> bool) {
+    let shared = &monitor.shared;
+    let usage = &monitor.usage;
+    let start = Instant::now();
+
+    // Send GOAWAY, and give the clients time to disconnect.
+    shared.advance_to(Stage::Draining);
     shared.stopping.send_replace(true);
-    while 0 < usage.connections.load(Relaxed) && begin.elapsed() < NOTICE && !has_ended() {
-        sleep(BETWEEN_LOOKS).await;
+    while usage.connections.load(Relaxed) > 0 && start.elapsed() < GOAWAY_GRACE_PERIOD && !has_stopped() {
+        sleep(SHUTDOWN_POLL_INTERVAL).await;
     }
-    shared.enter(Stage::Refusing);
-    while 0 < monitor.open_calls() && begin.elapsed() < NOTICE + LAST_CALLS && !has_ended() {
-        sleep(BETWEEN_LOOKS).await;
+
+    // Reject new calls, and wait for the open ones.
+    shared.advance_to(Stage::Rejecting);
+    while monitor.open_calls() > 0 && start.elapsed() < GOAWAY_GRACE_PERIOD + OPEN_CALLS_TIMEOUT && !has_stopped() {
+        sleep(SHUTDOWN_POLL_INTERVAL).await;
     }
-    while !shared.stopping.is_closed() && begin.elapsed() < LAST_WRITES {
-        sleep(BETWEEN_LOOKS).await;
+
+    // Wait for the lock and election calls to remove their keys.
+    while !shared.stopping.is_closed() && start.elapsed() < KEY_CLEANUP_TIMEOUT {
+        sleep(SHUTDOWN_POLL_INTERVAL).await;
     }
+
     let node = shared.running.id;
     if let calls @ 1.. = shared.stopping.receiver_count() {
-        warn!(target: "paxos::node", %node, calls, "{LEFT_KEYS}");
+        warn!(target: "paxos::node", %node, calls, "{LEFTOVER_KEYS_MESSAGE}");
     }
     if let calls @ 1.. = monitor.open_calls()
-        && !has_ended()
+        && !has_stopped()
     {
         warn!(target: "paxos::node", %node, calls, "stopping although some calls have not received a response");
     }
 }
 
-/// After the node has ended: sends the last answers, and closes the connections that their clients have kept.
-pub(crate) async fn close(monitor: &Monitor) {
-    for (stage, limit) in [(Stage::Refusing, LAST_ANSWERS), (Stage::Closed, PAUSE)] {
-        monitor.shared.enter(stage);
-        let end = Instant::now() + limit;
-        while 0 < monitor.usage.connections.load(Relaxed) && Instant::now() < end {
-            sleep(BETWEEN_LOOKS).await;
+/// Sends the last responses after the node has stopped, and then closes the connections that clients have left open.
+pub(crate) async fn close_connections(monitor: &Monitor) {
+    for (stage, timeout) in [(Stage::Rejecting, FINAL_RESPONSES_TIMEOUT), (Stage::Closed, POLL_INTERVAL)] {
+        monitor.shared.advance_to(stage);
+        let deadline = Instant::now() + timeout;
+        while monitor.usage.connections.load(Relaxed) > 0 && Instant::now() < deadline {
+            sleep(SHUTDOWN_POLL_INTERVAL).await;
         }
     }
 }
 
-/// How long a node that starts may lack a leader in total. It then takes calls, so that an operator can ask it.
-const LEADERLESS: Duration = Duration::from_secs(10);
-/// How often a node that starts catches up at most. Over a slow link, no round is quick.
-const ROUNDS: usize = 3;
-/// How long after GOAWAY a node still takes the calls that were on their way.
-const NOTICE: Duration = Duration::from_secs(1);
-/// How long the last of these calls may take. A call waits as long for the leader.
-const LAST_CALLS: Duration = Duration::from_secs(5);
-/// How long a node that stops may take to remove the keys of the calls that wait for a lock.
-const LAST_WRITES: Duration = Duration::from_secs(3);
-/// How long the open calls may still take when the node has stopped. A node that is removed answers that request then.
-const LAST_ANSWERS: Duration = Duration::from_millis(500);
-const BETWEEN_LOOKS: Duration = Duration::from_millis(5);
-/// How often the size of the store is checked for the log.
-const BETWEEN_SIZES: Duration = Duration::from_secs(1);
+/// The total time that a starting node waits without a leader. It then accepts calls anyway, so that an operator can
+/// query it.
+const LEADERLESS_TIMEOUT: Duration = Duration::from_secs(10);
+/// The maximum number of times that a starting node catches up. Over a slow link, no round is ever fast.
+const MAX_CATCH_UP_ROUNDS: usize = 3;
+/// How long after sending GOAWAY a node still accepts calls that were in flight.
+const GOAWAY_GRACE_PERIOD: Duration = Duration::from_secs(1);
+/// How long the last of those calls may take. This is also how long a call waits for the leader.
+const OPEN_CALLS_TIMEOUT: Duration = Duration::from_secs(5);
+/// How long a stopping node may take to remove the keys of the calls that are waiting for a lock.
+const KEY_CLEANUP_TIMEOUT: Duration = Duration::from_secs(3);
+/// How long open calls may still take after the node has stopped. A node that removes itself responds to that request
+/// during this time.
+const FINAL_RESPONSES_TIMEOUT: Duration = Duration::from_millis(500);
+const SHUTDOWN_POLL_INTERVAL: Duration = Duration::from_millis(5);
+/// How often the store's size is checked to log whether it is full.
+const SIZE_CHECK_INTERVAL: Duration = Duration::from_secs(1);

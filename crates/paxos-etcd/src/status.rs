@@ -1,11 +1,12 @@
-//! How a call of gRPC ends.
+//! The status with which a gRPC call ends, and its encoding as HTTP/2 trailers.
 
 use http::{HeaderMap, HeaderName, HeaderValue};
 use paxos_coordination::{Error, Restore};
 
+/// Defines [`Code`]. A variant that is followed by `= name` also gets a [`Status`] constructor with that name.
 macro_rules! codes {
-    ($($name:ident $(= $make:ident)?,)+) => {
-        /// The codes of gRPC, in the order of their numbers.
+    ($($name:ident $(= $constructor:ident)?,)+) => {
+        /// The gRPC status codes, in numerical order.
         #[derive(Clone, Copy, Debug, PartialEq, Eq)]
         pub(crate) enum Code { $($name),+ }
 
@@ -14,7 +15,7 @@ macro_rules! codes {
         }
 
         impl Status {
-            $($(pub(crate) fn $make(message: impl Into<String>) -> Self { Self::new(Code::$name, message) })?)+
+            $($(pub(crate) fn $constructor(message: impl Into<String>) -> Self { Self::new(Code::$name, message) })?)+
         }
     };
 }
@@ -43,82 +44,93 @@ impl Code {
     }
 }
 
-/// A code, a text for the user, and the cause if this program acts on it.
+/// The result of a gRPC call.
 #[derive(Clone, Debug)]
-pub(crate) struct Status(Code, String, Option<Cause>);
+pub(crate) struct Status {
+    code: Code,
+    /// The text that the user sees.
+    message: String,
+    /// Set if the server itself needs to tell this failure from others. It isn't sent to the client.
+    cause: Option<Cause>,
+}
 
 /// Why a call has failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Cause {
-    Refused(Error),
+    /// The request failed with one of the coordination service's errors.
+    Rejected(Error),
     /// A backup is being loaded.
     Restoring,
+    /// The node is stopping or has stopped.
     Stopped,
     /// The connection has used up its share of the memory for calls.
-    CallMemory,
-    /// The same for watches.
-    Watches,
-    /// The node sends too many backups.
-    Backups,
+    MemoryLimit,
+    /// The node has no capacity for more watches on this connection.
+    WatchLimit,
+    /// The node is already sending as many backups as it allows.
+    BackupLimit,
 }
 
 impl From<Cause> for Status {
     fn from(cause: Cause) -> Self {
         let (code, message) = match cause {
-            Cause::Refused(error) => (Code::from_i32(error.code()), error.to_string()),
+            Cause::Rejected(error) => (Code::from_i32(error.code()), error.to_string()),
             Cause::Restoring => (Code::Unavailable, Restore::LOADING.into()),
             Cause::Stopped => (Code::Unavailable, "etcdserver: server stopped".into()),
-            Cause::CallMemory | Cause::Watches | Cause::Backups => {
+            Cause::MemoryLimit | Cause::WatchLimit | Cause::BackupLimit => {
                 (Code::ResourceExhausted, Error::TooManyRequests.to_string())
             }
         };
-        Self(code, message, Some(cause))
+        Self { code, message, cause: Some(cause) }
     }
 }
 
 impl Status {
-    pub(crate) const OK: Self = Self(Code::Ok, String::new(), None);
+    pub(crate) const OK: Self = Self { code: Code::Ok, message: String::new(), cause: None };
 
     pub(crate) fn new(code: Code, message: impl Into<String>) -> Self {
-        Self(code, message.into(), None)
+        Self { code, message: message.into(), cause: None }
     }
 
     pub(crate) const fn code(&self) -> Code {
-        self.0
+        self.code
     }
 
     pub(crate) fn message(&self) -> &str {
-        &self.1
+        &self.message
     }
 
-    /// Whether this is the status for `error`.
-    pub(crate) fn is(&self, error: Error) -> bool {
-        self.has(Cause::Refused(error))
+    /// Returns whether this status was caused by `error`.
+    pub(crate) fn is_error(&self, error: Error) -> bool {
+        self.has_cause(Cause::Rejected(error))
     }
 
     pub(crate) const fn cause(&self) -> Option<Cause> {
-        self.2
+        self.cause
     }
 
-    /// The same code and text, with this cause.
-    pub(crate) fn because(self, cause: Cause) -> Self {
-        Self(self.0, self.1, Some(cause))
+    /// Sets the cause, keeping the code and the message.
+    pub(crate) fn with_cause(self, cause: Cause) -> Self {
+        Self { cause: Some(cause), ..self }
     }
 
-    pub(crate) fn has(&self, cause: Cause) -> bool {
-        self.2 == Some(cause)
+    pub(crate) fn has_cause(&self, cause: Cause) -> bool {
+        self.cause == Some(cause)
     }
 
-    /// The last headers of a response.
+    /// Encodes the status as the trailers that end a response.
     pub(crate) fn trailers(&self) -> HeaderMap {
         let mut trailers = HeaderMap::new();
-        let code = if self.0 == Code::Ok { const { HeaderValue::from_static("0") } } else { (self.0 as u16).into() };
+        let code =
+            if self.code == Code::Ok { const { HeaderValue::from_static("0") } } else { (self.code as u16).into() };
         trailers.insert(const { HeaderName::from_static("grpc-status") }, code);
-        if self.0 == Code::Unimplemented {
+        if self.code == Code::Unimplemented {
             trailers.insert("grpc-accept-encoding", const { HeaderValue::from_static("gzip") });
         }
-        if !self.1.is_empty() {
-            let escaped = self.1.bytes().map(|byte| match byte {
+
+        // gRPC percent-encodes the message.
+        if !self.message.is_empty() {
+            let escaped = self.message.bytes().map(|byte| match byte {
                 b' '..=b'~' if byte != b'%' => char::from(byte).to_string(),
                 _ => format!("%{byte:02X}"),
             });

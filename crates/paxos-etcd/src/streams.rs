@@ -1,4 +1,4 @@
-//! The two calls with a stream of requests: watches, and the renewals of leases.
+//! The two bidirectional streaming calls: `Watch` and `LeaseKeepAlive`.
 
 use std::{
     pin::pin,
@@ -9,68 +9,82 @@ use paxos_coordination::{Error, api::WatchRequest};
 use tokio::{select, sync::mpsc, try_join};
 
 use crate::{
-    events::{Encoded, Fragments},
-    limits::CALL,
-    node::{Node, read, status},
-    requests::Requests,
-    responses::Responses,
+    events::{RawEvents, Reassembler},
+    limits::CALL_OVERHEAD_BYTES,
+    node::{NodeHandle, decode_request, error_status},
+    requests::RequestReader,
+    responses::ResponseSender,
     status::{Cause, Status},
 };
 
-/// Asks the process for more events only when the client has taken the last ones. The watches continue after the last
-/// request, until the client cancels the call.
-pub(crate) async fn watch(node: &Node, requests: &Requests, responses: &Responses) -> Result<(), Status> {
-    let (watches, mut has_requests) = (node.watches().await?, true);
-    let (mut next, mut fragments) = (pin!(watches.next::<Encoded>()), Fragments::default());
+/// Serves `Watch`. It asks the process for more events only once the client has accepted the previous ones. The watches
+/// continue after the client's last request, until it cancels the call.
+pub(crate) async fn watch(
+    node: &NodeHandle,
+    requests: &RequestReader,
+    responses: &ResponseSender,
+) -> Result<(), Status> {
+    let watches = node.open_watch_stream().await?;
+    let mut expects_requests = true;
+    let mut next_events = pin!(watches.next_responses::<RawEvents>());
+    let mut reassembler = Reassembler::default();
+
     loop {
         select! {
             biased;
-            events = &mut next => {
-                for mut response in events?.in_turn().await.filter_map(|response| fragments.join(response)) {
+            events = &mut next_events => {
+                let batch = events?.decode_in_turn().await;
+                for mut response in batch.filter_map(|response| reassembler.reassemble(response)) {
                     if response.canceled && response.cancel_reason == Error::TooManyRequests.to_string() {
-                        node.shared.failed(Cause::Watches);
+                        node.shared.record_failure(Cause::WatchLimit);
                     }
-                    node.sign(&mut response.header);
+                    node.fill_header(&mut response.header);
                     responses.send(&response).await?;
                 }
-                next.set(watches.next());
+                next_events.set(watches.next_responses());
             }
-            request = requests.message(), if has_requests => match request? {
-                Some(bytes) => watches.request(fragments.allow(read::<WatchRequest>(bytes)?.request)).await?,
-                None => has_requests = false,
+            request = requests.next_message(), if expects_requests => match request? {
+                Some(bytes) => {
+                    let request = decode_request::<WatchRequest>(bytes)?.request;
+                    watches.send(reassembler.enable_fragments(request)).await?;
+                }
+                None => expects_requests = false,
             },
         }
     }
 }
 
-/// Renews many leases at the same time, and answers in the order of the requests.
+/// Serves `LeaseKeepAlive`. It renews many leases concurrently, but responds in the order of the requests.
 pub(crate) async fn keep_alive(
-    node: &Node,
-    renewed: &AtomicU64,
-    requests: &Requests,
-    responses: &Responses,
+    node: &NodeHandle,
+    renewal_count: &AtomicU64,
+    requests: &RequestReader,
+    responses: &ResponseSender,
 ) -> Result<(), Status> {
-    let (sender, mut renewals) = mpsc::channel(RENEWALS);
-    let ask = async move {
-        while let Some(bytes) = requests.message().await? {
-            if CALL < bytes.len() {
-                return Err(status(Error::TooLarge)); // each renewal in progress keeps its request
+    let (sender, mut renewals) = mpsc::channel(MAX_RENEWALS_IN_FLIGHT);
+
+    let start_renewals = async move {
+        while let Some(bytes) = requests.next_message().await? {
+            if bytes.len() > CALL_OVERHEAD_BYTES {
+                return Err(error_status(Error::TooLarge)); // each renewal in flight keeps its request in memory
             }
-            let _ = sender.send(node.renew(&bytes)).await; // both end together
+            let _ = sender.send(node.renew_lease(&bytes)).await; // the receiver lives as long as this future
         }
         Ok::<_, Status>(())
     };
-    let answer = async {
+
+    let send_responses = async {
         while let Some(renewal) = renewals.recv().await {
             let mut response = renewal.await?;
-            renewed.fetch_add((0 < response.ttl).into(), Relaxed);
-            node.sign(&mut response.header);
+            renewal_count.fetch_add((response.ttl > 0).into(), Relaxed);
+            node.fill_header(&mut response.header);
             responses.send(&response).await?;
         }
         Ok(())
     };
-    try_join!(ask, answer).map(drop)
+
+    try_join!(start_renewals, send_responses).map(drop)
 }
 
-/// The maximum number of renewals in progress, for one stream.
-const RENEWALS: usize = 256;
+/// The maximum number of renewals in flight on one stream.
+const MAX_RENEWALS_IN_FLIGHT: usize = 256;

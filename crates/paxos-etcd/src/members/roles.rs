@@ -1,9 +1,13 @@
-//! Gives each learner the role that it was added with.
+//! Gives each learner the role that it was added with: it is either promoted to a voter or stays a learner.
 //!
-//! The change that adds a member carries its role: see [`Roles`]. Earlier versions store a flag by the ID, before their
-//! change. This flag counts only for a member without a role of its own. It gets a copy of each role, because these
-//! versions read nothing else, and because their leaders do not carry the roles into the next change. If a change
-//! cannot carry a role, its call stores a [`claim`] afterwards.
+//! A role can be stored in three ways, in this order of precedence:
+//!
+//! - Normally, the membership change that adds the member carries its role. See [`Roles`].
+//! - If the change can't carry a role, the call that made it stores a [`claim`] afterwards.
+//! - Older versions store a *flag* under the member's ID before they make the change.
+//!
+//! Every role is also copied to the flag, because older versions read nothing else, and because their leaders don't
+//! carry the roles over into the next change.
 
 use std::time::Duration;
 
@@ -16,46 +20,62 @@ use paxos_process::{NodeId, NodeSet};
 use tokio::time::{Instant, sleep};
 use tracing::warn;
 
-use super::{Time, configuration, promote, published, unanswered};
+use super::{TimeBudget, change_error_status, local_configuration, promote, published_members};
 use crate::{
-    node::Node,
+    node::NodeHandle,
     status::{Cause, Status},
 };
 
-/// Publishes where this node serves clients, which can take until there is a quorum. Then looks after the learners,
+/// Publishes this node's client URL, which may have to wait for a quorum. Then promotes learners as they become ready,
 /// until the node stops.
-pub(crate) async fn introduce(node: Node) {
-    let (id, url) = (node.shared.running.id, node.shared.running.advertised.clone());
-    let introduce = async || {
-        // A restore can load a large value only when all nodes are introduced.
-        node.catch_up().await.or_else(|refusal| if refusal.has(Cause::Restoring) { Ok(()) } else { Err(refusal) })?;
-        // If an update restarts each node, the last one finds all flags that earlier versions have left.
-        if has_run(id, &published(&node).await?.members) {
+pub(crate) async fn publish_and_promote(node: NodeHandle) {
+    let id = node.shared.running.id;
+    let url = node.shared.running.advertised.clone();
+
+    let publish = async || {
+        // Publish even during a restore, which can't load a large value until all nodes have done so.
+        if let Err(failure) = node.catch_up().await
+            && !failure.has_cause(Cause::Restoring)
+        {
+            return Err(failure);
+        }
+
+        // During a rolling upgrade, the last node to restart finds all the flags that older versions have left behind.
+        if has_started(id, &published_members(&node).await?.members) {
             clear_unused_flags(&node).await?;
         }
         node.call::<Done>(Call::introduction(id, url.clone())).await
     };
-    while introduce().await.is_err() {
-        sleep(BETWEEN_LOOKS).await;
+    while publish().await.is_err() {
+        sleep(RETRY_INTERVAL).await;
     }
-    let mut time = PROMOTION;
+
+    let mut timeout = PROMOTION_TIMEOUT;
     loop {
-        // On a slow network, a promotion needs more time. But a short first attempt reports an obstacle soon.
-        time = if promote_learners(&node, time).await.is_ok() { PROMOTION } else { (2 * time).min(12 * PROMOTION) };
-        sleep(BETWEEN_LOOKS).await;
+        // A promotion takes longer on a slow network, but a short first attempt reports problems early.
+        let succeeded = promote_learners(&node, timeout).await.is_ok();
+        timeout = if succeeded { PROMOTION_TIMEOUT } else { (2 * timeout).min(12 * PROMOTION_TIMEOUT) };
+        sleep(RETRY_INTERVAL).await;
     }
 }
 
-/// Each node does this, because a learner with an earlier version looks only once whether it should vote.
-async fn promote_learners(node: &Node, time: Duration) -> Result<(), Status> {
-    let (own, mut result) = (node.shared.running.id, Ok(()));
-    for learner in copy_roles(node).await? {
-        if learner == own || node.shared.running.client.members().await.map_err(unanswered)?.alive.contains(learner) {
-            let promoted = promote(node, Id { id: learner.0.into() }, Time::until(Some(Instant::now() + time))).await;
+/// Tries to promote every live learner that should vote. All nodes do this, because a learner that runs an older
+/// version checks only once whether it should vote.
+async fn promote_learners(node: &NodeHandle, timeout: Duration) -> Result<(), Status> {
+    let own_id = node.shared.running.id;
+    let mut result = Ok(());
+
+    for learner in copy_roles_to_flags(node).await? {
+        if learner == own_id
+            || node.shared.running.client.members().await.map_err(change_error_status)?.alive.contains(learner)
+        {
+            let promoted =
+                promote(node, Id { id: learner.0.into() }, TimeBudget::until(Some(Instant::now() + timeout))).await;
             let Err(status) = promoted else { continue };
-            if learner == own && node.status().await?.is_learner {
+
+            if learner == own_id && node.status().await?.is_learner {
                 warn!(
-                    target: "paxos::node", node = %own, why = status.message(),
+                    target: "paxos::node", node = %own_id, why = status.message(),
                     "this learner has not been promoted to a voter yet"
                 );
             }
@@ -65,85 +85,94 @@ async fn promote_learners(node: &Node, time: Duration) -> Result<(), Status> {
     result
 }
 
-/// Corrects the flags of the learners. Returns those learners that have started, and should vote.
-pub(super) async fn copy_roles(node: &Node) -> Result<NodeSet, Status> {
-    let (now, mut due) = (configuration(node).await?.members, NodeSet::EMPTY);
-    if now.learners.is_empty() {
-        return Ok(due);
+/// Updates each learner's flag to match its role. Returns the learners that have started and should vote.
+pub(super) async fn copy_roles_to_flags(node: &NodeHandle) -> Result<NodeSet, Status> {
+    let members = local_configuration(node).await?.members;
+    let mut promotable = NodeSet::EMPTY;
+    if members.learners.is_empty() {
+        return Ok(promotable);
     }
-    let published = published(node).await?.members;
-    for learner in now.learners {
-        let should_vote = should_vote(learner, &now, &published);
-        if should_vote != flag(learner, &published) {
+
+    let published = published_members(node).await?.members;
+    for learner in members.learners {
+        let should_vote = should_vote(learner, &members, &published);
+        if should_vote != has_vote_flag(learner, &published) {
             set_flag(node, learner, should_vote).await?;
         }
-        if should_vote && has_run(learner, &published) {
-            due.insert(learner);
+        if should_vote && has_started(learner, &published) {
+            promotable.insert(learner);
         }
     }
-    Ok(due)
+    Ok(promotable)
 }
 
-/// Takes back the flags of abandoned calls, which would count for a learner that `paxos members` adds.
-pub(super) async fn clear_unused_flags(node: &Node) -> Result<(), Status> {
-    let published = published(node).await?.members;
-    for id in unused_flags(&configuration(node).await?, &published) {
+/// Clears the flags that abandoned calls have left on unused IDs. They would otherwise apply to a learner that
+/// `paxos members` adds later.
+pub(super) async fn clear_unused_flags(node: &NodeHandle) -> Result<(), Status> {
+    let published = published_members(node).await?.members;
+    for id in unused_flags(&local_configuration(node).await?, &published) {
         set_flag(node, id, false).await?;
     }
     Ok(())
 }
 
-/// Stores the role of a member whose change could not carry it. Returns false if another call has done this before: the
-/// store keeps the first name that is published for an ID, in all versions.
-pub(super) async fn claim(node: &Node, member: NodeId, should_vote: bool, call: u32) -> Result<bool, Status> {
-    let (id, name) = (CLAIMS + u64::from(member.0), format!("{} {call:x}", if should_vote { VOTE } else { "stay" }));
+/// Stores the role of a member whose membership change couldn't carry it. Returns false if another call got there
+/// first, which works because all versions of the store keep the first name that is published for an ID.
+pub(super) async fn claim(node: &NodeHandle, member: NodeId, should_vote: bool, call_id: u32) -> Result<bool, Status> {
+    let id = CLAIM_ID_OFFSET + u64::from(member.0);
+    let name = format!("{} {call_id:x}", if should_vote { VOTE_PREFIX } else { "stay" });
     node.call::<Done>(Call::Publish(Member { id, name: name.clone(), ..Member::default() })).await?;
-    Ok(published(node).await?.members.iter().any(|claim| claim.id == id && claim.name == name))
+    Ok(published_members(node).await?.members.iter().any(|claim| claim.id == id && claim.name == name))
 }
 
-async fn set_flag(node: &Node, id: NodeId, should_vote: bool) -> Result<Done, Status> {
+async fn set_flag(node: &NodeHandle, id: NodeId, should_vote: bool) -> Result<Done, Status> {
     node.call(Call::Publish(Member { id: id.0.into(), is_learner: !should_vote, ..Member::default() })).await
 }
 
-fn should_vote(learner: NodeId, now: &Members, published: &[Member]) -> bool {
-    let claim = published.iter().find(|claim| claim.id == CLAIMS + u64::from(learner.0));
-    let own = Roles::of(now).should_vote(learner).or(claim.map(|claim| claim.name.starts_with(VOTE)));
-    own.unwrap_or_else(|| flag(learner, published))
+/// Returns whether a learner should become a voter, according to its role, its claim or, failing those, its flag.
+fn should_vote(learner: NodeId, members: &Members, published: &[Member]) -> bool {
+    let claim = published.iter().find(|claim| claim.id == CLAIM_ID_OFFSET + u64::from(learner.0));
+    let role = Roles::of(members).should_vote(learner).or(claim.map(|claim| claim.name.starts_with(VOTE_PREFIX)));
+    role.unwrap_or_else(|| has_vote_flag(learner, published))
 }
 
-fn unused_flags(now: &Configuration, published: &[Member]) -> NodeSet {
-    now.unused().iter().filter(|id| flag(*id, published)).collect()
+/// Returns the unused IDs whose flag is set.
+fn unused_flags(configuration: &Configuration, published: &[Member]) -> NodeSet {
+    configuration.unused().iter().filter(|id| has_vote_flag(*id, published)).collect()
 }
 
-/// Whether the flag says that this node should vote.
-fn flag(id: NodeId, published: &[Member]) -> bool {
+/// Returns whether the flag is set for node `id`, which means that the node should vote.
+fn has_vote_flag(id: NodeId, published: &[Member]) -> bool {
     published.iter().any(|member| member.id == u64::from(id.0) && !member.is_learner)
 }
 
-fn has_run(id: NodeId, published: &[Member]) -> bool {
+/// Returns whether a node has ever started, which shows in its published client URL.
+fn has_started(id: NodeId, published: &[Member]) -> bool {
     published.iter().any(|member| member.id == u64::from(id.0) && !member.client_urls.is_empty())
 }
 
-/// The claim for a member is published with its ID plus this number.
-const CLAIMS: u64 = 1 << 32;
-const VOTE: &str = "vote";
-/// After this time, a learner logs why it has no vote yet.
-const PROMOTION: Duration = Duration::from_secs(5);
-const BETWEEN_LOOKS: Duration = Duration::from_secs(1);
+/// A member's claim is published under the member's ID plus this offset.
+const CLAIM_ID_OFFSET: u64 = 1 << 32;
+/// A claim's name starts with this text if the member should vote.
+const VOTE_PREFIX: &str = "vote";
+/// The initial timeout for a promotion. After it, a learner logs why it isn't a voter yet.
+const PROMOTION_TIMEOUT: Duration = Duration::from_secs(5);
+const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[test]
-    fn a_flag_counts_only_for_a_member_without_a_role_of_its_own() {
-        let now: Configuration =
+    fn flag_applies_only_to_a_member_without_a_role_or_claim() {
+        let configuration: Configuration =
             "members 5: n1, learners n2 n3 n4 n5 n6, n0 at roles/vote=2/stay=3/calls=1; since s9".parse().unwrap();
         let flags = [3, 4, 5, 7].map(|id| Member { id, is_learner: false, ..Member::default() });
-        let claim = Member { id: CLAIMS + 4, name: "stay 1".into(), ..Member::default() };
+        let claim = Member { id: CLAIM_ID_OFFSET + 4, name: "stay 1".into(), ..Member::default() };
         let published = [&flags[..], &[claim]].concat();
-        let votes = [2, 3, 4, 5, 6].map(|id| should_vote(NodeId(id), &now.members, &published));
+
+        let votes = [2, 3, 4, 5, 6].map(|id| should_vote(NodeId(id), &configuration.members, &published));
         assert_eq!(votes, [true, false, false, true, false]);
-        assert_eq!(unused_flags(&now, &published), NodeSet::only(NodeId(7)));
+        assert_eq!(unused_flags(&configuration, &published), NodeSet::only(NodeId(7)));
     }
 }

@@ -1,8 +1,8 @@
-//! One call of `Lock` or `Campaign`. If it fails, it takes its key back. Otherwise, the lock would pass to a client
-//! that does not know it.
+//! Runs a single `Lock` or `Campaign` call. If the call fails, it removes its key, because the lock would otherwise
+//! pass to a client that doesn't know that it holds it.
 //!
-//! A task of its own does the work, because the future of the call is dropped when the client has gone. A node that
-//! stops waits for these tasks.
+//! The work runs in a separate task, because the call's future is dropped when the client disconnects. A stopping node
+//! waits for these tasks.
 
 use std::{pin::pin, sync::Arc, time::Duration};
 
@@ -19,55 +19,63 @@ use tokio::{
 };
 use tracing::warn;
 
-use super::{CampaignResponse, Candidate, Place, created, found, revision, wait};
+use super::{CampaignResponse, Candidate, Place, first_key_read, guarded_txn, header_revision, wait_until_first};
 use crate::{
-    candidates::Writes,
-    node::{Node, status},
+    candidates::FailedWrites,
+    node::{NodeHandle, error_status},
     status::{Cause, Code, Status},
 };
 
-/// Enters the queue, and waits until this client is first.
-pub(crate) async fn campaign(node: &Node, request: Candidate) -> Result<CampaignResponse, Status> {
-    let (client, answer) = oneshot::channel();
+/// Joins the queue and waits until this client is first.
+pub(crate) async fn campaign(node: &NodeHandle, request: Candidate) -> Result<CampaignResponse, Status> {
+    let (client, response) = oneshot::channel();
     let candidacy = Candidacy { node: node.clone(), client: Some(client), stopping: node.shared.stopping.subscribe() };
     tokio::spawn(candidacy.run(request));
-    answer.await.unwrap_or_else(|_| Err(Cause::Stopped.into()))
+    response.await.unwrap_or_else(|_| Err(Cause::Stopped.into()))
 }
 
+/// One client's attempt to reach the front of a queue.
 struct Candidacy {
-    node: Node,
-    /// `None` when the client has its answer.
+    node: NodeHandle,
+    /// The channel for the response, or `None` once the response has been sent.
     client: Option<oneshot::Sender<Result<CampaignResponse, Status>>>,
+    /// Signals that the node is stopping. The node waits for this receiver to be dropped.
     stopping: watch::Receiver<bool>,
 }
 
 impl Candidacy {
+    /// Grants a lease if the client has none, competes for the lock, and cleans up after a failure.
     async fn run(mut self, mut request: Candidate) {
-        let (node, has_own_lease) = (self.node.clone(), request.lease == 0);
-        if has_own_lease {
-            let grant = async { node.call(Call::Grant(LeaseGrantRequest { ttl: DEFAULT_TTL, id: 0 })).await };
-            match self.while_wanted(grant).await {
+        let node = self.node.clone();
+        let grants_lease = request.lease == 0;
+        if grants_lease {
+            let grant = async { node.call(Call::Grant(LeaseGrantRequest { ttl: DEFAULT_TTL_SECS, id: 0 })).await };
+            match self.unless_abandoned(grant).await {
                 Ok(LeaseResponse { id, .. }) => request.lease = id,
                 Err(failure) => return self.fail(failure),
             }
         }
+
         let key: Bytes = [&request.name[..], format!("/{:x}", request.lease).as_bytes()].concat().into();
-        node.shared.candidates().begin(&key);
+        node.shared.candidates().start_call(&key);
         let outcome = self.compete(&request, &key).await;
-        let removal = node.shared.candidates().decide(&key, outcome.clone().err().flatten());
-        let revocation = (has_own_lease && outcome.is_err()).then_some(Call::Revoke(Id { id: request.lease }));
-        if let Some(undo) = revocation.or(removal) {
-            self.take_back(undo).await;
+
+        let removal = node.shared.candidates().record_outcome(&key, outcome.clone().err().flatten());
+        // Revoking a lease that this call has granted also deletes the key.
+        let revocation = (grants_lease && outcome.is_err()).then_some(Call::Revoke(Id { id: request.lease }));
+        if let Some(cleanup) = revocation.or(removal) {
+            self.clean_up(cleanup).await;
         }
-        node.shared.candidates().end(&key);
+        node.shared.candidates().finish_call(&key);
     }
 
-    /// Answers the client. If the call fails, the error has its last write of the key, if there was one.
-    async fn compete(&mut self, request: &Candidate, key: &Bytes) -> Result<(), Option<Writes>> {
+    /// Joins the queue, waits to be first, and responds to the client. On failure, the error holds the call's last
+    /// write to the key, if it made one.
+    async fn compete(&mut self, request: &Candidate, key: &Bytes) -> Result<(), Option<FailedWrites>> {
         let node = self.node.clone();
-        while let Some((place, written)) = self.enter(request.clone(), key.clone()).await {
-            match self.while_wanted(wait(&node, &place, written)).await {
-                Ok(None) => continue,
+        while let Some((place, write_revision)) = self.join_queue(request.clone(), key.clone()).await {
+            match self.unless_abandoned(wait_until_first(&node, &place, write_revision)).await {
+                Ok(None) => continue, // another call may have removed the key, so join again
                 Ok(Some(header)) => {
                     let response = Ok(CampaignResponse { header, leader: Some(place.clone()) });
                     if self.client.take().is_some_and(|client| client.send(response).is_ok()) {
@@ -76,109 +84,127 @@ impl Candidacy {
                 }
                 Err(failure) => self.fail(failure),
             }
-            return Err(Some(Writes::one(place.name, place.revision, written)));
+            return Err(Some(FailedWrites::single(place.name, place.revision, write_revision)));
         }
         Err(None)
     }
 
-    /// Writes the key of the client. If the key is in the queue already, it keeps its place. Returns the place and the
-    /// revision of the write, also if the call has failed meanwhile.
-    async fn enter(&mut self, Candidate { name, lease, value }: Candidate, key: Bytes) -> Option<(Place, i64)> {
-        self.while_wanted(async { Ok(()) }).await.map_err(|failure| self.fail(failure)).ok()?;
+    /// Writes the client's key, which keeps its place if it is already in the queue. Returns the place and the revision
+    /// of the write, even if the call has failed in the meantime.
+    async fn join_queue(&mut self, Candidate { name, lease, value }: Candidate, key: Bytes) -> Option<(Place, i64)> {
+        // Don't write anything if the call has already been abandoned.
+        if let Err(failure) = self.unless_abandoned(async { Ok(()) }).await {
+            self.fail(failure);
+            return None;
+        }
+
         let mut place = Place { name, key: key.clone(), revision: 0, lease };
         let put = Operation::Put(PutRequest { key: key.clone(), value, lease, ..Default::default() });
         let get = Operation::Range(RangeRequest { key, ..Default::default() });
-        let request = Request { call: Some(created(&place, vec![put.clone()], vec![get, put])), ..self.node.request() };
-        let mut reply = pin!(self.node.ask(request.ask_followed()));
-        let reply = match self.while_wanted(async { Ok(reply.as_mut().await) }).await {
+        let request =
+            Request { call: Some(guarded_txn(&place, vec![put.clone()], vec![get, put])), ..self.node.new_request() };
+
+        // If the call is abandoned now, the write may still be executed, so wait for its outcome anyway.
+        let mut pending_reply = pin!(self.node.send(request.ask_followed()));
+        let reply = match self.unless_abandoned(async { Ok(pending_reply.as_mut().await) }).await {
             Ok(reply) => reply,
             Err(failure) => {
                 self.node.withdraw(request.id);
                 self.fail(failure);
-                reply.await
+                pending_reply.await
             }
         };
-        let response: TxnResponse = match reply.and_then(|reply| decode(&reply).map_err(status)) {
+
+        let response: TxnResponse = match reply.and_then(|reply| decode(&reply).map_err(error_status)) {
             Ok(response) => response,
             Err(failure) => {
                 self.fail(failure.clone());
                 self.late_response(request.id, failure).await?
             }
         };
-        let written = revision(&response.header);
-        place.revision = found(&response, 0).map_or(written, |kv| kv.create_revision);
-        Some((place, written))
+
+        let write_revision = header_revision(&response.header);
+        place.revision = first_key_read(&response, 0).map_or(write_revision, |kv| kv.create_revision);
+        Some((place, write_revision))
     }
 
-    /// The response to the write with this ID, if it was executed although it has ended with `failure`.
+    /// Finds out whether the write with this ID was executed even though it ended with `failure`, and if so returns its
+    /// response.
     async fn late_response(&self, id: u64, mut failure: Status) -> Option<TxnResponse> {
-        if failure.is(Error::TimedOut) {
-            // Any later write decides the outcome.
-            match self.execute(&Call::without_effect()).await {
-                Ok(()) => return self.node.repeat(late_answer(id)).await.ok(),
-                Err(undecided) => failure = undecided,
+        if failure.is_error(Error::TimedOut) {
+            // Once any later write has been executed, this one can't be executed any more, so its outcome is final.
+            match self.execute_with_retry(&Call::without_effect()).await {
+                Ok(()) => return self.node.send_with_retry(late_answer(id)).await.ok(),
+                Err(later_failure) => failure = later_failure,
             }
-        } else if !failure.has(Cause::Stopped) {
-            return None; // it was refused
+        } else if !failure.has_cause(Cause::Stopped) {
+            return None; // the write was rejected
         }
-        self.give_up(&failure);
+
+        self.warn_about_leftover_key(&failure);
         None
     }
 
-    /// Does `work`, unless the client has gone or the node stops.
-    async fn while_wanted<T>(&mut self, work: impl Future<Output = Result<T, Status>>) -> Result<T, Status> {
-        let gone = || Err(Status::cancelled("the client cancelled the call or disconnected"));
-        let Some(client) = &mut self.client else { return gone() };
+    /// Runs `work`, unless the client disconnects or the node starts to stop first.
+    async fn unless_abandoned<T>(&mut self, work: impl Future<Output = Result<T, Status>>) -> Result<T, Status> {
+        let cancelled = || Err(Status::cancelled("the client cancelled the call or disconnected"));
+        let Some(client) = &mut self.client else { return cancelled() };
         select! {
             biased;
-            () = client.closed() => gone(),
-            _ = self.stopping.wait_for(|stops| *stops) => Err(Cause::Stopped.into()),
+            () = client.closed() => cancelled(),
+            _ = self.stopping.wait_for(|is_stopping| *is_stopping) => Err(Cause::Stopped.into()),
             result = work => result,
         }
     }
 
+    /// Responds to the client with an error, unless it already has a response.
     fn fail(&mut self, failure: Status) {
-        let _ = self.client.take().map(|client| client.send(Err(failure))); // the client may have gone
-    }
-
-    async fn take_back(&self, undo: Call) {
-        let Err(failure) = self.execute(&undo).await else { return };
-        // The process of a removed or failed node has ended, but the other nodes may still run.
-        let (running, command) = (&self.node.shared.running, self.node.request());
-        let command = Request { call: Some(undo), needs_leader: false, ..command }.encode_to_vec().into();
-        if !failure.has(Cause::Stopped)
-            || running.client.execute(paxos_kv::Operation::Custom { command }).await.is_err()
-        {
-            self.give_up(&failure);
+        if let Some(client) = self.client.take() {
+            let _ = client.send(Err(failure)); // the client may have disconnected
         }
     }
 
-    fn give_up(&self, failure: &Status) {
-        warn!(target: "paxos::node", node = %self.node.shared.running.id, why = failure.message(), "{LEFT_KEYS}");
+    /// Executes the write that removes a failed call's key, and logs a warning if that isn't possible.
+    async fn clean_up(&self, cleanup: Call) {
+        let Err(failure) = self.execute_with_retry(&cleanup).await else { return };
+
+        // If this node was removed or has failed, its process has stopped, but the other nodes may still be running.
+        let running = &self.node.shared.running;
+        let request = Request { call: Some(cleanup), needs_leader: false, ..self.node.new_request() };
+        let command = request.encode_to_vec().into();
+        if !failure.has_cause(Cause::Stopped)
+            || running.client.execute(paxos_kv::Operation::Custom { command }).await.is_err()
+        {
+            self.warn_about_leftover_key(&failure);
+        }
     }
 
-    /// Repeats a write until the store has executed it. Fails if the write is refused, if the process has ended, or if
-    /// the node stops without a leader.
-    async fn execute(&self, write: &Call) -> Result<(), Status> {
-        let node = Node::new(Arc::clone(&self.node.shared), true);
+    fn warn_about_leftover_key(&self, failure: &Status) {
+        let node = self.node.shared.running.id;
+        warn!(target: "paxos::node", %node, why = failure.message(), "{LEFTOVER_KEYS_MESSAGE}");
+    }
+
+    /// Retries a write until the store has executed it. Fails if the write is rejected, or if the node is stopping and
+    /// either its process has ended or it has no leader.
+    async fn execute_with_retry(&self, write: &Call) -> Result<(), Status> {
+        let node = NodeHandle::new(Arc::clone(&self.node.shared), true);
         while let Err(failure) = node.call::<Done>(write.clone()).await {
             match failure.code() {
                 Code::Unavailable | Code::ResourceExhausted => {}
-                Code::NotFound => break, // the lease has ended by itself
+                Code::NotFound => break, // the lease has already expired
                 _ => return Err(failure),
             }
-            if *self.stopping.borrow() && (failure.has(Cause::Stopped) || failure.is(Error::NoLeader)) {
+            if *self.stopping.borrow() && (failure.has_cause(Cause::Stopped) || failure.is_error(Error::NoLeader)) {
                 return Err(failure);
             }
-            sleep(PAUSE).await;
+            sleep(RETRY_DELAY).await;
         }
         Ok(())
     }
 }
 
-pub(crate) const LEFT_KEYS: &str = "cannot remove the keys that failed lock or election calls left behind, so they \
-    will remain until their leases expire";
-/// The seconds of the lease that a client gets if it names none, as in etcd. It is not renewed.
-const DEFAULT_TTL: i64 = 60;
-/// The pause between two attempts to take something back.
-const PAUSE: Duration = Duration::from_millis(100);
+pub(crate) const LEFTOVER_KEYS_MESSAGE: &str = "cannot remove the keys that failed lock or election calls left \
+    behind, so they will remain until their leases expire";
+/// The TTL of the lease that a client gets if it doesn't specify one, as in etcd. This lease is never renewed.
+const DEFAULT_TTL_SECS: i64 = 60;
+const RETRY_DELAY: Duration = Duration::from_millis(100);

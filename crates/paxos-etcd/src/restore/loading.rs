@@ -1,7 +1,8 @@
-//! Loads a backup into a running cluster. Only a comparison of the cluster with the backup counts as success.
+//! Loads a backup into a running cluster. The restore only succeeds once the cluster's contents have been verified
+//! against the backup.
 //!
-//! The comparison comes before the end of the restore. The store is still closed then, so neither clients nor expiring
-//! leases change it, and what is missing can still be loaded.
+//! Verification happens before the restore is finished. The store is still closed at that point, so neither clients nor
+//! expiring leases can change it, and anything that is missing can still be loaded.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -30,97 +31,113 @@ use paxos_server::{
 use prost::Message;
 use tokio::runtime::{Builder, Runtime};
 
-use super::{DISARM, NEW_CLUSTER, counted, keys_and_leases};
+use super::{DISARM_HELP, NEW_CLUSTER_HELP, format_count, format_keys_and_leases};
 use crate::backup;
 
-/// The cluster into which a backup is loaded.
-pub(super) struct Cluster {
+/// A client for the cluster that a backup is being loaded into.
+pub(super) struct TargetCluster {
     client: Client,
     nodes: BTreeMap<NodeId, Address>,
     config: Config,
     runtime: Runtime,
 }
 
-/// Why a cluster that has answered all commands is not restored.
+/// How a cluster differs from the backup even though it has responded to every command.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Mismatch {
-    /// The store is still closed, and lacks this many keys and leases.
+    /// The store is still closed, and is missing this many keys and leases.
     Incomplete(usize, usize),
-    /// An earlier restore has ended, and the store lacks this many keys and leases.
-    Ended(usize, usize),
-    /// No load can repair the store.
+    /// An earlier restore has already finished, but the store is missing this many keys and leases.
+    AlreadyFinished(usize, usize),
+    /// The store has different contents, so loading more can't fix it.
     Conflict,
 }
 
-impl Cluster {
-    pub(super) fn at(nodes: BTreeMap<NodeId, Address>, config: Config) -> io::Result<Self> {
+impl TargetCluster {
+    pub(super) fn new(nodes: BTreeMap<NodeId, Address>, config: Config) -> io::Result<Self> {
         let runtime = Builder::new_current_thread().enable_all().build()?;
         Ok(Self { client: Client::at(nodes.clone(), config.clone()).stay(), nodes, config, runtime })
     }
 
-    /// Begins or continues a restore, and ends it.
+    /// Starts or resumes a restore, loads and verifies the content, and finishes the restore.
     pub(super) fn restore(&self, restore: Restore, content: &Load) -> anyhow::Result<()> {
         match self.execute(restore.begin(content.revision)) {
+            // This restore has already finished, so only verify it.
             Err(error) if error.downcast_ref() == Some(&Error::Compacted) => {
-                return self.difference(content)?.map_or(Ok(()), |difference| bail!(Mismatch::of(&difference, true)));
+                return match self.find_difference(content)? {
+                    Some(difference) => bail!(Mismatch::from_difference(&difference, true)),
+                    None => Ok(()),
+                };
             }
+            // A member runs an older version, which can't close its store.
             Err(error) if matches!(error.downcast_ref(), Some(client::Error::Failed(Failure::Unreadable))) => {
-                on_stderr(OLD_NODES);
+                on_stderr(OLD_NODES_WARNING);
                 self.load(content.clone())?;
-                return self.compare_by_hash(content);
+                return self.verify_by_hash(content);
             }
-            begun => begun?,
+            result => result?,
         }
+
         self.load(content.clone())?;
-        let mut repetitions = 0..REPETITIONS;
-        while let Some(difference) = self.difference(content)? {
-            ensure!(difference.conflicts == 0 && repetitions.next().is_some(), Mismatch::of(&difference, false));
+        let mut retries = 0..MAX_RETRIES;
+        while let Some(difference) = self.find_difference(content)? {
+            ensure!(
+                difference.conflicts == 0 && retries.next().is_some(),
+                Mismatch::from_difference(&difference, false)
+            );
             self.load(difference.missing)?;
         }
+
         self.execute(restore.end(UNIX_EPOCH.elapsed().context("the system clock is set to a time before 1970")?))
     }
 
     fn load(&self, content: Load) -> anyhow::Result<()> {
-        for part in backup::parts(content) {
+        for part in backup::split_load(content) {
             for command in Request::new(RandomState::new().hash_one(0), Call::Load(part)).commands() {
                 match self.execute(Operation::Custom { command }) {
-                    // The halves may not have met. The comparison shows it.
+                    // The two halves of a long write may not have been joined. Verification will detect that.
                     Err(error) if error.downcast_ref() == Some(&Error::TimedOut) => {}
-                    executed => executed?,
+                    result => result?,
                 }
             }
         }
         Ok(())
     }
 
-    /// A closed store answers no reads, but its leader sends a backup.
-    fn difference(&self, content: &Load) -> anyhow::Result<Option<Difference>> {
+    /// Compares the cluster's store with `content`. A closed store doesn't serve reads, so this fetches a backup from
+    /// the leader instead.
+    fn find_difference(&self, content: &Load) -> anyhow::Result<Option<Difference>> {
         let mut config = self.config.clone();
-        for (node, name) in self.nodes.iter().filter(|(node, _)| !self.config.nodes.contains_key(node)) {
-            let connect = |address, until| {
-                Operator::operate(address, &config.cluster, config.key.as_ref(), until).map(|_| (*node, address))
+        for (node, host) in self.nodes.iter().filter(|(node, _)| !self.config.nodes.contains_key(node)) {
+            let connect = |address, deadline| {
+                Operator::operate(address, &config.cluster, config.key.as_ref(), deadline).map(|_| (*node, address))
             };
-            let reached = name.reach(Instant::now() + config.deadline, connect);
-            config.nodes.extend(reached.ok()); // only the leader must answer
+            let resolved = host.reach(Instant::now() + config.deadline, connect);
+            config.nodes.extend(resolved.ok()); // only the leader has to be reachable
         }
-        let loaded = Backup::of_cluster(&config).map_err(|error| match error {
+
+        let backup = Backup::of_cluster(&config).map_err(|error| match error {
             BackupError::NoLeader(nodes) => anyhow!("the keys cannot be verified without a leader: {nodes}"),
-            BackupError::Unanswered(node, why) => anyhow!("{node} did not send its keys for verification: {why}"),
+            BackupError::Unanswered(node, reason) => anyhow!("{node} did not send its keys for verification: {reason}"),
             error => anyhow::Error::from(error),
         })?;
-        Ok(loaded.machine::<Store>()?.state().difference(content))
+        Ok(backup.machine::<Store>()?.state().difference(content))
     }
 
-    /// The first release sends no backups, but its store is open. Its hash depends on the order in which the keys were
-    /// loaded, which is that of the file, because such a cluster takes no halves.
-    fn compare_by_hash(&self, content: &Load) -> anyhow::Result<()> {
-        let (mut whole, hash) = (Store::default(), Call::Hash(HashKvRequest { revision: content.revision + 1 }));
-        whole.apply(Call::Load(content.clone()), false)?;
-        let expected = HashKvResponse::decode(&whole.read(&hash)?[..])?.hash;
+    /// Verifies a cluster that runs the first release, which can't send backups but keeps its store open. The store's
+    /// hash depends on the order in which the keys were loaded. That is the order in the file, because such a cluster
+    /// doesn't accept writes that are split into halves.
+    fn verify_by_hash(&self, content: &Load) -> anyhow::Result<()> {
+        let mut expected_store = Store::default();
+        let hash_call = Call::Hash(HashKvRequest { revision: content.revision + 1 });
+        expected_store.apply(Call::Load(content.clone()), false)?;
+        let expected_hash = HashKvResponse::decode(&expected_store.read(&hash_call)?[..])?.hash;
+
         let leases = self.read::<LeaseLeasesResponse>(Call::Leases(Empty {}))?.leases;
         let leases: BTreeSet<_> = leases.into_iter().map(|lease| (lease.id, lease.ttl)).collect();
-        let has_leases = whole.leases().all(|(id, lease)| leases.contains(&(id, lease.ttl)));
-        ensure!(has_leases && self.read::<HashKvResponse>(hash)?.hash == expected, Mismatch::Conflict);
+        let has_all_leases = expected_store.leases().all(|(id, lease)| leases.contains(&(id, lease.ttl)));
+
+        ensure!(has_all_leases && self.read::<HashKvResponse>(hash_call)?.hash == expected_hash, Mismatch::Conflict);
         Ok(())
     }
 
@@ -132,18 +149,19 @@ impl Cluster {
     fn execute(&self, command: Operation) -> anyhow::Result<()> {
         match self.runtime.block_on(self.client.execute(command))? {
             Outcome::Found(Found::Value(None)) => Ok(()),
-            Outcome::Found(refusal) => Ok(decode::<Empty>(&Reply::Found(refusal)).map(drop)?),
+            Outcome::Found(rejection) => Ok(decode::<Empty>(&Reply::Found(rejection)).map(drop)?),
             other => bail!("unexpected response from the cluster: {other:?}"),
         }
     }
 }
 
 impl Mismatch {
-    const fn of(difference: &Difference, has_ended: bool) -> Self {
-        let (keys, leases) = (difference.missing.kvs.len(), difference.missing.leases.len());
-        match (difference.conflicts, has_ended) {
+    const fn from_difference(difference: &Difference, has_finished: bool) -> Self {
+        let keys = difference.missing.kvs.len();
+        let leases = difference.missing.leases.len();
+        match (difference.conflicts, has_finished) {
             (0, false) => Self::Incomplete(keys, leases),
-            (0, true) => Self::Ended(keys, leases),
+            (0, true) => Self::AlreadyFinished(keys, leases),
             _ => Self::Conflict,
         }
     }
@@ -153,28 +171,28 @@ impl fmt::Display for Mismatch {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Incomplete(keys, leases) => {
-                let missing = keys_and_leases(*keys, *leases);
-                write!(f, "it is missing {missing}, and is still rejecting clients\nhelp: {DISARM}")
+                let missing = format_keys_and_leases(*keys, *leases);
+                write!(f, "it is missing {missing}, and is still rejecting clients\nhelp: {DISARM_HELP}")
             }
-            Self::Ended(0, leases) => write!(
+            Self::AlreadyFinished(0, leases) => write!(
                 f,
                 "an earlier restore finished with all the keys, but the cluster is missing {}, which may have expired \
-                 since\nhelp: to get all the leases back, {NEW_CLUSTER}",
-                counted(*leases, "lease")
+                 since\nhelp: to get all the leases back, {NEW_CLUSTER_HELP}",
+                format_count(*leases, "lease")
             ),
-            Self::Ended(keys, leases) => {
-                let missing = keys_and_leases(*keys, *leases);
-                write!(f, "an earlier restore finished, but the cluster is missing {missing}\nhelp: {NEW_CLUSTER}")
+            Self::AlreadyFinished(keys, leases) => {
+                let missing = format_keys_and_leases(*keys, *leases);
+                write!(f, "an earlier restore finished, but the cluster is missing {missing}\nhelp: {NEW_CLUSTER_HELP}")
             }
-            Self::Conflict => write!(f, "it contains different keys or leases\nhelp: {NEW_CLUSTER}"),
+            Self::Conflict => write!(f, "it contains different keys or leases\nhelp: {NEW_CLUSTER_HELP}"),
         }
     }
 }
 
 impl std::error::Error for Mismatch {}
 
-/// How often one run loads the missing keys and leases again.
-const REPETITIONS: usize = 2;
-const OLD_NODES: &str = "warning: a node runs an older version, so this cluster will serve clients while the keys are \
-    loading, and will reuse the revision numbers that followed the backup\nhelp: for a safe restore, upgrade all nodes \
-    and use `restore --new-cluster`";
+/// How many times one run reloads missing keys and leases before it gives up.
+const MAX_RETRIES: usize = 2;
+const OLD_NODES_WARNING: &str = "warning: a node runs an older version, so this cluster will serve clients while the \
+    keys are loading, and will reuse the revision numbers that followed the backup\nhelp: for a safe restore, upgrade \
+    all nodes and use `restore --new-cluster`";
