@@ -18,8 +18,7 @@
 //! use paxos::{process::{NodeId, NodeSet}, quorums::Quorums};
 //! use paxos_catalogue::{Log, Make, Options, Visitor, enter};
 //!
-//! /// Counts the records that a new node of a log would write into a checkpoint.
-//! struct Records(Quorums);
+//! Counts the records in the checkpoint of a newly created log node.
 //!
 //! impl Visitor<String> for Records {
 //!     type Output = usize;
@@ -57,27 +56,27 @@ pub use header::{acceptors, find, has_early_answers, has_receipts, has_short_wai
 pub use paxos::messages::{Tunable, Tuning};
 pub use visitor::{Decision, Graph, Log, Make, Register, Registered, StoreNode, Subject, Visitor, Word};
 
-/// A protocol without a store.
+/// A catalogue entry, which describes one protocol on its own, without a store on top of it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Entry {
-    /// Its name in scripts, in recorded runs and on the command line.
+    /// The protocol's name in scripts, in recorded runs and on the command line.
     pub name: &'static str,
     /// A short description.
     pub about: &'static str,
-    /// The kind of the protocol.
+    /// The kind of protocol.
     pub purpose: Purpose,
-    /// The type of its replicas, as Rust programs import it.
+    /// The path of the protocol's replica type, as it would appear in a `use` declaration.
     pub replica: &'static str,
-    /// The names of the options that this protocol has in scripts. See also [`has_limits`](Self::has_limits).
+    /// The names of the protocol-specific options that a script can set. See also [`has_limits`](Self::has_limits).
     pub options: &'static [&'static str],
 }
 
 impl Entry {
-    /// Checks that the protocol can use quorums with this rule.
+    /// Checks that the protocol supports this quorum rule.
     ///
     /// # Errors
     ///
-    /// If it cannot. The error is for the user.
+    /// Returns a message for the user if the rule isn't supported.
     pub const fn allows(&self, rule: Rule) -> Result<(), &'static str> {
         match (self.purpose, rule) {
             (Purpose::Graph, rule) if !matches!(rule, Rule::Majority) => {
@@ -93,65 +92,66 @@ impl Entry {
         matches!(self.purpose, Purpose::Log | Purpose::LogWithoutLeader)
     }
 
-    /// Whether the protocol is a log with the options `window` and `retain`.
+    /// Whether the protocol is a log that supports the `window` and `retain` options.
     #[must_use]
     pub fn has_limits(&self) -> bool {
         self.is_log() && self.name != "small"
     }
 }
 
-/// The kinds of protocols.
+/// The kinds of protocol, classified by what the nodes agree on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Purpose {
-    /// It chooses one value.
+    /// Single-decree consensus, which chooses one value.
     Decision,
-    /// It chooses a value for each slot of a log, and has a leader.
+    /// A replicated log in which a leader proposes the value for each slot.
     Log,
-    /// It chooses a value for each slot of a log, and every node proposes commands.
+    /// A leaderless replicated log, in which every node proposes commands.
     LogWithoutLeader,
-    /// It changes registers in place.
+    /// Replicated registers that are updated in place.
     Registers,
-    /// It orders only commands that conflict, by a graph of dependencies.
+    /// A dependency graph that orders only conflicting commands.
     Graph,
 }
 
-/// All protocols. [`Protocol`] lists the stores on them.
+/// All protocols. [`Protocol`] lists those that the key-value store can run on.
 pub const ENTRIES: &[Entry] = {
     use Purpose::{Decision, Graph, Log, LogWithoutLeader, Registers};
-    const OF_BASIC: &str = "paxos_instances::OfBasic as Replica";
-    const OF_FAST: &str = "paxos_instances::OfFast as Replica";
+    const LOG_BASIC_REPLICA: &str = "paxos_instances::OfBasic as Replica";
+    const LOG_FAST_REPLICA: &str = "paxos_instances::OfFast as Replica";
+
     &[
-        entry_of("basic", "Basic Paxos: single-decree consensus", Decision, "paxos_basic::Replica", &[]),
-        entry_of("fast", "Fast Paxos: single-decree consensus", Decision, "paxos_fast::Replica", &[]),
-        entry_of(
+        new_entry("basic", "Basic Paxos: single-decree consensus", Decision, "paxos_basic::Replica", &[]),
+        new_entry("fast", "Fast Paxos: single-decree consensus", Decision, "paxos_fast::Replica", &[]),
+        new_entry(
             "multi",
             "Multi-Paxos: a replicated log",
             Log,
             "paxos_multi::Replica",
             &["thrifty", "leases", "members"],
         ),
-        entry_of("raft", "Raft: a replicated log", Log, "paxos_raft::Replica", &["leases", "members"]),
-        entry_of(
+        new_entry("raft", "Raft: a replicated log", Log, "paxos_raft::Replica", &["leases", "members"]),
+        new_entry(
             "cas",
             "CASPaxos: replicated registers and their clients",
             Registers,
             "paxos_cas::{Edit, Replica}",
             &["acceptors"],
         ),
-        entry_of(
+        new_entry(
             "epaxos",
             "Egalitarian Paxos: only conflicting commands are ordered",
             Graph,
             "paxos_epaxos::{Note, Replica}",
             &["retain"],
         ),
-        entry_of("log-basic", "Basic Paxos for each slot of a log", LogWithoutLeader, OF_BASIC, &[]),
-        entry_of("log-fast", "Fast Paxos for each slot of a log", LogWithoutLeader, OF_FAST, &[]),
-        entry_of("small", "Multi-Paxos in one file: the book's log", Log, "paxos_small::{Reads, Replica}", &[]),
+        new_entry("log-basic", "Basic Paxos for each slot of a log", LogWithoutLeader, LOG_BASIC_REPLICA, &[]),
+        new_entry("log-fast", "Fast Paxos for each slot of a log", LogWithoutLeader, LOG_FAST_REPLICA, &[]),
+        new_entry("small", "Multi-Paxos in one file: the book's log", Log, "paxos_small::{Reads, Replica}", &[]),
     ]
 };
 
-const fn entry_of(
+const fn new_entry(
     name: &'static str,
     about: &'static str,
     purpose: Purpose,
@@ -161,7 +161,7 @@ const fn entry_of(
     Entry { name, about, purpose, replica, options }
 }
 
-/// The protocol with this name. `None` if there is none, or if it is the name of a store.
+/// Looks up a protocol by name. Returns `None` if the name is unknown or refers to a store.
 #[must_use]
 pub fn entry(name: &str) -> Option<&'static Entry> {
     ENTRIES.iter().find(|entry| entry.name == name)
@@ -188,10 +188,10 @@ pub enum Protocol {
 }
 
 impl Protocol {
-    /// All protocols of the store.
+    /// All protocols that a store can run on.
     pub const ALL: [Self; 6] = [Self::Multi, Self::Raft, Self::Basic, Self::Fast, Self::Cas, Self::Epaxos];
 
-    /// The results of `name`, `title`, `words`, `world` and `entry`.
+    /// The strings behind `name`, `title`, `words`, `world` and `entry`, in that order.
     const fn names(self) -> [&'static str; 5] {
         match self {
             Self::Multi => ["multi", "Multi-Paxos", "paxos-log/1", "kv", "multi"],
@@ -203,91 +203,96 @@ impl Protocol {
         }
     }
 
-    /// The name on the command line and in files.
+    /// The protocol's name on the command line and in files.
     #[must_use]
     pub const fn name(self) -> &'static str {
         self.names()[0]
     }
 
-    /// The name in texts for users.
+    /// The human-readable name, for messages to users.
     #[must_use]
     pub const fn title(self) -> &'static str {
         self.names()[1]
     }
 
-    /// The version of the node's records and messages. The number grows when the format of the protocol changes, or the
-    /// format of the `paxos-kv` commands in it.
+    /// The format identifier of a node's records and messages, such as `paxos-log/1`. The version number increases
+    /// whenever the format of the protocol, or of the `paxos-kv` commands that it carries, changes.
     #[must_use]
     pub const fn words(self) -> &'static str {
         self.names()[2]
     }
 
-    /// The name of a store on this protocol in recorded runs and scripts.
+    /// The name that scripts and recorded runs use for a store on this protocol, such as `kv-raft`.
     #[must_use]
     pub const fn world(self) -> &'static str {
         self.names()[3]
     }
 
-    /// The protocol without its store.
+    /// The catalogue entry for the underlying protocol.
     #[must_use]
     pub fn entry(self) -> &'static Entry {
         entry(self.names()[4]).expect("the catalogue has this entry")
     }
 
-    /// Whether the protocol can recover a node that has lost its data. If not, such a node must not be started again.
+    /// Whether the protocol can recover a node that has lost its data. If it can't, such a node must not be restarted.
     #[must_use]
     pub const fn recalls(self) -> bool {
         matches!(self, Self::Multi)
     }
 
-    /// The default quorums of a cluster.
+    /// The default quorum rule for a cluster that runs this protocol.
     #[must_use]
     pub const fn quorums(self) -> Rule {
         if matches!(self, Self::Fast) { Rule::Fast } else { Rule::Majority }
     }
 
-    /// Whether one node leads the others. Without a leader, every node answers clients.
+    /// Whether the protocol has a leader. In a leaderless protocol, every node serves clients.
     #[must_use]
     pub const fn has_leader(self) -> bool {
         matches!(self, Self::Multi | Self::Raft)
     }
 
-    /// Whether the protocol keeps a log. Only then can it run a state machine of your own.
+    /// Whether the protocol keeps a log, which it needs in order to run a custom state machine.
     #[must_use]
     pub const fn has_log(self) -> bool {
         !matches!(self, Self::Cas | Self::Epaxos)
     }
 
-    /// Whether all nodes come to the same state when no client sends requests. Registers need not.
+    /// Whether all nodes converge to the same state once clients stop sending requests. CASPaxos doesn't guarantee
+    /// this.
     #[must_use]
     pub const fn converges(self) -> bool {
         !matches!(self, Self::Cas)
     }
 }
 
-/// The options of the processes. Each protocol uses those that it has.
+/// Options for creating processes. Each protocol ignores the options that don't apply to it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Options {
-    /// The options of every log.
+    /// The options that all logs share.
     pub log: multi::Options,
-    /// Whether a leader of Multi-Paxos sends its proposals only to as many nodes as it needs.
+    /// Whether a Multi-Paxos leader sends its proposals only to as many nodes as it needs for a quorum.
     pub thrifty: bool,
-    /// Whether leaders have leases.
+    /// Whether leaders use leases.
     pub leases: bool,
-    /// The options of a store on a log. The store on Egalitarian Paxos has `pipeline` and `batch_commands`. With a
-    /// `pipeline` of 0, it is the plain [`Egalitarian::new`], as in the scripts and recorded runs that name no
-    /// pipeline.
+    /// The options of a log-based store. The Egalitarian Paxos store uses only `pipeline` and `batch_commands`. If
+    /// `pipeline` is 0, that store keeps the defaults of [`Egalitarian::new`], as it does in scripts and recorded runs
+    /// that don't specify a pipeline.
     pub store: paxos_kv::Options,
-    /// The number of answers to clients that each register of a store keeps. `None` for the default number.
+    /// The maximum number of client responses that each of a store's registers keeps. `None` selects the default.
     pub answers: Option<usize>,
 }
 
-/// Gives `visitor` the function that creates the processes of a protocol. `name` is that of an [`Entry`], or the
-/// [`world`](Protocol::world) of a store. The protocols decide about values of type `V`; registers and stores have
-/// their own values. Returns `None` if there is no such protocol.
+/// Looks up a protocol by name and passes `visitor` the function that creates its processes.
+///
+/// `name` is either the name of an [`Entry`] or the [`world`](Protocol::world) of a store. `V` is the type of the
+/// values that the protocol chooses, except for registers and stores, which have their own value types. Returns `None`
+/// if the name is unknown.
 pub fn enter<V: Word, W: Visitor<V>>(name: &str, options: &Options, visitor: W) -> Option<W::Output> {
-    let Options { log, thrifty, leases, store: limits, answers } = *options;
-    let (tuning, of_store) = (visitor.tuning(), visitor::tuning_of_store(&visitor));
+    let Options { log, thrifty, leases, store: store_options, answers: max_responses } = *options;
+    let tuning = visitor.tuning();
+    let store_tuning = visitor::store_tuning(&visitor);
+
     Some(match name {
         "basic" => visitor.decision(basic::Replica::<V>::new),
         "fast" => visitor.decision(fast::Replica::<V>::new),
@@ -304,41 +309,44 @@ pub fn enter<V: Word, W: Visitor<V>>(name: &str, options: &Options, visitor: W) 
         }
         "log-basic" => visitor.log_without_leader(move |id, quorums| OfBasic::<V>::new(id, quorums, log)),
         "log-fast" => visitor.log_without_leader(move |id, quorums| OfFast::<V>::new(id, quorums, log)),
-        "kv-cas" => visitor.store(move |id, quorums| match answers {
+        "kv-cas" => visitor.store(move |id, quorums| match max_responses {
             None => Registers::new(id, quorums),
-            Some(answers) => Registers::new(id, quorums).remembering(answers),
+            Some(limit) => Registers::new(id, quorums).remembering(limit),
         }),
         "kv-epaxos" => visitor.store(move |id, quorums| {
-            let mut store = Egalitarian::new(id, quorums).retaining(log.retain).tuned(of_store);
-            if 0 < limits.pipeline {
-                store = store.pipelining(limits.pipeline, limits.batch_commands).sending_once(Egalitarian::LONG);
+            let mut store = Egalitarian::new(id, quorums).retaining(log.retain).tuned(store_tuning);
+            if store_options.pipeline > 0 {
+                store = store
+                    .pipelining(store_options.pipeline, store_options.batch_commands)
+                    .sending_once(Egalitarian::LONG);
             }
-            if let Some(answers) = answers { store.remembering(answers) } else { store }
+            if let Some(limit) = max_responses { store.remembering(limit) } else { store }
         }),
         _ => return enter_with::<Store, V, W>(name, options, visitor),
     })
 }
 
-/// Like [`enter`], for a service with the state `S` instead of the key-value store. Returns `None` if `name` is not the
-/// [`world`](Protocol::world) of a store on a log.
+/// Like [`enter`], but creates a service with the state `S` in place of the key-value store. Returns `None` if `name`
+/// isn't the [`world`](Protocol::world) of a log-based store.
 pub fn enter_with<S: State, V: Word, W: Visitor<V>>(name: &str, options: &Options, visitor: W) -> Option<W::Output> {
-    let Options { log, thrifty, leases, store, .. } = *options;
-    let tuning = visitor::tuning_of_store(&visitor);
+    let Options { log, thrifty, leases, store: store_options, .. } = *options;
+    let tuning = visitor::store_tuning(&visitor);
+
     Some(match name {
         "kv" => visitor.store(move |id, quorums| {
             let replica =
                 multi::Replica::new(id, quorums, log).thrifty(thrifty).leased(leases).with_equal_snapshots(true);
-            Service::<_, S>::of(replica.changeable(Batch::CHANGES), store).changeable().tuned(tuning)
+            Service::<_, S>::of(replica.changeable(Batch::CHANGES), store_options).changeable().tuned(tuning)
         }),
         "kv-raft" => visitor.store(move |id, quorums| {
             let replica = raft::Replica::new(id, quorums, log).leased(leases).with_equal_snapshots(true);
-            Service::<_, S>::of(replica.changeable(Batch::CHANGES), store).changeable().tuned(tuning)
+            Service::<_, S>::of(replica.changeable(Batch::CHANGES), store_options).changeable().tuned(tuning)
         }),
         "kv-basic" => visitor.store(move |id, quorums| {
-            Service::<_, S>::of(OfBasic::new(id, quorums, log).with_equal_snapshots(true), store).tuned(tuning)
+            Service::<_, S>::of(OfBasic::new(id, quorums, log).with_equal_snapshots(true), store_options).tuned(tuning)
         }),
         "kv-fast" => visitor.store(move |id, quorums| {
-            Service::<_, S>::of(OfFast::new(id, quorums, log).with_equal_snapshots(true), store).tuned(tuning)
+            Service::<_, S>::of(OfFast::new(id, quorums, log).with_equal_snapshots(true), store_options).tuned(tuning)
         }),
         _ => return None,
     })
@@ -353,42 +361,46 @@ mod tests {
 
     use super::*;
 
-    /// Whether a node that has lost its data can recover. `life` is the number of its start.
-    struct Recovers {
-        life: u64,
+    /// A visitor that reports whether a store's node can recover after losing its data.
+    struct CanRecover {
+        incarnation: u64,
     }
 
-    impl Visitor<String> for Recovers {
+    impl Visitor<String> for CanRecover {
         type Output = bool;
 
         fn store<P: StoreNode>(self, make: impl Make<P>) -> bool {
             let quorums = Quorums::fast(NodeSet::first(3)).unwrap();
-            make(NodeId(1), quorums).without_memory(self.life).is_some()
+            make(NodeId(1), quorums).without_memory(self.incarnation).is_some()
         }
     }
 
     #[test]
-    fn protocols_with_a_recovery_rule_are_marked() {
+    fn recalls_is_true_only_for_protocols_that_can_recover() {
         for protocol in Protocol::ALL {
-            let recovers = enter(protocol.world(), &Options::default(), Recovers { life: 1 });
-            assert_eq!(recovers, Some(protocol.recalls()), "{protocol:?}");
+            let can_recover = enter(protocol.world(), &Options::default(), CanRecover { incarnation: 1 });
+            assert_eq!(can_recover, Some(protocol.recalls()), "{protocol:?}");
         }
     }
 
     #[test]
-    fn a_header_records_each_switch_of_a_real_node() {
-        for (protocol, unused) in [(Protocol::Raft.world(), "asks_again"), ("kv", "early_answers")] {
+    fn a_header_records_every_shipped_tuning_option() {
+        for (protocol, unsupported_option) in [(Protocol::Raft.world(), "asks_again"), ("kv", "early_answers")] {
             let mut header = paxos_run::Header::<()>::new(protocol, 3).unwrap();
             header.options.extend(options_for(protocol, Tuning::SHIPPED));
-            assert!(tuning(&header).names().eq(Tuning::SHIPPED.names().filter(|name| *name != unused)), "{protocol}");
+
+            assert!(
+                tuning(&header).names().eq(Tuning::SHIPPED.names().filter(|name| *name != unsupported_option)),
+                "{protocol}"
+            );
             assert_eq!(Options::of(&header), Ok(Options::default()));
         }
     }
 
-    /// Returns the kind of a protocol without a store.
-    struct Exists;
+    /// A visitor that reports which kind of protocol it was called with. It doesn't support stores.
+    struct DetectPurpose;
 
-    impl Visitor<String> for Exists {
+    impl Visitor<String> for DetectPurpose {
         type Output = Purpose;
 
         fn decision<P: Decision<String>>(self, _: impl Make<P>) -> Purpose {
@@ -413,11 +425,12 @@ mod tests {
     }
 
     #[test]
-    fn every_entry_has_a_process_of_its_kind() {
+    fn every_entry_creates_a_process_that_matches_its_purpose() {
         for entry in ENTRIES {
-            assert_eq!(enter(entry.name, &Options::default(), Exists), Some(entry.purpose), "{entry:?}");
+            assert_eq!(enter(entry.name, &Options::default(), DetectPurpose), Some(entry.purpose), "{entry:?}");
         }
+
         assert!(Protocol::ALL.iter().all(|protocol| ENTRIES.contains(protocol.entry())));
-        assert_eq!(enter("none", &Options::default(), Exists), None);
+        assert_eq!(enter("none", &Options::default(), DetectPurpose), None);
     }
 }

@@ -1,4 +1,4 @@
-//! Implements the traits of `visitor.rs` for the processes of all protocols.
+//! Implements the traits from `visitor.rs` for each protocol's process, and for each store built on a protocol.
 
 use std::any::Any;
 
@@ -91,8 +91,8 @@ impl<S: State> StoreNode for Service<multi::Replica<Batch>, S> {
     }
 
     fn unconfirmed(&self) -> u64 {
-        let slots = self.replica().learner().learned().and_later();
-        slots.map_while(|slot| self.replica().acceptor().accepted(slot)).count() as u64
+        let unlearned_slots = self.replica().learner().learned().and_later();
+        unlearned_slots.map_while(|slot| self.replica().acceptor().accepted(slot)).count() as u64
     }
 
     fn state(&self) -> Option<&dyn Any> {
@@ -119,6 +119,7 @@ impl<S: State> StoreNode for Service<multi::Replica<Batch>, S> {
             | Message::Recall { .. }
             | Message::Remind { .. } => (None, None),
         };
+
         (ballot.map(ToString::to_string), slot)
     }
 
@@ -126,8 +127,8 @@ impl<S: State> StoreNode for Service<multi::Replica<Batch>, S> {
         Some(self.machine())
     }
 
-    fn after_slot(&mut self, see: paxos_kv::AfterSlot) {
-        self.after_slot(see);
+    fn after_slot(&mut self, callback: paxos_kv::AfterSlot) {
+        self.after_slot(callback);
     }
 
     fn recovers(record: &Record<Batch>) -> Option<bool> {
@@ -202,6 +203,7 @@ impl<S: State> StoreNode for Service<raft::Replica<Batch>, S> {
                 None
             }
         };
+
         (message.term().map(|term| term.to_string()), slot)
     }
 
@@ -209,8 +211,8 @@ impl<S: State> StoreNode for Service<raft::Replica<Batch>, S> {
         Some(self.machine())
     }
 
-    fn after_slot(&mut self, see: paxos_kv::AfterSlot) {
-        self.after_slot(see);
+    fn after_slot(&mut self, callback: paxos_kv::AfterSlot) {
+        self.after_slot(callback);
     }
 
     fn part(record: &raft::Record<Batch>) -> Option<&SnapshotPart> {
@@ -242,15 +244,15 @@ impl<S: State> StoreNode for Service<OfBasic<Batch>, S> {
     }
 
     fn about(message: &instances::Message<Batch>) -> (Option<String>, Option<Slot>) {
-        about_instance(message)
+        instance_ballot_and_slot(message)
     }
 
     fn comparable(&self) -> Option<&dyn paxos_kv::Comparable> {
         Some(self.machine())
     }
 
-    fn after_slot(&mut self, see: paxos_kv::AfterSlot) {
-        self.after_slot(see);
+    fn after_slot(&mut self, callback: paxos_kv::AfterSlot) {
+        self.after_slot(callback);
     }
 
     fn part(record: &instances::Record<Batch>) -> Option<&SnapshotPart> {
@@ -273,15 +275,15 @@ impl<S: State> StoreNode for Service<OfFast<Batch>, S> {
     }
 
     fn about(message: &instances::Message<Batch>) -> (Option<String>, Option<Slot>) {
-        about_instance(message)
+        instance_ballot_and_slot(message)
     }
 
     fn comparable(&self) -> Option<&dyn paxos_kv::Comparable> {
         Some(self.machine())
     }
 
-    fn after_slot(&mut self, see: paxos_kv::AfterSlot) {
-        self.after_slot(see);
+    fn after_slot(&mut self, callback: paxos_kv::AfterSlot) {
+        self.after_slot(callback);
     }
 
     fn part(record: &instances::Record<Batch>) -> Option<&SnapshotPart> {
@@ -289,17 +291,19 @@ impl<S: State> StoreNode for Service<OfFast<Batch>, S> {
     }
 }
 
-fn about_instance(message: &instances::Message<Batch>) -> (Option<String>, Option<Slot>) {
-    use paxos::{instances::Message, messages::single::Message as Word};
+/// Implements [`StoreNode::about`] for both leaderless logs, which share a message type.
+fn instance_ballot_and_slot(message: &instances::Message<Batch>) -> (Option<String>, Option<Slot>) {
+    use paxos::{instances::Message, messages::single::Message as Single};
+
     match message {
-        Message::Instance(slot, word) => {
-            let ballot = match word {
-                Word::Prepare { ballot }
-                | Word::Promise { ballot, .. }
-                | Word::Accept { ballot, .. }
-                | Word::Accepted { ballot, .. }
-                | Word::Refused { ballot, .. } => Some(ballot.to_string()),
-                Word::Learn { .. } => None,
+        Message::Instance(slot, inner) => {
+            let ballot = match inner {
+                Single::Prepare { ballot }
+                | Single::Promise { ballot, .. }
+                | Single::Accept { ballot, .. }
+                | Single::Accepted { ballot, .. }
+                | Single::Refused { ballot, .. } => Some(ballot.to_string()),
+                Single::Learn { .. } => None,
             };
             (ballot, Some(*slot))
         }
@@ -316,9 +320,10 @@ impl StoreNode for Registers {
         Some(self.status())
     }
 
-    /// Returns no slot, because registers have none. The text of a message contains the key of its register.
+    /// Never returns a slot, because registers have none. The text form of a message includes its register's key.
     fn about(message: &Self::Message) -> (Option<String>, Option<Slot>) {
         use paxos::cas::Message;
+
         let ballot = match message {
             Message::Prepare { ballot, .. }
             | Message::Promise { ballot, .. }
@@ -335,7 +340,7 @@ impl StoreNode for Registers {
 
 impl Subject for Egalitarian {}
 impl StoreNode for Egalitarian {
-    /// There are no slots, so this counts the committed commands.
+    /// Egalitarian Paxos has no slots, so this returns the number of committed commands instead.
     fn chosen_in(message: &Self::Message) -> Option<Slot> {
         let epaxos::Message::Heartbeat { committed, .. } = message else { return None };
         Some(Slot(committed.iter().map(|id| id.number).fold(0, u64::saturating_add)))
@@ -345,7 +350,7 @@ impl StoreNode for Egalitarian {
         Some(self.counters())
     }
 
-    /// Returns no slot. The text of a message contains the ID of its command.
+    /// Never returns a slot. The text form of a message includes its command's ID.
     fn about(message: &Self::Message) -> (Option<String>, Option<Slot>) {
         (message.ballot().map(|ballot| ballot.to_string()), None)
     }

@@ -1,4 +1,4 @@
-//! Traits for code that works with the processes of every protocol.
+//! The [`Visitor`] trait, and the traits that let generic code work with the processes of any protocol.
 
 use std::{any::Any, fmt::Display, str::FromStr};
 
@@ -19,51 +19,53 @@ use paxos_kv::Batch;
 use paxos_run::Scriptable;
 use serde::{Serialize, de::DeserializeOwned};
 
-/// A task for the processes of a protocol whose name is known only at runtime: see [`enter`](crate::enter).
+/// A task that is generic over the process type, for a protocol whose name is known only at runtime. Pass it to
+/// [`enter`](crate::enter) to run it.
 ///
-/// Each method gets the function that creates a node. A task that works with every process implements only
-/// [`any`](Self::any). Other tasks implement the methods for the kinds of protocols that they can use.
+/// `enter` calls the method for the protocol's kind and passes it `make`, the function that creates a node's process. A
+/// task that works with any process needs to implement only [`any`](Self::any). Other tasks implement one method for
+/// each kind of protocol that they support.
 pub trait Visitor<V: Word>: Sized {
     /// The result of the task.
     type Output;
 
-    /// The switches of the processes. A real node has [`Tuning::SHIPPED`], and a run has
-    /// [those of its header](crate::tuning).
+    /// The tuning options to enable in the processes. A real node uses [`Tuning::SHIPPED`], whereas a run uses
+    /// [the options in its header](crate::tuning).
     fn tuning(&self) -> Tuning {
         Tuning::NONE
     }
 
-    /// Adds [`Tuning::receipts`] to the [`tuning`](Self::tuning) of a store.
+    /// Whether to enable [`Tuning::receipts`] for a store, in addition to the options in [`tuning`](Self::tuning).
     fn wants_receipts(&self) -> bool {
         false
     }
 
-    /// Adds [`Tuning::early_answers`] to the [`tuning`](Self::tuning) of a store.
+    /// Whether to enable [`Tuning::early_answers`] for a store, in addition to the options in [`tuning`](Self::tuning).
     fn wants_early_answers(&self) -> bool {
         false
     }
 
-    /// Adds [`Tuning::short_waits`] to the [`tuning`](Self::tuning) of a store.
+    /// Whether to enable [`Tuning::short_waits`] for a store, in addition to the options in [`tuning`](Self::tuning).
     fn wants_short_waits(&self) -> bool {
         false
     }
 
-    /// Runs the task with a protocol that makes one decision.
+    /// Runs the task with a single-decree protocol.
     fn decision<P: Decision<V>>(self, make: impl Make<P>) -> Self::Output {
         self.any(make)
     }
 
-    /// Runs the task with a log that has a leader.
+    /// Runs the task with a leader-based log.
     fn log<P: Log<V>>(self, make: impl Make<P>) -> Self::Output {
         self.any(make)
     }
 
-    /// Runs the task with a log in which every node proposes commands.
+    /// Runs the task with a leaderless log, in which every node proposes commands.
     fn log_without_leader<P: Log<V>>(self, make: impl Make<P>) -> Self::Output {
         self.any(make)
     }
 
-    /// Runs the task with registers. Their keys are letters.
+    /// Runs the task with replicated registers, whose keys are single letters.
     fn registers<P: Registered>(self, make: impl Make<P>) -> Self::Output {
         self.any(make)
     }
@@ -82,14 +84,15 @@ pub trait Visitor<V: Word>: Sized {
     ///
     /// # Panics
     ///
-    /// By default, because the task does not support this kind of protocol.
+    /// The default implementation always panics, because reaching it means that the task doesn't support this kind of
+    /// protocol.
     fn any<P: Subject>(self, _make: impl Make<P>) -> Self::Output {
         panic!("this task does not support this kind of protocol")
     }
 }
 
-/// The tuning of the stores that `visitor` gets.
-pub(crate) fn tuning_of_store<V: Word>(visitor: &impl Visitor<V>) -> Tuning {
+/// Returns the tuning for a store: the visitor's own tuning plus the options that its `wants_…` methods enable.
+pub(crate) fn store_tuning<V: Word>(visitor: &impl Visitor<V>) -> Tuning {
     let mut tuning = visitor.tuning();
     tuning.receipts |= visitor.wants_receipts();
     tuning.early_answers |= visitor.wants_early_answers();
@@ -97,15 +100,15 @@ pub(crate) fn tuning_of_store<V: Word>(visitor: &impl Visitor<V>) -> Tuning {
     tuning
 }
 
-/// A function that creates the process of a node.
+/// A factory function that creates a node's process from the node's ID and the cluster's quorums.
 pub trait Make<P>: Fn(NodeId, Quorums) -> P + Copy + Send + Sync {}
 impl<P, F: Fn(NodeId, Quorums) -> P + Copy + Send + Sync> Make<P> for F {}
 
-/// A value that every protocol can decide.
+/// A value type that every protocol can choose. It can be printed, parsed and serialised.
 pub trait Word: Value + Display + FromStr<Err: Display> + Serialize + DeserializeOwned + Send + Sync + 'static {}
 impl<V: Value + Display + FromStr<Err: Display> + Serialize + DeserializeOwned + Send + Sync + 'static> Word for V {}
 
-/// A process that every tool can use: scripts, simulations and the model checker.
+/// A process that works with every tool: scripts, simulations and the model checker.
 pub trait Subject:
     Scriptable<
         Message: Serialize + DeserializeOwned + Send + Sync,
@@ -118,32 +121,32 @@ pub trait Subject:
     + Sync
     + 'static
 {
-    /// The request to propose `value`.
+    /// Returns the request that proposes `value`.
     ///
     /// # Panics
     ///
-    /// If the protocol has no such request.
+    /// Panics if the protocol has no `propose` request.
     #[must_use]
     fn wants(value: char) -> Self::Request {
-        let words = format!("propose {value}");
-        words.parse().unwrap_or_else(|error| panic!("cannot parse the request `{words}`: {error}"))
+        let text = format!("propose {value}");
+        text.parse().unwrap_or_else(|error| panic!("cannot parse the request `{text}`: {error}"))
     }
 
-    /// The ballot in which this node believes that it leads a log. `None` if it does not lead, or if the protocol has
-    /// no leader.
+    /// Returns the ballot in which this node believes it is the leader of a log. Returns `None` if the node isn't the
+    /// leader or the protocol is leaderless.
     fn leads(&self) -> Option<Ballot> {
         None
     }
 
-    /// In a log with a leader, lets commands such as `members 1: n1 n2 n4` change the members. Other processes stay as
-    /// they are. A store on such a log can always change its members.
+    /// Enables membership changes in a leader-based log, through commands such as `members 1: n1 n2 n4`. Any other
+    /// process is returned unchanged. A store on a leader-based log always supports membership changes.
     #[must_use]
     fn with_changes(self) -> Self {
         self
     }
 }
 
-/// A process that makes one decision.
+/// A process of a single-decree protocol, which chooses one value.
 pub trait Decision<V: Word>:
     Subject
     + Observed<
@@ -157,17 +160,17 @@ pub trait Decision<V: Word>:
 {
 }
 
-/// A process that keeps a log.
+/// A process that replicates a log.
 pub trait Log<V: Word>:
     Subject
     + Observed<Timer = multi::Timer, Request = multi::Request<V>, Output = multi::Output<V>, Decree = multi::Entry<V>>
 {
 }
 
-/// A register that stores its changes, so that the invariants can check them.
+/// A register that records the history of its changes, so that the invariants can check them.
 pub type Register = RegisterOf<Edit, Vec<Edit>>;
 
-/// A process that keeps registers.
+/// A process that replicates registers, as in CASPaxos.
 pub trait Registered:
     Subject
     + Observed<
@@ -179,87 +182,90 @@ pub trait Registered:
 {
 }
 
-/// A process that orders only conflicting commands.
+/// A process that uses a dependency graph to order only conflicting commands, as in Egalitarian Paxos.
 pub trait Graph:
     Subject + Observed<Timer = epaxos::Timer, Request = epaxos::Request<Note>, Output = epaxos::Output<Note>>
 {
 }
 
-/// A node of the key-value store.
+/// A node of the key-value store, on any protocol.
 pub trait StoreNode:
     Subject + Observed<Timer: Timed, Request = paxos_kv::Request, Output = paxos_kv::Output, Decree = multi::Entry<Batch>>
 {
-    /// The ballot, or the term, and the slot that a message is about.
+    /// Returns the ballot (in Raft, the term) and the slot that a message refers to.
     fn about(message: &Self::Message) -> (Option<String>, Option<Slot>);
 
-    /// The state, to compare it with that of other nodes. `None` if the store has no log.
+    /// Returns a view of the state that can be compared with other nodes' states, or `None` if the store has no log.
     fn comparable(&self) -> Option<&dyn paxos_kv::Comparable> {
         None
     }
 
-    /// Shows this state to a function after each slot.
-    fn after_slot(&mut self, _see: paxos_kv::AfterSlot) {}
+    /// Registers a callback that is called with the [`comparable`](Self::comparable) state after each slot is applied.
+    fn after_slot(&mut self, _callback: paxos_kv::AfterSlot) {}
 
-    /// Whether this record shows that the node has lost its data and does not vote (`true`), or that it votes again
-    /// (`false`). All other records return `None`.
+    /// Whether this record starts or finishes the recovery from data loss. Returns `Some(true)` if it records that the
+    /// node has lost its data and doesn't vote, `Some(false)` if it records that the node votes again, and `None` for
+    /// all other records.
     fn recovers(_record: &Self::Record) -> Option<bool> {
         None
     }
 
-    /// The [`State`](paxos_kv::State) of this node, for a caller that knows its type. `None` if the store has no log.
+    /// Returns this node's [`State`](paxos_kv::State) for the caller to downcast, or `None` if the store has no log.
     fn state(&self) -> Option<&dyn Any> {
         None
     }
 
-    /// The newest members that this node uses. `None` if they cannot change.
+    /// Returns the latest membership configuration that this node uses, or `None` if the membership is fixed.
     fn configuration(&self) -> Option<&Configuration> {
         None
     }
 
-    /// What this node knows about the members, as far as their changes are chosen. `None` if they cannot change.
+    /// Reports this node's view of the membership, counting only the changes that have been chosen. Returns `None` if
+    /// the membership is fixed.
     fn report(&self) -> Option<Report> {
         None
     }
 
-    /// The status without its digest. This takes the same time with any size of the store.
+    /// Returns the status without the digest, in constant time regardless of the size of the store.
     fn counters(&self) -> Option<paxos_kv::Status> {
         None
     }
 
-    /// If this message reports how far the log is chosen: the first slot that its sender does not know to be chosen.
+    /// Returns the first slot that the sender doesn't know to be chosen, if the message carries this information.
     fn chosen_in(_message: &Self::Message) -> Option<Slot> {
         None
     }
 
-    /// If this message answers a leader, and its sender may vote: the first slot that the sender may lack.
+    /// Returns the first slot that the sender may be missing, if the message is a reply to a leader from a node that
+    /// may vote.
     fn progress_in(_message: &Self::Message) -> Option<Slot> {
         None
     }
 
-    /// The number of entries that follow the applied ones, and that this node does not know to be chosen.
+    /// Returns the number of entries after the applied ones that this node doesn't yet know to be chosen.
     fn unconfirmed(&self) -> u64 {
         0
     }
 
-    /// For a driver that measures which nodes can vote now, and refuses changes and transfers by this. The node then no
-    /// longer guesses by the number of slots.
+    /// Stops the node from using slot counts to estimate which nodes have caught up. Call this if the driver measures
+    /// which nodes can currently vote, and rejects membership changes and leadership transfers on that basis.
     #[must_use]
     fn measured(self) -> Self {
         self
     }
 
-    /// How far the log is chosen, if the records do not show this.
+    /// Returns the position up to which the log is chosen, for a protocol whose records don't contain it.
     fn bookmark(&self) -> Option<Position> {
         None
     }
 
-    /// Gives a restarted node the [`bookmark`](Self::bookmark) of its earlier run.
+    /// Restores the [`bookmark`](Self::bookmark) that the node had before it restarted.
     #[must_use]
     fn with_bookmark(self, _bookmark: Position) -> Self {
         self
     }
 
-    /// The part of a snapshot in this record, if there is one.
+    /// Returns the snapshot part that this record contains, if any.
     fn part(_record: &Self::Record) -> Option<&SnapshotPart> {
         None
     }

@@ -1,5 +1,7 @@
-//! The store on Egalitarian Paxos. Each key has the same state as a register, and a command is a group of operations on
-//! it.
+//! The key-value store on Egalitarian Paxos (EPaxos).
+//!
+//! Each key has the same [`State`] as in the CASPaxos store. A node batches the client operations that are queued for a
+//! key into one command, proposes the command, and responds to the clients once it has been executed.
 
 mod pipeline;
 
@@ -18,26 +20,28 @@ use paxos_quorums::Quorums;
 use self::pipeline::Pipeline;
 use crate::{
     Key, State, Wish,
-    once::ROOM,
-    waiting::{Waiting, wish},
+    deduplication::DEFAULT_MAX_RESPONSES,
+    pending::{PendingOperations, parse_request},
 };
 
 /// A node of the key-value store on Egalitarian Paxos.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Egalitarian {
     replica: Replica<Operations>,
-    waiting: Waiting,
+    pending: PendingOperations,
     pipeline: Pipeline<Operations>,
-    room: u32,
+    /// The maximum number of responses that a key keeps after a command from this node.
+    max_responses: u32,
 }
 
-/// The operations of one node on one key, or its ranges, as one command.
+/// An Egalitarian Paxos command: a batch of one node's operations on a single key, or a batch of its range reads.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Operations {
     access: Access<Key>,
     batch: Batch,
-    /// The maximum number of answers that the key keeps. It is in the command, so that all nodes use the same number.
+    /// The maximum number of responses that the key keeps. The command carries this limit so that all nodes apply the
+    /// same one.
     room: u32,
 }
 
@@ -51,20 +55,20 @@ impl epaxos::Command for Operations {
     }
 
     fn write(&self, state: &mut State) -> Vec<Outcome> {
-        let mut room = state.answers.room(self.room as usize);
-        self.batch.commands().flatten().map(|command| state.execute(&command, &mut room)).collect()
+        let mut capacity = state.answers.capacity(self.room as usize);
+        self.batch.commands().flatten().map(|command| state.execute(&command, &mut capacity)).collect()
     }
 
     fn read(&self, keys: &Keys<Self>) -> Vec<Outcome> {
-        let outcome = |command| match command {
-            Command::Do { operation: Operation::Read(query), .. } => Outcome::Found(find(keys, &query)),
+        let execute_read = |command| match command {
+            Command::Do { operation: Operation::Read(query), .. } => Outcome::Found(run_query(keys, &query)),
             _ => Outcome::Failed(Failure::Unreadable),
         };
-        self.batch.commands().flatten().map(outcome).collect()
+        self.batch.commands().flatten().map(execute_read).collect()
     }
 
     fn bytes(&self) -> usize {
-        self.batch.len() + self.access.key().map_or(0, length)
+        self.batch.len() + self.access.key().map_or(0, key_len)
     }
 
     fn counts_of(key: &Key, state: &State) -> [u64; 2] {
@@ -72,179 +76,207 @@ impl epaxos::Command for Operations {
     }
 
     fn bytes_of(key: &Key, state: &State) -> usize {
-        length(key) + state.value.as_ref().map_or(0, |value| value.len()) + state.answers.bytes()
+        key_len(key) + state.value.as_ref().map_or(0, |value| value.len()) + state.answers.bytes()
     }
 }
 
-fn length(key: &Key) -> usize {
+fn key_len(key: &Key) -> usize {
     if let Key::Of(key) = key { key.len() } else { 0 }
 }
 
-fn find(keys: &Keys<Operations>, query: &Query<&[u8]>) -> Found {
+/// Evaluates a query against the keys on this node.
+fn run_query(keys: &Keys<Operations>, query: &Query<&[u8]>) -> Found {
     match *query {
         Query::Get { key } => Found::Value(keys.get(&Key::Of(key.into())).and_then(|state| state.value.clone())),
         Query::Range { start, end, limit } => {
-            // Without an end, the search for the next key with a value could pass millions of deleted ones.
-            let last = end.map_or(Bound::Unbounded, |end| Bound::Excluded(Key::Of(end.max(start).into())));
-            let entries =
-                keys.range((Bound::Included(Key::Of(start.into())), last)).filter_map(|(key, state)| match key {
+            // Stop at `end`, or the search for the next key with a value could scan millions of deleted keys.
+            let upper_bound = end.map_or(Bound::Unbounded, |end| Bound::Excluded(Key::Of(end.max(start).into())));
+            let entries = keys.range((Bound::Included(Key::Of(start.into())), upper_bound)).filter_map(
+                |(key, state)| match key {
                     Key::Of(key) => Some((key, state.value.as_ref()?)),
                     Key::Sessions => None,
-                });
+                },
+            );
             Found::Page(Page::of(entries, end, limit))
         }
-        Query::Custom { .. } => Found::Value(None), // refused before
+        Query::Custom { .. } => Found::Value(None), // already rejected by `parse_request`
     }
 }
 
 impl Egalitarian {
-    /// The size in bytes from which `paxos node` sends a command only once. A second copy of a shorter command costs
-    /// little, and saves a round trip for a node that has missed the first one.
+    /// The minimum size, in bytes, of a command that `paxos node` [sends only once](Self::sending_once). Sending a
+    /// shorter command twice is cheap, and saves a round trip for a node that missed the first copy.
     pub const LONG: usize = 256;
 
-    /// Creates node `id` of a cluster, without data. After a restart, replay its records before you use it.
+    /// Creates node `id` with no data. After a restart, replay the node's records before you use it.
     #[must_use]
     pub fn new(id: NodeId, quorums: Quorums) -> Self {
         let pipeline = Pipeline::new(1, usize::MAX);
-        Self { replica: Replica::new(id, quorums), waiting: Waiting::new(), pipeline, room: ROOM as u32 }
+        Self {
+            replica: Replica::new(id, quorums),
+            pending: PendingOperations::new(),
+            pipeline,
+            max_responses: DEFAULT_MAX_RESPONSES as u32,
+        }
     }
 
-    /// Gives the node the limits of a leader: a command has at most `batch` operations, a key has at most `pipeline`
-    /// open commands, and all keys together have at most `pipeline * batch` open operations. By default, a key has one
-    /// open command, so an operation can wait for two. Call this before the first request.
+    /// Enables pipelining, with the same limits as a log's leader.
+    ///
+    /// A command contains at most `batch` operations, each key has at most `pipeline` commands in flight, and all keys
+    /// together have at most `pipeline * batch` operations in flight. By default, a key has only one command in flight,
+    /// so an operation may have to wait for two commands: the current one and its own. Call this before the first
+    /// request.
     ///
     /// # Panics
     ///
-    /// If a limit is 0.
+    /// Panics if either limit is 0.
     #[must_use]
     pub fn pipelining(self, pipeline: usize, batch: usize) -> Self {
-        assert!(0 < batch, "the batch size must be at least 1");
+        assert!(batch > 0, "the batch size must be at least 1");
         Self { replica: self.replica.pipelining(pipeline), pipeline: Pipeline::new(pipeline, batch), ..self }
     }
 
-    /// See [`Replica::sending_once`]. A good size is [`LONG`](Self::LONG).
+    /// Sends commands of at least this size only once. [`LONG`](Self::LONG) is a good threshold. See
+    /// [`Replica::sending_once`].
     #[must_use]
-    pub fn sending_once(self, bytes: usize) -> Self {
-        Self { replica: self.replica.sending_once(bytes), ..self }
+    pub fn sending_once(self, min_bytes: usize) -> Self {
+        Self { replica: self.replica.sending_once(min_bytes), ..self }
     }
 
-    /// See [`Replica::with_quick_fetches`].
+    /// Sets whether the node fetches missed commands promptly. See [`Replica::with_quick_fetches`].
     #[must_use]
-    pub fn with_quick_fetches(self, is_on: bool) -> Self {
-        Self { replica: self.replica.with_quick_fetches(is_on), ..self }
+    pub fn with_quick_fetches(self, enabled: bool) -> Self {
+        Self { replica: self.replica.with_quick_fetches(enabled), ..self }
     }
 
-    /// Limits the answers that a key stores to `room`, for the commands of this node.
+    /// Limits the number of responses that a key stores for deduplication. The limit applies to the commands that this
+    /// node proposes.
     ///
     /// # Panics
     ///
-    /// If `room` is 0, because no write could ever be finished, or more than the default of 1,024.
+    /// Panics if `max_responses` is 0, because no write could ever complete, or if it exceeds the default of 1,024.
     #[must_use]
-    pub fn remembering(self, room: usize) -> Self {
-        assert!((1..=ROOM).contains(&room), "a key must store between 1 and {ROOM} responses");
-        Self { room: room as u32, ..self }
+    pub fn remembering(self, max_responses: usize) -> Self {
+        assert!(
+            (1..=DEFAULT_MAX_RESPONSES).contains(&max_responses),
+            "a key must store between 1 and {DEFAULT_MAX_RESPONSES} responses"
+        );
+        Self { max_responses: max_responses as u32, ..self }
     }
 
-    /// See [`Replica::retaining`].
+    /// Sets how many executed commands the node keeps for slow peers. See [`Replica::retaining`].
     #[must_use]
     pub fn retaining(self, commands: u64) -> Self {
         Self { replica: self.replica.retaining(commands), ..self }
     }
 
-    /// The replica of this node.
+    /// Returns the underlying Egalitarian Paxos replica.
     #[must_use]
     pub const fn replica(&self) -> &Replica<Operations> {
         &self.replica
     }
 
-    /// The status of this node. `applied` is the number of executed commands. The digest is 0 unless the node is [at
-    /// rest](Replica::is_at_rest), because only then can two states be compared.
+    /// Returns this node's status, in which `applied` is the number of executed commands. The digest is 0 unless the
+    /// node is [at rest](Replica::is_at_rest), because only then can its state be compared with another node's.
     #[must_use]
     pub fn status(&self) -> Status {
         let states = self.replica.keys().range(..);
-        let add = |fold: Fold, (key, state): (&Key, &State)| match (key, &state.value) {
+        let add_to_digest = |fold: Fold, (key, state): (&Key, &State)| match (key, &state.value) {
             (Key::Of(key), Some(value)) => fold.bytes(key.as_slice()).bytes(value.as_slice()),
             _ => fold.word(state.opened),
         };
-        let digest = if self.replica.is_at_rest() { states.fold(Fold::new(), add).finish() } else { 0 };
+
+        let digest = if self.replica.is_at_rest() { states.fold(Fold::new(), add_to_digest).finish() } else { 0 };
         Status { digest, ..self.counters() }
     }
 
-    /// The status with the digest 0. This takes the same time with any number of keys.
+    /// Returns the status with the digest set to 0, in constant time regardless of the number of keys.
     #[must_use]
     pub fn counters(&self) -> Status {
-        let (keys, applied, under_way) =
-            (self.replica.keys(), Slot(self.replica.executed()), self.pipeline.len() as u64);
-        Status { chosen: applied, applied, under_way, ..self.waiting.status(keys.totals(), keys.get(&Key::Sessions)) }
+        let keys = self.replica.keys();
+        let applied = Slot(self.replica.executed());
+        let under_way = self.pipeline.len() as u64;
+        Status { chosen: applied, applied, under_way, ..self.pending.status(keys.totals(), keys.get(&Key::Sessions)) }
     }
 
-    /// Handles a client request. Returns the answer if there is one at once.
-    fn ask(&mut self, token: u64, ask: Ask) -> Result<(), Option<Reply>> {
-        let stale = if let Ask::ReadStale(query) = &ask { Some(query.clone()) } else { None };
-        let (key, wish) = wish(ask, || self.status())?;
-        if let Some(query) = stale {
-            return Err(Some(Reply::Found(find(self.replica.keys(), &query.borrowed()))));
+    /// Queues a client request. A request that isn't queued returns `Err`, with the response to send immediately if
+    /// there is one.
+    fn on_client_request(&mut self, token: u64, request: Ask) -> Result<(), Option<Reply>> {
+        let stale_query = if let Ask::ReadStale(query) = &request { Some(query.clone()) } else { None };
+        let (key, operation) = parse_request(request, || self.status())?;
+        if let Some(query) = stale_query {
+            return Err(Some(Reply::Found(run_query(self.replica.keys(), &query.borrowed()))));
         }
-        self.waiting.add(key.clone(), token, wish)?;
-        self.pipeline.line_up(key);
+
+        self.pending.enqueue(key.clone(), token, operation)?;
+        self.pipeline.schedule(key);
         Ok(())
     }
 
-    /// Proposes waiting operations as long as the pipeline has room.
-    fn propose(&mut self, out: &mut EffectsOf<Self>) {
-        while let Some((key, place, most)) = self.pipeline.next_turn() {
-            // Commands can end in any order, and only their content shows whose clients get the results. So a command
-            // waits for an equal one: the result of an earlier read could be too old.
-            if let Some((command, count)) = self.next_command(&key, place, most)
-                && self.pipeline.place(&key, &command).is_none()
+    /// Proposes queued operations for as long as the pipeline has capacity.
+    fn propose_queued(&mut self, out: &mut EffectsOf<Self>) {
+        while let Some((key, index, max_operations)) = self.pipeline.next_ready() {
+            // Commands can finish in any order, and we match a result to its clients only by the command's content. A
+            // command must therefore wait while an identical one is in flight, because the result of the earlier read
+            // could be stale.
+            if let Some((command, count)) = self.build_command(&key, index, max_operations)
+                && self.pipeline.index_of(&key, &command).is_none()
             {
-                self.pipeline.begin(key.clone(), place, command.clone(), self.waiting.take(&key, count));
-                self.line_up(key);
-                self.drive(Event::Request(epaxos::Request::Propose(command)), out);
+                self.pipeline.start(key.clone(), index, command.clone(), self.pending.take(&key, count));
+                self.schedule_if_queued(key);
+                self.step_replica(Event::Request(epaxos::Request::Propose(command)), out);
             }
         }
     }
 
-    fn line_up(&mut self, key: Option<Key>) {
-        if self.waiting.queued(&key).next().is_some() {
-            self.pipeline.line_up(key);
+    /// Gives `key` a turn in the pipeline if it has queued operations.
+    fn schedule_if_queued(&mut self, key: Option<Key>) {
+        if self.pending.queued(&key).next().is_some() {
+            self.pipeline.schedule(key);
         }
     }
 
-    /// A command with at most `most` of the operations that wait for this key, and their number.
-    fn next_command(&self, key: &Option<Key>, place: u64, most: usize) -> Option<(Operations, usize)> {
-        // A range has up to two keys, and its answer can be long.
-        let (each, mut bytes) = (key.as_ref().map_or(BATCH / 16, |key| 64 + length(key)), 0);
-        let has_room = |wish: &&Wish| {
-            let is_first = bytes == 0;
-            bytes += each + wish.bytes();
-            is_first || bytes <= BATCH
+    /// Builds a command from the operations queued for `key`, without removing them from the queue. Returns the command
+    /// and the number of operations in it, or `None` if nothing is queued. `index` is the command's pipeline index.
+    fn build_command(&self, key: &Option<Key>, index: u64, max_operations: usize) -> Option<(Operations, usize)> {
+        // A range read (`key` is `None`) counts as much larger, because it has up to two keys and its response can be
+        // long.
+        let overhead_bytes = key.as_ref().map_or(MAX_BATCH_BYTES / 16, |key| 64 + key_len(key));
+        let mut total_bytes = 0;
+        let fits = |operation: &&Wish| {
+            let is_first = total_bytes == 0;
+            total_bytes += overhead_bytes + operation.bytes();
+            is_first || total_bytes <= MAX_BATCH_BYTES
         };
-        let read = |query| Command::Do {
+
+        let read_command = |query| Command::Do {
             session: SessionId::NONE,
-            sequence: place, // so that two reads are not equal
+            sequence: index, // keeps two reads of the same key from being identical
             acknowledged: 0,
             operation: Operation::Read(query),
         };
-        let command = |wish| match (wish, key) {
+        let to_command = |operation| match (operation, key) {
             (Wish::Execute(command), _) => command,
-            (Wish::Range(query), _) => read(query),
-            (Wish::Read, Some(Key::Of(key))) => read(Query::Get { key: key.clone() }),
+            (Wish::Range(query), _) => read_command(query),
+            (Wish::Read, Some(Key::Of(key))) => read_command(Query::Get { key: key.clone() }),
             (Wish::Read, _) => unreachable!("a read has a key"),
         };
-        let commands: Vec<_> = self.waiting.queued(key).take(most).take_while(has_room).cloned().map(command).collect();
-        let reads = commands.iter().all(|command| matches!(command, Command::Do { operation: Operation::Read(_), .. }));
-        let access = key.clone().map_or(Access::ReadsAll, if reads { Access::Reads } else { Access::Writes });
-        let operations = Operations { access, batch: Batch::of(&commands), room: self.room };
+
+        let commands: Vec<_> =
+            self.pending.queued(key).take(max_operations).take_while(fits).cloned().map(to_command).collect();
+        let is_read_only =
+            commands.iter().all(|command| matches!(command, Command::Do { operation: Operation::Read(_), .. }));
+        let access = key.clone().map_or(Access::ReadsAll, if is_read_only { Access::Reads } else { Access::Writes });
+        let operations = Operations { access, batch: Batch::of(&commands), room: self.max_responses };
         (!commands.is_empty()).then_some((operations, commands.len()))
     }
 
-    /// Passes an event to the replica, and answers the clients of executed commands.
-    fn drive(&mut self, event: EventOf<Replica<Operations>>, out: &mut EffectsOf<Self>) {
+    /// Passes an event to the replica and responds to the clients whose commands have finished.
+    fn step_replica(&mut self, event: EventOf<Replica<Operations>>, out: &mut EffectsOf<Self>) {
         for output in out.inside(|out| self.replica.step(event, out)) {
             let (command, mut outcomes) = match output {
                 epaxos::Output::Executed { command, answer, is_asked: true, .. } => (command, answer.into_iter()),
-                // The clients can safely repeat their requests, because the key stores the answers.
+                // The clients can safely retry, because each key stores its responses.
                 epaxos::Output::Unknown(command) => (command, Vec::new().into_iter()),
                 epaxos::Output::Installed => {
                     out.emit(Output::Restored { upto: Slot(self.replica.executed()) });
@@ -252,17 +284,19 @@ impl Egalitarian {
                 }
                 epaxos::Output::Executed { .. } | epaxos::Output::Committed(..) => continue,
             };
+
             let key = command.access.key().cloned();
-            let clients = self.pipeline.end(&key, &command).unwrap_or_default();
-            self.waiting.release(&clients);
-            for (token, wish) in clients {
-                let reply = match (wish, outcomes.next()) {
+            let operations = self.pipeline.finish(&key, &command).unwrap_or_default();
+            self.pending.release(&operations);
+            for (token, operation) in operations {
+                let reply = match (operation, outcomes.next()) {
                     (Wish::Read | Wish::Range(_), Some(Outcome::Found(found))) => Reply::Found(found),
                     (_, outcome) => outcome.map_or(Reply::Unknown, Reply::Done),
                 };
                 out.emit(Output::Answer { token, reply });
             }
-            self.line_up(key);
+
+            self.schedule_if_queued(key);
         }
     }
 }
@@ -282,17 +316,18 @@ impl Process for Egalitarian {
 
     fn step(&mut self, event: EventOf<Self>, out: &mut EffectsOf<Self>) {
         match event {
-            Event::Request(Request::Client { token, ask }) => {
-                let reply = self.ask(token, ask).err().flatten();
+            Event::Request(Request::Client { token, ask: request }) => {
+                let reply = self.on_client_request(token, request).err().flatten();
                 out.outputs.extend(reply.map(|reply| Output::Answer { token, reply }));
             }
-            // There is no leader, and a checkpoint is always a snapshot.
+            // There is no leader, and every checkpoint is already a snapshot.
             Event::Request(Request::Campaign | Request::Transfer(_) | Request::Snapshot) => {}
-            Event::Start => self.drive(Event::Start, out),
-            Event::Receive { from, message } => self.drive(Event::Receive { from, message }, out),
-            Event::Timeout(timer) => self.drive(Event::Timeout(timer), out),
+            Event::Start => self.step_replica(Event::Start, out),
+            Event::Receive { from, message } => self.step_replica(Event::Receive { from, message }, out),
+            Event::Timeout(timer) => self.step_replica(Event::Timeout(timer), out),
         }
-        self.propose(out);
+
+        self.propose_queued(out);
     }
 
     fn replay(&mut self, record: Self::Record) {
@@ -328,7 +363,8 @@ impl Process for Egalitarian {
     }
 }
 
-/// The checkers see the batches as values, and the dependencies. The client history shows the order of execution.
+/// Checkers see each command's batch as the chosen value, along with its dependencies. The execution order is checked
+/// through the client history.
 impl Observed for Egalitarian {
     type Decree = Entry<Batch>;
 
@@ -336,7 +372,7 @@ impl Observed for Egalitarian {
     const HAS_OWNERS: bool = true;
 
     fn said(&self, message: &Self::Message) -> Option<Fact<Entry<Batch>>> {
-        self.replica.said_as(message, entry)
+        self.replica.said_as(message, to_entry)
     }
 
     fn told(&self, output: &Output) -> Option<Fact<Entry<Batch>>> {
@@ -348,11 +384,11 @@ impl Observed for Egalitarian {
     }
 
     fn memory(&self) -> Memory<Entry<Batch>> {
-        self.replica.memory_as(None, entry)
+        self.replica.memory_as(None, to_entry)
     }
 
     fn memory_of(&self, first: Slot, last: Slot) -> Memory<Entry<Batch>> {
-        self.replica.memory_as((first == last).then_some(first), entry)
+        self.replica.memory_as((first == last).then_some(first), to_entry)
     }
 
     fn phase(message: &Self::Message) -> Phase {
@@ -360,7 +396,7 @@ impl Observed for Egalitarian {
     }
 }
 
-fn entry(content: Content<Operations>) -> Entry<Batch> {
+fn to_entry(content: Content<Operations>) -> Entry<Batch> {
     if let Content::Command(operations, _) = content { Entry::Command(operations.batch) } else { Entry::Noop }
 }
 
@@ -370,5 +406,5 @@ impl fmt::Display for Operations {
     }
 }
 
-/// The size at which a command is full, in bytes. One operation can be longer.
-const BATCH: usize = 256 << 10;
+/// The size limit for a command's batch. A batch that holds a single operation may exceed it.
+const MAX_BATCH_BYTES: usize = 256 << 10;

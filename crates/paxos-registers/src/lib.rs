@@ -22,8 +22,8 @@
 //! The other limitations below apply to it too.
 //!
 //! To read the source, start with `registers`, which is the node. `state` defines a register's contents and how they
-//! change, `once` deduplicates retried writes, and `waiting` groups the operations on a key. `observed` defines what
-//! checkers can observe, and `egalitarian` is the Egalitarian Paxos node.
+//! change, `deduplication` keeps a retried write from being executed twice, and `pending` groups the operations on a
+//! key. `observed` defines what checkers can observe, and `egalitarian` is the Egalitarian Paxos node.
 //!
 //! # Example
 //!
@@ -91,15 +91,15 @@ mod registers;
 
 mod state;
 
-mod once;
-mod waiting;
+mod deduplication;
+mod pending;
 
 mod egalitarian;
 
 mod observed;
 
+pub use deduplication::Answers;
 pub use egalitarian::{Egalitarian, Operations};
-pub use once::Answers;
 pub use paxos_kv as kv;
 pub use paxos_process as process;
 pub use paxos_quorums as quorums;

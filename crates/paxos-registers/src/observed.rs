@@ -1,8 +1,8 @@
-//! This store reports no decisions to checkers.
+//! The [`Observed`] implementation for [`Registers`], which reports no decisions to the checkers.
 //!
-//! CASPaxos guarantees that every value descends from all earlier values, but a value alone does not show this. So
-//! `paxos-cas` can keep a list of all changes in each register, and its tests check the protocol with this list. The
-//! registers of this store contain only what users need. So a checker of the client history must check this store.
+//! CASPaxos guarantees that every value is derived from all earlier values, but this can't be verified from a value
+//! alone. To test the protocol, `paxos-cas` can keep the full history of changes in each register. This store's
+//! registers contain only what users need, so the store has to be checked through its client history instead.
 
 use paxos_kv::{Batch, Output, Request};
 use paxos_messages::{Fact, Memory, Observed, Phase, Slot, multi::Entry};
@@ -10,8 +10,7 @@ use paxos_messages::{Fact, Memory, Observed, Phase, Slot, multi::Entry};
 use crate::Registers;
 
 impl Observed for Registers {
-    /// The same type as for a store on a log, so that the same tools work with both stores. This store reports no
-    /// decisions.
+    /// Matches the log-based stores, so that the same tools work with both kinds. No decree is ever reported.
     type Decree = Entry<Batch>;
 
     fn said(&self, _: &Self::Message) -> Option<Fact<Self::Decree>> {
@@ -27,7 +26,8 @@ impl Observed for Registers {
     }
 
     fn memory(&self) -> Memory<Self::Decree> {
-        let (promises, votes) = (alloc::vec::Vec::new(), alloc::vec::Vec::new());
+        let promises = alloc::vec::Vec::new();
+        let votes = alloc::vec::Vec::new();
         Memory { promised: None, promises, from: Slot(0), votes }
     }
 

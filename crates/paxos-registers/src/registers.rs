@@ -1,11 +1,11 @@
-//! The store on one node. It connects the clients with the replica of the registers.
+//! A node of the CASPaxos store, which connects clients to the replica that holds the registers.
 //!
-//! The store is a process that contains another process, the replica. All messages, records and timers belong to the
-//! replica. The store takes the place of its application: it turns client requests into changes, and sends each client
-//! its outcome.
+//! The store is a process that wraps another process, the CASPaxos replica. All messages, records and timers belong to
+//! the replica. The store acts as the replica's application: it turns client requests into changes and sends each
+//! client its outcome.
 //!
-//! All requests for a register that arrive during a change are combined into the next change. Registers are
-//! independent, so no register waits for another.
+//! Requests that arrive for a register while a change is in flight are batched into the next change. Registers are
+//! independent, so they never wait for each other.
 
 use alloc::vec::Vec;
 
@@ -16,96 +16,110 @@ use paxos_quorums::Quorums;
 
 use crate::{
     Key, State, Wishes,
-    once::ROOM,
-    waiting::{Waiting, wish},
+    deduplication::DEFAULT_MAX_RESPONSES,
+    pending::{PendingOperations, parse_request},
 };
 
-/// The content of a register of this store.
+/// The contents of one of this store's registers.
 pub type Register = cas::Register<State>;
 
-/// A node of the key-value store without a log.
+/// A node of the CASPaxos key-value store, which has no log.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Registers {
     replica: Replica<Key, Wishes>,
-    waiting: Waiting,
-    /// The maximum number of answers that a register keeps after a change by this node.
-    room: usize,
-    /// The number and the size of the values for which this node has voted.
+    pending: PendingOperations,
+    /// The maximum number of responses that a register keeps after a change by this node.
+    max_responses: usize,
+    /// The number of keys that have a value, and the total size of those keys and values in bytes, according to this
+    /// node's votes.
     totals: [u64; 2],
 }
 
 impl Registers {
-    /// Creates node `id` of a cluster, without data. After a restart, replay its records before you use it.
+    /// Creates node `id` with no data. After a restart, replay the node's records before you use it.
     #[must_use]
     pub const fn new(id: NodeId, quorums: Quorums) -> Self {
-        Self { replica: Replica::new(id, quorums), waiting: Waiting::new(), room: ROOM, totals: [0; 2] }
+        Self {
+            replica: Replica::new(id, quorums),
+            pending: PendingOperations::new(),
+            max_responses: DEFAULT_MAX_RESPONSES,
+            totals: [0; 2],
+        }
     }
 
-    /// Limits the answers that a register stores to `room`, for changes that this node makes. The nodes may have
-    /// different limits.
+    /// Limits the number of responses that a register stores for deduplication. The limit applies to the changes that
+    /// this node makes, and different nodes may use different limits.
     ///
     /// # Panics
     ///
-    /// If `room` is 0, because no write could ever be finished.
+    /// Panics if `max_responses` is 0, because no write could ever complete.
     #[must_use]
-    pub fn remembering(self, room: usize) -> Self {
-        assert!(0 < room, "a register must store at least one response");
-        Self { room, ..self }
+    pub fn remembering(self, max_responses: usize) -> Self {
+        assert!(max_responses > 0, "a register must store at least one response");
+        Self { max_responses, ..self }
     }
 
-    /// The replica with the registers of this node.
+    /// Returns the underlying CASPaxos replica, which holds this node's registers.
     #[must_use]
     pub const fn replica(&self) -> &Replica<Key, Wishes> {
         &self.replica
     }
 
-    /// The status of this node. A node does not know which values are chosen, so it counts the keys, values and
-    /// sessions for which it has voted. There is no leader and no log, so the fields for the leader and the slots are
-    /// empty.
+    /// Returns this node's status. A node doesn't know which values are chosen, so it counts the keys, values and
+    /// sessions that it has voted for. The leader and slot fields are empty, because this store has no leader and no
+    /// log.
     #[must_use]
     pub fn status(&self) -> Status {
-        self.waiting.status(self.totals, self.voted(&Key::Sessions))
+        self.pending.status(self.totals, self.accepted_state(&Key::Sessions))
     }
 
-    fn voted(&self, key: &Key) -> Option<&State> {
+    /// The state of `key` that this node last voted for.
+    fn accepted_state(&self, key: &Key) -> Option<&State> {
         self.replica.acceptors().of(key)?.accepted()?.value.value.as_ref()
     }
 
-    /// Runs a step that can change the vote for `key`, and corrects the totals.
-    fn counting(&mut self, key: Option<Key>, step: impl FnOnce(&mut Self)) {
-        let counts = |node: &Self| key.as_ref().and_then(|key| Some(node.voted(key)?.counts(key))).unwrap_or_default();
+    /// Runs `step`, which may change this node's vote for `key`, and updates the totals to match.
+    fn track_totals(&mut self, key: Option<Key>, step: impl FnOnce(&mut Self)) {
+        let counts =
+            |node: &Self| key.as_ref().and_then(|key| Some(node.accepted_state(key)?.counts(key))).unwrap_or_default();
         let before = counts(self);
         step(self);
         let after = counts(self);
         self.totals = [0, 1].map(|index| self.totals[index] + after[index] - before[index]);
     }
 
-    /// Handles a client request. Every operation on a register is a change, even a read, because no single node knows
-    /// which value is chosen. Returns the answer if there is one at once.
-    fn ask(&mut self, token: u64, ask: Ask, out: &mut EffectsOf<Self>) -> Result<(), Option<Reply>> {
-        let (key, wish) = wish(ask, || self.status())?;
+    /// Queues a client request. Every operation on a register is a change, even a read, because no single node knows
+    /// which value is chosen. A request that isn't queued returns `Err`, with the response to send immediately if there
+    /// is one.
+    fn on_client_request(&mut self, token: u64, request: Ask, out: &mut EffectsOf<Self>) -> Result<(), Option<Reply>> {
+        let (key, operation) = parse_request(request, || self.status())?;
         let key = key.ok_or(Reply::Failed(Failure::NoRanges))?;
-        self.waiting.add(Some(key.clone()), token, wish)?;
-        self.change(key, out);
+        self.pending.enqueue(Some(key.clone()), token, operation)?;
+        self.start_change(key, out);
         Ok(())
     }
 
-    /// Starts one change with all operations that wait for this register, if there are any.
-    fn change(&mut self, key: Key, out: &mut EffectsOf<Self>) {
-        if let Some(wishes) = self.waiting.begin(&Some(key.clone())) {
-            self.drive(Event::Request(cas::Request::Change(key, Wishes { wishes, room: self.room })), out);
+    /// Batches all operations queued for `key` into one change and starts it, unless a change is already in flight.
+    fn start_change(&mut self, key: Key, out: &mut EffectsOf<Self>) {
+        if let Some(operations) = self.pending.start_batch(&Some(key.clone())) {
+            self.step_replica(
+                Event::Request(cas::Request::Change(key, Wishes { operations, max_responses: self.max_responses })),
+                out,
+            );
         }
     }
 
-    /// Passes an event to the replica. When a change is finished or its outcome is unknown, answers its clients and
-    /// starts the next change of the register.
-    fn drive(&mut self, event: EventOf<Replica<Key, Wishes>>, out: &mut EffectsOf<Self>) {
+    /// Passes an event to the replica. When a change completes or its outcome turns out to be unknown, responds to its
+    /// clients and starts the register's next change.
+    fn step_replica(&mut self, event: EventOf<Replica<Key, Wishes>>, out: &mut EffectsOf<Self>) {
         for output in out.inside(|out| self.replica.step(event, out)) {
-            let (key, replies) = match output {
-                cas::Output::Changed { key, change, before, .. } => (key, change.run(before.as_ref()).1),
-                // The clients can safely repeat their requests, because the register stores the answers.
-                cas::Output::Unknown { key, change } => (key, change.wishes.iter().map(|_| Reply::Unknown).collect()),
-                // This store never removes a register, and never changes the acceptors.
+            let (key, responses) = match output {
+                cas::Output::Changed { key, change, before, .. } => (key, change.execute(before.as_ref()).1),
+                // The clients can safely retry, because the register stores its responses.
+                cas::Output::Unknown { key, change } => {
+                    (key, change.operations.iter().map(|_| Reply::Unknown).collect())
+                }
+                // This store never removes a register or changes the set of acceptors.
                 cas::Output::Collected(_)
                 | cas::Output::Kept(_)
                 | cas::Output::Members(_)
@@ -113,10 +127,11 @@ impl Registers {
                     continue;
                 }
             };
-            for ((token, _), reply) in self.waiting.end(&Some(key.clone())).into_iter().zip(replies) {
+
+            for ((token, _), reply) in self.pending.finish_batch(&Some(key.clone())).into_iter().zip(responses) {
                 out.emit(Output::Answer { token, reply });
             }
-            self.change(key, out);
+            self.start_change(key, out);
         }
     }
 }
@@ -130,13 +145,14 @@ impl Process for Registers {
 
     fn step(&mut self, event: EventOf<Self>, out: &mut EffectsOf<Self>) {
         match event {
-            Event::Request(Request::Client { token, ask }) => {
-                let reply = self.ask(token, ask, out).err().flatten();
+            Event::Request(Request::Client { token, ask: request }) => {
+                let reply = self.on_client_request(token, request, out).err().flatten();
                 out.outputs.extend(reply.map(|reply| Output::Answer { token, reply }));
             }
             Event::Request(Request::Campaign | Request::Transfer(_) | Request::Snapshot) => {} // no leader, no log
-            Event::Start => self.drive(Event::Start, out),
+            Event::Start => self.step_replica(Event::Start, out),
             Event::Receive { from, message } => {
+                // Only these messages can change this node's vote.
                 let key = match &message {
                     Message::Accept { key, .. } | Message::AcceptEmpty { key, .. } | Message::Forget { key, .. } => {
                         Some(key.clone())
@@ -147,15 +163,15 @@ impl Process for Registers {
                     | Message::Refused { .. }
                     | Message::Settled { .. } => None,
                 };
-                self.counting(key, |node| node.drive(Event::Receive { from, message }, out));
+                self.track_totals(key, |node| node.step_replica(Event::Receive { from, message }, out));
             }
-            Event::Timeout(timer) => self.drive(Event::Timeout(timer), out),
+            Event::Timeout(timer) => self.step_replica(Event::Timeout(timer), out),
         }
     }
 
     fn replay(&mut self, record: Self::Record) {
         let key = if let Record::Of(key, _) | Record::Removed(key) = &record { Some(key.clone()) } else { None };
-        self.counting(key, |node| node.replica.replay(record));
+        self.track_totals(key, |node| node.replica.replay(record));
     }
 
     fn checkpoint(&self) -> Vec<Self::Record> {

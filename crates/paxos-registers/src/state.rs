@@ -1,4 +1,4 @@
-//! The content of a register, and the change function of CASPaxos that executes client operations on it.
+//! The contents of a register, and the CASPaxos change function that applies client operations to them.
 
 use alloc::vec::Vec;
 use core::fmt;
@@ -7,44 +7,44 @@ use paxos_cas::Change;
 use paxos_kv::{Command, Failure, Found, Next, Operation, Outcome, Query, Reply, SessionId};
 use paxos_messages::Bytes;
 
-use crate::once::{Answers, Room};
+use crate::deduplication::{Answers, Capacity};
 
-/// The key of a register.
+/// Identifies a register.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum Key {
-    /// The register that counts the sessions, so that they have an order.
+    /// The register that counts sessions, so that they are numbered in the order in which they are opened.
     Sessions,
-    /// The register of this key of the store.
+    /// The register that holds this key of the store.
     Of(Bytes),
 }
 
-/// The value of a register.
+/// The state that a register holds.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct State {
-    /// The number of sessions that were opened. Only used in the register that counts them.
+    /// The number of sessions opened so far. Only the [`Key::Sessions`] register uses this field.
     pub opened: u64,
-    /// The value of the key, if there is one. When a key is deleted, its answers stay: without them, a late copy of a
-    /// request would be executed again.
+    /// The key's value, or `None` if it has none. Deleting a key keeps its stored responses, because a delayed
+    /// duplicate of a request would otherwise be executed again.
     pub value: Option<Bytes>,
-    /// The answers to the clients' writes.
+    /// The stored responses to clients' writes, for deduplication.
     pub answers: Answers,
 }
 
-/// An operation of a client on one register.
+/// A client's operation on a single register.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Wish {
-    /// Read the value.
+    /// Reads the register's value.
     Read,
-    /// Execute this command.
+    /// Executes this command.
     Execute(Command),
-    /// Read a range. A register cannot do this.
+    /// Reads a range of keys. Only the Egalitarian Paxos store supports this.
     Range(Query),
 }
 
 impl Wish {
-    /// The size of the values in this operation. The rest of the operation is not counted, because it is small.
+    /// The size of the values in this operation, in bytes. The rest of the operation is small and isn't counted.
     pub(crate) fn bytes(&self) -> usize {
         let Self::Execute(Command::Do { operation, .. }) = self else { return 0 };
         match operation {
@@ -55,31 +55,34 @@ impl Wish {
     }
 }
 
-/// All operations that wait for a register at one node, as one change. They never leave the node, because the acceptors
-/// vote for the result.
+/// A batch of operations that a node applies to one register as a single change. The operations never leave the node,
+/// because acceptors vote on the resulting state.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Wishes {
-    pub(crate) wishes: Vec<Wish>,
-    /// The maximum number of answers that a register keeps after a change by this node.
-    pub(crate) room: usize,
+    pub(crate) operations: Vec<Wish>,
+    /// The maximum number of responses that the register keeps after this change.
+    pub(crate) max_responses: usize,
 }
 
 impl Wishes {
-    /// Returns the new content of the register, and the answer to each client. The same operations and the same
-    /// `before` always give the same result. The proposer can call this function several times for one change, and uses
-    /// only one of the results.
-    pub(crate) fn run(&self, before: Option<&State>) -> (Option<State>, Vec<Reply>) {
+    /// Applies the operations to `before`, and returns the register's new state and the response to each operation.
+    ///
+    /// The result depends only on the operations and on `before`. The proposer may call this function several times for
+    /// one change and use only one of the results.
+    pub(crate) fn execute(&self, before: Option<&State>) -> (Option<State>, Vec<Reply>) {
         let mut state = before.cloned().unwrap_or_default();
-        let mut room = state.answers.room(self.room);
-        let answer = |wish: &Wish| match wish {
+        let mut capacity = state.answers.capacity(self.max_responses);
+
+        let respond = |operation: &Wish| match operation {
             Wish::Read => Reply::Found(Found::Value(state.value.clone())),
-            Wish::Execute(command) => Reply::Done(state.execute(&command.borrowed(), &mut room)),
+            Wish::Execute(command) => Reply::Done(state.execute(&command.borrowed(), &mut capacity)),
             Wish::Range(_) => Reply::Failed(Failure::NoRanges),
         };
-        let replies = self.wishes.iter().map(answer).collect();
-        // A read of a key that was never written must not create its register.
+        let responses = self.operations.iter().map(respond).collect();
+
+        // Reading a key that was never written must not create its register.
         let is_absent = before.is_none() && state == State::default();
-        ((!is_absent).then_some(state), replies)
+        ((!is_absent).then_some(state), responses)
     }
 }
 
@@ -87,12 +90,12 @@ impl Change for Wishes {
     type State = State;
 
     fn apply(&self, state: Option<&State>) -> Option<State> {
-        self.run(state).0
+        self.execute(state).0
     }
 }
 
 impl State {
-    /// What this register adds to the keys and to the bytes in the status.
+    /// This register's contribution to the status: the number of keys (0 or 1) and the number of bytes.
     pub(crate) fn counts(&self, key: &Key) -> [u64; 2] {
         match (key, &self.value) {
             (Key::Of(key), Some(value)) => [1, (key.len() + value.len()) as u64],
@@ -100,7 +103,8 @@ impl State {
         }
     }
 
-    pub(crate) fn execute(&mut self, command: &Command<&[u8]>, room: &mut Room) -> Outcome {
+    /// Executes a command on this register, deduplicating it if it is a write.
+    pub(crate) fn execute(&mut self, command: &Command<&[u8]>, capacity: &mut Capacity) -> Outcome {
         let (session, sequence, acknowledged, operation) = match command {
             Command::Do { session, sequence, acknowledged, operation } => (session, sequence, acknowledged, operation),
             Command::Open { .. } => {
@@ -108,20 +112,22 @@ impl State {
                 return Outcome::Opened(SessionId(self.opened));
             }
         };
+
         let Self { value, answers, .. } = self;
         let mut run = || {
             let (outcome, next) = operation.on(value.as_ref());
             match next {
                 Next::Same => {}
-                Next::Value(new) => *value = Some(new),
+                Next::Value(new_value) => *value = Some(new_value),
                 Next::Nothing => *value = None,
             }
             outcome
         };
+
         if let Operation::Read(_) = operation {
             return run();
         }
-        answers.once(room, (*session, *sequence, *acknowledged), run)
+        answers.execute_once(capacity, (*session, *sequence, *acknowledged), run)
     }
 }
 
@@ -134,12 +140,12 @@ impl fmt::Display for Key {
     }
 }
 
-/// Shows the value, or the number of sessions.
+/// Shows the key's value, or the session count for the sessions register.
 impl fmt::Display for State {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &self.value {
             Some(value) => value.fmt(f),
-            None if 0 < self.opened => self.opened.fmt(f),
+            None if self.opened > 0 => self.opened.fmt(f),
             None => f.write_str("deleted"),
         }
     }

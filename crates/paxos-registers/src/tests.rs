@@ -1,4 +1,5 @@
-//! Tests of the answers to clients, and of their cost. `paxos-models` simulates the store with all kinds of faults.
+//! Tests the CASPaxos store's responses to clients and the number of messages that it sends. `paxos-models` covers
+//! faults, by simulating the store.
 
 use alloc::vec::Vec;
 
@@ -13,30 +14,33 @@ use paxos_sim::{Choice, Disk, Happening, Loopback, Setting, World};
 
 use crate::{Key, Registers};
 
-const ONE: NodeId = NodeId(1);
-const TWO: NodeId = NodeId(2);
+const N1: NodeId = NodeId(1);
+const N2: NodeId = NodeId(2);
 
-fn world() -> World<Registers> {
+fn three_nodes() -> World<Registers> {
     let quorums = Quorums::majority(NodeSet::first(3)).unwrap();
     let setting = Setting { quorums, disk: Disk::AtOnce, loopback: Loopback::AtOnce };
     World::new(setting, |id| Registers::new(id, quorums))
 }
 
-/// Sends all of these requests to a node at once. Returns the answers in order, and the number of messages between
-/// nodes.
-fn ask(world: &mut World<Registers>, id: NodeId, asks: Vec<Ask>) -> (Vec<Reply>, usize) {
-    let (mut replies, mut messages) = (Vec::new(), 0);
-    let mut watch = |happening: Happening<'_, Registers>| match happening {
-        Happening::Told(_, Output::Answer { token, reply }) => replies.push((*token, reply.clone())),
-        Happening::Sent(packet) if packet.from != packet.to => messages += 1,
+/// Sends all requests to node `id` at once, then delivers all messages. Returns the responses in request order, and the
+/// number of messages sent between nodes.
+fn send_requests(world: &mut World<Registers>, id: NodeId, requests: Vec<Ask>) -> (Vec<Reply>, usize) {
+    let mut responses = Vec::new();
+    let mut message_count = 0;
+    let mut observer = |happening: Happening<'_, Registers>| match happening {
+        Happening::Told(_, Output::Answer { token, reply }) => responses.push((*token, reply.clone())),
+        Happening::Sent(packet) if packet.from != packet.to => message_count += 1,
         _ => {}
     };
-    for (token, ask) in (0..).zip(asks) {
-        world.apply(&Choice::Request(id, Request::client(token, ask)), &mut watch);
+
+    for (token, request) in (0..).zip(requests) {
+        world.apply(&Choice::Request(id, Request::client(token, request)), &mut observer);
     }
-    world.stabilize(&mut watch);
-    replies.sort_by_key(|(token, _)| *token);
-    (replies.into_iter().map(|(_, reply)| reply).collect(), messages)
+    world.stabilize(&mut observer);
+
+    responses.sort_by_key(|(token, _)| *token);
+    (responses.into_iter().map(|(_, reply)| reply).collect(), message_count)
 }
 
 fn key() -> Bytes {
@@ -48,7 +52,7 @@ fn append(session: u64, sequence: u64) -> Ask {
     Ask::Execute(Command::Do { session: SessionId(session), sequence, acknowledged: 0, operation })
 }
 
-/// A request that writes `value`. Each `number` has its own key.
+/// A request that writes `value` to a key derived from `number`.
 fn put(number: u64, value: &Bytes) -> Ask {
     let operation = Operation::Put { key: number.to_be_bytes()[..].into(), value: value.clone() };
     Ask::Execute(Command::Do { session: SessionId(1), sequence: number, acknowledged: 0, operation })
@@ -58,76 +62,93 @@ fn appended(length: u64) -> Reply {
     Reply::Done(Outcome::Wrote(Written::Appended { length }))
 }
 
-/// While the first change is in progress, all other operations must wait, and must then form one second change.
+/// The first operation starts a change. The others must wait for it and then go out together as a second change.
 #[test]
-fn all_waiting_operations_are_one_change() {
-    let mut world = world();
-    let (replies, messages) = ask(&mut world, ONE, (0..100).map(|sequence| append(1, sequence)).collect());
-    assert_eq!(replies, (1..=100).map(appended).collect::<Vec<_>>());
-    assert_eq!(messages, 8 + 4, "the first change, and the next one at the same node");
+fn queued_operations_are_batched_into_one_change() {
+    let mut world = three_nodes();
+    let (responses, message_count) =
+        send_requests(&mut world, N1, (0..100).map(|sequence| append(1, sequence)).collect());
+    assert_eq!(responses, (1..=100).map(appended).collect::<Vec<_>>());
+    assert_eq!(message_count, 8 + 4, "the first change, and the next one at the same node");
 }
 
 #[test]
-fn a_node_refuses_impossible_operations_at_once() {
-    let mut world = world();
+fn unsupported_and_invalid_operations_are_rejected_immediately() {
+    let mut world = three_nodes();
     let range = || Query::Range { start: key(), end: None, limit: 1 };
     let operation = Operation::Read(range());
-    let through = Ask::Execute(Command::Do { session: SessionId(1), sequence: 0, acknowledged: 0, operation });
-    let long = Ask::Read(Query::Get { key: [0; MAX_KEY + 1][..].into() });
-    let (replies, messages) = ask(&mut world, ONE, [Ask::Read(range()), Ask::ReadStale(range()), through, long].into());
-    let refused = [Failure::NoRanges, Failure::NoRanges, Failure::NoRanges, Failure::KeyTooLong].map(Reply::Failed);
-    assert_eq!((replies, messages), (refused.into(), 0));
+    let range_as_command = Ask::Execute(Command::Do { session: SessionId(1), sequence: 0, acknowledged: 0, operation });
+    let oversized_key = Ask::Read(Query::Get { key: [0; MAX_KEY + 1][..].into() });
+
+    let (responses, message_count) = send_requests(
+        &mut world,
+        N1,
+        [Ask::Read(range()), Ask::ReadStale(range()), range_as_command, oversized_key].into(),
+    );
+
+    let expected = [Failure::NoRanges, Failure::NoRanges, Failure::NoRanges, Failure::KeyTooLong].map(Reply::Failed);
+    assert_eq!((responses, message_count), (expected.into(), 0));
 }
 
 #[test]
-fn the_status_counts_the_votes_of_a_node() {
-    let mut world = world();
-    ask(&mut world, ONE, [Ask::Execute(Command::Open { nonce: 7 }), append(1, 0)].into());
-    ask(&mut world, ONE, [Ask::Read(Query::Get { key: b"absent"[..].into() })].into());
-    let status = world.process(TWO).status();
+fn the_status_reflects_what_the_node_has_voted_for() {
+    let mut world = three_nodes();
+    send_requests(&mut world, N1, [Ask::Execute(Command::Open { nonce: 7 }), append(1, 0)].into());
+    send_requests(&mut world, N1, [Ask::Read(Query::Get { key: b"absent"[..].into() })].into());
+
+    let status = world.process(N2).status();
     assert_eq!((status.keys, status.bytes, status.sessions, status.under_way), (1, 2, 1, 0));
     assert_eq!((status.leader, status.leads), (None, false));
-    assert_eq!(world.process(TWO).replica().acceptors().keys().filter(|key| **key != Key::Sessions).count(), 2);
+    assert_eq!(world.process(N2).replica().acceptors().keys().filter(|key| **key != Key::Sessions).count(), 2);
 }
 
-/// A node that cannot reach the others must refuse new requests when a limit is reached. Its clients repeat their
-/// requests again and again, and it must not store all of them. The limits must hold for many operations on one key,
-/// for operations on many keys, and for long values.
+/// The clients of a node that can't reach its peers keep retrying, so the node must reject new requests at some point
+/// instead of queuing them all. The limits must hold for many operations on one key, for operations on many keys, and
+/// for large values.
 #[test]
-fn a_node_without_a_quorum_refuses_clients_at_a_limit() {
-    let same = |_: u64| append(1, 0);
-    let others = |number: u64| Ask::Read(Query::Get { key: number.to_be_bytes()[..].into() });
-    let long: Bytes = [0; MAX_VALUE][..].into();
-    let values = |number: u64| put(number, &long);
-    let most_values = (Options::default().queue_bytes / MAX_VALUE) as u64;
-    let cases: [(&dyn Fn(u64) -> Ask, u64); 3] = [(&same, 16_384), (&others, 16_384), (&values, most_values)];
-    for (ask, room) in cases {
+fn a_node_without_a_quorum_rejects_requests_when_its_queue_is_full() {
+    let same_key = |_: u64| append(1, 0);
+    let distinct_keys = |number: u64| Ask::Read(Query::Get { key: number.to_be_bytes()[..].into() });
+    let large_value: Bytes = [0; MAX_VALUE][..].into();
+    let large_puts = |number: u64| put(number, &large_value);
+    let max_large_puts = (Options::default().queue_bytes / MAX_VALUE) as u64;
+    let cases: [(&dyn Fn(u64) -> Ask, u64); 3] =
+        [(&same_key, 16_384), (&distinct_keys, 16_384), (&large_puts, max_large_puts)];
+
+    for (make_request, limit) in cases {
         let quorums = Quorums::majority(NodeSet::first(3)).unwrap();
-        let (mut node, mut out) = (Registers::new(ONE, quorums), Effects::new());
-        for token in 0..room {
-            node.step(Event::Request(Request::client(token, ask(token))), &mut out);
+        let mut node = Registers::new(N1, quorums);
+        let mut out = Effects::new();
+
+        for token in 0..limit {
+            node.step(Event::Request(Request::client(token, make_request(token))), &mut out);
         }
         assert_eq!(out.outputs, []);
-        node.step(Event::Request(Request::client(room, ask(room))), &mut out);
-        assert_eq!(out.outputs, [Output::Answer { token: room, reply: Reply::Busy }]);
+
+        node.step(Event::Request(Request::client(limit, make_request(limit))), &mut out);
+        assert_eq!(out.outputs, [Output::Answer { token: limit, reply: Reply::Busy }]);
     }
 }
 
-/// An answered request must make room for others, even if its outcome is unknown.
+/// A request must free its queue capacity when it gets a response, even if the response is that its outcome is unknown.
 #[test]
-fn an_answered_request_makes_room() {
-    let long: Bytes = [0; MAX_VALUE][..].into();
-    let more = 2 * (Options::default().queue_bytes / MAX_VALUE) as u64;
-    let mut world = world();
-    let is_put = [Reply::Done(Outcome::Wrote(Written::Put { existed: false }))];
-    for number in 0..more {
-        assert_eq!(ask(&mut world, ONE, [put(number, &long)].into()).0, is_put);
+fn responding_to_a_request_frees_queue_capacity() {
+    let large_value: Bytes = [0; MAX_VALUE][..].into();
+    let twice_the_limit = 2 * (Options::default().queue_bytes / MAX_VALUE) as u64;
+
+    let mut world = three_nodes();
+    let expected = [Reply::Done(Outcome::Wrote(Written::Put { existed: false }))];
+    for number in 0..twice_the_limit {
+        assert_eq!(send_requests(&mut world, N1, [put(number, &large_value)].into()).0, expected);
     }
-    let no_acceptor = NodeId(4);
+
+    // This node isn't an acceptor, so each of its changes ends immediately with an unknown outcome.
+    let non_acceptor = NodeId(4);
     let quorums = Quorums::majority(NodeSet::first(3)).unwrap();
-    let (mut node, mut out) = (Registers::new(no_acceptor, quorums), Effects::new());
-    for token in 0..more {
-        node.step(Event::Request(Request::client(token, put(token, &long))), &mut out);
+    let mut node = Registers::new(non_acceptor, quorums);
+    let mut out = Effects::new();
+    for token in 0..twice_the_limit {
+        node.step(Event::Request(Request::client(token, put(token, &large_value))), &mut out);
         assert_eq!(out.outputs.pop(), Some(Output::Answer { token, reply: Reply::Unknown }));
     }
 }

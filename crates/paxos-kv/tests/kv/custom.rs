@@ -1,4 +1,4 @@
-//! Tests of a service with a state machine of one's own.
+//! Tests the service with user-defined state machines in place of the key-value store.
 
 use std::{
     collections::BTreeMap,
@@ -21,7 +21,8 @@ use crate::{
     scripted::{BALLOT, TestNode},
 };
 
-/// Adds numbers to accounts.
+/// Account balances, where each command deposits an amount. Deposits to the accounts `long` and `large` return an
+/// oversized response and a 200 KB response respectively.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub(crate) struct Accounts(BTreeMap<String, u64>);
 
@@ -51,65 +52,71 @@ fn encoded(value: &impl Serialize) -> Bytes {
     bytes.into()
 }
 
-fn add(name: &str, amount: u64) -> Operation {
+fn deposit(name: &str, amount: u64) -> Operation {
     Custom::<Accounts>::operation(&(name.into(), amount)).unwrap()
 }
 
-fn balance(name: &str) -> Query {
+fn balance_query(name: &str) -> Query {
     Custom::<Accounts>::query(&name.into()).unwrap()
 }
 
-fn found(balance: u64) -> Found {
+fn found_balance(balance: u64) -> Found {
     Found::Value(Some(encoded(&vec![balance])))
 }
 
 #[test]
-fn each_command_is_applied_once_also_after_a_snapshot() {
+fn retried_commands_are_deduplicated_before_and_after_a_snapshot() {
     let mut machine = Machine::with(Custom::<Accounts>::default());
-    let commands = [Command::Open { nonce: 1 }, command(0, add("ann", 3)), command(1, add("ann", 4))];
-    let first = apply(&mut machine, &commands);
-    assert_eq!(first[1..], [Outcome::Found(found(3)), Outcome::Found(found(7))]);
+    let commands = [Command::Open { nonce: 1 }, command(0, deposit("ann", 3)), command(1, deposit("ann", 4))];
+    let outcomes = apply(&mut machine, &commands);
+    assert_eq!(outcomes[1..], [Outcome::Found(found_balance(3)), Outcome::Found(found_balance(7))]);
 
     let mut restored = Machine::of_snapshot(&machine.snapshot()).unwrap();
     assert_eq!((&restored, restored.digest()), (&machine, machine.digest()));
     for machine in [&mut machine, &mut restored] {
-        assert_eq!(apply(machine, &commands[1..]), first[1..], "the answers of the first time");
-        assert_eq!(machine.read(&balance("ann")), Ok(found(7)));
+        assert_eq!(apply(machine, &commands[1..]), outcomes[1..], "the answers of the first time");
+        assert_eq!(machine.read(&balance_query("ann")), Ok(found_balance(7)));
     }
     assert_eq!(machine.applied(), Slot(2));
 }
 
 #[test]
-fn an_answer_that_is_too_long_is_missing_and_the_command_is_applied() {
+fn an_oversized_response_is_dropped_but_its_command_is_applied() {
     let mut machine = Machine::with(Custom::<Accounts>::default());
-    let outcomes = apply(&mut machine, &[Command::Open { nonce: 1 }, command(0, add("long", 3))]);
+    let outcomes = apply(&mut machine, &[Command::Open { nonce: 1 }, command(0, deposit("long", 3))]);
+
     assert_eq!(outcomes[1], Outcome::Found(Found::Value(None)));
     assert_eq!(machine.state().machine().0["long"], 3);
     assert_eq!(Machine::of_snapshot(&machine.snapshot()), Ok(machine));
 }
 
-/// The answers of a client that acknowledges none need memory on every node. A refused command stays refused.
+/// If a client never acknowledges its responses, they take up memory on every node, so the session eventually rejects
+/// new commands. Retrying a rejected command returns the same rejection.
 #[test]
-fn the_stored_answers_of_a_session_are_limited() {
+fn a_session_limits_the_size_of_its_stored_responses() {
     let mut machine = Machine::with(Custom::<Accounts>::default());
-    let large: Vec<_> = (0..10).map(|number| command(number, add("large", 1))).collect();
+    let large_commands: Vec<_> = (0..10).map(|number| command(number, deposit("large", 1))).collect();
     apply(&mut machine, &[Command::Open { nonce: 1 }]);
-    let outcomes = apply(&mut machine, &large);
-    let refused = Outcome::Failed(Failure::TooManyUnderWay);
-    assert_eq!(outcomes.iter().position(|outcome| *outcome == refused), Some(6), "after 6 answers of 200 KB");
+
+    let outcomes = apply(&mut machine, &large_commands);
+    let rejection = Outcome::Failed(Failure::TooManyUnderWay);
+    assert_eq!(outcomes.iter().position(|outcome| *outcome == rejection), Some(6), "after 6 answers of 200 KB");
+
     let mut restored = Machine::of_snapshot(&machine.snapshot()).unwrap();
     assert_eq!(restored, machine);
-    assert_eq!(apply(&mut restored, &large), outcomes);
-    let next =
-        |acknowledged| Command::Do { session: SessionId(1), sequence: 10, acknowledged, operation: add("ann", 5) };
-    assert_eq!(apply(&mut restored, &[next(10)]), [Outcome::Found(found(5))]);
+    assert_eq!(apply(&mut restored, &large_commands), outcomes);
+
+    // Acknowledging the responses frees the space.
+    let next_command =
+        |acknowledged| Command::Do { session: SessionId(1), sequence: 10, acknowledged, operation: deposit("ann", 5) };
+    assert_eq!(apply(&mut restored, &[next_command(10)]), [Outcome::Found(found_balance(5))]);
 }
 
-/// The same state machine with a mistake: its answers have a wrong number.
+/// Behaves like [`Accounts`], but has a bug that makes it return incorrect responses.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-struct Wrong(Accounts);
+struct BuggyAccounts(Accounts);
 
-impl StateMachine for Wrong {
+impl StateMachine for BuggyAccounts {
     const NAME: &'static str = Accounts::NAME;
     type Command = (String, u64);
     type Query = String;
@@ -125,38 +132,42 @@ impl StateMachine for Wrong {
     }
 }
 
-/// Another answer to the same command shows in the digest, which nodes compare.
+/// Nodes compare their digests, so a node that responds differently to the same command must end up with a different
+/// digest.
 #[test]
-fn the_digest_covers_the_answers() {
-    fn digest<M: StateMachine>() -> u64 {
+fn the_digest_covers_the_responses() {
+    fn digest_after_deposit<M: StateMachine>() -> u64 {
         let mut machine = Machine::with(Custom::<M>::default());
-        apply(&mut machine, &[Command::Open { nonce: 1 }, command(0, add("ann", 3))]);
+        apply(&mut machine, &[Command::Open { nonce: 1 }, command(0, deposit("ann", 3))]);
         machine.digest()
     }
-    assert_ne!(digest::<Accounts>(), digest::<Wrong>());
+
+    assert_ne!(digest_after_deposit::<Accounts>(), digest_after_deposit::<BuggyAccounts>());
 }
 
 #[test]
-fn a_leader_refuses_what_the_state_machine_cannot_read() {
-    let wrong = Operation::Custom { command: encoded(&"no amount") };
-    let of_another = Operation::Custom { command: encoded(&(0_u64, "ann", 1_u64)) };
-    for operation in [wrong, of_another, put("k", "v")] {
+fn a_leader_rejects_commands_that_the_state_machine_cannot_decode() {
+    let malformed = Operation::Custom { command: encoded(&"no amount") };
+    let for_another_machine = Operation::Custom { command: encoded(&(0_u64, "ann", 1_u64)) };
+    for operation in [malformed, for_another_machine, put("k", "v")] {
         assert_eq!(Custom::<Accounts>::check(&operation.borrowed()), Err(Failure::Unreadable));
     }
-    assert_eq!(Custom::<Accounts>::check(&add("ann", 1).borrowed()), Ok(()));
-    assert_eq!(Custom::<Accounts>::check(&Operation::Read(balance("ann")).borrowed()), Ok(()));
+
+    assert_eq!(Custom::<Accounts>::check(&deposit("ann", 1).borrowed()), Ok(()));
+    assert_eq!(Custom::<Accounts>::check(&Operation::Read(balance_query("ann")).borrowed()), Ok(()));
 }
 
-/// This node has an older program than the leader. If it ignored the command, its state would be wrong from then on.
+/// This node runs an older program than the leader. If it skipped the command, its state would be incorrect from then
+/// on.
 #[test]
 #[should_panic(expected = "Start this node with the newest program")]
-fn a_node_stops_if_it_cannot_read_a_chosen_command() {
+fn a_node_stops_if_it_cannot_decode_a_chosen_command() {
     let mut machine = Machine::with(Custom::<Accounts>::default());
-    let newer = Operation::Custom { command: encoded(&"no amount") };
-    apply(&mut machine, &[Command::Open { nonce: 1 }, command(0, newer)]);
+    let unknown_operation = Operation::Custom { command: encoded(&"no amount") };
+    apply(&mut machine, &[Command::Open { nonce: 1 }, command(0, unknown_operation)]);
 }
 
-/// Text for each number. It is saved in parts.
+/// A map from numbers to strings, which is saved in parts of 100 entries.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 struct Texts(Map<u64, String>);
 
@@ -166,12 +177,12 @@ impl StateMachine for Texts {
     type Query = u64;
     type Answer = Option<String>;
 
-    fn apply(&mut self, (number, text): (u64, String)) -> Option<String> {
-        self.0.insert(number, text)
+    fn apply(&mut self, (key, text): (u64, String)) -> Option<String> {
+        self.0.insert(key, text)
     }
 
-    fn read(&self, number: u64) -> Option<String> {
-        self.0.get(&number).cloned()
+    fn read(&self, key: u64) -> Option<String> {
+        self.0.get(&key).cloned()
     }
 
     fn part(&self, after: Option<&Self>) -> Option<Self> {
@@ -183,42 +194,48 @@ impl StateMachine for Texts {
     }
 }
 
-/// A command without a session, which is executed as often as it is in the log.
-fn without_session(operation: Operation) -> Entry<Batch> {
+/// Wraps `operation` in a log entry that has no session, so that it is executed every time it appears in the log.
+fn sessionless_entry(operation: Operation) -> Entry<Batch> {
     let command = Command::Do { session: SessionId::NONE, sequence: 0, acknowledged: 0, operation };
     Entry::Command(Batch::of(&[command]))
 }
 
-/// Sets the text of the next slot.
-fn set_text(node: &mut TestNode<Custom<Texts>>, length: usize) {
-    let text = (node.service.machine().applied().0, "t".repeat(length));
-    node.choose(without_session(Custom::<Texts>::operation(&text).unwrap()));
+/// Applies a command that inserts a string of `length` bytes, using the command's slot number as the key.
+fn insert_text(node: &mut TestNode<Custom<Texts>>, length: usize) {
+    let command = (node.service.machine().applied().0, "t".repeat(length));
+    node.choose(sessionless_entry(Custom::<Texts>::operation(&command).unwrap()));
 }
 
 #[test]
 fn a_large_state_is_saved_in_parts_while_commands_are_applied() {
-    let mut node = TestNode::<Custom<Texts>>::of(Options::default());
-    (0..1_000).for_each(|_| set_text(&mut node, 3_000));
-    let before = node.service.machine().clone();
+    let mut node = TestNode::<Custom<Texts>>::with_state(Options::default());
+    for _ in 0..1_000 {
+        insert_text(&mut node, 3_000);
+    }
+    let original = node.service.machine().clone();
+
+    // Keep applying commands until the snapshot is complete.
     node.step(Event::Request(paxos_kv::Request::Snapshot));
     let mut steps = 0;
     let (upto, state) = loop {
-        set_text(&mut node, 10);
+        insert_text(&mut node, 10);
         steps += 1;
-        if let Some(Request::Compact { upto, state }) = node.asked().pop() {
+        if let Some(Request::Compact { upto, state }) = node.take_replica_requests().pop() {
             break (upto, state);
         }
     };
-    assert!(3 < steps, "3 MB in {steps} steps");
+    assert!(steps > 3, "3 MB in {steps} steps");
     assert_eq!(upto, Slot(1_001), "the first command after the request is in the snapshot");
+
     let mut restored = Machine::<Custom<Texts>>::of_snapshot(&state).unwrap();
     assert_eq!(restored.snapshot(), state, "every node writes the same bytes");
     assert_eq!(restored.state().machine().0.len(), 1_001);
-    restored.clone_from(&before);
-    assert_eq!(Machine::of_snapshot(&restored.snapshot()), Ok(before));
+
+    restored.clone_from(&original);
+    assert_eq!(Machine::of_snapshot(&restored.snapshot()), Ok(original));
 }
 
-/// The parts of this state do not contain its total.
+/// A buggy state machine whose snapshot parts omit `total`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 struct Forgetful {
     numbers: Map<u64, ()>,
@@ -250,29 +267,35 @@ impl StateMachine for Forgetful {
 
 #[test]
 #[should_panic(expected = "Forgetful is different after being saved and restored")]
-fn a_node_stops_before_it_saves_incomplete_parts() {
+fn a_node_stops_rather_than_save_an_incomplete_snapshot() {
     let mut machine = Machine::with(Custom::<Forgetful>::default());
-    let add = |number| without_session(Custom::<Forgetful>::operation(&number).unwrap());
-    (1..=3).for_each(|number| machine.apply(machine.applied(), &add(number), |_| {}));
+    let add_entry = |number| sessionless_entry(Custom::<Forgetful>::operation(&number).unwrap());
+    for number in 1..=3 {
+        machine.apply(machine.applied(), &add_entry(number), |_| {});
+    }
+
     let _ = machine.snapshot();
 }
 
-/// Repeats a number as a command, and lets queries wait for the next command.
+/// A node part that proposes a command when the leadership changes and another when its timer fires. It holds the
+/// tokens of queries and responds to them after the next command is applied.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
-struct Waiting(Vec<u64>);
+struct DeferredQueries(Vec<u64>);
 
-impl NodePart<Texts> for Waiting {
+impl NodePart<Texts> for DeferredQueries {
     fn leads(&mut self, _: Option<Ballot>, _: &Texts, out: &mut PartEffects<'_, Texts>) {
         out.propose(&(7, "seven".into()));
         out.wake_after(Duration::from_secs(1));
     }
 
-    fn timeout(&mut self, length: Duration, _: &Texts, out: &mut PartEffects<'_, Texts>) {
-        out.propose(&(length.as_secs(), "a second".into()));
+    fn timeout(&mut self, delay: Duration, _: &Texts, out: &mut PartEffects<'_, Texts>) {
+        out.propose(&(delay.as_secs(), "a second".into()));
     }
 
     fn applied(&mut self, _: &Option<String>, texts: &Texts, out: &mut PartEffects<'_, Texts>) {
-        self.0.drain(..).for_each(|token| out.answer(token, &texts.read(7)));
+        for token in self.0.drain(..) {
+            out.answer(token, &texts.read(7));
+        }
     }
 
     fn asked(&mut self, token: u64, _: u64, _: bool, _: &Texts, _: &mut PartEffects<'_, Texts>) {
@@ -281,54 +304,63 @@ impl NodePart<Texts> for Waiting {
 }
 
 #[test]
-fn a_part_proposes_commands_if_its_node_leads_and_answers_later() {
-    let mut node = TestNode::<Custom<Texts, Waiting>>::of(Options::default());
-    let second = Timer::Own(Duration::from_secs(1));
-    node.step(Event::Timeout(second));
-    node.ask(1, Ask::ReadStale(Custom::<Texts>::query(&7).unwrap()));
-    assert_eq!((node.proposed(), node.answers()), (vec![], vec![]), "a follower proposes nothing");
+fn a_node_part_proposes_only_on_the_leader_and_can_defer_responses() {
+    let mut node = TestNode::<Custom<Texts, DeferredQueries>>::with_state(Options::default());
+    let one_second_timer = Timer::Own(Duration::from_secs(1));
+    node.step(Event::Timeout(one_second_timer));
+    node.client_request(1, Ask::ReadStale(Custom::<Texts>::query(&7).unwrap()));
+    assert_eq!((node.take_proposals(), node.take_responses()), (vec![], vec![]), "a follower proposes nothing");
 
     node.emit(Output::Leads { ballot: BALLOT });
-    assert_eq!(node.out.timers, [TimerOp::Set(second)]);
-    let [first] = &node.proposed()[..] else { panic!("expected one proposal") };
-    node.choose(Entry::Command(first.clone()));
+    assert_eq!(node.out.timers, [TimerOp::Set(one_second_timer)]);
+    let [proposal] = &node.take_proposals()[..] else { panic!("expected one proposal") };
+    node.choose(Entry::Command(proposal.clone()));
     let seven = Found::Value(Some(encoded(&Some("seven"))));
-    assert_eq!(node.answers(), [(1, Reply::Found(seven))], "only the client that has waited");
-    node.step(Event::Timeout(second));
-    assert_eq!(node.proposed().len(), 1);
+    assert_eq!(node.take_responses(), [(1, Reply::Found(seven))], "only the client that has waited");
+
+    node.step(Event::Timeout(one_second_timer));
+    assert_eq!(node.take_proposals().len(), 1);
+
     node.emit(Output::Follows { leader: None });
-    assert_eq!((node.proposed(), node.answers()), (vec![], vec![]));
+    assert_eq!((node.take_proposals(), node.take_responses()), (vec![], vec![]));
 }
 
-/// Prints for how long a snapshot keeps a node busy: in one piece, and in parts.
+/// Measures how long a snapshot blocks a node, both when it is saved all at once and when it is saved in parts.
 #[test]
 #[ignore = "it measures"]
 fn a_large_snapshot() {
-    for accounts in [1_000_000, 500_000, 250_000_u64] {
+    for account_count in [1_000_000, 500_000, 250_000_u64] {
         let mut machine = Machine::with(Custom::<Accounts>::default());
-        for number in 0..accounts {
-            let entry = without_session(add(&format!("account {number:07}"), number));
+        for number in 0..account_count {
+            let entry = sessionless_entry(deposit(&format!("account {number:07}"), number));
             machine.apply(machine.applied(), &entry, |_| {});
         }
+
         for _ in 0..5 {
             let start = Instant::now();
             let snapshot = machine.snapshot();
             println!("{} MB in one piece: {:?}", snapshot.len() / 1_000_000, start.elapsed());
         }
     }
-    let mut node = TestNode::<Custom<Texts>>::of(Options { compact_after: u64::MAX, ..Options::default() });
-    (0..1_000_000).for_each(|_| set_text(&mut node, 500));
+
+    let mut node = TestNode::<Custom<Texts>>::with_state(Options { compact_after: u64::MAX, ..Options::default() });
+    for _ in 0..1_000_000 {
+        insert_text(&mut node, 500);
+    }
     node.step(Event::Request(paxos_kv::Request::Snapshot));
-    let (mut longest, start) = (Duration::ZERO, Instant::now());
+
+    let mut longest = Duration::ZERO;
+    let start = Instant::now();
     let snapshot = loop {
-        let step = Instant::now();
-        set_text(&mut node, 500);
-        longest = longest.max(step.elapsed());
-        if let Some(Request::Compact { state, .. }) = node.asked().pop() {
+        let step_start = Instant::now();
+        insert_text(&mut node, 500);
+        longest = longest.max(step_start.elapsed());
+        if let Some(Request::Compact { state, .. }) = node.take_replica_requests().pop() {
             break state;
         }
     };
     println!("{} MB in parts: {:?}, the longest step {longest:?}", snapshot.len() / 1_000_000, start.elapsed());
+
     let start = Instant::now();
     assert!(Machine::<Custom<Texts>>::of_snapshot(&snapshot).is_ok());
     println!("restored in {:?}", start.elapsed());

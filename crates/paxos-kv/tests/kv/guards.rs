@@ -1,4 +1,5 @@
-//! Mistakes in a state machine of one's own: snapshots that would not restore it, and queries that panic.
+//! Tests the guards against bugs in a user-defined state machine: snapshots that wouldn't restore the state, and
+//! queries that panic.
 
 use paxos_kv::{
     Ask, Batch, Command, Comparable, Custom, Failure, Machine, Map, NodePart, Operation, Options, Outcome, PartEffects,
@@ -10,25 +11,34 @@ use serde::{Deserialize, Serialize};
 
 use crate::{apply, command, scripted::TestNode};
 
+/// A state machine that can be told to have one of several snapshot bugs.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 struct Rows {
-    mistake: Option<Mistake>,
-    has_parts: bool,
+    bug: Option<Bug>,
+    /// Whether the state is saved in parts instead of all at once.
+    saves_in_parts: bool,
     rows: Map<u32, String>,
-    money: u64,
+    balance: u64,
     #[serde(skip)]
     skipped: bool,
     tagged: Option<Tagged>,
 }
 
+/// The ways in which a snapshot can fail to restore [`Rows`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-enum Mistake {
-    Skip,
-    Tag,
-    PartForgets,
-    JoinReplaces,
-    JoinChanges,
-    PartsBeginAgain,
+enum Bug {
+    /// The state depends on a field that is marked `#[serde(skip)]`.
+    SkippedField,
+    /// The state contains an internally tagged enum, which the snapshot format can't decode.
+    TaggedEnum,
+    /// `part` leaves out the balance.
+    PartOmitsField,
+    /// `join` discards the rows of the earlier parts.
+    JoinReplacesRows,
+    /// `join` clears the last row.
+    JoinAltersRow,
+    /// `part` starts over after the last part instead of returning `None`.
+    EndlessParts,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -39,15 +49,15 @@ enum Tagged {
 
 impl StateMachine for Rows {
     const NAME: &'static str = "rows/1";
-    /// Makes a state of 2 MB with this mistake, with or without parts.
-    type Command = (Option<Mistake>, bool);
+    /// Replaces the state with 2 MB of rows, and sets `bug` and `saves_in_parts`.
+    type Command = (Option<Bug>, bool);
     type Query = u32;
     type Answer = usize;
 
-    fn apply(&mut self, (mistake, has_parts): Self::Command) -> usize {
+    fn apply(&mut self, (bug, saves_in_parts): Self::Command) -> usize {
         let rows = (0..500).map(|row| (row, "x".repeat(4_000))).collect();
-        let tagged = (mistake == Some(Mistake::Tag)).then_some(Tagged::Window { row: 1 });
-        *self = Self { mistake, has_parts, rows, money: 100, skipped: mistake == Some(Mistake::Skip), tagged };
+        let tagged = (bug == Some(Bug::TaggedEnum)).then_some(Tagged::Window { row: 1 });
+        *self = Self { bug, saves_in_parts, rows, balance: 100, skipped: bug == Some(Bug::SkippedField), tagged };
         0
     }
 
@@ -56,89 +66,112 @@ impl StateMachine for Rows {
     }
 
     fn part(&self, after: Option<&Self>) -> Option<Self> {
-        let again = || self.rows.part(None, 50).filter(|_| self.mistake == Some(Mistake::PartsBeginAgain));
-        let rows = self.rows.part(after.map(|after| &after.rows), 50).or_else(again).filter(|_| self.has_parts)?;
-        let money = if self.mistake == Some(Mistake::PartForgets) { 0 } else { self.money };
-        Some(Self { rows, money, ..self.clone() })
+        let start_over = || self.rows.part(None, 50).filter(|_| self.bug == Some(Bug::EndlessParts));
+        let rows =
+            self.rows.part(after.map(|after| &after.rows), 50).or_else(start_over).filter(|_| self.saves_in_parts)?;
+        let balance = if self.bug == Some(Bug::PartOmitsField) { 0 } else { self.balance };
+        Some(Self { rows, balance, ..self.clone() })
     }
 
     fn join(&mut self, mut part: Self) {
-        match self.mistake {
-            Some(Mistake::JoinReplaces) => self.rows = Map::new(),
-            Some(Mistake::JoinChanges) => part.rows.get_mut(&499).into_iter().for_each(String::clear),
+        match self.bug {
+            Some(Bug::JoinReplacesRows) => self.rows = Map::new(),
+            Some(Bug::JoinAltersRow) => {
+                if let Some(last_row) = part.rows.get_mut(&499) {
+                    last_row.clear();
+                }
+            }
             _ => {}
         }
         self.rows.append(part.rows);
     }
 }
 
-fn fill(mistake: Option<Mistake>, has_parts: bool) -> Entry<Batch> {
-    let operation = Custom::<Rows>::operation(&(mistake, has_parts)).unwrap();
+/// A log entry with the command that fills the state.
+fn fill_entry(bug: Option<Bug>, saves_in_parts: bool) -> Entry<Batch> {
+    let operation = Custom::<Rows>::operation(&(bug, saves_in_parts)).unwrap();
     Entry::Command(Batch::of(&[Command::Do { session: SessionId::NONE, sequence: 0, acknowledged: 0, operation }]))
 }
 
-/// Answers even rows at once, and lets odd ones wait for the next command.
+/// A node part that responds to queries for even rows immediately, and defers those for odd rows until the next command
+/// is applied.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
-struct Waiting(Vec<(u64, u32)>);
+struct DeferOddRows(Vec<(u64, u32)>);
 
-impl NodePart<Rows> for Waiting {
+impl NodePart<Rows> for DeferOddRows {
     fn asked(&mut self, token: u64, row: u32, _: bool, rows: &Rows, out: &mut PartEffects<'_, Rows>) {
         if row.is_multiple_of(2) { out.answer(token, &rows.read(row)) } else { self.0.push((token, row)) }
     }
 
     fn applied(&mut self, _: &usize, rows: &Rows, out: &mut PartEffects<'_, Rows>) {
-        self.0.drain(..).for_each(|(token, row)| out.answer_with(token, || rows.read(row)));
+        for (token, row) in self.0.drain(..) {
+            out.answer_with(token, || rows.read(row));
+        }
     }
 }
 
 #[test]
-fn only_a_snapshot_that_restores_the_state_reaches_the_log() {
-    let check = |mistake: Option<Mistake>, has_parts, words: &[&str]| {
-        let mut node = TestNode::<Custom<Rows, Waiting>>::of(Options::default());
+fn the_log_is_compacted_only_if_the_snapshot_restores_the_state() {
+    let check = |bug: Option<Bug>, saves_in_parts, expected_phrases: &[&str]| {
+        let mut node = TestNode::<Custom<Rows, DeferOddRows>>::with_state(Options::default());
         node.step(Event::Request(paxos_kv::Request::Snapshot));
-        let ended = catch_panic(|| (0..30).for_each(|_| node.choose(fill(mistake, has_parts))));
-        let is_compacted = node.asked().iter().any(|asked| matches!(asked, Request::Compact { .. }));
-        assert_eq!([is_compacted, ended.is_ok()], [mistake.is_none(); 2], "{mistake:?}: {ended:?}");
-        if let Err(text) = ended {
-            assert!(text.contains("guards::Rows") && words.iter().all(|word| text.contains(word)), "{text}");
+        let result = catch_panic(|| {
+            for _ in 0..30 {
+                node.choose(fill_entry(bug, saves_in_parts));
+            }
+        });
+
+        let is_compacted =
+            node.take_replica_requests().iter().any(|request| matches!(request, Request::Compact { .. }));
+        assert_eq!([is_compacted, result.is_ok()], [bug.is_none(); 2], "{bug:?}: {result:?}");
+        if let Err(message) = result {
+            assert!(
+                message.contains("guards::Rows") && expected_phrases.iter().all(|phrase| message.contains(phrase)),
+                "{message}"
+            );
         }
     };
-    for has_parts in [false, true] {
-        check(None, has_parts, &[]);
-        check(Some(Mistake::Skip), has_parts, &["is different after", "serde(skip)"]);
-        check(Some(Mistake::Tag), has_parts, &["AnyNotSupported", "`tag`"]);
+
+    for saves_in_parts in [false, true] {
+        check(None, saves_in_parts, &[]);
+        check(Some(Bug::SkippedField), saves_in_parts, &["is different after", "serde(skip)"]);
+        check(Some(Bug::TaggedEnum), saves_in_parts, &["AnyNotSupported", "`tag`"]);
     }
-    check(Some(Mistake::PartForgets), true, &["is different after", "first `part`"]);
-    check(Some(Mistake::JoinReplaces), true, &["is different after", "`join`"]);
-    check(Some(Mistake::JoinChanges), true, &["is different after", "`join`"]);
-    check(Some(Mistake::PartsBeginAgain), true, &["endless sequence of parts", "`None`"]);
+
+    check(Some(Bug::PartOmitsField), true, &["is different after", "first `part`"]);
+    check(Some(Bug::JoinReplacesRows), true, &["is different after", "`join`"]);
+    check(Some(Bug::JoinAltersRow), true, &["is different after", "`join`"]);
+    check(Some(Bug::EndlessParts), true, &["endless sequence of parts", "`None`"]);
 }
 
 #[test]
-fn a_query_that_panics_in_a_part_fails_alone_also_after_it_has_waited() {
-    let mut node = TestNode::<Custom<Rows, Waiting>>::of(Options::default());
+fn a_panic_in_a_node_part_fails_only_that_query_even_if_deferred() {
+    let mut node = TestNode::<Custom<Rows, DeferOddRows>>::with_state(Options::default());
+
+    // Rows 1,000 and 1,001 never exist, so reading them panics.
     for (token, row) in [(1, 1_000), (2, 1_001), (3, 1)] {
-        node.ask(token, Ask::ReadStale(Custom::<Rows>::query(&row).unwrap()));
+        node.client_request(token, Ask::ReadStale(Custom::<Rows>::query(&row).unwrap()));
     }
-    node.choose(fill(None, false));
+    node.choose(fill_entry(None, false));
+
     const FAILED: Reply = Reply::Failed(Failure::Unreadable);
-    assert!(matches!(node.answers()[..], [(1, FAILED), (2, FAILED), (3, Reply::Found(_))]));
+    assert!(matches!(node.take_responses()[..], [(1, FAILED), (2, FAILED), (3, Reply::Found(_))]));
     assert!(!is_panic_caught(), "a later panic in `apply` must stop the node");
 }
 
 #[test]
-fn a_query_in_the_log_that_panics_fails_alone() {
-    let mut machine = Machine::with(Custom::<Rows, Waiting>::default());
+fn a_panic_in_a_logged_query_fails_only_that_query() {
+    let mut machine = Machine::with(Custom::<Rows, DeferOddRows>::default());
     let read = command(0, Operation::Read(Custom::<Rows>::query(&7).unwrap()));
     assert_eq!(apply(&mut machine, &[Command::Open { nonce: 1 }, read])[1], Outcome::Failed(Failure::Unreadable));
     assert_eq!(*machine.state(), Custom::default());
 }
 
-/// Nodes with other programs and on other platforms compare this number.
+/// Nodes compare this hash even if they run different programs or run on different platforms.
 #[test]
-fn the_hash_of_a_state_never_changes() {
-    let mut machine = Machine::with(Custom::<Rows, Waiting>::default());
-    machine.apply(machine.applied(), &fill(None, true), |_| {});
+fn the_content_hash_is_stable() {
+    let mut machine = Machine::with(Custom::<Rows, DeferOddRows>::default());
+    machine.apply(machine.applied(), &fill_entry(None, true), |_| {});
     for machine in [Machine::of_snapshot(&machine.snapshot()).unwrap(), machine] {
         assert_eq!(machine.content().unwrap()(), Some(3_181_454_721_608_112_925));
     }

@@ -1,4 +1,5 @@
-//! Tests the public interface: the state machine, the service's replies, the client and whole clusters.
+//! Integration tests for `paxos-kv`, covering the state machine, the service's responses, the client and whole
+//! clusters. This file holds the helper functions that the test modules share.
 
 mod cluster;
 mod custom;
@@ -17,19 +18,19 @@ mod versions;
 use paxos_kv::{Batch, Command, Machine, Operation, Outcome, Query, SessionId, State};
 use paxos_messages::multi::Entry;
 
-/// Applies these commands as one batch, and returns their outcomes.
+/// Applies `commands` as a single batch in the next slot and returns their outcomes.
 fn apply<S: State>(machine: &mut Machine<S>, commands: &[Command]) -> Vec<Outcome> {
     let mut outcomes = Vec::new();
     machine.apply(machine.applied(), &Entry::Command(Batch::of(commands)), |outcome| outcomes.push(outcome));
     outcomes
 }
 
-/// The bytes of a text.
+/// Converts a string to `Bytes`.
 fn bytes(text: &str) -> paxos_messages::Bytes {
     text.as_bytes().into()
 }
 
-/// A command that executes this operation in the first session.
+/// Wraps `operation` in a command from session 1 that acknowledges no responses.
 fn command(sequence: u64, operation: Operation) -> Command {
     Command::Do { session: SessionId(1), sequence, acknowledged: 0, operation }
 }

@@ -1,4 +1,4 @@
-//! A change of members that needs a voter which lacks many slots.
+//! Tests a membership change whose new quorum depends on a node that is far behind.
 
 use paxos_kv::{
     Ask, Options, Reply,
@@ -8,23 +8,30 @@ use paxos_messages::Slot;
 use paxos_process::{NodeId, NodeSet};
 use paxos_quorums::Quorums;
 
-use crate::scripted::{Scripted, TestNode};
+use crate::scripted::{ScriptedReplica, TestNode};
 
+/// By default, the service rejects the change because n3 is missing too many slots. If the driver measures the lag, the
+/// service leaves that check to the driver and proposes the change.
 #[test]
-fn slots_decide_unless_the_driver_measures() {
-    let (mut node, next) = (TestNode::leading(Options::default()), "members 1: n1 n3".parse().unwrap());
-    let change = Ask::Change(Box::new(next));
+fn a_lagging_voter_blocks_the_change_unless_the_driver_measures_lag() {
+    let mut node = TestNode::leader(Options::default());
+    let new_members = "members 1: n1 n3".parse().unwrap();
+    let change = Ask::Change(Box::new(new_members));
     node.service = node.service.changeable();
-    node.ask(1, change.clone());
-    assert_eq!(node.answers(), [(1, Reply::Objection(Objection::NoQuorum(NodeSet::only(NodeId(3)))))]);
+
+    node.client_request(1, change.clone());
+    assert_eq!(node.take_responses(), [(1, Reply::Objection(Objection::NoQuorum(NodeSet::only(NodeId(3)))))]);
+
     node.service = node.service.measured();
-    node.ask(2, change);
-    assert_eq!(node.proposed().len(), 1);
+    node.client_request(2, change);
+    assert_eq!(node.take_proposals().len(), 1);
 }
 
-impl Changeable for Scripted {
+/// Reports three live nodes, of which n1 and n2 have learned 2,000 slots and n3 only one.
+impl Changeable for ScriptedReplica {
     fn report(&self) -> Option<Report> {
-        let (alive, learned) = (NodeSet::first(3), Slot(2_000));
+        let alive = NodeSet::first(3);
+        let learned = Slot(2_000);
         let configuration = Configuration::first(Quorums::majority(alive).unwrap(), 1);
         let progress = [(NodeId(2), learned), (NodeId(3), Slot(1))].into();
         Some(Report { node: NodeId(1), configuration, learned, progress, alive })

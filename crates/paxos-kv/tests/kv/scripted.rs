@@ -1,5 +1,7 @@
-//! A replica for tests. It emits each output that the test sends to it, and passes each request of the service to the
-//! test.
+//! A mock replica for testing the service on its own.
+//!
+//! The test decides which outputs the replica emits, and sees every request that the service makes to it. [`TestNode`]
+//! wraps a service that runs on this replica.
 
 use paxos_kv::{Ask, Batch, Command, Options, Output, Reply, Request, Service, State, Store};
 use paxos_messages::{
@@ -8,28 +10,28 @@ use paxos_messages::{
 };
 use paxos_process::{Effects, EffectsOf, Event, EventOf, NodeId, NodeSet, Process};
 
-/// The replica. It has no state.
-pub(crate) struct Scripted;
+/// A stateless mock replica that the test controls through messages.
+pub(crate) struct ScriptedReplica;
 
 /// A message between the test and the replica.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub(crate) enum Line {
-    /// The replica must emit this output.
+pub(crate) enum ControlMessage {
+    /// Tells the replica to emit this output.
     Emit(multi::Output<Batch>),
-    /// A heartbeat of the leader of this ballot, with the first slot that the leader does not know to be chosen.
+    /// A heartbeat from the leader of this ballot, with the first slot that the leader doesn't know to be chosen.
     Heartbeat(Ballot, Slot),
-    /// The service has sent this request to the replica.
-    Asked(multi::Request<Batch>),
+    /// Reports a request that the service has made to the replica.
+    Requested(multi::Request<Batch>),
 }
 
-impl Heartbeat for Line {
+impl Heartbeat for ControlMessage {
     fn sign_of_life(&self, _: NodeId) -> Option<(Ballot, Slot)> {
         if let Self::Heartbeat(ballot, chosen) = self { Some((*ballot, *chosen)) } else { None }
     }
 }
 
-impl Process for Scripted {
-    type Message = Line;
+impl Process for ScriptedReplica {
+    type Message = ControlMessage;
     type Record = multi::Record<Batch>;
     type Timer = Timer;
     type Request = multi::Request<Batch>;
@@ -37,8 +39,8 @@ impl Process for Scripted {
 
     fn step(&mut self, event: EventOf<Self>, out: &mut EffectsOf<Self>) {
         match event {
-            Event::Request(request) => out.send(NodeSet::first(1), Line::Asked(request)),
-            Event::Receive { message: Line::Emit(output), .. } => out.emit(output),
+            Event::Request(request) => out.send(NodeSet::first(1), ControlMessage::Requested(request)),
+            Event::Receive { message: ControlMessage::Emit(output), .. } => out.emit(output),
             Event::Start | Event::Receive { .. } | Event::Timeout(_) => {}
         }
     }
@@ -50,83 +52,85 @@ impl Process for Scripted {
     }
 }
 
-/// A service with a scripted replica, which the test controls.
+/// A service on a [`ScriptedReplica`], together with the effects that it has produced so far.
 pub(crate) struct TestNode<S: State = Store> {
-    pub(crate) service: Service<Scripted, S>,
-    pub(crate) out: EffectsOf<Service<Scripted, S>>,
+    pub(crate) service: Service<ScriptedReplica, S>,
+    pub(crate) out: EffectsOf<Service<ScriptedReplica, S>>,
 }
 
+/// The ballot in which a test node becomes the leader.
 pub(crate) const BALLOT: Ballot = Ballot { round: 1, node: NodeId(1) };
 
 impl TestNode {
     pub(crate) fn new(options: Options) -> Self {
-        Self::of(options)
+        Self::with_state(options)
     }
 
-    /// A service that leads. The first session is open.
-    pub(crate) fn leading(options: Options) -> Self {
+    /// Creates a node that is the leader and has session 1 open.
+    pub(crate) fn leader(options: Options) -> Self {
         let mut node = Self::new(options);
         node.choose(Entry::Command(Batch::of(&[Command::Open { nonce: 0 }])));
         node.emit(multi::Output::Leads { ballot: BALLOT });
-        node.answers();
+        node.take_responses();
         node
     }
 }
 
 impl<S: State> TestNode<S> {
-    /// A service with any state.
-    pub(crate) fn of(options: Options) -> Self {
-        Self { service: Service::of(Scripted, options), out: Effects::new() }
+    /// Creates a node whose state is `S` instead of the key-value store.
+    pub(crate) fn with_state(options: Options) -> Self {
+        Self { service: Service::of(ScriptedReplica, options), out: Effects::new() }
     }
 
-    pub(crate) fn step(&mut self, event: EventOf<Service<Scripted, S>>) {
+    pub(crate) fn step(&mut self, event: EventOf<Service<ScriptedReplica, S>>) {
         self.service.step(event, &mut self.out);
     }
 
-    pub(crate) fn ask(&mut self, token: u64, ask: Ask) {
-        self.step(Event::Request(Request::Client { token, ask }));
+    /// Passes a client request to the service.
+    pub(crate) fn client_request(&mut self, token: u64, request: Ask) {
+        self.step(Event::Request(Request::Client { token, ask: request }));
     }
 
     pub(crate) fn execute(&mut self, token: u64, command: Command) {
-        self.ask(token, Ask::Execute(command));
+        self.client_request(token, Ask::Execute(command));
     }
 
     /// Makes the replica emit this output.
     pub(crate) fn emit(&mut self, output: multi::Output<Batch>) {
-        self.step(Event::Receive { from: NodeId(2), message: Line::Emit(output) });
+        self.step(Event::Receive { from: NodeId(2), message: ControlMessage::Emit(output) });
     }
 
-    /// Makes the replica report that this value is chosen in the next slot.
+    /// Makes the replica report that `value` is chosen in the next slot.
     pub(crate) fn choose(&mut self, value: Entry<Batch>) {
         self.emit(multi::Output::Chosen { slot: self.service.machine().applied(), value });
     }
 
-    /// A heartbeat arrives from a leader on `node`.
+    /// Delivers a heartbeat from a leader on `node`.
     pub(crate) fn heartbeat(&mut self, node: u8) {
         let ballot = Ballot { round: 2, node: NodeId(node) };
-        let message = Line::Heartbeat(ballot, self.service.machine().applied());
+        let message = ControlMessage::Heartbeat(ballot, self.service.machine().applied());
         self.step(Event::Receive { from: NodeId(node), message });
     }
 
-    /// The requests to the replica since the last call.
-    pub(crate) fn asked(&mut self) -> Vec<multi::Request<Batch>> {
-        let request = |message| if let Line::Asked(request) = message { Some(request) } else { None };
-        self.out.sends.drain(..).filter_map(|sent| request(sent.message)).collect()
+    /// Removes and returns the requests that the service has made to the replica.
+    pub(crate) fn take_replica_requests(&mut self) -> Vec<multi::Request<Batch>> {
+        let as_request = |message| if let ControlMessage::Requested(inner) = message { Some(inner) } else { None };
+        self.out.sends.drain(..).filter_map(|sent| as_request(sent.message)).collect()
     }
 
-    /// The batches that the service has proposed since the last call.
-    pub(crate) fn proposed(&mut self) -> Vec<Batch> {
-        let batch = |request| if let multi::Request::Propose(batch) = request { Some(batch) } else { None };
-        self.asked().into_iter().filter_map(batch).collect()
+    /// Removes all requests to the replica and returns the batches that they propose.
+    pub(crate) fn take_proposals(&mut self) -> Vec<Batch> {
+        let as_batch = |request| if let multi::Request::Propose(value) = request { Some(value) } else { None };
+        self.take_replica_requests().into_iter().filter_map(as_batch).collect()
     }
 
-    /// The answers since the last call.
-    pub(crate) fn answers(&mut self) -> Vec<(u64, Reply)> {
+    /// Removes and returns the responses to clients, each with its token.
+    pub(crate) fn take_responses(&mut self) -> Vec<(u64, Reply)> {
         self.out.outputs.drain(..).filter_map(Output::answer).collect()
     }
 }
 
-impl paxos_kv::Tunable for Scripted {
+impl paxos_kv::Tunable for ScriptedReplica {
     fn tuned(self, _: paxos_kv::Tuning) -> Self {
         self
     }

@@ -1,4 +1,7 @@
-//! Default timers on slow links and disks, in virtual time: `cargo test -p paxos-kv --test kv slow:: -- --nocapture`.
+//! Checks, in simulated time, that the default timeouts elect and keep a leader even on slow links and disks.
+//!
+//! To see the election times, run `cargo test -p paxos-kv --test kv slow:: -- --nocapture`. The `SEEDS` environment
+//! variable sets the number of runs for each case.
 
 use std::{hash::Hash, ops::RangeInclusive, time::Duration};
 
@@ -17,100 +20,140 @@ use serde::{Serialize, de::DeserializeOwned};
 
 #[test]
 fn multi_paxos_elects_and_keeps_a_leader() {
-    grid("multi", |id, quorums, leased| {
-        paxos_multi::Replica::new(id, quorums, Options::default()).leased(leased).tuned(Tuning::SHIPPED)
+    check_all_conditions("multi", |id, quorums, leases| {
+        paxos_multi::Replica::new(id, quorums, Options::default()).leased(leases).tuned(Tuning::SHIPPED)
     });
 }
 
 #[test]
 fn raft_elects_and_keeps_a_leader() {
-    grid("raft", |id, quorums, leased| {
-        paxos_raft::Replica::new(id, quorums, Options::default()).leased(leased).tuned(Tuning::SHIPPED)
+    check_all_conditions("raft", |id, quorums, leases| {
+        paxos_raft::Replica::new(id, quorums, Options::default()).leased(leases).tuned(Tuning::SHIPPED)
     });
 }
 
-fn grid<P: Replica>(name: &str, make: fn(NodeId, Quorums, bool) -> P) {
-    let seeds = std::env::var("SEEDS").map_or(2, |seeds| seeds.parse().expect("a number"));
-    for (round_trip, sync) in
+/// Runs the scenario for each combination of speed, cluster size and lease setting, and prints the worst times.
+fn check_all_conditions<P: Replica>(protocol: &str, new_replica: fn(NodeId, Quorums, bool) -> P) {
+    let seed_count = std::env::var("SEEDS").map_or(2, |value| value.parse().expect("a number"));
+    for (round_trip_ms, sync_ms) in
         [(1, 1), (80, 1), (160, 1), (240, 1), (320, 1), (600, 1), (1_000, 1), (1, 300), (1, 1_000)]
     {
-        let mut longest = [0; 4];
-        for (nodes, leased) in [(3, false), (3, true), (5, false), (5, true)] {
-            let cluster = Cluster { quorums: Quorums::majority(NodeSet::first(nodes)).unwrap(), leased, make };
-            for seed in 0..seeds {
-                let case = format!("{nodes} nodes, leases {leased}, round trip {round_trip}, sync {sync}, seed {seed}");
-                let times = run(&cluster, round_trip, sync, seed).unwrap_or_else(|what| panic!("{case}: {what}"));
-                // `Silence` remembers a slow leader for some minutes, and then waits up to 1 s.
+        let mut worst_times = [0; 4];
+        for (node_count, leases) in [(3, false), (3, true), (5, false), (5, true)] {
+            let cluster =
+                Cluster { quorums: Quorums::majority(NodeSet::first(node_count)).unwrap(), leases, new_replica };
+            for seed in 0..seed_count {
+                let case = format!(
+                    "{node_count} nodes, leases {leases}, round trip {round_trip_ms}, sync {sync_ms}, seed {seed}"
+                );
+                let times = run_scenario(&cluster, round_trip_ms, sync_ms, seed)
+                    .unwrap_or_else(|error| panic!("{case}: {error}"));
+
+                // `Silence` remembers a slow leader for a few minutes, during which a follower waits up to 1 s.
                 assert!(times[2] < 1_100 && times[3] < 1_000, "{case}: {times:?} ms");
-                longest = std::array::from_fn(|nth| times[nth].max(longest[nth]));
+                worst_times = std::array::from_fn(|index| times[index].max(worst_times[index]));
             }
         }
-        println!("{name}, round trip {round_trip} ms, sync {sync} ms: a leader after at most {longest:?} ms");
+        println!(
+            "{protocol}, round trip {round_trip_ms} ms, sync {sync_ms} ms: a leader after at most {worst_times:?} ms"
+        );
     }
 }
 
-/// The milliseconds until a leader serves: at the start, after a crash, after a crash when all is quick again, and
-/// after a time without a quorum.
-fn run<P: Replica>(cluster: &Cluster<P>, round_trip: u64, sync: u32, seed: u64) -> Result<[u64; 4], &'static str> {
-    let (nodes, mut watch) = (cluster.quorums.members().len(), |_: Happening<'_, P>| {});
-    let mut conditions = Conditions { jitter: Jitter::Exponential(MS / 10), ..Conditions::calm(nodes) };
+/// Runs one scenario and returns how many milliseconds it took to elect a stable leader in each of four situations: at
+/// startup, after a leader crash, after a leader crash once the links and disks are fast again, and after a period
+/// without a quorum.
+fn run_scenario<P: Replica>(
+    cluster: &Cluster<P>,
+    round_trip_ms: u64,
+    sync_ms: u32,
+    seed: u64,
+) -> Result<[u64; 4], &'static str> {
+    let node_count = cluster.quorums.members().len();
+    let mut observer = |_: Happening<'_, P>| {};
+    let mut conditions = Conditions { jitter: Jitter::Exponential(MS / 10), ..Conditions::calm(node_count) };
     conditions.costs.sync = (MS, MS);
-    let engine = &mut Engine::new(cluster, conditions, seed, &mut watch);
-    let set_speed = |engine: &mut Engine<'_, _>, round_trip: u64, sync| {
-        (0..nodes * nodes).for_each(|link| engine.set_latency(link / nodes, link % nodes, round_trip * MS / 2));
-        (0..nodes).for_each(|node| engine.slow_disk(node, sync));
+    let engine = &mut Engine::new(cluster, conditions, seed, &mut observer);
+
+    let set_speed = |engine: &mut Engine<'_, _>, round_trip_ms: u64, sync_ms| {
+        for link in 0..node_count * node_count {
+            engine.set_latency(link / node_count, link % node_count, round_trip_ms * MS / 2);
+        }
+        for node in 0..node_count {
+            engine.slow_disk(node, sync_ms);
+        }
     };
-    let crash = |engine: &mut Engine<'_, Cluster<P>>| {
+    let crash_leader = |engine: &mut Engine<'_, Cluster<P>>| {
         let leader = usize::from(engine.load.leader.take().unwrap().0 - 1);
         engine.crash(leader);
+        // With an even seed, only the process crashes, so its peers see the connections close.
         if seed.is_multiple_of(2) {
             engine.close(leader);
         }
         leader
     };
-    set_speed(engine, round_trip, sync);
-    let first = keeps_leader(engine, 8)?;
-    let crashed = crash(engine);
-    let second = keeps_leader(engine, 8)?;
+
+    // Start on slow links and disks, then crash the leader.
+    set_speed(engine, round_trip_ms, sync_ms);
+    let at_startup = time_to_stable_leader(engine, 8)?;
+    let old_leader = crash_leader(engine);
+    let after_crash = time_to_stable_leader(engine, 8)?;
+
+    // Make everything fast, then crash the leader again.
     set_speed(engine, 1, 1);
-    engine.restart(crashed);
-    keeps_leader(engine, 5)?;
-    crash(engine);
-    let quick = keeps_leader(engine, 1)?;
-    let crashed: Vec<_> = (1..nodes).filter(|node| engine.crash(*node)).collect();
-    until(engine, 10_000, |_| false);
+    engine.restart(old_leader);
+    time_to_stable_leader(engine, 5)?;
+    crash_leader(engine);
+    let after_fast_crash = time_to_stable_leader(engine, 1)?;
+
+    // Crash all nodes except the first, and restart them 10 s later.
+    let crashed_nodes: Vec<_> = (1..node_count).filter(|node| engine.crash(*node)).collect();
+    run_until(engine, 10_000, |_| false);
     engine.load.leader = None;
-    crashed.into_iter().for_each(|node| engine.restart(node));
-    Ok([first, second, quick, keeps_leader(engine, 1)?])
+    for node in crashed_nodes {
+        engine.restart(node);
+    }
+    let after_quorum_loss = time_to_stable_leader(engine, 1)?;
+
+    Ok([at_startup, after_crash, after_fast_crash, after_quorum_loss])
 }
 
-/// Returns the time until a leader is elected that then answers this many writes and reads, with pauses between them.
-fn keeps_leader<P: Replica>(engine: &mut Engine<'_, Cluster<P>>, requests: u64) -> Result<u64, &'static str> {
-    let begin = engine.now();
+/// Returns the time, in milliseconds, until the election of a stable leader. A leader counts as stable if it serves
+/// `rounds` rounds of one write and one read, and remains the leader for 300 ms after each round.
+fn time_to_stable_leader<P: Replica>(engine: &mut Engine<'_, Cluster<P>>, rounds: u64) -> Result<u64, &'static str> {
+    let start = engine.now();
     loop {
-        let left = 20_000_u64.checked_sub((engine.now() - begin) / MS).ok_or("no leader stays")?;
-        until(engine, left, |seen| seen.leader.is_some());
-        let (leader, elected) = (engine.load.leader.ok_or("no leader within 20 s")?, engine.now());
-        let is_replaced = |seen: &Seen| seen.leader != Some(leader);
-        let stays = (0..requests).all(|_| {
-            let number = engine.now();
-            engine.request(leader, Request::Propose(number), 0);
-            engine.request(leader, Request::Read(number), 0);
-            until(engine, 5_000, |seen| is_replaced(seen) || seen.answered == [number; 2])
-                && !until(engine, 300, is_replaced)
+        let remaining_ms = 20_000_u64.checked_sub((engine.now() - start) / MS).ok_or("no leader stays")?;
+        run_until(engine, remaining_ms, |progress| progress.leader.is_some());
+        let leader = engine.load.leader.ok_or("no leader within 20 s")?;
+        let elected_at = engine.now();
+
+        let is_replaced = |progress: &Progress| progress.leader != Some(leader);
+        let is_stable = (0..rounds).all(|_| {
+            let request_id = engine.now();
+            engine.request(leader, Request::Propose(request_id), 0);
+            engine.request(leader, Request::Read(request_id), 0);
+            run_until(engine, 5_000, |progress| is_replaced(progress) || progress.completed == [request_id; 2])
+                && !run_until(engine, 300, is_replaced)
         });
-        if stays {
-            return Ok((elected - begin) / MS);
+        if is_stable {
+            return Ok((elected_at - start) / MS);
         }
     }
 }
 
-fn until<P: Replica>(engine: &mut Engine<'_, Cluster<P>>, limit: u64, is_done: impl Fn(&Seen) -> bool) -> bool {
-    let end = engine.now() + limit * MS;
-    while !is_done(&engine.load) && engine.next_before(end) {}
+/// Runs the simulation until `is_done` holds or `timeout_ms` have passed, and returns whether `is_done` holds.
+fn run_until<P: Replica>(
+    engine: &mut Engine<'_, Cluster<P>>,
+    timeout_ms: u64,
+    is_done: impl Fn(&Progress) -> bool,
+) -> bool {
+    let deadline = engine.now() + timeout_ms * MS;
+    while !is_done(&engine.load) && engine.next_before(deadline) {}
     is_done(&engine.load)
 }
 
+/// What the scenario requires of a replica.
 trait Replica:
     Observed<Timer = Timer, Request = Request<u64>, Output = Output<u64>, Record: Serialize + DeserializeOwned>
     + Clone
@@ -122,22 +165,23 @@ trait Replica:
 impl Replica for paxos_multi::Replica<u64> {}
 impl Replica for paxos_raft::Replica<u64> {}
 
+/// The cluster to simulate.
 struct Cluster<P> {
     quorums: Quorums,
-    leased: bool,
-    make: fn(NodeId, Quorums, bool) -> P,
+    leases: bool,
+    new_replica: fn(NodeId, Quorums, bool) -> P,
 }
 
 impl<P: Replica> System for Cluster<P> {
     type Process = P;
-    type Load = Seen;
+    type Load = Progress;
 
     fn setting(&self) -> Setting {
         Setting::new(self.quorums)
     }
 
     fn make(&self, id: NodeId) -> P {
-        (self.make)(id, self.quorums, self.leased)
+        (self.new_replica)(id, self.quorums, self.leases)
     }
 
     fn clock(&self, timer: Timer) -> RangeInclusive<Duration> {
@@ -152,8 +196,8 @@ impl<P: Replica> System for Cluster<P> {
         true
     }
 
-    fn load(&self, _: u64) -> Seen {
-        Seen::default()
+    fn load(&self, _: u64) -> Progress {
+        Progress::default()
     }
 
     fn invariants(&self) -> Vec<Invariant> {
@@ -173,25 +217,29 @@ impl<P: Replica> System for Cluster<P> {
     }
 }
 
+/// What the test has observed in the nodes' outputs. As a [`Load`], it sends no requests of its own.
 #[derive(Default)]
-struct Seen {
+struct Progress {
     leader: Option<NodeId>,
-    /// The highest ballot of a leader. A slow node can still win a lower one later.
+    /// The highest ballot in which a node has become the leader. A slow node can still win a lower ballot later.
     ballot: Option<Ballot>,
-    /// The last write and the last read that were answered.
-    answered: [u64; 2],
+    /// The IDs of the latest write and the latest read to complete.
+    completed: [u64; 2],
 }
 
-impl<P: Replica> Load<P> for Seen {
+impl<P: Replica> Load<P> for Progress {
     fn see(&mut self, _: Duration, happening: &Happening<'_, P>) {
         let Happening::Told(node, output) = happening else { return };
         match output {
-            Output::Leads { ballot } if self.ballot < Some(*ballot) => {
-                (self.leader, self.ballot) = (Some(*node), Some(*ballot));
+            Output::Leads { ballot } if Some(*ballot) > self.ballot => {
+                self.leader = Some(*node);
+                self.ballot = Some(*ballot);
             }
             Output::Follows { .. } => _ = self.leader.take_if(|leader| leader == node),
-            Output::Chosen { value: Entry::Command(number), .. } => self.answered[0] = self.answered[0].max(*number),
-            Output::Readable(number) => self.answered[1] = *number,
+            Output::Chosen { value: Entry::Command(request_id), .. } => {
+                self.completed[0] = self.completed[0].max(*request_id)
+            }
+            Output::Readable(request_id) => self.completed[1] = *request_id,
             _ => {}
         }
     }
@@ -207,5 +255,5 @@ impl<P: Replica> Load<P> for Seen {
     }
 }
 
-/// A millisecond in the time of the simulator.
+/// One millisecond in simulator time, which counts nanoseconds.
 const MS: u64 = 1_000_000;

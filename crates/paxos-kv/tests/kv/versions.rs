@@ -1,4 +1,4 @@
-//! Tests of a state machine with several versions, on one node.
+//! Tests upgrades between the versions of a user-defined state machine, on a single node.
 
 use paxos_kv::{
     Ask, Batch, Command, Custom, Failure, Machine, Map, NodePart, Options, PartEffects, Program, Reply, SessionId,
@@ -10,19 +10,22 @@ use serde::{Deserialize, Serialize};
 
 use crate::scripted::{BALLOT, TestNode};
 
+/// The requests that version 1 supports.
 #[derive(Serialize, Deserialize)]
-enum Old {
+enum OldRequest {
     Add,
 }
 
+/// The requests of later versions, which add `More`.
 #[derive(Serialize, Deserialize)]
-enum New {
+enum NewRequest {
     Add,
     More,
 }
 
-/// Notes the version that has executed each command, and each upgrade. Each command is a part of the snapshot.
-macro_rules! machine {
+/// Defines one version of a state machine that keeps a list of notes: which version executed each command (`by 1`), and
+/// each upgrade (`to 2`). Every note is a separate part of the snapshot. `$old` is the version to upgrade from, if any.
+macro_rules! define_version {
     ($name:ident, $version:literal, $requests:ty $(, $old:ty)?) => {
         #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
         struct $name(Map<usize, String>, [u8; $version]);
@@ -58,124 +61,140 @@ macro_rules! machine {
     };
 }
 
-machine!(First, 1, Old);
-machine!(Second, 2, New, First);
-machine!(Third, 3, New, Second);
-machine!(OnlyThird, 3, New);
-machine!(OtherThird, 3, u8);
-machine!(Shrunk, 3, Old, Second);
+define_version!(V1, 1, OldRequest);
+define_version!(V2, 2, NewRequest, V1);
+define_version!(V3, 3, NewRequest, V2);
+define_version!(V3WithoutUpgrade, 3, NewRequest);
+define_version!(V3WithOtherTypes, 3, u8);
+define_version!(V3WithoutMore, 3, OldRequest, V2);
 
-fn leader<S: State>() -> TestNode<S> {
-    let mut node = TestNode::of(Options::default());
+fn new_leader<S: State>() -> TestNode<S> {
+    let mut node = TestNode::with_state(Options::default());
     node.emit(Output::Leads { ballot: BALLOT });
     node
 }
 
-fn add<S: State>(node: &mut TestNode<S>) {
-    let operation = Custom::<First>::operation(&Old::Add).unwrap();
+/// Applies an `Add` command, which every version understands.
+fn apply_add<S: State>(node: &mut TestNode<S>) {
+    let operation = Custom::<V1>::operation(&OldRequest::Add).unwrap();
     let command = Command::Do { session: SessionId::NONE, sequence: 0, acknowledged: 0, operation };
     node.choose(Entry::Command(Batch::of(&[command])));
 }
 
-/// Reports that the third node has this program, and that this many nodes have answered. Returns the proposals.
-fn survey<S: State>(node: &mut TestNode<S>, third: Program, answered: u8) -> Vec<Batch> {
-    let programs = (1..).map(NodeId).zip([Program::of::<Third>(), Program::of::<Third>(), third]);
-    node.step(Event::Request(Survey::new(NodeId(1), programs.collect(), NodeSet::first(answered)).request()));
-    node.proposed()
+/// Gives the leader a survey in which n1 and n2 run version 3, n3 runs `n3_program`, and the first `reply_count` nodes
+/// have replied. Returns the batches that the leader proposes as a result.
+fn report_survey<S: State>(node: &mut TestNode<S>, n3_program: Program, reply_count: u8) -> Vec<Batch> {
+    let programs = (1..).map(NodeId).zip([Program::of::<V3>(), Program::of::<V3>(), n3_program]);
+    node.step(Event::Request(Survey::new(NodeId(1), programs.collect(), NodeSet::first(reply_count)).request()));
+    node.take_proposals()
 }
 
-fn switch<S: State>(node: &mut TestNode<S>, third: Program) {
-    let [switch] = &survey(node, third, 3)[..] else { panic!("expected one proposal") };
-    (0..2).for_each(|_| node.choose(Entry::Command(switch.clone())));
+/// Makes the leader propose a version switch, and applies the switch twice, as if it had been duplicated in the log.
+fn switch_version<S: State>(node: &mut TestNode<S>, n3_program: Program) {
+    let [proposal] = &report_survey(node, n3_program, 3)[..] else { panic!("expected one proposal") };
+    for _ in 0..2 {
+        node.choose(Entry::Command(proposal.clone()));
+    }
 }
 
-fn notes(node: &TestNode<Custom<Third>>) -> String {
+/// Returns the notes in the node's upgraded view of its state, after checking that the state survives a snapshot.
+fn notes(node: &TestNode<Custom<V3>>) -> String {
     let machine = node.service.machine();
     assert_eq!(Machine::of_snapshot(&machine.snapshot()).as_ref(), Ok(machine));
     machine.state().view().0.iter().map(|(_, note)| note.as_str()).collect::<Vec<_>>().join(", ")
 }
 
 #[test]
-fn an_updated_node_writes_the_snapshots_of_an_old_one_until_the_switch() {
-    let (mut old, mut new) = (leader::<Custom<First>>(), leader::<Custom<Third>>());
+fn an_upgraded_node_writes_old_snapshots_until_the_version_switch() {
+    let mut old_node = new_leader::<Custom<V1>>();
+    let mut new_node = new_leader::<Custom<V3>>();
     for _ in 0..3 {
-        let snapshot = old.service.machine().snapshot();
-        assert_eq!(new.service.machine().snapshot(), snapshot);
-        assert_eq!(Machine::of_snapshot(&snapshot).as_ref(), Ok(new.service.machine()));
-        add(&mut old);
-        add(&mut new);
+        let snapshot = old_node.service.machine().snapshot();
+        assert_eq!(new_node.service.machine().snapshot(), snapshot);
+        assert_eq!(Machine::of_snapshot(&snapshot).as_ref(), Ok(new_node.service.machine()));
+        apply_add(&mut old_node);
+        apply_add(&mut new_node);
     }
-    switch(&mut new, Program::of::<Third>());
-    add(&mut new);
-    assert_eq!(notes(&new), "by 1, by 1, by 1, to 2, to 3, by 3");
-    let snapshot = new.service.machine().snapshot();
-    assert!(Machine::<Custom<Second>>::of_snapshot(&snapshot).is_err());
-    assert!(Machine::<Custom<OnlyThird>>::of_snapshot(&snapshot).is_ok());
+
+    switch_version(&mut new_node, Program::of::<V3>());
+    apply_add(&mut new_node);
+    assert_eq!(notes(&new_node), "by 1, by 1, by 1, to 2, to 3, by 3");
+
+    let snapshot = new_node.service.machine().snapshot();
+    assert!(Machine::<Custom<V2>>::of_snapshot(&snapshot).is_err());
+    assert!(Machine::<Custom<V3WithoutUpgrade>>::of_snapshot(&snapshot).is_ok());
 }
 
 #[test]
-fn the_oldest_program_decides_when_all_have_answered() {
-    let mut node = leader::<Custom<Third>>();
-    let late = survey(&mut node, Program::of::<Third>(), 2).remove(0);
-    add(&mut node);
-    node.choose(Entry::Command(late)); // it was only meant for a new log
-    assert_eq!(survey(&mut node, Program::of::<Third>(), 2), []);
-    assert_eq!(survey(&mut node, Program::default(), 3), []);
-    node.ask(1, Ask::ReadStale(Custom::<Third>::query(&New::More).unwrap()));
-    assert_eq!(node.answers(), [(1, Reply::Failed(Failure::Unreadable))]);
-    switch(&mut node, Program::of::<Second>());
-    add(&mut node);
+fn the_cluster_switches_to_its_oldest_version_once_all_nodes_have_replied() {
+    let mut node = new_leader::<Custom<V3>>();
+    let late_switch = report_survey(&mut node, Program::of::<V3>(), 2).remove(0);
+    apply_add(&mut node);
+    node.choose(Entry::Command(late_switch)); // no effect, because it applies only to an empty log
+
+    assert_eq!(report_survey(&mut node, Program::of::<V3>(), 2), []);
+    assert_eq!(report_survey(&mut node, Program::default(), 3), []);
+    node.client_request(1, Ask::ReadStale(Custom::<V3>::query(&NewRequest::More).unwrap()));
+    assert_eq!(node.take_responses(), [(1, Reply::Failed(Failure::Unreadable))]);
+
+    switch_version(&mut node, Program::of::<V2>());
+    apply_add(&mut node);
     assert_eq!(notes(&node), "by 1, to 2, by 2, to 3");
 }
 
 #[test]
-fn a_version_waits_until_all_members_have_the_same_types_for_it() {
-    let mut node = leader::<Custom<Third>>();
-    add(&mut node);
-    assert_eq!(survey(&mut node, Program::of::<OtherThird>(), 3), []);
-    switch(&mut node, Program::of::<Third>());
+fn a_switch_waits_until_all_members_have_the_same_types() {
+    let mut node = new_leader::<Custom<V3>>();
+    apply_add(&mut node);
+    assert_eq!(report_survey(&mut node, Program::of::<V3WithOtherTypes>(), 3), []);
+    switch_version(&mut node, Program::of::<V3>());
 }
 
 #[test]
-fn a_new_log_needs_no_earlier_versions() {
-    let mut node = leader::<Custom<OnlyThird>>();
-    node.ask(1, Ask::Execute(crate::command(0, Custom::<OnlyThird>::operation(&New::More).unwrap())));
-    assert_eq!(node.answers(), [(1, Reply::Busy)]);
-    let switch = node.proposed().remove(0);
-    node.choose(Entry::Command(switch));
-    add(&mut node);
+fn a_new_log_does_not_need_earlier_versions() {
+    let mut node = new_leader::<Custom<V3WithoutUpgrade>>();
+    node.client_request(
+        1,
+        Ask::Execute(crate::command(0, Custom::<V3WithoutUpgrade>::operation(&NewRequest::More).unwrap())),
+    );
+    assert_eq!(node.take_responses(), [(1, Reply::Busy)]);
+
+    let version_switch = node.take_proposals().remove(0);
+    node.choose(Entry::Command(version_switch));
+    apply_add(&mut node);
     assert_eq!(node.service.machine().state().version(), 3);
 }
 
 #[test]
 #[should_panic(expected = "the data was written by version 1 of notes, but this program has version 3. Keep the type")]
-fn an_old_log_needs_its_version() {
-    add(&mut leader::<Custom<OnlyThird>>());
+fn an_old_log_needs_the_version_that_wrote_it() {
+    apply_add(&mut new_leader::<Custom<V3WithoutUpgrade>>());
 }
 
 #[test]
-fn a_version_keeps_the_commands_of_the_previous_one() {
-    assert_eq!(Program::of::<Third>().mistake(), None);
-    assert!(Program::of::<Shrunk>().mistake().unwrap().contains("`More` was removed"));
+fn a_version_must_keep_the_commands_of_the_previous_one() {
+    assert_eq!(Program::of::<V3>().mistake(), None);
+    assert!(Program::of::<V3WithoutMore>().mistake().unwrap().contains("`More` was removed"));
 }
 
-/// Counts the notes, and proposes the new command.
+/// A node part that counts the notes and proposes the new `More` command whenever a command is applied.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
-struct Eager(usize);
+struct EagerProposer(usize);
 
-impl NodePart<Third> for Eager {
-    fn applied(&mut self, (): &(), machine: &Third, out: &mut PartEffects<'_, Third>) {
+impl NodePart<V3> for EagerProposer {
+    fn applied(&mut self, (): &(), machine: &V3, out: &mut PartEffects<'_, V3>) {
         self.0 = machine.0.len();
-        out.propose(&New::More);
+        out.propose(&NewRequest::More);
     }
 }
 
 #[test]
-fn a_part_sees_the_upgraded_state_and_its_new_commands_wait_for_the_switch() {
-    let mut node = leader::<Custom<Third, Eager>>();
-    add(&mut node);
-    assert_eq!((node.proposed(), node.service.part()), (vec![], &Eager(3)));
-    switch(&mut node, Program::of::<Third>());
-    add(&mut node);
-    assert_eq!(node.proposed().len(), 1);
+fn a_node_part_sees_the_upgraded_state_but_cannot_use_new_commands_before_the_switch() {
+    let mut node = new_leader::<Custom<V3, EagerProposer>>();
+    apply_add(&mut node);
+    assert_eq!((node.take_proposals(), node.service.part()), (vec![], &EagerProposer(3)));
+
+    switch_version(&mut node, Program::of::<V3>());
+    apply_add(&mut node);
+    assert_eq!(node.take_proposals().len(), 1);
 }

@@ -1,4 +1,6 @@
-//! The commands of this node that are not executed yet, and the limits for them.
+//! Tracks the commands that this node has proposed but not yet executed, and limits how many can be in flight.
+//!
+//! Keys take turns to propose. As in the queue of pending operations, the key `None` stands for range reads.
 
 use alloc::{
     collections::{BTreeMap, BTreeSet, VecDeque},
@@ -7,71 +9,87 @@ use alloc::{
 
 use crate::{Key, Wish};
 
-/// The operations of a command, with the tokens of their clients.
-type Clients = Vec<(u64, Wish)>;
+/// The operations in one command, each with its client's token.
+type ClientOperations = Vec<(u64, Wish)>;
 
-/// The open commands of the type `C`.
+/// The commands in flight, and the keys that are waiting to propose another one. `C` is the command type.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) struct Pipeline<C> {
-    /// The maximum number of open commands on a key, and of operations in a command.
-    depth: usize,
-    batch: usize,
-    /// The open commands of each key, each in its *place*: a number below `depth`.
-    open: BTreeMap<Option<Key>, BTreeMap<u64, (C, Clients)>>,
-    /// How many more operations may be open, on all keys together.
-    free: usize,
-    /// The keys that may have a next command, in the order of their turns, and as a set.
-    turns: VecDeque<Option<Key>>,
-    has_turn: BTreeSet<Option<Key>>,
+    /// The maximum number of commands in flight for each key.
+    max_depth: usize,
+    /// The maximum number of operations in a command.
+    max_batch_size: usize,
+    /// The commands in flight, by key and then by *pipeline index*, which is a number below `max_depth`.
+    in_flight: BTreeMap<Option<Key>, BTreeMap<u64, (C, ClientOperations)>>,
+    /// How many more operations may be in flight, across all keys.
+    free_capacity: usize,
+    /// The keys that may have another command to propose, in the order in which they get their turns.
+    ready_queue: VecDeque<Option<Key>>,
+    /// The same keys as a set, which keeps a key from being queued twice.
+    ready_set: BTreeSet<Option<Key>>,
 }
 
 impl<C: PartialEq> Pipeline<C> {
-    pub(super) fn new(depth: usize, batch: usize) -> Self {
-        let (open, turns, has_turn) = Default::default();
-        Self { depth, batch, open, free: depth.saturating_mul(batch), turns, has_turn }
+    pub(super) fn new(max_depth: usize, max_batch_size: usize) -> Self {
+        Self {
+            max_depth,
+            max_batch_size,
+            in_flight: BTreeMap::new(),
+            free_capacity: max_depth.saturating_mul(max_batch_size),
+            ready_queue: VecDeque::new(),
+            ready_set: BTreeSet::new(),
+        }
     }
 
-    /// The number of open commands.
+    /// The number of commands in flight.
     pub(super) fn len(&self) -> usize {
-        self.open.values().map(BTreeMap::len).sum()
+        self.in_flight.values().map(BTreeMap::len).sum()
     }
 
-    /// Gives a key a turn, after the keys that already wait for one.
-    pub(super) fn line_up(&mut self, key: Option<Key>) {
-        self.turns.extend(self.has_turn.insert(key.clone()).then_some(key));
+    /// Adds `key` to the back of the ready queue, unless it is already queued.
+    pub(super) fn schedule(&mut self, key: Option<Key>) {
+        if self.ready_set.insert(key.clone()) {
+            self.ready_queue.push_back(key);
+        }
     }
 
-    /// The next key that may begin a command, with its lowest free place and the maximum number of operations.
-    pub(super) fn next_turn(&mut self) -> Option<(Option<Key>, u64, usize)> {
-        while 0 < self.free {
-            let key = self.turns.pop_front()?;
-            self.has_turn.remove(&key);
-            let open = self.open.get(&key);
-            if let Some(place) = (0..self.depth as u64).find(|place| open.is_none_or(|it| !it.contains_key(place))) {
-                return Some((key, place, self.batch.min(self.free)));
+    /// Pops the next key that may start a command. Returns the key, its lowest free pipeline index and the maximum
+    /// number of operations that the command may contain.
+    pub(super) fn next_ready(&mut self) -> Option<(Option<Key>, u64, usize)> {
+        while self.free_capacity > 0 {
+            let key = self.ready_queue.pop_front()?;
+            self.ready_set.remove(&key);
+
+            let commands = self.in_flight.get(&key);
+            let is_free = |index: &u64| commands.is_none_or(|commands| !commands.contains_key(index));
+            if let Some(index) = (0..self.max_depth as u64).find(is_free) {
+                return Some((key, index, self.max_batch_size.min(self.free_capacity)));
             }
         }
         None
     }
 
-    /// The place of a command, if it is open.
-    pub(super) fn place(&self, key: &Option<Key>, command: &C) -> Option<u64> {
-        self.open.get(key)?.iter().find_map(|(place, (open, _))| (open == command).then_some(*place))
+    /// Returns the pipeline index of `command` if it is in flight.
+    pub(super) fn index_of(&self, key: &Option<Key>, command: &C) -> Option<u64> {
+        self.in_flight.get(key)?.iter().find_map(|(index, (candidate, _))| (candidate == command).then_some(*index))
     }
 
-    pub(super) fn begin(&mut self, key: Option<Key>, place: u64, command: C, clients: Clients) {
-        self.free -= clients.len();
-        self.open.entry(key).or_default().insert(place, (command, clients));
+    /// Marks `command` as in flight.
+    pub(super) fn start(&mut self, key: Option<Key>, index: u64, command: C, operations: ClientOperations) {
+        self.free_capacity -= operations.len();
+        self.in_flight.entry(key).or_default().insert(index, (command, operations));
     }
 
-    /// Removes a command, and returns its clients.
-    pub(super) fn end(&mut self, key: &Option<Key>, command: &C) -> Option<Clients> {
-        let (place, open) = (self.place(key, command)?, self.open.get_mut(key)?);
-        let (_, clients) = open.remove(&place)?;
-        if open.is_empty() {
-            self.open.remove(key);
+    /// Removes `command` and returns its operations, or `None` if it isn't in flight.
+    pub(super) fn finish(&mut self, key: &Option<Key>, command: &C) -> Option<ClientOperations> {
+        let index = self.index_of(key, command)?;
+        let commands = self.in_flight.get_mut(key)?;
+        let (_, operations) = commands.remove(&index)?;
+        if commands.is_empty() {
+            self.in_flight.remove(key);
         }
-        self.free += clients.len();
-        Some(clients)
+
+        self.free_capacity += operations.len();
+        Some(operations)
     }
 }
